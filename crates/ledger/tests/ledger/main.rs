@@ -25,7 +25,7 @@
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
 //! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N] [hold_limit=N] [accrual_batch=N]
-//!     [booking_horizon=DURATION]
+//!     [booking_horizon=DURATION] [waiter_limit=N] [backfill_window=DURATION]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -38,7 +38,7 @@
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N] [force]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
-//!   [booking=BOOKING]
+//!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]]
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
 //! commit HOLD PATH@RESOURCE=AMOUNT … actual [label.KEY=VALUE …]
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
@@ -54,7 +54,7 @@
 //! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]; void PATH RESOURCE NAME
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
 //!   [repeat=daily|weekly count=N [tz=ZONE]]
-//! cancel_booking BOOKING
+//! cancel_booking BOOKING; extend_booking BOOKING end_in=DURATION
 //! init_auth NAME [keep_open]
 //! api_key NAME ROLE SCOPE [token=TEXT] [expires_in=DURATION]   the token is NAME unless given; "/" is the top
 //! rotate_key NAME token=TEXT [expires_in=DURATION]
@@ -74,7 +74,7 @@
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
-//! caps="AMOUNT/WINDOW,…" rate_refund=true|false
+//! caps="AMOUNT/WINDOW,…" rate_refund=true|false guarantee= lend= weight= notice=
 //! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
@@ -99,10 +99,12 @@
 //! sign_in PRINCIPAL [token=TEXT] [groups=NAME/NAME…]   signs the requests that follow, as a node does
 //! sign_out
 //! itemize                           from here on, events show their invoice data instead of their counters
+//! checkpoint; rewind                saves the ledger and the time; returns to them
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks, schedule and credits
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
 //! show bookings; show principals; show rules; show explain PATH; show incidents; show outbox
+//! show queue PATH; show pool PATH RESOURCE
 //! show drift PATH                   where quotas are not what the template of the scope says
 //! show holders PATH RESOURCE N      the holds that take most
 //! ```
@@ -124,6 +126,8 @@ mod parse_access;
 mod parse_automation;
 mod parse_time;
 mod planning;
+mod pool;
+mod pool_planning;
 mod precedence;
 mod print;
 #[path = "../requests/mod.rs"]
@@ -239,6 +243,11 @@ scripts! {
     a_priced_capacity_costs_per_hour: "cost_per_hour",
     a_booking_is_accepted_only_if_it_always_fits: "bookings",
     a_hold_draws_on_a_booking: "booking_draws",
+    a_booking_is_extended_with_its_holds_or_not_at_all: "booking_extension",
+    a_booking_names_the_holds_that_it_may_keep_from_renewing: "booking_notes",
+    an_overdue_victim_alerts: "alert_overdue",
+    rules_autoscaling_and_pruning_respect_guarantees_and_waiters: "pool_automation",
+    a_waiter_is_the_payer_of_its_grant: "queue_payer",
     a_limit_stays_above_what_is_booked: "booking_limits",
     a_scope_moves_only_where_bookings_allow: "booking_moves",
     a_first_time_to_live_is_checked_like_a_longer_one: "renew_unending",
@@ -303,6 +312,15 @@ scripts! {
     credits_are_spent_once_after_the_allowance: "credits",
     holds_pin_credits_and_overage_is_debt: "credit_pins",
     credits_raise_the_hard_limit_alone: "credit_limits",
+    only_preemptible_holds_borrow_what_is_guaranteed: "guarantees",
+    a_change_leaves_guarantees_their_room: "guarantee_conflicts",
+    a_waiter_is_granted_cancelled_or_timed_out: "queue",
+    waiters_go_by_entitlement_share_priority_and_arrival: "queue_order",
+    a_waiter_preempts_a_minimal_set_of_victims: "reclaim",
+    locks_rates_budgets_and_bookings_are_checked_before_a_reclaim_and_at_the_grant: "reclaim_checks",
+    a_victim_counts_until_it_is_released_or_its_notice_ends: "notices",
+    a_waiter_needs_its_permissions_until_the_grant: "auth_queue",
+    guarantees_and_the_queue_need_version_14: "sharing_needs_14",
     a_low_balance_alerts: "alert_balance",
     the_nearest_price_with_the_most_labels_wins: "prices_by_label",
     actual_use_and_credits_are_permissions_of_their_own: "auth_gateway",

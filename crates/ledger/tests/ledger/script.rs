@@ -28,6 +28,7 @@ pub struct Script {
     /// Revisions that scripts gave a name.
     named: BTreeMap<String, Revision>,
     block: Option<Block>,
+    checkpoint: Option<(State, LogTime)>,
     /// Those of the plan that is gathered.
     grants: Vec<Assignment>,
     rules: Vec<(Named, AssignmentRule)>,
@@ -62,6 +63,7 @@ impl Default for Script {
             named_ids: BTreeMap::new(),
             named: BTreeMap::new(),
             block: None,
+            checkpoint: None,
             grants: Vec::new(),
             rules: Vec::new(),
             signature: "".into(),
@@ -80,7 +82,7 @@ impl goldenscript::Runner for Script {
         let preview = command.name == "preview";
         let name = if preview { arguments.shift()? } else { command.name.clone() };
         let place = match name.as_str() {
-            "commit" | "release" | "renew" | "resize" | "cancel_booking" => Some(0),
+            "commit" | "release" | "renew" | "resize" | "cancel_booking" | "extend_booking" => Some(0),
             "advance" => Some(1),
             "cancel" => Some(2),
             "show" if arguments.word(0)? == "hold" => Some(1),
@@ -117,6 +119,15 @@ impl goldenscript::Runner for Script {
             }
             "itemize" => {
                 self.is_itemized = true;
+                Ok(String::new())
+            }
+            "checkpoint" => {
+                self.checkpoint = Some((self.state.clone(), self.time));
+                Ok(String::new())
+            }
+            "rewind" => {
+                (self.state, self.time) = self.checkpoint.clone().ok_or("there is no checkpoint")?;
+                self.replica = Replica::of(&mut self.state);
                 Ok(String::new())
             }
             "tick" => self.enter(self.time.into(), &[]),
