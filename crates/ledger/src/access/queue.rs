@@ -39,7 +39,7 @@ impl Permit<'_> {
                 ),
             ));
         }
-        self.check_hold_limit(path, waiting + 1)
+        self.check_hold_limit(path, 1)
     }
 
     /// A decision undercuts guarantees only by force, which ends where the grant does.
@@ -67,7 +67,8 @@ impl State {
         );
         let Some(asker) = self.asker(&signed, now) else { return Ok(()) };
         let may = asker.permit(self, now)?;
-        may.at(Permission::Reserve, waiter.lines.iter().map(|line| &self.scope(line.scope).path))?;
+        may.at(Permission::Reserve, waiter.lines.iter().map(|line| &self.scope(line.scope).path))
+            .map_err(|_| permission_denied("its principal may no longer reserve there"))?;
         may.scheduling(waiter.terms.scheduling, &self.scope(waiter.home()).path)
     }
 }

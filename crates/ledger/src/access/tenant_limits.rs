@@ -21,17 +21,23 @@ impl<'a> Permit<'a> {
     pub(super) fn check_hold_limit(self, path: &Path, more: usize) -> Allowed {
         let limit = self.state.settings().get(Setting::HoldLimit);
         let fits = |count: usize| (count + more) as u64 <= limit;
-        if limit == 0 || self.state.bookings.is_empty() && fits(self.state.holds.len()) {
+        if limit == 0
+            || self.state.bookings.is_empty() && fits(self.state.holds.len() + self.state.pool.waiters.len())
+        {
             return Ok(());
         }
         match self.tenant_scope(self.rights, path) {
-            Some(root) if !fits(self.state.hold_count(root.id).unsigned_abs()) => Err(super::refusal(
-                "TOO_MANY_HOLDS",
-                format!(
-                    "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
-                    root.path
-                ),
-            )),
+            Some(root)
+                if !fits(self.state.hold_count(root.id).unsigned_abs() + self.state.queue_depth(root.id)) =>
+            {
+                Err(super::refusal(
+                    "TOO_MANY_HOLDS",
+                    format!(
+                        "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
+                        root.path
+                    ),
+                ))
+            }
             _ => Ok(()),
         }
     }

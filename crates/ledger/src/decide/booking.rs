@@ -48,6 +48,8 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
         windows.iter().flat_map(|window| during((line.scope.id, line.resource), *window, line.amount.units()))
     });
     firm::check_booking(cx, jumps.collect())?;
+    let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
+    super::shared::check_earmarks(cx, &demand, &windows)?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });
@@ -77,6 +79,9 @@ pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decide
         return Err(Rejection::Unbookable { conflicts, earliest: None });
     }
     firm::check_booking(cx, firm)?;
+    let demand =
+        booking.lines.iter().map(|line| ((line.scope, line.resource), line.amount.units())).collect();
+    super::shared::check_earmarks(cx, &demand, &[added])?;
     Ok(Decision::plain(Body::BookingExtended {
         id: booking.id,
         lines: booking.lines.iter().map(|line| event_line(state, line)).collect(),

@@ -56,21 +56,47 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<
     if step.waiter.is_some_and(Waiter::is_claimant) {
         loads.add_all(demand, -1);
     }
-    let is_booked =
-        |line: &HoldLine| state.timelines.contains_key(&(state.root_of(line.scope), line.resource));
+
     // Without bookings the firm load only falls.
-    if !step.after.iter().any(is_booked) {
+    if !step
+        .after
+        .iter()
+        .any(|line| state.timelines.contains_key(&(state.root_of(line.scope), line.resource)))
+    {
         return overruns(cx, &loads.clone().with(demand, 1), &loads, demand);
     }
+    intrusions(cx, &loads, jumps_of(cx, step), step.before, |_, _| true)
+}
+
+pub(super) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
     let before =
         step.before.into_iter().flat_map(|hold| span(cx, &hold.lines, hold.expires_at, step.booking));
-    let jumps = span(cx, step.after, step.expires_at, step.booking)
-        .chain(before.map(|(place, time, units)| (place, time, -units)));
-    intrusions(cx, &loads, jumps.collect(), step.before)
+    span(cx, step.after, step.expires_at, step.booking)
+        .chain(before.map(|(place, time, units)| (place, time, -units)))
+        .collect()
+}
+
+/// The places at which holds and bookings together would take an unlent guarantee. A draw is never refused, so
+/// both are checked ahead.
+pub(super) fn unlent(
+    cx: Context<'_>,
+    mut jumps: Vec<Jump>,
+    hold: Option<&Hold>,
+    is_booking: bool,
+) -> Vec<Overrun> {
+    let state = cx.state;
+    jumps.retain(|((scope, resource), ..)| {
+        let top = (state.root_of(*scope), *resource);
+        state.load_at(top, View::Kept) > 0 && (is_booking || state.timelines.contains_key(&top))
+    });
+    intrusions(cx, &Loads::new(state, View::Current), jumps, hold, |place, time| {
+        is_booking || state.timelines.get(&place).is_some_and(|timeline| timeline.booked.at(time) > 0)
+    })
 }
 
 pub(super) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
-    let found = intrusions(cx, &Loads::new(cx.state, View::Firm), jumps, None);
+    let mut found = intrusions(cx, &Loads::new(cx.state, View::Firm), jumps.clone(), None, |_, _| true);
+    found.extend(unlent(cx, jumps, None, true));
     let Some(Overrun { blocking, .. }) = found.first() else { return Ok(()) };
     let problem = format!(
         "a booking is firm, and this one would take {} guaranteed to others; book less, or another time",
@@ -120,16 +146,22 @@ fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Ju
     jumps
 }
 
-/// The expiries of firm holds, up to the last of some jumps that adds load.
-fn expiries<'a>(cx: Context<'_>, jumps: impl Iterator<Item = &'a Jump>, except: Option<&Hold>) -> Vec<Jump> {
+/// The expiries of the holds of a view, up to the last of some jumps that adds load.
+fn expiries<'a>(
+    cx: Context<'_>,
+    view: View,
+    jumps: impl Iterator<Item = &'a Jump>,
+    except: Option<&Hold>,
+) -> Vec<Jump> {
     let state = cx.state;
     let last =
         jumps.filter(|jump| jump.2 > 0).map(|jump| jump.1).max().filter(|last| *last > cx.now).unwrap_or(0);
     let due = state.hold_deadlines.iter().take_while(|((time, _), ())| *time <= last).take(MAX_EXPIRIES);
-    let firm = due
-        .map(|((_, id), ())| id)
-        .filter(|id| state.preemptible(*id).is_none() && except.is_none_or(|hold| hold.id != *id));
-    firm.filter_map(|id| state.hold(id))
+    let counted = due.map(|((_, id), ())| id).filter(|id| {
+        (view != View::Firm || state.preemptible(*id).is_none()) && except.is_none_or(|hold| hold.id != *id)
+    });
+    counted
+        .filter_map(|id| state.hold(id))
         .flat_map(|hold| expiry(cx, hold))
         .filter(|jump| jump.1 > cx.now && state.is_shared(jump.0))
         .collect()
@@ -139,7 +171,7 @@ fn expiries<'a>(cx: Context<'_>, jumps: impl Iterator<Item = &'a Jump>, except: 
 pub(super) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 {
     // A move may bring bookings from anywhere in the tree.
     let mut jumps = bookings(cx, (cx.state.root_of(place.0), place.1), LogTime::MAX);
-    jumps.extend(expiries(cx, jumps.iter(), None));
+    jumps.extend(expiries(cx, loads.view, jumps.iter(), None));
     jumps.sort_by_key(|&(_, time, units)| (time, units));
     jumps.into_iter().fold(loads.at(place), |peak, (line, _, units)| {
         loads.add(line, units);
@@ -147,7 +179,13 @@ pub(super) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 
     })
 }
 
-fn intrusions(cx: Context<'_>, loads: &Loads<'_>, mut own: Vec<Jump>, hold: Option<&Hold>) -> Vec<Overrun> {
+fn intrusions(
+    cx: Context<'_>,
+    loads: &Loads<'_>,
+    mut own: Vec<Jump>,
+    hold: Option<&Hold>,
+    applies: impl Fn(Place, LogTime) -> bool,
+) -> Vec<Overrun> {
     let state = cx.state;
     own.retain(|jump| state.is_shared(jump.0));
     if own.iter().all(|jump| jump.2 <= 0) {
@@ -161,14 +199,20 @@ fn intrusions(cx: Context<'_>, loads: &Loads<'_>, mut own: Vec<Jump>, hold: Opti
         tops.into_iter().flat_map(|top| bookings(cx, top, until.unwrap_or(LogTime::MAX))).collect();
     others.extend(hold.into_iter().flat_map(|hold| expiry(cx, hold)));
     // Most requests fit without the search for expiries.
-    if first_intrusions(cx, loads, &own, &others).is_empty() {
+    if first_intrusions(cx, loads, &own, &others, &applies).is_empty() {
         return Vec::new();
     }
-    others.extend(expiries(cx, own.iter().chain(&others), hold));
-    first_intrusions(cx, loads, &own, &others)
+    others.extend(expiries(cx, loads.view, own.iter().chain(&others), hold));
+    first_intrusions(cx, loads, &own, &others, &applies)
 }
 
-fn first_intrusions(cx: Context<'_>, loads: &Loads<'_>, own: &[Jump], others: &[Jump]) -> Vec<Overrun> {
+fn first_intrusions(
+    cx: Context<'_>,
+    loads: &Loads<'_>,
+    own: &[Jump],
+    others: &[Jump],
+    applies: impl Fn(Place, LogTime) -> bool,
+) -> Vec<Overrun> {
     let mut jumps: Vec<_> =
         own.iter().map(|jump| (jump, true)).chain(others.iter().map(|jump| (jump, false))).collect();
     jumps.sort_by_key(|(jump, _)| jump.1);
@@ -179,7 +223,8 @@ fn first_intrusions(cx: Context<'_>, loads: &Loads<'_>, own: &[Jump], others: &[
             if is_own { *lines.entry(place).or_default() += units } else { without.add(place, units) }
         }
         let demand: Demand = lines.iter().map(|(place, units)| (*place, *units)).collect();
-        let found = overruns(cx, &with, &without, &demand);
+        let mut found = overruns(cx, &with, &without, &demand);
+        found.retain(|overrun| applies((overrun.scope, overrun.resource), moment[0].0.1));
         if !found.is_empty() {
             return found;
         }
@@ -187,16 +232,23 @@ fn first_intrusions(cx: Context<'_>, loads: &Loads<'_>, own: &[Jump], others: &[
     Vec::new()
 }
 
-/// The places at which a demand raises the firm load beyond its bound.
+/// The places at which a demand raises a load beyond its bound.
 fn overruns(cx: Context<'_>, with: &Loads<'_>, without: &Loads<'_>, demand: &Demand) -> Vec<Overrun> {
     let state = cx.state;
     let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
-        let bound = ceiling(state, place)?;
+        let (rule, empty, bound) = match with.view {
+            View::Firm => (Rule::Guaranteed, View::Promised, ceiling(state, place)?),
+            _ => (
+                Rule::Booked,
+                View::Kept,
+                state.enforced_ceiling(place, cx.now).filter(|_| state.load_at(place, View::Kept) > 0)?,
+            ),
+        };
         let shortfall = with.at(place) - bound.max(without.at(place));
         (shortfall > 0).then(|| {
-            let alone = Loads::new(state, View::Promised).with(demand, 1);
+            let alone = Loads::new(state, empty).with(demand, 1);
             let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
-            overrun(state, place, Rule::Guaranteed, asked.max(shortfall), shortfall, can_fit)
+            overrun(state, place, rule, asked.max(shortfall), shortfall, can_fit)
         })
     });
     found.collect()

@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::charge::{Admission, Admitted, Change};
-use super::{Context, Rejection, State, bill, booked, booking, charge, overflow, shared};
+use super::{Context, Rejection, State, bill, booked, booking, charge, firm, overflow, shared};
 use crate::booking::Booking;
 use crate::hold::{Hold, HoldLine, Tags};
 use crate::itemization::ItemizedCost;
@@ -88,6 +88,9 @@ pub(super) fn admit(
     }
     let mut intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
     if is_pooled && admission.metering.takes_tokens {
+        if intrusions.is_empty() && !state.timelines.is_empty() {
+            intrusions = firm::unlent(cx, firm::jumps_of(cx, &step), step.before, false);
+        }
         intrusions.extend(shared::intrusions(cx, &step));
     }
     let mut cost = None;

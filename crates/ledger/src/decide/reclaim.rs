@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use super::joint::Step;
-use super::{Context, booked, reserve, shared};
-use crate::booking::timeline::{Jump, Place};
+use super::{Context, booked, firm, reserve, shared};
+use crate::booking::timeline::Place;
 use crate::hold::HoldLine;
 use crate::sharing::load::{Demand, Loads, View};
 use crate::sharing::store::{FIRST_VICTIM, VictimOrder};
@@ -41,7 +41,7 @@ struct Search<'a> {
     /// Projected, with the waiter and without the victims.
     loads: Loads<'a>,
     /// The waiter's, if a booking blocks it.
-    jumps: Vec<Jump>,
+    step: Option<Step<'a>>,
     victims: Vec<(Candidate, &'a Hold)>,
     examined: usize,
 }
@@ -81,14 +81,14 @@ pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Opti
         ceilings: ceilings(cx, &demand),
         loads: Loads::new(cx.state, View::Projected).with(&demand, 1),
         demand,
-        jumps: if is_booked { jumps_of(cx, waiter) } else { Vec::new() },
+        step: is_booked.then(|| step_of(cx, waiter)),
         victims: Vec::new(),
         examined: 0,
     };
     (search.run(), search.examined)
 }
 
-fn jumps_of(cx: Context<'_>, Waiter { lines, terms, .. }: &Waiter) -> Vec<Jump> {
+fn step_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Step<'a> {
     let quotas = |&HoldLine { scope, resource, .. }| {
         cx.state.path_up(scope).filter_map(move |above| Some((above, resource, above.quota(resource)?)))
     };
@@ -96,7 +96,7 @@ fn jumps_of(cx: Context<'_>, Waiter { lines, terms, .. }: &Waiter) -> Vec<Jump> 
     let expires_at = reserve::expiry(cx, lines.iter().flat_map(quotas), terms.ttl_ms)
         .unwrap_or_default()
         .filter(|_| !terms.commit);
-    booked::jumps_of(cx.state, &Step { after: lines, expires_at, ..Step::new(Vec::new()) })
+    Step { after: lines, expires_at, ..Step::new(Vec::new()) }
 }
 
 impl<'a> Search<'a> {
@@ -162,7 +162,7 @@ impl<'a> Search<'a> {
     /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
     fn is_rest_borrowed(&self, anchors: &[Place], short: &[Place]) -> bool {
         let state = self.cx.state;
-        self.jumps.is_empty()
+        self.step.is_none()
             && self.victims.last().is_some_and(|(candidate, _)| !candidate.is_own)
             && self.ceilings.iter().filter(|(place, _)| short.contains(place)).all(|&(place, ceiling)| {
                 state.is_shared(place)
@@ -194,11 +194,21 @@ impl<'a> Search<'a> {
             };
             short.extend(self.demand.iter().map(|(place, _)| *place).filter(borrows_more));
         }
-        if !self.jumps.is_empty() {
-            let freed = self.victims.iter().flat_map(|(_, hold)| {
-                booked::jumps_of(state, &Step { before: Some(hold), ..Step::new(Vec::new()) })
-            });
-            let intrusions = booked::intrusions(self.cx, freed.chain(self.jumps.iter().copied()).collect());
+        if let Some(step) = &self.step {
+            let freed: Vec<_> = self
+                .victims
+                .iter()
+                .map(|(_, hold)| Step { before: Some(hold), ..Step::new(Vec::new()) })
+                .collect();
+            let steps = || freed.iter().chain([step]);
+            let mut intrusions =
+                booked::intrusions(self.cx, steps().flat_map(|step| booked::jumps_of(state, step)).collect());
+            intrusions.extend(firm::unlent(
+                self.cx,
+                steps().flat_map(|step| firm::jumps_of(self.cx, step)).collect(),
+                None,
+                false,
+            ));
             short.extend(intrusions.iter().map(|overrun| (overrun.scope, overrun.resource)));
         }
         short

@@ -6,15 +6,18 @@ use super::booked::Outlook;
 use super::charge::Change;
 use super::joint::Step;
 use super::transfer::most;
-use super::{Context, State, firm, quota_name};
+use super::{Context, Rejection, State, firm, precondition_failed, quota_name};
 use crate::booking::timeline::Place;
 use crate::calendar::Window;
 use crate::event::{Overrun, OverrunReason};
 use crate::hold::HoldLine;
 use crate::rejection::{Blocking, Rule};
-use crate::sharing::Waiter;
 use crate::sharing::load::{Demand, Loads, View};
+use crate::sharing::{Earmark, Waiter};
 use crate::{Amount, LogTime, Quota, ResourceKind, ScopeId};
+
+/// Most claims that are searched for those behind a claimant.
+const MAX_CLAIMANTS: usize = 256;
 
 /// The places at which a step would take room that is kept for others.
 pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
@@ -36,6 +39,7 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
         return found;
     }
     let claimant = step.waiter.filter(|waiter| waiter.is_claimant());
+    let ignored = claimant.map(|claimant| yielding(state, claimant)).unwrap_or_default();
     let current = Loads::new(state, View::Current).with(&demand, 1);
     for (place, asked) in state.spread(&demand).into_iter().filter(|(_, asked)| *asked > 0) {
         let Some(ceiling) = state.enforced_ceiling(place, cx.now) else { continue };
@@ -55,10 +59,9 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
             }
             continue;
         }
-        let own = i128::from(claimant.is_some());
-        let earmarked = state.load_at(place, View::Earmarked) - own * asked;
+        let earmarked = Loads::new(state, View::Earmarked).with(&ignored, -1).at(place);
         if earmarked > 0 && !claimant.is_some_and(|waiter| state.is_ready(waiter)) {
-            let others = Loads::new(state, View::Claimed).with(&demand, -own);
+            let others = Loads::new(state, View::Claimed).with(&ignored, -1);
             let booked = booked_shortfall(cx, place, asked + earmarked, LogTime::MAX);
             found.extend(earmark(state, &others, &demand, (place, asked), ceiling, booked));
         }
@@ -70,6 +73,43 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
         );
     }
     found
+}
+
+/// The earmarks that do not bind a claimant: its own, and those that wait for its victims anyway.
+fn yielding(state: &State, claimant: &Waiter) -> Demand {
+    let others = state.pool.claimants(state.root_of(claimant.home())).take(if state.is_ready(claimant) {
+        0
+    } else {
+        MAX_CLAIMANTS
+    });
+    let behind = others
+        .filter(|other| other.earmark == Some(Earmark::DependentClaim) && other.revision > claimant.revision);
+    behind.chain([claimant]).flat_map(|waiter| state.demand(&waiter.lines)).collect()
+}
+
+/// A booking is a request that does not wait, so it leaves earmarked room alone.
+pub(super) fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Result<(), Rejection> {
+    let state = cx.state;
+    let head = other_head(state, demand, None).filter(|_| anchors(state, demand, None).is_none());
+    let waiters: Vec<_> = state.pool.claimants(state.root_of(demand[0].0.0)).chain(head).collect();
+    let Some(deadline) = waiters.iter().map(|waiter| waiter.terms.deadline).max() else { return Ok(()) };
+    let earmarked = state.spread(&waiters.iter().flat_map(|waiter| state.demand(&waiter.lines)).collect());
+    let short = state.spread(demand).into_iter().find_map(|(place, asked)| {
+        let (more, outlook) = (asked + earmarked.get(&place)?, Outlook::of(state, place, cx.now)?);
+        windows
+            .iter()
+            .take_while(|window| window.start < deadline)
+            .find_map(|window| outlook.first_excess(*window, more, false))
+            .map(|_| &state.resource(place.1).name)
+    });
+    short.map_or(Ok(()), |name| {
+        Err(precondition_failed(
+            "ROOM_EARMARKED",
+            vec![format!(
+                "the {name} are earmarked for a waiter; book a later time, or try again after its grant"
+            )],
+        ))
+    })
 }
 
 /// Whether a demand adds to a load that has no room beside its earmarks.
@@ -87,6 +127,7 @@ fn earmark(
 }
 
 fn booked_shortfall(cx: Context<'_>, place: Place, more: i128, end: LogTime) -> i128 {
+    let more = more + cx.state.load_at(place, View::Current) - cx.state.taken_at(place);
     let outlook = cx.state.timelines.get(&place).and_then(|_| Outlook::of(cx.state, place, cx.now));
     let excess = outlook.and_then(|outlook| outlook.first_excess(Window { start: cx.now, end }, more, true));
     excess.map_or(0, |excess| excess.booked + excess.holds + more - excess.limit)

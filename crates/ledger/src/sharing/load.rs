@@ -153,7 +153,7 @@ impl State {
 #[derive(Clone)]
 pub(crate) struct Loads<'a> {
     state: &'a State,
-    view: View,
+    pub(crate) view: View,
     /// Sorted by place.
     changes: SmallVec<[(Place, i128); 4]>,
     new_floor: Option<(Place, i128)>,

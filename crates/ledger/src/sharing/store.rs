@@ -30,7 +30,7 @@ pub(crate) enum Awaits {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pool {
     pub(super) preemptible: BTreeMap<HoldId, Preemptible>,
-    pub(super) waiters: BTreeMap<HoldId, Arc<Waiter>>,
+    pub(crate) waiters: BTreeMap<HoldId, Arc<Waiter>>,
     pub(super) progress: BTreeMap<ScopeId, Progress>,
     pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
     pub(crate) loads: BTreeMap<Place, LoadNode>,

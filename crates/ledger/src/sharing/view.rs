@@ -101,11 +101,9 @@ impl State {
             }));
         }
         order.sort();
-        self.pool
-            .claimants(root)
-            .map(|waiter| waiter.id)
-            .chain(order.into_iter().map(|rank| rank.4))
-            .collect()
+        let mut claimants: Vec<_> = self.pool.claimants(root).collect();
+        claimants.sort_by_key(|waiter| waiter.revision);
+        claimants.into_iter().map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
     }
 
     /// `None` in a tree without guarantees of the resource.
