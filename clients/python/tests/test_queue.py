@@ -7,9 +7,21 @@ from concurrent.futures import Future
 
 import pytest
 from conftest import Cluster
-from scripted import BROKEN, ScriptedNode, failure
+from scripted import BROKEN, DENIED, GRANTED, ScriptedNode, failure
 
-from quorate import AsyncClient, CircuitBreaker, Client, HoldLost, Line, Notice, OutcomeUnknown, Rejected, rpc, v1
+from quorate import (
+    AsyncClient,
+    AsyncHold,
+    CircuitBreaker,
+    Client,
+    HoldLost,
+    Line,
+    Notice,
+    OutcomeUnknown,
+    Rejected,
+    rpc,
+    v1,
+)
 
 LINE = Line("acme", "vcpus", 1)
 WAITING = v1.ReserveResponse(hold_id=7, revision=7, outcome=v1.OUTCOME_WAITING)
@@ -82,6 +94,25 @@ def test_a_waiter_that_is_rejected_says_why(node: ScriptedNode) -> None:
     with pytest.raises(Rejected, match="no price") as raised, node.client.hold(LINE, wait=60):
         pass
     assert (raised.value.reason, node.requests["Release"]) == ("WAIT_REJECTED", [])
+
+
+def test_a_grant_stands_if_its_first_renewal_is_denied(node: ScriptedNode) -> None:
+    granted = v1.WatchResponse(events={"events": [{"revision": 8, "reserved": {"expires_at_ms": 3_601_000}}]})
+    node.answers = ANSWERS | {"Watch": [granted], "Renew": [DENIED]}
+    with node.client.hold(LINE, ttl=3600, wait=60) as hold:
+        assert (hold.id, hold.lost, node.requests["Release"]) == (7, None, [])
+    assert len(node.requests["Renew"]) == 1
+
+
+def test_a_hold_is_constructed_from_three_arguments(node: ScriptedNode, run_async: Callable) -> None:
+    node.answers = ANSWERS | {"Reserve": [GRANTED]}
+
+    async def work() -> None:
+        request = v1.ReserveRequest(ttl_ms=60_000)
+        async with AsyncClient(node.address) as client, AsyncHold(client._caller, client.breaker, request) as hold:
+            assert hold.id == 7
+
+    run_async(work())
 
 
 def test_a_waiter_does_not_fail_open(node: ScriptedNode) -> None:

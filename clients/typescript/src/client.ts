@@ -87,7 +87,7 @@ export class Client implements Disposable {
         throw new HoldLostError(reservation.holdId, error);
       }
     }
-    return new GrantedHold(reservation, this.#holdLedger, this.#nodes.closed, ttlMs, sentAt, tracked, request);
+    return new GrantedHold(tracked.reservation, this.#holdLedger, this.#nodes.closed, ttlMs, sentAt, tracked, request);
   }
 
   /** Runs `work` under a hold and closes it. If both fail, an AggregateError has both errors. */

@@ -17,13 +17,38 @@ export async function awaitGrant(
   try {
     await hold.until(() => hold.state !== HoldState.WAITING, signal, deadline);
     if (hold.state !== HoldState.HELD) throw failureOf(hold);
-    const sentAt = performance.now();
-    await ledger.renew({ holdId: hold.id, ttlMs: BigInt(ttlMs) });
+    const sentAt = await renew(hold, ledger, ttlMs, signal);
     signal?.throwIfAborted();
     return sentAt;
   } catch (error) {
     if (hold.state === HoldState.WAITING || hold.state === HoldState.HELD) await cancel(hold.id, ledger);
     throw error;
+  }
+}
+
+/** The time to live began at the grant, which stands even if a booking or a budget denies more time. */
+async function renew(
+  hold: Tracked,
+  ledger: Methods<typeof Ledger>,
+  ttlMs: number,
+  signal?: AbortSignal,
+): Promise<number> {
+  const sentAt = performance.now();
+  try {
+    await ledger.renew({ holdId: hold.id, ttlMs: BigInt(ttlMs) });
+    return sentAt;
+  } catch (error) {
+    if (!(error instanceof RejectionError && error.reason === "DENIED")) throw error;
+    const expired = AbortSignal.timeout(ttlMs);
+    try {
+      return (
+        (await hold.localTime(hold.reservation.expiresAtMs, signal ? AbortSignal.any([signal, expired]) : expired)) -
+        ttlMs
+      );
+    } catch (failure) {
+      signal?.throwIfAborted();
+      throw expired.aborted ? error : failure;
+    }
   }
 }
 
@@ -36,7 +61,7 @@ function failureOf({ id, state, rejection }: Tracked): QuorateError {
     const why = reason.case === "preconditionFailed" ? reason.value.violations.join("; ") : String(reason.case);
     return rejected("WAIT_REJECTED", `was rejected in the queue: ${why}`);
   }
-  if (state === HoldState.EXPIRED) return rejected("WAIT_EXPIRED", "expired in the queue");
+  if (state === HoldState.EXPIRED) return rejected("WAIT_EXPIRED", "expired before it could be used");
   return rejected("HOLD_CLOSED", "was released or committed by another call");
 }
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { create, type DescService } from "@bufbuild/protobuf";
 import { FaultError } from "./errors.js";
 import { Cluster } from "./gen/quorate/v1/cluster_pb.js";
-import { type Event, WaitEnd, WatchRequestSchema } from "./gen/quorate/v1/events_pb.js";
+import { type Event, OverrunReason, WaitEnd, WatchRequestSchema } from "./gen/quorate/v1/events_pb.js";
 import { Outcome, type ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
 import { Query } from "./gen/quorate/v1/query_pb.js";
 import type { Rejection } from "./gen/quorate/v1/rejection_pb.js";
@@ -31,7 +31,8 @@ export class Tracked {
   constructor(
     private readonly nodes: Nodes,
     private readonly caller: Caller,
-    reservation: ReserveResponse,
+    /** The first answer, and the grant once a waiter has it. */
+    public reservation: ReserveResponse,
     private readonly ttlMs: number,
   ) {
     this.id = reservation.holdId;
@@ -101,7 +102,11 @@ export class Tracked {
 
   #apply({ revision, body }: Event): void {
     this.#revision = revision;
-    if (body.case === "reserved") this.state = HoldState.HELD;
+    if (body.case === "reserved") {
+      const loud = body.value.overruns.filter(({ reason }) => reason !== OverrunReason.SHADOW);
+      const warnings = loud.flatMap(({ blocking }) => blocking ?? []);
+      this.#grant({ revision, expiresAtMs: body.value.expiresAtMs, warnings });
+    }
     if (body.case === "preempted") this.noticeEndsAtMs = body.value.noticeEndsAtMs;
     if (body.case === "released" && !body.value.after) this.state = HoldState.RELEASED;
     if (body.case === "expired" && !body.value.after) this.state = HoldState.EXPIRED;
@@ -111,9 +116,16 @@ export class Tracked {
     }
   }
 
+  #grant(terms: Pick<ReserveResponse, "revision" | "expiresAtMs" | "warnings">): void {
+    this.state = HoldState.HELD;
+    this.reservation = { ...this.reservation, ...terms, outcome: Outcome.GRANTED, deadlineMs: 0n };
+  }
+
   async #refresh(signal: AbortSignal): Promise<bigint> {
     const { hold, revision } = await this.#read(Query, signal, (query) => query.getHold({ holdId: this.id }));
     if (!hold) throw new FaultError("BAD_RESPONSE", `the answer lacks hold ${this.id}`);
+    if (this.state === HoldState.WAITING && hold.state === HoldState.HELD)
+      this.#grant({ revision: hold.revision, expiresAtMs: hold.expiresAtMs, warnings: [] });
     this.state = hold.state;
     this.noticeEndsAtMs = hold.noticeEndsAtMs;
     return (this.#revision = revision);

@@ -76,3 +76,15 @@ test("a waiter does not fail open", async (t) => {
     message: /hold 7 was not cancelled/,
   });
 });
+
+test("a grant replaces the first answer, and stands if its first renewal is denied", async (t) => {
+  const overruns = [{ blocking: { scope: "acme" } }];
+  const watch = [stream({ case: "reserved", value: { expiresAtMs: 3_601_000n, overruns } })];
+  const renew = [failure("RESOURCE_EXHAUSTED", "DENIED", { rejection: true })];
+  const { client, requests } = await fakeNode(t, { ...script, watch, renew });
+  const hold = await client.hold({ waitMs: 60_000, ttlMs: 3_600_000 });
+  const { outcome, revision, expiresAtMs, warnings } = hold.reservation;
+  assert.deepEqual([outcome, revision, expiresAtMs, warnings[0].scope], [Outcome.GRANTED, 8n, 3_601_000n, "acme"]);
+  assert.deepEqual([ids(requests.renew), requests.release], [[7n], []]);
+  await hold.close();
+});

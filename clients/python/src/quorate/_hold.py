@@ -30,15 +30,15 @@ class AsyncHold:
         caller: Caller,
         breaker: CircuitBreaker,
         request: v1.ReserveRequest,
-        tracker: Tracker,
-        on_notice: OnNotice | None,
+        tracker: Tracker | None = None,
+        on_notice: OnNotice | None = None,
     ) -> None:
         self.id: int | None = None
         self.outage: QuorateError | None = None
         self.lost: HoldLost | None = None
         self.notice: Notice | None = None
         self._caller = caller
-        self._tracker = tracker
+        self._tracker = tracker or Tracker(caller._transport, caller)
         self._on_notice = on_notice
         self._breaker = breaker
         self._request = request
@@ -183,11 +183,19 @@ class AsyncHold:
                 f"no node told how the wait of hold {hold.hold_id} ended", "UNAVAILABLE", is_outage=True
             ) from None
         if hold.state == v1.HOLD_STATE_EXPIRED:
-            raise Denied(f"hold {hold.hold_id} expired in the queue", "WAIT_EXPIRED")
+            raise Denied(f"hold {hold.hold_id} expired before it could be used", "WAIT_EXPIRED")
         if hold.state != v1.HOLD_STATE_HELD:
             raise Rejected(f"hold {hold.hold_id} was released or committed by another call", "HOLD_CLOSED")
         # Its time to live began at the grant.
-        await self._renew(hold.hold_id)
+        try:
+            await self._renew(hold.hold_id)
+        except Denied:
+            # A booking or a budget denies more time, but the grant stands.
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._ttl):
+                    self._renewed_at = await self._tracker.local_time(hold.expires_at_ms) - self._ttl
+                    return
+            raise
 
     async def _cancel(self, hold_id: int) -> None:
         """Also releases a grant that came first."""

@@ -27,7 +27,7 @@ def _apply(event: v1.Event, hold: v1.Hold) -> None:
     hold.revision = event.revision
     match event.WhichOneof("body"):
         case "reserved":
-            hold.state = v1.HOLD_STATE_HELD
+            hold.state, hold.expires_at_ms = v1.HOLD_STATE_HELD, event.reserved.expires_at_ms
         case "dequeued":
             is_cancelled = event.dequeued.cause == v1.WAIT_END_CANCELLED
             hold.state = v1.HOLD_STATE_RELEASED if is_cancelled else v1.HOLD_STATE_EXPIRED
@@ -84,7 +84,7 @@ class Tracker:
     async def _refresh(self, hold: v1.Hold) -> None:
         _, response = await self._read(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=hold.hold_id))
         hold.state, hold.notice_ends_at_ms = response.hold.state, response.hold.notice_ends_at_ms
-        hold.revision = response.revision
+        hold.revision, hold.expires_at_ms = response.revision, response.hold.expires_at_ms
 
     async def _read(self, method: Method[Request, Response], request: Request) -> tuple[float, Response]:
         """Outlasts outages, as a waiter does. Also returns when the successful call began."""
