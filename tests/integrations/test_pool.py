@@ -92,6 +92,7 @@ def test_flags_templates_and_tables_set_keep_and_clear_a_share(node: Nodes) -> N
     assert sharing(node, "serving") == ["4", "0", "", 1000]
     node.run("quota", "set", "pool/serving", GPUS, "--patch", "--guarantee", "none", "--notice", "none")
     assert sharing(node, "serving") == ["", "", "", None]
+    assert "these settings: notice;" in node.run("quota", "set", "pool", GPUS, "64", "--preview").stdout
     assert "--weight: " in node.run("quota", "set", "pool/serving", GPUS, "9", "--weight", "0", code=2).stderr
 
 
@@ -104,7 +105,7 @@ def test_a_blocked_reserve_ends_by_a_signal_a_cancellation_its_deadline_or_its_g
         node.run("release", waiter)
         assert process.wait(TIMEOUT) == 3
         assert line(process.stderr) == f"denied: hold {waiter} was cancelled in the queue; nothing was granted"
-    assert node.json("reserve", f"pool/vision:{GPUS}=8", "--wait", "50ms", code=3)["error"]["code"] == "WAIT_TIMED_OUT"
+    assert node.json("reserve", f"pool/vision:{GPUS}=8", "--wait", "50ms", code=3)["error"]["code"] == "WAIT_EXPIRED"
     with blocked(node, "--priority", "-1") as (process, low), blocked(node) as (_, high):
         assert [str(waiter["hold"]["hold_id"]) for waiter in node.json("queue", "list")["waiters"]] == [high, low]
         assert (len(holds(node)), len(node.json("hold", "list", "--include-waiters")["holds"])) == (1, 3)
@@ -118,8 +119,49 @@ def test_a_waiter_that_has_become_invalid_ends_with_its_rejection(node: Nodes) -
     with blocked(node, "--ttl", "1h") as (process, _):
         node.run("quota", "set", "pool", GPUS, "--patch", "--max-ttl", "1m")
         node.run("release", hold)
-        direct = node.run("reserve", f"pool/vision:{GPUS}=8", "--ttl", "1h", code=process.wait(TIMEOUT))
+        direct = node.run("reserve", f"pool/vision:{GPUS}=8", "--ttl", "1h", code=4)
+        assert process.wait(TIMEOUT) == 4
         assert line(process.stderr) == direct.stderr.strip() != ""
+
+
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_a_repeat_is_granted_only_while_its_hold_lives(node: Nodes, is_queued: bool) -> None:
+    hold = fill(node)
+    request = ("reserve", f"pool/{'vision' if is_queued else 'speech'}:{GPUS}=8", "--wait", "1h", "--key", "job")
+    assert node.run(*request, "--no-block").stdout.startswith("waiting" if is_queued else "granted")
+    node.run("release", hold)
+    assert node.run(*request).stdout.startswith("granted")
+    node.run("release", "--hold-key", "job")
+    for flags in ([], ["--no-block"]):
+        assert node.json(*request, *flags, code=3)["error"]["code"] == "HOLD_CLOSED"
+
+
+def test_a_waiter_that_can_be_neither_read_nor_cancelled_has_an_unknown_outcome(closed: Callable[[str], Nodes]) -> None:
+    node = closed("")
+    fill(node)
+    node.run("auth", "role", "put", "asker", "reserve")
+    token = node.json("auth", "key", "create", "asker", "--role", "asker", "--scope", "pool")["token"]
+    error = node.json("reserve", f"pool/vision:{GPUS}=8", "--wait", "1h", "--token", token, code=1)["error"]
+    (waiter,) = node.json("queue", "list")["waiters"]
+    assert error["code"] == "UNKNOWN_OUTCOME"
+    assert f"hold {waiter['hold']['hold_id']} may still wait or be granted" in error["message"]
+
+
+def test_a_wait_that_ends_before_the_notice_of_its_victim_is_warned_of(node: Nodes) -> None:
+    node.run("apply", "-f", TABLE)
+    node.run("quota", "set", "pool/vision", GPUS, "--patch", "--notice", "2h")
+    node.run("reserve", f"pool/vision:{GPUS}=56", "--preemptible")
+    for wait, flag, count in [("3h", "--check", 0), ("1h", "--check", 1), ("1h", "--no-block", 1)]:
+        answer = node.run("reserve", f"pool/speech:{GPUS}=8", "--wait", wait, flag).stdout
+        assert answer.count("note: the wait ends before the notice") == count, answer
+
+
+def test_a_hopeless_denial_and_an_unknown_key_give_the_right_advice(node: Nodes) -> None:
+    node.run("apply", "-f", TABLE)
+    node.run("reserve", f"pool/vision:{GPUS}=56", "--preemptible")
+    denial = node.run("reserve", f"pool/speech:{GPUS}=17", code=3).stderr
+    assert set(re.findall(r"waiting \w+ help", denial)) == {"waiting cannot help"}
+    assert "keys are per principal" in node.run("queue", "explain", "--hold-key", "other", code=None).stderr
 
 
 def test_a_victim_that_must_confirm_is_shown_as_overdue(node: Nodes) -> None:

@@ -1,5 +1,6 @@
 """`quorate run` in a shared pool, as the consumer of one team: the queue, notices and bookings."""
 
+import os
 import re
 import signal
 from collections.abc import Callable
@@ -117,6 +118,7 @@ def test_a_command_that_ignores_its_notice_is_killed_before_its_hold_ends(pool: 
         reserve(pool, f"{WEB}=2 --wait 1h")
         is_gone(pid)
         assert (run.communicate(timeout=TIMEOUT)[0], run.returncode) == (b"SIGTERM\nSIGTERM\n", 124)
+    assert (events(pool, "released"), events(pool, "expired")) == (1, 0)
 
 
 def test_a_preemption_without_notice_stops_the_command(pool: Nodes, consumer: str) -> None:
@@ -145,7 +147,7 @@ def test_a_job_draws_on_a_booking_and_waits_for_it(pool: Nodes, consumer: str) -
 @pytest.mark.parametrize("policy", ["4", pytest.param("4 --max-ttl 3d", marks=pytest.mark.full)])
 def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, consumer: str, policy: str) -> None:
     pool.run("quota", "set", "acme", "concurrent_gpus", *policy.split())
-    with job(pool, f"{ML}=3 --preemptible --ttl 5s {consumer}", STUBBORN) as run:
+    with job(pool, f"{ML}=3 --preemptible --ttl 15s --grace 1ms {consumer}", STUBBORN) as run:
         line(run.stdout)
         book(pool, f"{WEB}=1 --from +1h --until +2h")
         for window in ("--from +2d --until +3d", "--from +1d --until +2d"):
@@ -153,7 +155,8 @@ def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, c
             assert line(run.stdout) == "SIGURG"
             (announced,) = re.findall(r"must yield to a booking by (\S+)", line(run.stderr))
             early = booking["windows"][0]["start_ms"] / 1000 - datetime.fromisoformat(announced).timestamp()
-            assert 0 <= early < 60
+            # Never late, and this booking rather than another: they are hours apart.
+            assert early // 3600 == 0
         eventually(events, pool, "renewed", events(pool, "renewed") + 2)
         run.send_signal(signal.SIGUSR1)
         assert (run.communicate(timeout=TIMEOUT), run.returncode) == ((b"", b""), 9)
@@ -161,8 +164,40 @@ def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, c
 
 @pytest.mark.full
 def test_a_booking_ends_a_job_after_two_warnings(pool: Nodes, consumer: str) -> None:
-    with job(pool, f"{ML}=2 --ttl 5s {consumer}", STUBBORN) as run:
+    with job(pool, f"{ML}=2 --ttl 15s --grace 1s {consumer}", STUBBORN) as run:
         line(run.stdout)
-        book(pool, f"{ML}=2 --from +12s --until +1h")
-        assert [line(run.stdout) for _ in range(3)] == ["SIGURG", "SIGURG", "SIGTERM"]
+        book(pool, f"{ML}=2 --from +30s --until +1h")
+        for news in ("must yield to a booking", "ends soon, as its renewal is denied"):
+            assert news in line(run.stderr)
+            assert line(run.stdout) == "SIGURG"
+        assert line(run.stdout) == "SIGTERM"
         assert run.wait(TIMEOUT) == 124
+
+
+@pytest.mark.full
+def test_a_firm_hold_that_expired_during_a_pause_leaves_the_whole_grace(pool: Nodes) -> None:
+    with job(pool, f"{ML}=2 --ttl 10s --grace 5s", f"echo $PPID; {STUBBORN}") as run:
+        supervisor, pid = int(line(run.stdout)), int(line(run.stdout))
+        os.kill(supervisor, signal.SIGSTOP)
+        try:
+            eventually(events, pool, "expired", 1)
+        finally:
+            os.kill(supervisor, signal.SIGCONT)
+        assert line(run.stdout) == "SIGTERM"
+        os.kill(pid, signal.SIGINT)
+        assert line(run.stdout) == "SIGINT"
+        assert run.wait(TIMEOUT) == 124
+
+
+@pytest.mark.full
+def test_a_job_whose_grant_expired_unseen_asks_again(pool: Nodes) -> None:
+    hold = reserve(pool, f"{ML}=2")
+    with job(pool, f"{ML}=2 --ttl 5s --wait 1h", "true") as run:
+        assert "is queued" in line(run.stderr)
+        os.killpg(run.pid, signal.SIGSTOP)
+        pool.run("release", hold)
+        hold = reserve(pool, f"{ML}=2 --wait 1h")
+        os.killpg(run.pid, signal.SIGCONT)
+        assert "is queued" in line(run.stderr)
+        pool.run("release", hold)
+        assert run.wait(TIMEOUT) == 0

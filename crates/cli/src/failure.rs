@@ -58,6 +58,8 @@ pub(super) enum Failure {
     WaitTimedOut(u64),
     #[error("hold {0} was cancelled in the queue; nothing was granted")]
     WaitCancelled(u64),
+    #[error("hold {0} has ended, and holds nothing; a new request needs a new key or request id")]
+    WaitEnded(u64, v1::HoldState),
     /// Nothing could be measured.
     #[error(transparent)]
     Bench(#[from] BenchError),
@@ -101,7 +103,7 @@ impl Failure {
             }
             Self::File(_) | Self::BadFile(_) | Self::UnknownToken { .. } => ERROR,
             Self::Answered(code) => *code,
-            Self::WaitTimedOut(_) | Self::WaitCancelled(_) => DENIED,
+            Self::WaitTimedOut(_) | Self::WaitCancelled(_) | Self::WaitEnded(..) => DENIED,
             Self::Interrupted { cause, .. } => cause.exit_code(),
             Self::Located { failure, .. } => failure.exit_code(),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) => USAGE,
@@ -113,7 +115,9 @@ impl Failure {
     pub(super) fn explain(&self, invocation: &[String], now_ms: u64) -> String {
         match self {
             Self::Answered(_) => String::new(),
-            Self::WaitTimedOut(_) | Self::WaitCancelled(_) => format!("denied: {self}\n"),
+            Self::WaitTimedOut(_) | Self::WaitCancelled(_) | Self::WaitEnded(..) => {
+                format!("denied: {self}\n")
+            }
             Self::UnknownToken { token, .. } => format!(
                 "unknown: {self}\ntoken: {token}\nto learn the outcome, run with that token: quorate auth whoami\n"
             ),
@@ -243,8 +247,8 @@ impl Failure {
             }
             Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
             Self::Untried { .. } => "NOT_TRIED",
-            Self::WaitTimedOut(_) => "WAIT_TIMED_OUT",
-            Self::WaitCancelled(_) => "WAIT_CANCELLED",
+            Self::WaitTimedOut(_) | Self::WaitEnded(_, v1::HoldState::Expired) => "WAIT_EXPIRED",
+            Self::WaitCancelled(_) | Self::WaitEnded(..) => "HOLD_CLOSED",
             Self::Interrupted { cause, .. } => cause.code(),
             Self::Located { failure, .. } => failure.code(),
             Self::Output(_)
@@ -299,6 +303,9 @@ fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> Str
                 "{label}: {}\nto record budget that was used all the same, commit its lines with --actual\n",
                 reasons.concat()
             )
+        }
+        Some(Reason::PreconditionFailed(failed)) if failed.reason == "UNKNOWN_HOLD_KEY" => {
+            format!("{label}: {}\nkeys are per principal: name another's hold by its id\n", reasons.concat())
         }
         _ => reasons.iter().map(|reason| format!("{label}: {reason}\n")).collect(),
     }

@@ -212,7 +212,16 @@ pub(super) fn name_warnings(warnings: &[String]) -> String {
 
 /// The notes of a response, each begun by a line break.
 pub(super) fn notes(notes: &[String]) -> String {
-    notes.iter().map(|note| format!("\n  note: {}", one_line(note))).collect()
+    notes.iter().map(|note| format!("\n  note: {}", one_line(&with_flag_names(note)))).collect()
+}
+
+/// The ledger lists lost settings by their fields: `max_ttl_ms` for `max-ttl`.
+fn with_flag_names(note: &str) -> String {
+    const LEAD: &str = " these settings: ";
+    match note.split_once(LEAD) {
+        Some((quota, names)) => format!("{quota}{LEAD}{}", names.replace("_ms", "").replace('_', "-")),
+        None => note.to_owned(),
+    }
 }
 
 /// A value, or a dash where there is none.

@@ -96,7 +96,7 @@ impl ReserveArgs {
     }
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let (check, commit, blocks) = (self.check, self.commit, self.blocks());
+        let (check, commit, blocks, no_block) = (self.check, self.commit, self.blocks(), self.no_block);
         let message = self.message().map_err(Failure::Usage)?;
         let lines = message.lines.clone();
         let response = if check {
@@ -106,6 +106,9 @@ impl ReserveArgs {
         } else {
             context.send(message, Client::reserve).await?
         };
+        if no_block && !check {
+            waiting::check_replay(&context.client, &response).await?;
+        }
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {
             true if response.outcome() == v1::Outcome::Waiting => would_wait(response),
@@ -155,13 +158,15 @@ async fn reserve_and_wait(
     // Before the request is sent, so that no signal leaves a waiter behind.
     let mut signals =
         Signals::listen().map_err(|error| Failure::File(format!("listen for signals: {error}")))?;
-    let response = context.send(message.clone(), Client::reserve).await?;
     let note = |text: &str| context.output.note(text);
+    let reservation = Box::pin(context.send(message.clone(), Client::reserve));
+    let mut response = waiting::until_answered(&context.client, reservation, &mut signals, note).await??;
     if response.outcome() == v1::Outcome::Waiting {
         note(&waiting::queued_text(&response, context.now_ms()));
+        response.notes.drain(..).for_each(|text| note(&format!("note: {}", one_line(&text))));
     }
     match waiting::until_granted(&context.client, &message, &response, &mut signals, note).await {
-        Err(Failure::Client(ClientError::Unavailable { last })) => {
+        Err(Failure::Client(ClientError::Unknown { last, .. })) => {
             Err(ClientError::Unknown { request_id, last }.into())
         }
         outcome => outcome,

@@ -258,7 +258,11 @@ fn drift_text(drift: &v1::Drift) -> String {
     let mut text = format!("{scope}: template {template}, {versions}\n");
     for quota in quotas {
         let (says, is) = (said(quota.template.as_ref()), said(quota.actual.as_ref()));
-        let who = if quota.changed_since { "changed here" } else { "the template changed" };
+        let who = match (quota.changed_since, applied_version == current_version) {
+            (true, _) => "changed here",
+            (false, true) => "not applied in full",
+            (false, false) => "the template changed",
+        };
         text.push_str(&format!("  {}  template: {says}; here: {is} ({who})\n", quota.resource));
     }
     text
@@ -314,5 +318,6 @@ mod tests {
              vcpus  template: 32; here: 40 (changed here)\n  \
              memory_gb  template: 64; here: nothing (the template changed)\n"
         );
+        assert!(drift_text(&v1::Drift { current_version: 1, ..drift }).ends_with("(not applied in full)\n"));
     }
 }

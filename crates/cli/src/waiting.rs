@@ -1,11 +1,42 @@
 //! Blocks `reserve` and `run` while their request is in the queue.
 
+use std::time::Duration;
+
 use quorate_client::{Client, ClientError, WaitOutcome, v1};
+use tokio::time::timeout;
 
 use super::Failure;
 use super::output::replayed;
 use super::run::Signals;
 use super::times::utc_and_distance;
+
+/// How long a signal waits for a reservation in flight, in order to release it.
+pub(super) const DRAIN: Duration = Duration::from_secs(2);
+
+/// What a reservation with an unknown outcome may leave behind.
+pub(super) const LEFT_BEHIND: &str = "a hold that was made stays for its time to live, and a waiter until its deadline; see: quorate hold list --include-waiters";
+
+/// The answer to a reservation. The outer error is an interruption, which releases what was reserved.
+pub(super) async fn until_answered(
+    client: &Client,
+    mut reservation: impl Future<Output = Result<v1::ReserveResponse, ClientError>> + Unpin,
+    signals: &mut Signals,
+    report: impl Fn(&str),
+) -> Result<Result<v1::ReserveResponse, ClientError>, Failure> {
+    tokio::select! {
+        outcome = &mut reservation => Ok(outcome),
+        code = signals.interruption() => {
+            match timeout(DRAIN, reservation).await {
+                Ok(Ok(response)) => report(&release_interrupted(client, response.hold_id).await),
+                Ok(Err(ClientError::Unknown { .. })) | Err(_) => {
+                    report(&format!("interrupted while reserving; {LEFT_BEHIND}"));
+                }
+                Ok(Err(_)) => {}
+            }
+            Err(Failure::Answered(code))
+        }
+    }
+}
 
 /// A signal releases the waiter, or its hold if the grant came first.
 pub(super) async fn until_granted(
@@ -22,14 +53,32 @@ pub(super) async fn until_granted(
             WaitOutcome::Granted(grant) => Ok(*grant),
             WaitOutcome::TimedOut => Err(Failure::WaitTimedOut(hold_id)),
             WaitOutcome::Cancelled => Err(Failure::WaitCancelled(hold_id)),
+            WaitOutcome::Ended(state) => Err(Failure::WaitEnded(hold_id, state)),
         },
         code = signals.interruption() => {
-            report(&match release(client, hold_id).await {
-                Ok(()) => format!("interrupted: hold {hold_id} is released"),
-                Err(error) => format!("interrupted, and hold {hold_id} could not be released: {error}"),
-            });
+            report(&release_interrupted(client, hold_id).await);
             Err(Failure::Answered(code))
         }
+    }
+}
+
+/// Fails if a replayed answer names a hold that is known to have ended.
+pub(super) async fn check_replay(client: &Client, response: &v1::ReserveResponse) -> Result<(), Failure> {
+    if response.replayed
+        && let Ok(v1::GetHoldResponse { hold: Some(hold), .. }) =
+            Box::pin(client.get_hold(response.hold_id)).await
+        && matches!(hold.state(), v1::HoldState::Expired | v1::HoldState::Released)
+    {
+        return Err(Failure::WaitEnded(response.hold_id, hold.state()));
+    }
+    Ok(())
+}
+
+/// Returns the line to report.
+async fn release_interrupted(client: &Client, hold_id: u64) -> String {
+    match release(client, hold_id).await {
+        Ok(()) => format!("interrupted: hold {hold_id} is released"),
+        Err(error) => format!("interrupted, and hold {hold_id} could not be released: {error}"),
     }
 }
 

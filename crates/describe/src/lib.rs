@@ -129,6 +129,10 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
         }
         Some(Reason::Denied(denied)) => {
             let lines = denied.blocking.iter().flat_map(|blocking| blocking_lines(blocking, now_ms));
+            // One quota that waiting cannot help decides for the whole request.
+            let can_wait = denied.blocking.iter().all(|blocking| blocking.waiting_can_help);
+            let lines =
+                lines.map(|line| if can_wait { line } else { line.replace("; waiting can help", "") });
             let can_borrow = rejection.omitted == 0
                 && !denied.blocking.is_empty()
                 && denied.blocking.iter().all(|blocking| blocking.rule() == v1::Rule::Guaranteed);

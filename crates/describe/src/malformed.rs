@@ -15,19 +15,22 @@ pub fn problem_text(field: &str, problem: &str) -> String {
     let name = field.rsplit('.').next().unwrap_or(field);
     let problem = problem.replace(" ms since 1970", MARK);
     let mut words = problem.split(' ').peekable();
-    let mut text = Vec::new();
+    let mut text: Vec<String> = Vec::new();
     while let Some(word) = words.next() {
         let (digits, rest) = word.split_at(word.bytes().take_while(u8::is_ascii_digit).count());
         let is_alone = matches!(rest, "" | "," | ";");
         // "100 years" says its unit already.
         let has_unit =
             rest.is_empty() && words.peek().is_some_and(|next| UNITS.contains(&next.trim_end_matches(',')));
+        // Other numbers are ids or counts, as in "of booking 404".
+        let is_value = text.last().is_some_and(|word| BEFORE_VALUES.contains(&word.as_str()));
+        let is_ms = is_value && is_alone && !has_unit;
         text.push(match (digits.parse::<u64>(), rest.strip_prefix(MARK)) {
             (Ok(ms), Some(rest)) => format!("{}{rest}", utc(ms)),
-            (Ok(ms), None) if is_alone && !has_unit && ms > 0 && TIMES.contains(&name) => {
+            (Ok(ms), None) if is_ms && ms > 0 && TIMES.contains(&name) => {
                 format!("{}{rest}", utc(ms))
             }
-            (Ok(ms), None) if is_alone && !has_unit && ms > 0 && name.ends_with("ttl_ms") => {
+            (Ok(ms), None) if is_ms && ms > 0 && name.ends_with("ttl_ms") => {
                 format!("{}{rest}", span_text(ms))
             }
             _ => word.to_owned(),
@@ -38,6 +41,9 @@ pub fn problem_text(field: &str, problem: &str) -> String {
 
 /// Stands for " ms since 1970" while the text is split into words.
 const MARK: &str = "ms-since-1970";
+
+/// The words that a time or a duration follows.
+const BEFORE_VALUES: [&str; 7] = ["is", "of", "at", "before", "after", "until", "over"];
 
 const UNITS: [&str; 4] = ["ms", "years", "periods;", "periods"];
 
@@ -65,6 +71,8 @@ mod tests {
             ),
             ("policy.max_ttl_ms", "is over 5 ms, which is 100 years", "is over 5 ms, which is 100 years"),
             ("policy.soft", "is 9, over the effective limit of 4", "is 9, over the effective limit of 4"),
+            ("end_ms", "is before the end of booking 404, then", "is before the end of booking 404, then"),
+            ("ttl_ms", "outlasts hold 7", "outlasts hold 7"),
             ("ttl_ms", "is 0; leave it out", "is 0; leave it out"),
         ] {
             assert_eq!(problem_text(field, problem), shown);

@@ -18,6 +18,7 @@ use super::{
     signals, system_failure,
 };
 use crate::times::utc_and_distance;
+use crate::waiting::LEFT_BEHIND;
 use crate::{Context, Failure, now_ms};
 
 enum End {
@@ -35,9 +36,7 @@ impl RunArgs {
         let mut lease = match Box::pin(acquire(client, request.clone(), grace, wait, &mut signals)).await {
             // The usual advice, to repeat under the same request id, would have two commands share a hold.
             Err(failure @ Failure::Client(ClientError::Unknown { .. })) if !context.output.is_json() => {
-                report(&format!(
-                    "{failure}; the command was not started, and a hold that was made will expire"
-                ));
+                report(&format!("{failure}; the command was not started; {LEFT_BEHIND}"));
                 return exit_with(FAILED);
             }
             result => result?,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::lookahead::Lookahead;
 use super::watch::HoldWatch;
@@ -146,8 +146,11 @@ impl Lease {
         self.is_closed
     }
 
-    /// The time that the work has to stop, from now: less than was asked for if the hold ends sooner.
+    /// The time that the work has to stop, from now. That of a preemptible hold shrinks if the hold ends sooner.
     pub fn grace(&self) -> Duration {
+        if !self.is_preemptible {
+            return self.grace;
+        }
         let kill_at = self.expiry.kill_at.min(self.notice.unwrap_or(self.expiry).kill_at);
         self.grace.min(kill_at.saturating_duration_since(Instant::now()))
     }
@@ -191,8 +194,7 @@ impl Lease {
             () = next_change(&mut self.watch, &self.client, polled) => self.renew_at = Instant::now(),
             found = self.lookahead.new_conflict(&self.client, now_ms.unwrap_or(0)), if now_ms.is_some() => {
                 self.renewed_ms = None;
-                // A lookahead that fails is repeated after the next renewal.
-                self.undelivered = found.ok().flatten().map(|at_ms| LeaseEvent::Booked { at_ms });
+                self.undelivered = found.map(|at_ms| LeaseEvent::Booked { at_ms });
                 return Ok(());
             }
         }
@@ -203,26 +205,41 @@ impl Lease {
         let (client, hold_id, ttl_ms) = (&self.client, self.hold_id, self.ttl_ms);
         let sent_at = Instant::now();
         let outcome = Box::pin(client.with_new_id(|id| client.renew(id, hold_id, ttl_ms))).await;
-        // The holder may commit the hold, which then lives without renewals.
-        let mut is_committed = matches!(
-            outcome.as_ref().err().and_then(ClientError::reason),
-            Some(Reason::HoldClosed(closed)) if closed.state() == v1::HoldState::Committed
-        );
-        // A renewal does not say that it was clamped to a notice.
-        if is_committed || self.awaits_notice() {
-            let hold = Box::pin(client.get_hold(hold_id)).await?.hold.unwrap_or_default();
-            // A commit that closes leaves the same state, but no lines.
-            is_committed &= !hold.lines.is_empty();
-            if self.awaits_notice() && hold.notice_ends_at_ms > 0 {
-                self.notice = Some(self.deadline_at(hold.notice_ends_at_ms).await?);
-                self.undelivered = Some(LeaseEvent::Preempted { until_ms: hold.notice_ends_at_ms });
-            }
+        let renewal = match outcome {
+            Ok(renewed) => Ok(renewed.expires_at_ms.checked_sub(ttl_ms)),
+            Err(error) => match error.reason() {
+                // The holder may commit the hold, which then lives without renewals.
+                Some(Reason::HoldClosed(closed)) if closed.state() == v1::HoldState::Committed => {
+                    // A commit that closes leaves the same state, but no lines.
+                    if Box::pin(client.get_hold(hold_id)).await?.hold.unwrap_or_default().lines.is_empty() {
+                        return Err(error);
+                    }
+                    Ok(None)
+                }
+                Some(Reason::HoldClosed(_) | Reason::UnknownHold(_)) => return Err(error),
+                _ => Err(error),
+            },
+        };
+        let interval = self.ttl() / 5;
+        if renewal.is_ok() {
+            self.expiry = Deadline::new(sent_at, self.ttl(), self.ttl(), self.grace);
+            (self.problem, self.is_denied) = (None, false);
         }
-        if !is_committed {
-            self.renewed_ms = outcome?.expires_at_ms.checked_sub(ttl_ms).filter(|_| self.notice.is_none());
+        // A renewal does not say that it was clamped to a notice. It counts even if that read fails.
+        let is_informed = !self.awaits_notice()
+            || matches!(timeout(interval, Box::pin(self.read_notice())).await, Ok(Ok(())));
+        self.renewed_ms = renewal?.filter(|_| is_informed && self.notice.is_none());
+        self.renew_at = sent_at + if is_informed { interval } else { interval.min(MAX_RETRY_PAUSE) };
+        Ok(())
+    }
+
+    async fn read_notice(&mut self) -> Result<(), ClientError> {
+        let (client, hold_id) = (&self.client, self.hold_id);
+        let until_ms = Box::pin(client.get_hold(hold_id)).await?.hold.unwrap_or_default().notice_ends_at_ms;
+        if until_ms > 0 {
+            self.notice = Some(self.deadline_at(until_ms).await?);
+            self.undelivered = Some(LeaseEvent::Preempted { until_ms });
         }
-        self.expiry = Deadline::new(sent_at, self.ttl(), self.ttl(), self.grace);
-        (self.renew_at, self.problem, self.is_denied) = (sent_at + self.ttl() / 5, None, false);
         Ok(())
     }
 

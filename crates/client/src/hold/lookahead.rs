@@ -9,6 +9,8 @@ const HORIZON_MS: u64 = 366 * 86_400_000;
 const RESOLUTION_MS: u64 = 500;
 /// Two results that differ by less are the same booking, seen with another latency.
 const TOLERANCE_MS: u64 = 10_000;
+/// So many refusals in a row end the search for good. A single one may be a token that was being replaced.
+const MAX_REFUSALS: u8 = 3;
 
 #[derive(Debug)]
 pub(super) struct Lookahead {
@@ -18,21 +20,28 @@ pub(super) struct Lookahead {
     horizon_ms: u64,
     /// The last result, in log time.
     known_ms: Option<u64>,
+    refusals: u8,
 }
 
 impl Lookahead {
     pub(super) fn new(hold_id: u64, lines: &[v1::Line]) -> Self {
         let resources =
             lines.iter().map(|line| line.resource.clone()).filter(|name| name != "cost_usd").collect();
-        Self { hold_id, resources, horizon_ms: HORIZON_MS, known_ms: None }
+        Self { hold_id, resources, horizon_ms: HORIZON_MS, known_ms: None, refusals: 0 }
     }
 
-    /// The time, unless it was returned before. `now_ms` is log time. Cancel-safe.
-    pub(super) async fn new_conflict(
-        &mut self,
-        client: &Client,
-        now_ms: u64,
-    ) -> Result<Option<u64>, ClientError> {
+    /// The time, unless it was returned before or the search fails. `now_ms` is log time. Cancel-safe.
+    pub(super) async fn new_conflict(&mut self, client: &Client, now_ms: u64) -> Option<u64> {
+        if self.refusals >= MAX_REFUSALS {
+            return None;
+        }
+        let found = self.search(client, now_ms).await;
+        self.refusals =
+            if matches!(found, Err(ClientError::Rejected { .. })) { self.refusals + 1 } else { 0 };
+        found.ok().flatten()
+    }
+
+    async fn search(&mut self, client: &Client, now_ms: u64) -> Result<Option<u64>, ClientError> {
         if !self.is_booked_within(client, HORIZON_MS).await? {
             self.known_ms = None;
             return Ok(None);

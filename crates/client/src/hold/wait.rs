@@ -23,51 +23,99 @@ pub enum WaitOutcome {
     TimedOut,
     /// Somebody released it.
     Cancelled,
+    /// The hold is closed, in this state. It may have been granted before that.
+    Ended(v1::HoldState),
 }
 
 impl Client {
-    /// Waits until a reservation with `wait_ms` has left the queue. A `response` that is a grant is returned at once.
+    /// Waits until a reservation with `wait_ms` has left the queue. A `response` that is a new grant is returned at once.
     ///
     /// It needs the permission `settle`. Dropping the future keeps the place: [`Client::release`] gives it up.
     ///
     /// # Errors
     ///
-    /// [`ClientError::Rejected`] when the request has become invalid or forbidden. [`ClientError::Unavailable`] when an
-    /// outage outlasts `wait_ms`: the hold may have been granted, and another call tells.
+    /// [`ClientError::Rejected`] when the request has become invalid or forbidden. If the hold cannot be read, as when
+    /// an outage outlasts `wait_ms`, it is cancelled, and the error is that of the read. [`ClientError::Unknown`] if
+    /// it may still wait or have been granted.
     pub async fn wait_for_grant(
         &self,
         request: &v1::ReserveRequest,
         response: &v1::ReserveResponse,
     ) -> Result<WaitOutcome, ClientError> {
+        let mut grant = None;
         if response.outcome() != v1::Outcome::Waiting {
-            return Ok(WaitOutcome::Granted(Box::new(response.clone())));
+            let outcome = WaitOutcome::Granted(Box::new(response.clone()));
+            if !response.replayed || request.wait_ms.is_none() {
+                return Ok(outcome);
+            }
+            grant = Some(outcome);
         }
         let (started, wait) = (Instant::now(), Duration::from_millis(request.wait_ms()));
         let (client, mut watch) = (self.reading(Read::Linearizable), HoldWatch::new(self, request, response));
-        loop {
-            let pause = wait.saturating_sub(started.elapsed()).clamp(POLL, RESYNC);
-            if let Ok(Some(outcome)) = timeout(pause, watch.find(|event| outcome_of(event, response))).await {
-                return outcome;
-            }
-            let hold = match Box::pin(client.get_hold(response.hold_id)).await {
-                Err(ClientError::Unavailable { .. }) if started.elapsed() < wait => continue,
-                read => read?.hold.unwrap_or_default(),
-            };
-            let outcome = match hold.state() {
-                v1::HoldState::Waiting => continue,
-                v1::HoldState::Held | v1::HoldState::Committed => {
-                    granted(response, hold.revision, hold.expires_at_ms, Vec::new())
+        let mut left_queue: Option<v1::Hold> = None;
+        let hold = loop {
+            let left = if left_queue.is_some() { POLL } else { wait.saturating_sub(started.elapsed()) };
+            if grant.is_none() {
+                let found = watch.find(|event| outcome_of(event, response));
+                match timeout(left.clamp(POLL, RESYNC), found).await {
+                    Ok(Some(Ok(outcome @ WaitOutcome::Granted(_)))) => grant = Some(outcome),
+                    Ok(Some(outcome)) => return outcome,
+                    Ok(None) | Err(_) => {}
                 }
-                v1::HoldState::Expired => WaitOutcome::TimedOut,
-                v1::HoldState::Released | v1::HoldState::Unspecified => WaitOutcome::Cancelled,
-            };
-            if !watch.is_open {
-                return Ok(outcome);
             }
-            // Only the event has the warnings of a grant, or a rejection.
-            let exact = timeout(POLL, watch.find(|event| outcome_of(event, response))).await;
-            return exact.ok().flatten().unwrap_or(Ok(outcome));
+            if let Some(hold) = left_queue.take() {
+                break hold;
+            }
+            // A grant is read too: after a replay or an outage, its hold may be gone.
+            let hold = match Box::pin(client.get_hold(response.hold_id)).await {
+                Ok(read) => read.hold.unwrap_or_default(),
+                Err(ClientError::Unavailable { .. }) if started.elapsed() < wait => continue,
+                Err(error) => return Err(Box::pin(self.abandon_wait(request, response, error)).await),
+            };
+            match hold.state() {
+                v1::HoldState::Waiting => {}
+                // Only the event has the warnings of a grant, or a rejection.
+                _ if watch.is_open => left_queue = Some(hold),
+                _ => break hold,
+            }
+        };
+        match hold.state() {
+            state @ (v1::HoldState::Expired | v1::HoldState::Released) => Ok(WaitOutcome::Ended(state)),
+            v1::HoldState::Committed if hold.lines.is_empty() && !request.commit => {
+                Ok(WaitOutcome::Ended(v1::HoldState::Committed))
+            }
+            v1::HoldState::Held | v1::HoldState::Committed => {
+                Ok(grant.unwrap_or_else(|| granted(response, hold.revision, hold.expires_at_ms, Vec::new())))
+            }
+            v1::HoldState::Waiting | v1::HoldState::Unspecified => {
+                let error = ClientError::Unavailable { last: "the answer has no known state".to_owned() };
+                Err(Box::pin(self.abandon_wait(request, response, error)).await)
+            }
         }
+    }
+
+    /// Cancels a waiter that cannot be followed. Returns `error` only if nothing is left of the request.
+    async fn abandon_wait(
+        &self,
+        request: &v1::ReserveRequest,
+        response: &v1::ReserveResponse,
+        error: ClientError,
+    ) -> ClientError {
+        let hold_id = response.hold_id;
+        // The hold of a replay may be in use by the first caller.
+        if !response.replayed {
+            let release = v1::ReleaseRequest { hold_id, ..Default::default() };
+            let is_gone = match Box::pin(self.with_new_id(|id| self.release(id, release.clone()))).await {
+                Ok(_) => true,
+                Err(refusal) => matches!(refusal.reason(), Some(Reason::HoldClosed(_))),
+            };
+            // A release does not take back the budget that a committed grant has spent.
+            if is_gone && !request.commit {
+                return error;
+            }
+        }
+        let last = format!("hold {hold_id} may still wait or be granted, and cannot be read: {error}");
+        ClientError::Unknown { request_id: None, last }
     }
 }
 

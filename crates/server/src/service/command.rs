@@ -130,6 +130,9 @@ impl Service {
         if done.replayed && has_charge {
             Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller.deadline)).await;
         }
+        if !done.replayed && matches!(done.grant.what, Granted::Waiting { .. }) {
+            Box::pin(self.advise_waiter(&mut done.grant, done.revision, caller.deadline)).await;
+        }
         done.name_warnings = self.name_warnings(names, done.revision, caller.deadline).await;
         Ok(done)
     }
@@ -198,7 +201,8 @@ impl Service {
             // A repeat under a key would get its first outcome, and KEY_REUSED has the revision of that.
             let before = revision.min(before);
             match verdict {
-                Ok(grant) => {
+                Ok(mut grant) => {
+                    queue::warn_of_short_wait(state, &mut grant);
                     let mut preview = preview(state, &caller.session.rights, applied, &request.command, id);
                     if let Granted::Waiting { hold, .. } = grant.what {
                         preview.displaced =

@@ -1,18 +1,25 @@
 //! Reads of waiters and of their victims.
 
+use std::time::Duration;
+
 use quorate_codec::view;
 use quorate_ledger::access::{Rights, permission_denied};
 use quorate_ledger::hold::HoldLine;
+use quorate_ledger::notes::Note;
 use quorate_ledger::sharing::Waiter;
-use quorate_ledger::{HoldId, Rejection, ScopeId, State};
+use quorate_ledger::{Grant, Granted, HoldId, Rejection, Revision, ScopeId, State};
+use quorate_node::Read;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
+use tokio::time::Instant;
 
 use super::access::{READS_HOLD, Sight};
 use super::query::visible_hold;
 use super::{Caller, Failure, Service, page, size, usage};
 
 const MAX_VICTIM_BYTES: usize = 1 << 20;
+/// The longest wait for this replica to apply a new waiter.
+const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// The waiters of a tree with their positions. Counting unseen ones would tell a tenant the demand of others.
 fn ranked<'a>(state: &'a State, sight: &Sight, scope: ScopeId) -> impl Iterator<Item = (u64, &'a Waiter)> {
@@ -62,6 +69,18 @@ fn evicted(victim: &v1::Preempted) -> v1::Hold {
     }
 }
 
+/// Warns a claimant whose deadline precedes the end of a victim's notice. The note tells nothing of the victim.
+pub(super) fn warn_of_short_wait(state: &State, grant: &mut Grant) {
+    let Granted::Waiting { hold, deadline, .. } = grant.what else { return };
+    let mut victims = state.victims_of(hold).filter_map(|victim| state.hold(victim));
+    if victims.any(|victim| view::hold(state, victim).notice_ends_at_ms >= deadline) {
+        let text = "the wait ends before the notice of a hold that it preempts; that hold ends anyway, so wait longer";
+        let mut notes = grant.notes().to_vec();
+        notes.push(Note { scope: None, text: text.to_owned() });
+        *grant = grant.clone().with_notes(notes);
+    }
+}
+
 fn not_waiting(state: &State, id: HoldId) -> Rejection {
     let fate = match (state.hold(id), state.closing(id)) {
         (Some(_), _) => "is granted",
@@ -73,6 +92,14 @@ fn not_waiting(state: &State, id: HoldId) -> Rejection {
 }
 
 impl Service {
+    /// The request is queued in any case, so its answer must not miss the deadline for a note.
+    pub(super) async fn advise_waiter(&self, grant: &mut Grant, revision: Revision, deadline: Instant) {
+        let now = Instant::now();
+        let until = now + MAX_WAIT.min(deadline.saturating_duration_since(now) / 4);
+        drop(self.node.reach(Read::AtLeast(revision), until).await);
+        warn_of_short_wait(&self.node.state(), grant);
+    }
+
     pub(super) async fn list_queue(
         &self,
         caller: &Caller,
