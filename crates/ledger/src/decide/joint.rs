@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::charge::{Admission, Admitted, Change};
-use super::{Context, Rejection, State, bill, booked, booking, charge, overflow, shared};
+use super::{Context, Rejection, State, bill, booked, booking, charge, firm, overflow, shared};
 use crate::booking::Booking;
 use crate::hold::{Hold, HoldLine, Tags};
 use crate::itemization::ItemizedCost;
@@ -73,7 +73,8 @@ pub(super) fn admit(
 ) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
     let state = cx.state;
     let is_pooled = step.after.iter().any(|line| state.is_pooled((line.scope, line.resource)));
-    if !state.has_prices_or_bookings() && !is_pooled && step.reversal.is_none() {
+    let may_cost = state.has_prices_or_bookings() || step.reversal.is_some();
+    if !may_cost && !is_pooled {
         let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
         return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));
     }
@@ -81,12 +82,15 @@ pub(super) fn admit(
         booking::check_left(cx, booking, &step)?;
     }
     let is_refusable = admission.is_checked && !step.is_actual;
-    let bill = bill::of(cx, &step, admission)?;
+    let bill = if may_cost { bill::of(cx, &step, admission)? } else { None };
     if is_refusable && !state.price_lists.is_empty() {
         super::price::check_priced(cx, &step, bill.as_ref().map(|bill| &bill.costing.0))?;
     }
     let mut intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
     if is_pooled && admission.metering.takes_tokens {
+        if intrusions.is_empty() && !state.timelines.is_empty() {
+            intrusions = firm::unlent(cx, firm::jumps_of(cx, &step), step.before, false);
+        }
         intrusions.extend(shared::intrusions(cx, &step));
     }
     let mut cost = None;

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use super::joint::Step;
-use super::{Context, booked, reserve, shared};
-use crate::booking::timeline::{Jump, Place};
+use super::{Context, booked, firm, reserve, shared};
+use crate::booking::timeline::Place;
 use crate::hold::HoldLine;
 use crate::sharing::load::{Demand, Loads, View};
 use crate::sharing::store::{FIRST_VICTIM, VictimOrder};
 use crate::sharing::{Earmark, Waiter};
-use crate::{Hold, HoldId, LogTime, ScopeId};
+use crate::{Hold, HoldId, LogTime, ScopeId, State};
 
 /// Most holds that one search removes.
 const MAX_CANDIDATES: usize = 1024;
@@ -41,7 +41,7 @@ struct Search<'a> {
     /// Projected, with the waiter and without the victims.
     loads: Loads<'a>,
     /// The waiter's, if a booking blocks it.
-    jumps: Vec<Jump>,
+    step: Option<Step<'a>>,
     victims: Vec<(Candidate, &'a Hold)>,
     examined: usize,
 }
@@ -54,16 +54,21 @@ fn ceilings(cx: Context<'_>, demand: &Demand) -> Vec<(Place, i128)> {
         .collect()
 }
 
-fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)]) -> bool {
-    ceilings
-        .iter()
-        .any(|(place, _)| cx.state.load_at(*place, View::Projected) < cx.state.load_at(*place, View::Claimed))
+/// Whether the end of victims lowers a load. Within an unlent guarantee that may show only with a further demand.
+fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)], further: &Demand) -> bool {
+    let [claimed, projected] =
+        [View::Claimed, View::Projected].map(|view| Loads::new(cx.state, view).with(further, 1));
+    ceilings.iter().any(|(place, _)| projected.at(*place) < claimed.at(*place))
+}
+
+fn is_outside(state: &State, place: Place, anchors: &[Place]) -> bool {
+    anchors.iter().all(|anchor| anchor.1 != place.1 || !state.is_within(place.0, anchor.0))
 }
 
 /// Whether the victims of others will make the room of a claimant.
 pub(crate) fn is_room_coming(cx: Context<'_>, claimant: &Waiter) -> bool {
     let ceilings = ceilings(cx, &cx.state.demand(&claimant.lines));
-    has_notices(cx, &ceilings)
+    has_notices(cx, &ceilings, &Demand::new())
         && ceilings.iter().all(|(place, ceiling)| cx.state.load_at(*place, View::Projected) <= *ceiling)
 }
 
@@ -76,14 +81,14 @@ pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Opti
         ceilings: ceilings(cx, &demand),
         loads: Loads::new(cx.state, View::Projected).with(&demand, 1),
         demand,
-        jumps: if is_booked { jumps_of(cx, waiter) } else { Vec::new() },
+        step: is_booked.then(|| step_of(cx, waiter)),
         victims: Vec::new(),
         examined: 0,
     };
     (search.run(), search.examined)
 }
 
-fn jumps_of(cx: Context<'_>, Waiter { lines, terms, .. }: &Waiter) -> Vec<Jump> {
+fn step_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Step<'a> {
     let quotas = |&HoldLine { scope, resource, .. }| {
         cx.state.path_up(scope).filter_map(move |above| Some((above, resource, above.quota(resource)?)))
     };
@@ -91,7 +96,7 @@ fn jumps_of(cx: Context<'_>, Waiter { lines, terms, .. }: &Waiter) -> Vec<Jump> 
     let expires_at = reserve::expiry(cx, lines.iter().flat_map(quotas), terms.ttl_ms)
         .unwrap_or_default()
         .filter(|_| !terms.commit);
-    booked::jumps_of(cx.state, &Step { after: lines, expires_at, ..Step::new(Vec::new()) })
+    Step { after: lines, expires_at, ..Step::new(Vec::new()) }
 }
 
 impl<'a> Search<'a> {
@@ -99,7 +104,7 @@ impl<'a> Search<'a> {
         let state = self.cx.state;
         let anchors = shared::anchors(state, &self.demand, Some(self.waiter));
         let mut short = self.short();
-        if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings)) {
+        if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings, &self.demand)) {
             return None;
         }
         let mut next = anchors.as_ref().map(|anchors| self.borrowers(anchors, &short)).unwrap_or_default();
@@ -155,14 +160,14 @@ impl<'a> Search<'a> {
     }
 
     /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
-    fn is_rest_borrowed(&self, anchors: &[ScopeId], short: &[Place]) -> bool {
+    fn is_rest_borrowed(&self, anchors: &[Place], short: &[Place]) -> bool {
         let state = self.cx.state;
-        self.jumps.is_empty()
+        self.step.is_none()
             && self.victims.last().is_some_and(|(candidate, _)| !candidate.is_own)
             && self.ceilings.iter().filter(|(place, _)| short.contains(place)).all(|&(place, ceiling)| {
                 state.is_shared(place)
                     && state.load_at(place, View::Firm) <= ceiling
-                    && anchors.iter().all(|anchor| !state.is_within(place.0, *anchor))
+                    && is_outside(state, place, anchors)
             })
     }
 
@@ -189,11 +194,21 @@ impl<'a> Search<'a> {
             };
             short.extend(self.demand.iter().map(|(place, _)| *place).filter(borrows_more));
         }
-        if !self.jumps.is_empty() {
-            let freed = self.victims.iter().flat_map(|(_, hold)| {
-                booked::jumps_of(state, &Step { before: Some(hold), ..Step::new(Vec::new()) })
-            });
-            let intrusions = booked::intrusions(self.cx, freed.chain(self.jumps.iter().copied()).collect());
+        if let Some(step) = &self.step {
+            let freed: Vec<_> = self
+                .victims
+                .iter()
+                .map(|(_, hold)| Step { before: Some(hold), ..Step::new(Vec::new()) })
+                .collect();
+            let steps = || freed.iter().chain([step]);
+            let mut intrusions =
+                booked::intrusions(self.cx, steps().flat_map(|step| booked::jumps_of(state, step)).collect());
+            intrusions.extend(firm::unlent(
+                self.cx,
+                steps().flat_map(|step| firm::jumps_of(self.cx, step)).collect(),
+                None,
+                false,
+            ));
             short.extend(intrusions.iter().map(|overrun| (overrun.scope, overrun.resource)));
         }
         short
@@ -216,15 +231,19 @@ impl<'a> Search<'a> {
     }
 
     /// The first candidate of each borrowing scope outside the anchors.
-    fn borrowers(&mut self, anchors: &[ScopeId], short: &[Place]) -> BTreeSet<Candidate> {
+    fn borrowers(&mut self, anchors: &[Place], short: &[Place]) -> BTreeSet<Candidate> {
         let state = self.cx.state;
         let own = state.spread(&self.demand);
         let is_contested = |place: &Place| {
             state.is_shared(*place)
                 && short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
         };
-        let is_outside = |place: &Place| anchors.iter().all(|anchor| !state.is_within(place.0, *anchor));
-        let mut places: Vec<Place> = own.keys().copied().filter(is_contested).filter(is_outside).collect();
+        let mut places: Vec<Place> = own
+            .keys()
+            .copied()
+            .filter(is_contested)
+            .filter(|place| is_outside(state, *place, anchors))
+            .collect();
         let mut found = BTreeSet::new();
         // Depth first, so that a search that meets its bound has reached some holds.
         while let Some(place) = places.pop().filter(|_| self.examined < MAX_BORROWERS) {

@@ -30,7 +30,7 @@ pub(crate) enum Awaits {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pool {
     pub(super) preemptible: BTreeMap<HoldId, Preemptible>,
-    pub(super) waiters: BTreeMap<HoldId, Arc<Waiter>>,
+    pub(crate) waiters: BTreeMap<HoldId, Arc<Waiter>>,
     pub(super) progress: BTreeMap<ScopeId, Progress>,
     pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
     pub(crate) loads: BTreeMap<Place, LoadNode>,
@@ -372,8 +372,9 @@ impl State {
 
     fn drop_waiter(&mut self, id: HoldId) {
         let root = self.root_of(self.pool.waiters[&id].home());
-        self.drop_pool_row(PoolKey::Waiter(id));
-        if !self.is_awaited(root) {
+        self.mark(RowKey::Pool(PoolKey::Waiter(id)));
+        self.set_pool_row(PoolKey::Waiter(id), None);
+        if self.pool.progress.contains_key(&root) && !self.is_awaited(root) {
             self.drop_pool_row(PoolKey::Progress(root));
         }
     }
@@ -386,7 +387,7 @@ impl State {
     /// The last step of folding any event.
     #[inline]
     pub(crate) fn note_for_pool(&mut self, event: &Event) {
-        if self.pool.is_active() {
+        if self.pool.is_active() && !self.is_outside_pools(event) {
             event
                 .touched
                 .iter()
@@ -396,6 +397,16 @@ impl State {
             }
         }
         self.refresh_pool();
+    }
+
+    /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
+    fn is_outside_pools(&self, event: &Event) -> bool {
+        matches!(
+            event.body.plain(),
+            Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_)
+        ) && event.touched.first().map(|touched| self.root_of(touched.scope)).is_some_and(|root| {
+            !self.pool.queues.contains_key(&root) && self.pool.resources_at(root).next().is_none()
+        })
     }
 
     /// Notes the trees in which an event may let a waiter proceed.
