@@ -40,8 +40,8 @@ struct Search<'a> {
     ceilings: Vec<(Place, i128)>,
     /// Projected, with the waiter and without the victims.
     loads: Loads<'a>,
-    /// The waiter's, if a booking blocks it.
-    step: Option<Step<'a>>,
+    /// The projected changes over time, if a booking may block the waiter.
+    steps: Vec<Step<'a>>,
     victims: Vec<(Candidate, &'a Hold)>,
     examined: usize,
 }
@@ -81,14 +81,31 @@ pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Opti
         ceilings: ceilings(cx, &demand),
         loads: Loads::new(cx.state, View::Projected).with(&demand, 1),
         demand,
-        step: is_booked.then(|| step_of(cx, waiter)),
+        steps: projected_steps(cx, waiter, is_booked),
         victims: Vec::new(),
         examined: 0,
     };
     (search.run(), search.examined)
 }
 
-fn step_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Step<'a> {
+/// The room beside a booking must suffice for the waiter and all claimants, or they would take it from each other.
+fn projected_steps<'a>(cx: Context<'a>, waiter: &'a Waiter, is_booked: bool) -> Vec<Step<'a>> {
+    let (state, root) = (cx.state, cx.state.root_of(waiter.home()));
+    let has_bookings = waiter.lines.iter().any(|line| state.timelines.contains_key(&(root, line.resource)));
+    if !has_bookings || !is_booked && state.pool.claimants(root).next().is_none() {
+        return Vec::new();
+    }
+    let others = state.pool.claimants(root).take(MAX_CANDIDATES).flat_map(|other| {
+        state.victims_of(other.id).filter_map(|id| state.hold(id)).map(end_of).chain([grant_of(cx, other)])
+    });
+    others.chain([grant_of(cx, waiter)]).collect()
+}
+
+fn end_of(hold: &Hold) -> Step<'_> {
+    Step { before: Some(hold), ..Step::new(Vec::new()) }
+}
+
+fn grant_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Step<'a> {
     let quotas = |&HoldLine { scope, resource, .. }| {
         cx.state.path_up(scope).filter_map(move |above| Some((above, resource, above.quota(resource)?)))
     };
@@ -162,7 +179,7 @@ impl<'a> Search<'a> {
     /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
     fn is_rest_borrowed(&self, anchors: &[Place], short: &[Place]) -> bool {
         let state = self.cx.state;
-        self.step.is_none()
+        self.steps.is_empty()
             && self.victims.last().is_some_and(|(candidate, _)| !candidate.is_own)
             && self.ceilings.iter().filter(|(place, _)| short.contains(place)).all(|&(place, ceiling)| {
                 state.is_shared(place)
@@ -194,13 +211,9 @@ impl<'a> Search<'a> {
             };
             short.extend(self.demand.iter().map(|(place, _)| *place).filter(borrows_more));
         }
-        if let Some(step) = &self.step {
-            let freed: Vec<_> = self
-                .victims
-                .iter()
-                .map(|(_, hold)| Step { before: Some(hold), ..Step::new(Vec::new()) })
-                .collect();
-            let steps = || freed.iter().chain([step]);
+        if !self.steps.is_empty() {
+            let freed: Vec<_> = self.victims.iter().map(|(_, hold)| end_of(hold)).collect();
+            let (steps, own) = (|| freed.iter().chain(&self.steps), state.spread(&self.demand));
             let mut intrusions =
                 booked::intrusions(self.cx, steps().flat_map(|step| booked::jumps_of(state, step)).collect());
             intrusions.extend(firm::unlent(
@@ -209,7 +222,12 @@ impl<'a> Search<'a> {
                 None,
                 false,
             ));
-            short.extend(intrusions.iter().map(|overrun| (overrun.scope, overrun.resource)));
+            short.extend(
+                intrusions
+                    .iter()
+                    .map(|overrun| (overrun.scope, overrun.resource))
+                    .filter(|place| own.contains_key(place)),
+            );
         }
         short
     }
@@ -270,6 +288,9 @@ impl<'a> Search<'a> {
         let growing = self.ceilings.iter().filter(|(place, _)| own.change(*place) > 0);
         let mut rooms: Vec<_> = growing.map(|(place, ceiling)| (*place, ceiling - own.at(*place))).collect();
         let mut others = state.pool.claimants(state.root_of(self.waiter.home()));
+        if !self.steps.is_empty() && others.next().is_some() {
+            return false;
+        }
         let most = self.examined + MAX_CANDIDATES;
         while self.examined < most && rooms.iter().all(|(_, room)| *room >= 0) {
             let Some(other) = others.next().filter(|_| !rooms.is_empty()) else { return true };

@@ -40,7 +40,7 @@ pub(crate) struct Pool {
     pub(crate) candidates: BTreeSet<(Place, VictimOrder)>,
     /// By claimant.
     pub(super) victims: BTreeSet<(HoldId, HoldId)>,
-    /// The running notices, by root.
+    /// The notices of live victims, by root.
     notices: BTreeSet<(ScopeId, Revision)>,
     claims: BTreeSet<(ScopeId, Awaits, Revision, HoldId)>,
     pub(super) heads: BTreeMap<ScopeId, HoldId>,
@@ -176,7 +176,7 @@ impl State {
             PoolRow::Preemptible(id, terms) => {
                 self.index_preemptible(*id, is_in);
                 let Some(notice) = terms.notice else { return };
-                toggle(&mut self.pool.notices, (notice.root, notice.revision), is_in && !notice.is_overdue);
+                toggle(&mut self.pool.notices, (notice.root, notice.revision), is_in);
                 self.index_claim(notice.claimant, false);
                 toggle(&mut self.pool.victims, (notice.claimant, *id), is_in);
                 self.index_claim(notice.claimant, true);

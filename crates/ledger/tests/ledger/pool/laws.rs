@@ -202,7 +202,9 @@ impl Laws {
             let head =
                 model.sums(model.waiters.iter().filter(|other| other.earmark.is_some() && other.id != id));
             let (loads, firm) = (model.projected(waiter, &[]), model.firm_loads(Some(waiter)));
-            let is_guaranteed = waiter.lines.iter().all(|&(place, _)| {
+            let has_line =
+                |place: &usize| waiter.lines.iter().any(|line| model.scope(line.0) == model.scope(*place));
+            let is_guaranteed = model.paths(waiter).filter(has_line).all(|place| {
                 let node = &model.nodes[place];
                 node.parent.is_some()
                     && node.is_enforced

@@ -128,7 +128,7 @@ impl Model {
         job.lines.iter().flat_map(|line| self.path(line.0))
     }
 
-    fn scope(&self, place: Place) -> ScopeId {
+    pub fn scope(&self, place: Place) -> ScopeId {
         self.nodes[place].key.unwrap().0
     }
 

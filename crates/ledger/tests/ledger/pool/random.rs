@@ -336,6 +336,12 @@ fn the_laws_hold_in_random_trees() {
     check_trees(3_000);
 }
 
+/// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines.
+#[test]
+fn the_laws_hold_in_rare_trees() {
+    search([9376, 8390, 3056].into_iter());
+}
+
 #[test]
 #[ignore = "takes minutes"]
 fn the_laws_hold_in_100_000_random_trees() {
