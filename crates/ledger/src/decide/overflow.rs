@@ -36,6 +36,19 @@ pub(super) struct Exposure(BTreeMap<CostKey, (i128, i128)>);
 impl Exposure {
     pub(super) fn of_hold(tariff: Tariff<'_>, hold: &Hold, now: LogTime) -> Self {
         Self::of(tariff, &hold.lines, hold.expires_at, now)
+            .at_least(tariff.state, tariff.state.billing(hold.id))
+    }
+
+    /// An estimate at a price by label can exceed the plain price, to which it falls back when that price ends.
+    fn at_least(mut self, state: &State, billing: Option<&Billing>) -> Self {
+        let lines = billing.into_iter().flat_map(|billing| &billing.lines);
+        for line in lines.filter(|line| {
+            state.resource(line.key.priced).kind == ResourceKind::Budget && line.hourly.is_zero()
+        }) {
+            let (units, _) = self.0.entry(line.key).or_default();
+            *units = line.held.units().max(*units);
+        }
+        self
     }
 
     fn of(tariff: Tariff<'_>, lines: &[HoldLine], expires_at: Option<NonZeroU64>, now: LogTime) -> Self {
@@ -127,14 +140,25 @@ pub(super) fn check_step(
         |line: &HoldLine| tariff.next_change(line.scope, line.resource, cx.now.saturating_add(1)).is_none();
     let is_cheap =
         |billing: &Billing| billing.lines.iter().all(|line| is_small(line.held) && is_small(line.hourly));
+    // A price by label hides the plain one from the billing.
+    let is_plainly_cheap = |line: &HoldLine| {
+        cx.state.price_lists.is_empty()
+            || tariff
+                .flows(line.scope, line.resource, line.held, cx.now)
+                .iter()
+                .all(|flow| u64::try_from(flow.units).is_ok())
+    };
     if cx.state.width() == Width::Narrow
         || billing.is_none_or(is_cheap)
-            && step.after.iter().all(|line| is_small(line.live()) && is_steady(line))
+            && step
+                .after
+                .iter()
+                .all(|line| is_small(line.live()) && is_steady(line) && is_plainly_cheap(line))
     {
         return Ok(());
     }
     let before = step.before.map(|hold| Exposure::of_hold(tariff, hold, cx.now));
-    let after = Exposure::of(tariff, step.after, step.expires_at, cx.now);
+    let after = Exposure::of(tariff, step.after, step.expires_at, cx.now).at_least(cx.state, billing);
     let mut growth = Growth::default();
     if grows {
         growth.add(tariff, before.as_ref(), &after);
