@@ -60,7 +60,7 @@ impl Laws {
             Body::Resized { .. } => self.check_growth(event)?,
             Body::Queue(queue) => self.check_change(queue, event.time)?,
             Body::ScopeMoved { scope, .. } => {
-                self.count("a move of waiters", self.state.queue_depth(*scope) > 0)
+                self.count("a move of waiters", self.state.queue_depth(*scope) > 0);
             }
             _ => {}
         }

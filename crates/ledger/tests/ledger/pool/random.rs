@@ -321,12 +321,15 @@ fn check_trees(usual: u64) {
     let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let (first, trees) =
         (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
-    let threads: [_; THREADS] = std::array::from_fn(|thread| {
-        let bound = |thread: usize| first + trees * thread as u64 / THREADS as u64;
-        let seeds = bound(thread)..bound(thread + 1);
-        std::thread::spawn(|| search(seeds))
+    let tallies = std::thread::scope(|scope| {
+        let threads: [_; THREADS] = std::array::from_fn(|thread| {
+            let bound = |thread: usize| first + trees * thread as u64 / THREADS as u64;
+            let seeds = bound(thread)..bound(thread + 1);
+            scope.spawn(|| search(seeds))
+        });
+        threads.map(|thread| thread.join().unwrap())
     });
-    for tally in threads.map(|thread| thread.join().unwrap()) {
+    for tally in tallies {
         assert!(trees < usual || tally.len() == 10 && tally.values().all(|count| *count > 0), "{tally:?}");
     }
 }

@@ -26,7 +26,7 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
             output = automation::explain(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?);
         }
         "queue" => {
-            output = sharing::queue(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?)
+            output = sharing::queue(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?);
         }
         "pool" => {
             let scope = state.scope_at(&arguments.path(1)?).ok_or("no such scope")?;
