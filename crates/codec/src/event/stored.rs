@@ -144,7 +144,7 @@ impl<'a> Gist<'a> {
     /// The grant of a waiter is a change: its `queued` event made the id.
     fn reserved(&self, body: &'a [u8]) -> Result<Happened<'a>, Corrupt> {
         let (mut hold, mut has_waited) = (0, false);
-        let mut origin = Origin { actor: self.actor, ..Origin::default() };
+        let mut origin = Origin::default();
         let mut fields = Fields::new(WHAT, body);
         while let Some(field) = fields.next()? {
             match field {
@@ -156,7 +156,11 @@ impl<'a> Gist<'a> {
                 _ => {}
             }
         }
-        Ok(if has_waited { Happened::Changed(hold, origin) } else { Happened::Reserved(origin) })
+        Ok(if has_waited {
+            Happened::Changed(hold, origin)
+        } else {
+            Happened::Reserved(Origin { actor: self.actor, ..origin })
+        })
     }
 
     /// What was decided.
