@@ -124,8 +124,9 @@ pub fn omit_rule_quotas(state: &State, scope: &Scope, planned: &mut PlannedScope
             || !is_pending
                 && (!is_as_given()
                     || exceeds_limit_above(state, scope, id)
-// Rules act after a plan, whose guarantees need the one above them.
-|| state.load_at((scope.id, id), View::Promised) > 0 && has_planned_guarantee_below(state, scope, id)
+                    // Rules act after a plan, whose guarantees need the one above them.
+                    || state.load_at((scope.id, id), View::Promised) > 0
+                        && has_planned_guarantee_below(state, scope, id)
                     || is_oversubscribed(state, scope, id))
     });
 }

@@ -49,6 +49,7 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     });
     firm::check_booking(cx, jumps.collect())?;
     let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
+    firm::check_window_limit(cx, &demand, windows.len())?;
     super::shared::check_earmarks(cx, &demand, &windows)?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })

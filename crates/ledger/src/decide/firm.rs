@@ -20,6 +20,9 @@ use crate::{Amount, Hold, LogTime, Quota, Revision};
 /// Holds beyond so many deadlines count as lasting.
 const MAX_EXPIRIES: usize = 16_384;
 
+/// Bounds the work of a firm request, which sweeps the booked windows of its pool.
+const MAX_BOOKED_WINDOWS: usize = 16_384;
+
 /// The bound on the firm load of a place with guarantees below it.
 pub(super) fn ceiling(state: &State, place: Place) -> Option<i128> {
     let quota = state.quota_at(place).filter(|_| state.load_at(place, View::Promised) > 0)?;
@@ -92,6 +95,24 @@ pub(super) fn unlent(
     intrusions(cx, &Loads::new(state, View::Current), jumps, hold, |place, time| {
         is_booking || state.timelines.get(&place).is_some_and(|timeline| timeline.booked.at(time) > 0)
     })
+}
+
+pub(super) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usize) -> Result<(), Rejection> {
+    let state = cx.state;
+    let mut added = BTreeMap::<Place, usize>::new();
+    for ((scope, resource), _) in demand.iter().filter(|(place, _)| state.is_shared(*place)) {
+        *added.entry((state.root_of(*scope), *resource)).or_default() += windows;
+    }
+    let booked = |top: &Place| -> usize {
+        let lines = state.timelines.get(top).into_iter().flat_map(|timeline| &timeline.lines);
+        lines.map(|(id, lines)| state.bookings[id].windows.len() * lines.unsigned_abs()).sum()
+    };
+    if added.iter().all(|(top, added)| booked(top) + added <= MAX_BOOKED_WINDOWS) {
+        return Ok(());
+    }
+    let problem =
+        format!("a pool with guarantees takes {MAX_BOOKED_WINDOWS} booked windows; book fewer repeats");
+    Err(super::precondition_failed("TOO_MANY_BOOKINGS", vec![problem]))
 }
 
 pub(super) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {

@@ -185,3 +185,12 @@ fn borrowing_converges_to_the_weights() {
         }
     }
 }
+
+#[test]
+fn the_booked_windows_of_a_pool_are_bounded() {
+    let mut ledger = pool(200, &["guarantee=100"]);
+    ledger.repeat(64, "book acme/a@gpu=1 end_in=1h repeat=daily count=256");
+    let outcomes = ledger.decide(vec![ledger.command("book acme/a@gpu=1 end_in=1h")]);
+    let verdict = format!("{:?}", outcomes[0].verdict);
+    assert!(verdict.contains("TOO_MANY_BOOKINGS"), "{verdict}");
+}
