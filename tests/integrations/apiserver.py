@@ -1,4 +1,4 @@
-"""A real kube-apiserver with RBAC, and its etcd, on loopback. There is no kubelet, scheduler or controller manager."""
+"""A real kube-apiserver with RBAC, and its etcd, on loopback. control_plane.py adds the other components."""
 
 import datetime
 import ipaddress

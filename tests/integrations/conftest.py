@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from apiserver import ApiServer, start_apiserver
+from control_plane import ControlPlane, start_control_plane
 from issuer import Issuer, start_issuer
 from kube_setup import Kube, prepare_kube
 from nodes import Nodes, start_nodes
@@ -60,4 +61,18 @@ def apiserver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
 def kube(apiserver: ApiServer, node: Nodes) -> Iterator[Kube]:
     """`quorate kube`, not started yet."""
     with prepare_kube(apiserver, node) as prepared:
+        yield prepared
+
+
+@pytest.fixture(scope="session")
+def control_plane(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ControlPlane]:
+    """Shared as `apiserver` is. Here controllers create pods, and pods are scheduled and run."""
+    with start_control_plane(tmp_path_factory.mktemp("control-plane")) as started:
+        yield started
+
+
+@pytest.fixture
+def live_kube(control_plane: ControlPlane, node: Nodes) -> Iterator[Kube]:
+    """`quorate kube` on the whole control plane, not started yet."""
+    with prepare_kube(control_plane, node) as prepared:
         yield prepared

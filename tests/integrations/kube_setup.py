@@ -11,6 +11,7 @@ from typing import Any
 import requests
 import yaml
 from apiserver import ApiServer
+from control_plane import ControlPlane
 from harness import PATIENCE, PROGRAM, ROOT, eventually, running
 from nodes import Nodes, free_address, listening
 
@@ -31,6 +32,12 @@ def container(name: str, cpu: str, **fields: Any) -> Object:
 
 def pod(cpu: str, **metadata: Any) -> Object:
     return manifest("Pod", {"containers": [container("main", cpu)]}, **metadata)
+
+
+def rule_for(kind: str, **fields: list[str]) -> Object:
+    """A rule of a role or a webhook, for RESOURCE[.GROUP]."""
+    resource, _, group = kind.partition(".")
+    return {"apiGroups": [group], "resources": [resource], **fields}
 
 
 def set_quotas(nodes: Nodes, scope: str, **limits: object) -> None:
@@ -79,17 +86,22 @@ class Namespace:
         self.path = f"/api/v1/namespaces/{self.name}"
         server.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.name, **metadata}})
 
+    def collection(self, body: Object) -> str:
+        root = "apis" if "/" in body["apiVersion"] else "api"
+        return f"/{root}/{body['apiVersion']}/namespaces/{self.name}/{body['kind'].lower()}s"
+
     def try_create(self, body: Object, query: str = "") -> requests.Response:
-        return self.server.call("POST", f"{self.path}/{body['kind'].lower()}s{query}", body, check=False)
+        return self.server.call("POST", self.collection(body) + query, body, check=False)
 
     def create(self, body: Object, query: str = "") -> str:
         """Returns the object's path."""
         response = self.try_create(body, query)
         assert response.ok, response.text
-        return f"{self.path}/{body['kind'].lower()}s/{response.json()['metadata']['name']}"
+        return f"{self.collection(body)}/{response.json()['metadata']['name']}"
 
-    def pods(self) -> list[Object]:
-        return self.server.call("GET", f"{self.path}/pods").json()["items"]
+    def pods(self, phase: str | None = None) -> list[Object]:
+        pods = self.server.call("GET", f"{self.path}/pods").json()["items"]
+        return [found for found in pods if phase in (None, found["status"]["phase"])]
 
     def map_to(self, scope: str | None) -> None:
         self.server.call("PATCH", self.path, {"metadata": {"annotations": {SCOPE: scope}, "labels": {SCOPE: None}}})
@@ -101,12 +113,26 @@ class Kube:
     def __init__(self, server: ApiServer, nodes: Nodes, name: str, stack: ExitStack) -> None:
         self.server, self.nodes, self.name, self.stack = server, nodes, name, stack
         self.address = free_address(stack)
+        self.counted: list[str] = []
         replica = f"kube-{secrets.token_hex(4)}"
         self.log = nodes.directory / f"{replica}.log"
         self.certificate, self.key = server.authority.issue(replica)
         server.kubectl("apply", "--server-side", "-f", MANIFESTS / "rbac.yaml")
         self.kubeconfig = server.kubeconfig_of("quorate", "quorate-kube")
         stack.callback(server.call, "DELETE", f"{WEBHOOKS}/quorate", check=False)
+
+    def count(self, *kinds: str) -> None:
+        """Adds the flag, the permissions and the webhook's rules for more kinds. Call it before `enforce`."""
+        self.counted += kinds
+        rbac, metadata = "/apis/rbac.authorization.k8s.io/v1", {"name": f"count-{secrets.token_hex(4)}"}
+        role = {"rules": [rule_for(kind, verbs=["get", "list", "watch"]) for kind in kinds]}
+        binding = {
+            "roleRef": {"kind": "ClusterRole", **metadata},
+            "subjects": [{"kind": "ServiceAccount", "namespace": "quorate", "name": "quorate-kube"}],
+        }
+        for plural, body in [("clusterroles", role), ("clusterrolebindings", binding)]:
+            self.server.call("POST", f"{rbac}/{plural}", {"metadata": metadata, **body})
+            self.stack.callback(self.server.call, "DELETE", f"{rbac}/{plural}/{metadata['name']}")
 
     def arguments(self) -> list[str]:
         return [
@@ -117,6 +143,7 @@ class Kube:
             f"--webhook-key={self.key}",
             f"--kubeconfig={self.kubeconfig}",
             f"--endpoints={self.nodes.endpoints}",
+            *(f"--count={kind}" for kind in self.counted),
         ]
 
     def start(self, *flags: str | Path) -> None:
@@ -136,6 +163,7 @@ class Kube:
         bundle = base64.b64encode(self.server.authority.path.read_bytes()).decode()
         for webhook in config["webhooks"]:
             webhook["clientConfig"] = {"url": f"https://{self.address}/validate", "caBundle": bundle}
+            webhook["rules"] += [rule_for(kind, apiVersions=["*"], operations=["CREATE"]) for kind in self.counted]
         return config
 
     def called(self) -> None:
@@ -152,7 +180,9 @@ class Kube:
 
     def namespace(self, scope: str | None = "acme", by: str = "annotations") -> Namespace:
         namespace = Namespace(self.server, {by: {SCOPE: scope}} if scope else {})
-        # Deleting it would need the controller manager.
+        # Deleting it needs the controller manager, and takes a while even then.
+        if isinstance(self.server, ControlPlane):
+            self.stack.callback(self.server.call, "DELETE", namespace.path, check=False)
         self.stack.callback(namespace.map_to, None)
         return namespace
 
