@@ -88,6 +88,8 @@ if [[ ${1:-} == --tests ]]; then
     command -v curl >/dev/null || install_packages curl
     command -v openssl >/dev/null || install_packages openssl
     command -v datefudge >/dev/null || install_packages datefudge
+    # For the network namespace of the Slurm tests.
+    command -v ip >/dev/null || ! command -v apt-get >/dev/null || install_packages iproute2
     # For the .deb of --full.
     command -v dpkg-shlibdeps >/dev/null || ! command -v apt-get >/dev/null || install_packages dpkg-dev
     python3 -c 'import ensurepip' 2>/dev/null || ! command -v apt-get >/dev/null || install_packages python3-venv

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests PROGRAM, a build of quorate, with what it plugs into: kube-apiserver, Envoy, Helm, nginx, Mailpit, job scripts.
+# Tests PROGRAM, a build of quorate, with what it plugs into: kube-apiserver, Envoy, Helm, nginx, Mailpit, Slurm, hooks.
 #
 #   scripts/test-integrations.sh PROGRAM [PYTEST-ARGS]          a short test of each
 #   scripts/test-integrations.sh --full PROGRAM [PYTEST-ARGS]   also those marked `full`
@@ -12,14 +12,14 @@ source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
 usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "${BASH_SOURCE[0]}"; }
 
-markers="not bench and not full"
+markers="not bench and not full" full=""
 case ${1:-} in
 -h | --help)
     usage
     exit
     ;;
 --full)
-    markers="not bench"
+    markers="not bench" full=yes
     shift
     ;;
 esac
@@ -32,7 +32,7 @@ QUORATE_BIN=$(realpath "$1")
 shift
 
 cd "$QUORATE_ROOT"
-scripts/tools.sh
+scripts/tools.sh ${full:+--full}
 
 # Nothing is written into the checkout, and no request goes to a proxy.
 export PYTHONDONTWRITEBYTECODE=1 PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 no_proxy=127.0.0.1

@@ -73,7 +73,7 @@ lint_scripts() {
 
 lint_python() {
     "$QUORATE_TOOLS/ruff" check --no-cache .
-    "$QUORATE_TOOLS/python" -m mypy --strict --cache-dir "$CARGO_TARGET_DIR/mypy" scripts
+    "$QUORATE_TOOLS/python" -m mypy --strict --cache-dir "$CARGO_TARGET_DIR/mypy" scripts deploy
 }
 
 # Alone, so that it gets the features of a client only; a dependency that compiles C or C++ fails.

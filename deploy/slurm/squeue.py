@@ -1,0 +1,161 @@
+"""Reads and changes Slurm's jobs through its commands. Knows nothing of the ledger."""
+
+import os
+import re
+import subprocess
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from decimal import Decimal
+from itertools import islice
+
+# A held job has this much added to its begin time, as in job_submit.lua.
+CENTURY = 36525 * 24 * 3600
+SHAPE = ["Account", "Partition", "tres-alloc", "tres-per-job", "tres-per-node", "tres-per-task"]
+FIELDS = [
+    *SHAPE,
+    *["JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency", "NumTasks", "OverSubscribe"],
+    *["MaxNodes", "Requeue", "BatchFlag", "admin_comment"],
+]
+# Slurm calls a job that is requeued and held by these names.
+PENDING = {"PENDING", "REQUEUED", "REQUEUE_HOLD", "SPECIAL_EXIT", "RESV_DEL_HOLD"}
+
+
+class SlurmError(Exception):
+    """A command of Slurm failed."""
+
+
+def run(*command: str) -> str:
+    # A variable such as SQUEUE_USERS would hide jobs, whose holds would then be released.
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("SQUEUE_", "SINFO_"))}
+    env |= {"SLURM_TIME_FORMAT": "%s", "SLURM_BITSTR_LEN": "0", "TZ": "UTC"}
+    result = subprocess.run(command, env=env, capture_output=True, text=True, errors="replace", check=False)
+    if result.returncode:
+        raise SlurmError(f"{' '.join(command[:3])}: {(result.stderr or result.stdout).strip()}")
+    return result.stdout
+
+
+@dataclass
+class Job:
+    """A job such as 7, a task of an array such as 7_1, or a component of a heterogeneous job such as 7+1."""
+
+    id: str
+    fields: dict[str, str]
+    amounts: dict[str, Decimal]
+    # The N of --array=…%N, or 0. Slurm shows it only for tasks that have no record of their own yet.
+    throttle: int
+
+    @property
+    def has_started(self) -> bool:
+        return self.fields["State"] not in PENDING
+
+    @property
+    def begin_time(self) -> int:
+        return int(self.fields["EligibleTime"] or 0)
+
+    @property
+    def is_held(self) -> bool:
+        return self.begin_time >= CENTURY
+
+    @property
+    def is_eligible(self) -> bool:
+        """Nothing but the quota keeps the scheduler from considering the job."""
+        is_due = self.begin_time % CENTURY <= time.time()
+        return is_due and self.fields["PriorityLong"] != "0" and not self.fields["Dependency"]
+
+    @property
+    def shape(self) -> str:
+        return " ".join(filter(None, (self.fields[name] for name in SHAPE)))
+
+    def hold(self) -> None:
+        if not self.is_held:
+            # The plugin reserves a begin time of exactly CENTURY for itself.
+            self.update("held", CENTURY + max(self.begin_time, 1))
+
+    def release(self) -> None:
+        if self.is_held:
+            self.update(f"granted {self.shape}", max(self.begin_time - CENTURY, 1))
+
+    def update(self, comment: str, begin_time: int) -> None:
+        start = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(begin_time)) if begin_time > time.time() else "now"
+        run("scontrol", "update", f"JobId={self.id}", f"AdminComment=quorate: {comment}", f"StartTime={start}")
+
+    def explain(self, reason: str) -> None:
+        comment = " ".join(reason[:500].split())
+        if self.fields["admin_comment"] != f"quorate: {comment}":
+            self.update(comment, CENTURY + max(self.begin_time % CENTURY, 1))
+
+    def evict(self) -> None:
+        if self.fields["State"] != "COMPLETING":
+            can_requeue = self.fields["Requeue"] != "0" and self.fields["BatchFlag"] != "0"
+            run(*(["scontrol", "requeue"] if can_requeue else ["scancel"]), self.id.split("+")[0])
+
+
+def cluster_name() -> str:
+    config = dict(re.findall(r"(?m)^(\w+) += (.*)$", run("scontrol", "show", "config")))
+    if os.geteuid() != 0 and not config["SlurmUser"].endswith(f"({os.geteuid()})"):
+        raise SlurmError(f"run as root or as {config['SlurmUser']}: other users cannot see and change every job")
+    return str(config["ClusterName"])
+
+
+def count_gpus(gres: str) -> int:
+    """Sums a list such as gres:gpu:2,gres/gpu:a100=1 or gpu:a100:4(S:0-1)."""
+    total = 0
+    for entry in re.sub(r"\(.*?\)|gres[:/]", "", gres).split(","):
+        parts = re.split("[:=]", entry)
+        if parts[0] == "gpu":
+            total += int(parts[-1]) if parts[-1].isdigit() else 1
+    return total
+
+
+def amounts_of(fields: dict[str, str], node_types: list[list[str]]) -> dict[str, Decimal]:
+    """The allocation of a job that has started, and the request of any other."""
+    tres = dict(re.findall(r"([^,=]+)=([^,]+)", fields["tres-alloc"]))
+    nodes, cpus, memory = int(tres.get("node", 1)), int(tres.get("cpu", 1)), tres.get("mem", "0M")
+    memory_bytes = int(Decimal(memory[:-1]) * 1024 ** " KMGTP".index(memory[-1]))
+    # GPUs are among the TRES only if AccountingStorageTRES names them.
+    gpus = int(tres.get("gres/gpu", 0)) or max(
+        count_gpus(fields["tres-per-job"]),
+        count_gpus(fields["tres-per-node"]) * nodes,
+        count_gpus(fields["tres-per-task"]) * int(fields["NumTasks"] or 1),
+    )
+    if fields["State"] in PENDING and (most := int(fields["MaxNodes"] or 0)) > nodes:
+        # The request is for the low end of a range of nodes, and Slurm allocates as many as it can.
+        nodes, cpus, gpus, memory_bytes = (-(-amount * most // nodes) for amount in (nodes, cpus, gpus, memory_bytes))
+    if fields["State"] in PENDING and fields["OverSubscribe"] == "NO":
+        # An exclusive job gets whole nodes, whatever it asks for.
+        for partition, node_cpus, gres in node_types:
+            if partition in fields["Partition"].split(","):
+                cpus, gpus = max(cpus, nodes * int(node_cpus)), max(gpus, nodes * count_gpus(gres))
+    counts = {"instances": nodes, "vcpus": cpus, "concurrent_gpus": gpus}
+    return {name: Decimal(count) for name, count in counts.items()} | {"memory_gb": Decimal(memory_bytes) / 10**9}
+
+
+def task_ids(ranges: str) -> Iterator[int]:
+    """Expands a list such as 1,4-10:2."""
+    for first, last, step in re.findall(r"(\d+)(?:-(\d+))?(?::(\d+))?", ranges):
+        yield from range(int(first), int(last or first) + 1, int(step or 1))
+
+
+def list_jobs(array_depth: int | None) -> list[Job]:
+    """Unfinished jobs, oldest first. Of the tasks that still share their array's record, the first `array_depth`."""
+    node_types = [line.split() for line in run("sinfo", "--all", "-he", "--format=%R %c %G").splitlines()]
+    # Users choose some of the fields, so they must not be able to guess the separator.
+    separator = f"@{os.urandom(8).hex()}@"
+    layout = ",".join(f"{name}:0{separator}" for name in FIELDS)
+    output = run("squeue", "--all", "--local", "--noheader", "--noconvert", f"--Format={layout}")
+    values = ["" if value in ("N/A", "(null)") else value for value in re.split(f"{separator}\n?", output)]
+    if values.pop() or len(values) % len(FIELDS):
+        raise SlurmError(f"squeue: unexpected output: {output[:200]}")
+    jobs = []
+    for start in range(0, len(values), len(FIELDS)):
+        fields = dict(zip(FIELDS, values[start : start + len(FIELDS)]))
+        ids, throttle = [fields["JobArrayID"]], 0
+        if array := re.fullmatch(r"(\d+)_\[(.*?)(?:%(\d+))?\]", ids[0]):
+            ids, throttle = (
+                [f"{array[1]}_{task}" for task in islice(task_ids(array[2]), array_depth)],
+                int(array[3] or 0),
+            )
+        amounts = amounts_of(fields, node_types)
+        jobs += [Job(job_id, fields, amounts, throttle) for job_id in ids]
+    return sorted(jobs, key=lambda job: [int(number) for number in re.findall(r"\d+", job.id)])

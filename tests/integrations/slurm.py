@@ -1,0 +1,174 @@
+"""Debian's slurmctld and slurmd, as scripts/tools.sh --full unpacks them, with one node of 8 CPUs and 2 GPUs."""
+
+import ctypes
+import os
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+from guide import blocks
+from harness import ROOT, TOOLS, eventually, running
+from nodes import Nodes, execute, start_nodes
+
+PACKAGES = TOOLS.parent / "slurm"
+CLONE_NEWNET = 0x40000000
+CONFIG = """
+ClusterName=hpc
+SlurmctldHost=localhost
+AuthType=auth/none
+CredType=cred/none
+AuthInfo=cred_expire=5
+PluginDir={plugins}
+StateSaveLocation={home}/state
+SlurmdSpoolDir={home}/spool
+SlurmctldPidFile={home}/slurmctld.pid
+SlurmdPidFile={home}/slurmd.pid
+MailProg=/bin/true
+ProctrackType=proctrack/linuxproc
+SelectType=select/cons_tres
+SelectTypeParameters=CR_CPU_Memory
+DefMemPerCPU=100
+SchedulerParameters=sched_interval=1,batch_sched_delay=0,bf_interval=1
+SlurmdParameters=config_overrides
+PreemptType=preempt/partition_prio
+PreemptMode=REQUEUE
+ReturnToService=2
+GresTypes=gpu
+NodeName=localhost CPUs=8 RealMemory=8000 Gres=gpu:2
+PartitionName=batch Nodes=ALL Default=YES
+PartitionName=spare Nodes=ALL
+PartitionName=urgent Nodes=ALL PriorityTier=2
+"""
+
+
+class Controller:
+    """deploy/slurm/controller.sh, for the accounts ml and web of a pool of 8 CPUs. ml may have 4."""
+
+    def __init__(self, node: Nodes, env: dict[str, str]) -> None:
+        self.node = node
+        self.config = node.directory / "slurm.env"
+        self.command = ["env", f"QUORATE_HOOK_CONFIG={self.config}", str(ROOT / "deploy/slurm/controller.sh")]
+        self.set(**env, SCOPE="acme", RESOURCES="vcpus")
+        for scope, limit in {"acme": "8", "acme/ml": "4", "acme/web": "inherit"}.items():
+            node.run("scope", "create", scope)
+            node.run("quota", "set", scope, "vcpus", limit)
+
+    def set(self, **settings: str) -> None:
+        with self.config.open("a") as file:
+            file.writelines(f"{name}={shlex.quote(value)}\n" for name, value in settings.items())
+
+    def run(self, flag: str = "--once", code: int | None = 0) -> str:
+        return execute([*self.command, flag], self.node.env, code=code).stderr
+
+    def count_everything(self) -> None:
+        self.set(RESOURCES="instances vcpus memory_gb concurrent_gpus")
+        for resource in "instances", "memory_gb", "concurrent_gpus":
+            self.node.run("quota", "set", "acme", resource, "100")
+
+    def holds(self, resource: str = "vcpus") -> dict[str, str]:
+        """By job id: the amount, or "waiting"."""
+        found = [
+            (hold["job"].removeprefix("slurm/hpc/"), "waiting" if "WAITING" in hold["state"] else line["used"])
+            for hold in self.node.json("hold", "list", "--include-waiters")["holds"]
+            for line in hold["lines"]
+            if line["resource"] == resource
+        ]
+        assert len(dict(found)) == len(found), f"a job is counted twice: {found}"
+        return dict(found)
+
+
+class Slurm:
+    def __init__(self, home: Path, node: Nodes, stack: ExitStack) -> None:
+        self.home, self.node, self.stack = home, node, stack
+        # A copy, since the user who submits jobs may not be able to read the tools.
+        home.chmod(0o755)
+        shutil.copytree(PACKAGES, home, symlinks=True, dirs_exist_ok=True)
+        # The daemons find their role by their name, which Debian sets at installation.
+        for program in list(home.glob("usr/sbin/*-wlm")):
+            program.rename(str(program).removesuffix("-wlm"))
+        shutil.copy(ROOT / "deploy/slurm/job_submit.lua", home)
+        (home / "gres.conf").write_text("Name=gpu File=/dev/null\nName=gpu File=/dev/zero\n")
+        (self.plugins,) = home.glob("usr/lib/*/slurm-wlm")
+        self.env = node.env | {
+            "PATH": f"{home}/usr/bin:{home}/usr/sbin:{node.env['PATH']}",
+            "LD_LIBRARY_PATH": f"{self.plugins}:{self.plugins.parent}:{home}/lib/{self.plugins.parent.name}",
+            "SLURM_CONF": f"{home}/slurm.conf",
+            "TZ": "UTC",
+        }
+        self.controller = Controller(node, self.env)
+        self.start()
+        # In a PID namespace, so that the jobs end with slurmd.
+        isolated = ["unshare", "--pid", "--mount-proc", "--kill-child"]
+        self.daemon("slurmd", *isolated, "slurmd", "-DNlocalhost", f"-d{home}/usr/sbin/slurmstepd")
+
+    def daemon(self, name: str, *command: str) -> subprocess.Popen[bytes]:
+        line = ["env", "-i", *map("=".join, self.env.items()), *command]
+        return self.stack.enter_context(running(line, self.node.directory / f"{name}.log"))
+
+    def start(self, config: str | None = None) -> None:
+        """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
+        config = blocks("docs/slurm.md", "slurm.conf")[0] if config is None else config
+        (self.home / "slurm.conf").write_text(CONFIG.format(home=self.home, plugins=self.plugins) + config)
+        self.slurmctld = self.daemon("slurmctld", "slurmctld", "-D")
+        eventually(self.admin, "squeue")
+
+    def stop(self) -> None:
+        self.slurmctld.terminate()
+        self.slurmctld.wait()
+
+    def admin(self, command: str, code: int = 0) -> str:
+        return execute(shlex.split(command), self.env, code=code).stdout.strip()
+
+    def user(self, command: str, code: int = 0) -> str:
+        return self.admin(f"setpriv --reuid=daemon --regid=daemon --clear-groups {command}", code)
+
+    def submit(self, flags: str) -> str:
+        return self.user(f"sbatch --parsable -D/ -o/dev/null -Aml --wrap='exec sleep 600' {flags}")
+
+    def field(self, job: str, name: str) -> str:
+        return self.admin(f"squeue -h -tall -j{job} -O{name}:0")
+
+    def shows(self, job: str, name: str, value: str) -> None:
+        def check() -> None:
+            assert self.field(job, name) == value
+
+        eventually(check)
+
+    def settles(self, holds: dict[str, str], running: set[str] | None = None) -> None:
+        """Makes passes until there are these holds, and the granted jobs run, or else those of `running`."""
+
+        def check() -> None:
+            started = set(self.admin("squeue -h -tR,CG,CF -o%i").split())
+            log = self.controller.run()
+            assert (found := self.controller.holds()) == holds, (found, log)
+            assert started == (running or {job for job in holds if holds[job] != "waiting"}), (started, log)
+
+        eventually(check)
+
+
+@contextmanager
+def private_network() -> Iterator[None]:
+    """Moves this thread and its new children into a network namespace: Slurm listens on every address."""
+    libc = ctypes.CDLL(None)
+    with open("/proc/thread-self/ns/net") as original:
+        if libc.unshare(CLONE_NEWNET) != 0:
+            pytest.skip("Slurm needs root and network namespaces")
+        try:
+            # Slurm resolves with AI_ADDRCONFIG, for which 127.0.0.1 does not count.
+            execute(["ip", "-batch", "-"], os.environ, stdin="link set lo up\naddress add 127.0.0.2/8 dev lo\n")
+            yield
+        finally:
+            assert libc.setns(original.fileno(), CLONE_NEWNET) == 0
+
+
+@contextmanager
+def start_slurm(directory: Path) -> Iterator[Slurm]:
+    if not PACKAGES.exists():
+        pytest.skip("Slurm is unpacked on Debian 12 only")
+    with private_network(), start_nodes(directory) as node, TemporaryDirectory() as home, ExitStack() as stack:
+        yield Slurm(Path(home), node, stack)

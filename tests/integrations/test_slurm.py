@@ -1,0 +1,237 @@
+"""The controller, the submit plugin and the hooks under a real Slurm. Jobs are numbered from 1."""
+
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+
+import pytest
+from guide import run_guide
+from harness import ROOT, eventually
+from slurm import Slurm, start_slurm
+
+pytestmark = pytest.mark.full
+
+
+@pytest.fixture
+def slurm(tmp_path: Path) -> Iterator[Slurm]:
+    with start_slurm(tmp_path / "node") as started:
+        yield started
+
+
+def use_hooks(slurm: Slurm) -> None:
+    hook = slurm.home / "hook"
+    hook.write_text(f"#!/bin/sh\nQUORATE_HOOK_CONFIG={slurm.controller.config} exec {ROOT}/deploy/slurm/hook.sh\n")
+    hook.chmod(0o755)
+    slurm.stop()
+    slurm.start(f"PrologSlurmctld={hook}\nEpilogSlurmctld={hook}\n")
+
+
+def has_holds(slurm: Slurm, holds: dict[str, str]) -> None:
+    assert slurm.controller.holds() == holds
+
+
+def test_the_hooks_refuse_a_job_only_after_it_has_preempted_another(slurm: Slurm) -> None:
+    use_hooks(slurm)
+    slurm.submit("-Aweb -c8")
+    eventually(has_holds, slurm, {"1": "8"})
+    slurm.shows("1", "State", "RUNNING")
+    slurm.submit("-purgent -c6 --no-requeue")
+    slurm.shows("2", "State", "CANCELLED")
+    assert slurm.field("1", "RestartCnt") == "1"
+
+
+def test_the_controller_takes_over_from_the_hooks_and_releases_what_an_epilog_leaked(slurm: Slurm) -> None:
+    use_hooks(slurm)
+    for flags in "-c1", "-c2", "-c4 --hold":
+        slurm.submit(flags)
+    eventually(has_holds, slurm, {"1": "1", "2": "2"})
+    slurm.shows("1,2", "State", "RUNNING\nRUNNING")
+    slurm.controller.set(TIMEOUT="100ms")
+    slurm.node.kill()
+    slurm.user("scancel 1")
+    slurm.shows("1", "State", "CANCELLED")
+    slurm.stop()
+    slurm.node.start()
+    slurm.controller.set(TIMEOUT="10s")
+    has_holds(slurm, {"1": "1", "2": "2"})
+    slurm.start()
+    slurm.settles({"2": "2"})
+    slurm.user("scontrol release 3")
+    slurm.settles({"2": "2", "3": "waiting"})
+
+
+def test_a_job_over_its_quota_preempts_nothing_and_is_not_cancelled(slurm: Slurm) -> None:
+    slurm.submit("-Aweb -c8")
+    slurm.settles({"1": "8"})
+    for flags in "-c6", "-c4", "-Anobody":
+        slurm.submit(f"-purgent --no-requeue {flags}")
+    slurm.settles({"1": "8", "3": "waiting"})
+    assert "acme/ml vcpus hard limit 4, used 0, held 0, requested 6" in slurm.field("2", "admin_comment")
+    assert "acme/nobody" in slurm.field("4", "admin_comment")
+    assert "quorate: waiting as hold" in run_guide("docs/slurm.md", slurm.env, slurm.node.directory)
+    assert slurm.field("1", "RestartCnt") == "0"
+    slurm.node.run("quota", "set", "acme/ml", "vcpus", "6")
+    slurm.user("scancel 3")
+    slurm.settles({"1": "8", "2": "waiting"})
+    slurm.user("scancel 1")
+    slurm.settles({"2": "6"})
+
+
+def test_a_job_queues_only_once_it_is_eligible_and_its_owner_cannot_start_it(slurm: Slurm) -> None:
+    for flags in "-c4", "--hold", "--begin=now+1hour", "--dependency=afterany:1", "--dependency=afterok:1":
+        slurm.submit(flags)
+    slurm.user("scontrol update JobId=3 JobName=later")
+    slurm.settles({"1": "4"})
+    slurm.user("scontrol release 2")
+    slurm.user("scontrol update JobId=3 StartTime=now")
+    slurm.user("scontrol update JobId=3 AdminComment=granted", code=1)
+    assert all(slurm.field(job, "EligibleTime") > "2070" for job in "23")
+    slurm.settles({"1": "4", "2": "waiting", "3": "waiting"})
+    slurm.user("scontrol hold 2")
+    slurm.admin("scontrol hold 3")
+    slurm.user("scancel 1")
+    slurm.settles({"4": "1"})
+    assert [slurm.field(job, "Reason") for job in "235"] == ["JobHeldUser", "JobHeldAdmin", "DependencyNeverSatisfied"]
+
+
+def test_a_granted_job_that_is_enlarged_needs_a_new_grant(slurm: Slurm) -> None:
+    slurm.admin("scontrol update PartitionName=spare State=DOWN")
+    slurm.submit("-c2")
+    slurm.submit("-pspare")
+    slurm.settles({"1": "2", "2": "1"}, {"1"})
+    grant = slurm.field("2", "admin_comment")
+    slurm.user("scontrol update JobId=2 NumCPUs=3 NumTasks=3")
+    assert slurm.field("2", "EligibleTime") == "2070-01-01T00:00:00"
+    # As a pass would that had read the job before the change.
+    slurm.admin(f"scontrol update JobId=2 'AdminComment={grant}' StartTime=now", code=1)
+    slurm.admin("scontrol update PartitionName=spare State=UP")
+    slurm.settles({"1": "2", "2": "waiting"})
+    slurm.user("scancel 1")
+    slurm.settles({"2": "3"})
+
+
+def test_the_tasks_of_an_array_queue_one_by_one_within_the_throttle_and_the_depth(slurm: Slurm) -> None:
+    slurm.controller.set(QUEUE_DEPTH="2")
+    slurm.submit("-Aweb --array=1-9:2%1")
+    slurm.submit("-c2 --array=0-999")
+    slurm.settles({"1_1": "1", "2_0": "2", "2_1": "2", "2_2": "waiting", "2_3": "waiting"})
+    slurm.user("scontrol hold 2")
+    slurm.user("scancel 1_1 2_0")
+    slurm.settles({"1_3": "1", "2_1": "2"})
+    slurm.user("scontrol release 2_[2-999]")
+    slurm.settles({"1_3": "1", "2_1": "2", "2_2": "2", "2_3": "waiting", "2_4": "waiting"})
+
+
+def test_a_change_of_a_whole_array_holds_its_granted_tasks_and_spares_the_running_ones(slurm: Slurm) -> None:
+    slurm.submit("--mem=5000 -c2 --array=1-3")
+    slurm.settles({"1_1": "2", "1_2": "2", "1_3": "waiting"}, {"1_1"})
+    slurm.user("scontrol update JobId=1 Comment=sweep")
+    assert slurm.field("1_2", "EligibleTime") == "2070-01-01T00:00:00"
+    slurm.user("scancel 1_1")
+    slurm.settles({"1_2": "2", "1_3": "2"}, {"1_2"})
+
+
+def test_a_requeued_job_queues_again(slurm: Slurm) -> None:
+    slurm.submit("-c4")
+    slurm.submit("-c4")
+    slurm.settles({"1": "4", "2": "waiting"})
+    slurm.user("scontrol requeuehold 1")
+    slurm.settles({"2": "4"})
+    slurm.user("scontrol release 1")
+    slurm.settles({"1": "waiting", "2": "4"})
+    slurm.user("scancel 2")
+    slurm.settles({"1": "4"})
+
+
+def test_a_range_of_nodes_asks_for_its_top_and_shrinks_at_the_start(slurm: Slurm) -> None:
+    slurm.submit("-N1-2 -c2 -pbatch,spare")
+    slurm.controller.run()
+    has_holds(slurm, {"1": "4"})
+    slurm.settles({"1": "2"})
+
+
+def test_a_malformed_account_stops_only_its_own_job(slurm: Slurm) -> None:
+    for account in "ml:vcpus=0", "ml/../web", "/ml", "ml ", "a|b\nc", "größe", "ml":
+        slurm.submit(f"'-A{account}'")
+    slurm.settles({"7": "1"})
+    assert slurm.controller.run() == ""
+
+
+def test_gpus_memory_whole_nodes_and_heterogeneous_and_interactive_jobs_are_counted(slurm: Slurm) -> None:
+    slurm.controller.count_everything()
+    for flags in "--gres=gpu:1 --mem=1500M", "--gpus=1 --mem=1G", "-Aweb --exclusive", "-c2 : -Aml -c1":
+        slurm.submit(flags)
+    slurm.daemon("srun", "srun", "-Aml", "sleep", "600")
+    slurm.settles({"1": "1", "2": "1", "3": "waiting", "4": "waiting", "6": "1"})
+    assert slurm.controller.holds("concurrent_gpus") == {"1": "1", "2": "1", "3": "waiting"}
+    assert [slurm.controller.holds("memory_gb")[job] for job in "12"] == ["1.572864", "1.073741824"]
+    slurm.admin("scontrol update PartitionName=batch State=DOWN")
+    slurm.admin("scancel 1 6")
+    slurm.settles({"2": "1", "3": "waiting", "4": "3"}, {"2"})
+    assert slurm.admin("squeue -h -j4 -Oadmin_comment:0").count("quorate: granted") == 2
+    slurm.user("scancel 2 4")
+    slurm.admin("scontrol update PartitionName=batch State=UP")
+    slurm.settles({"3": "8"})
+
+
+def test_a_team_reclaims_its_guarantee_with_the_documented_permissions(slurm: Slurm) -> None:
+    node = slurm.node
+    node.run("quota", "set", "acme", "vcpus", "8", "--notice=0s")
+    node.run("quota", "set", "acme/ml", "vcpus", "4", "--guarantee=4")
+    node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
+    node.run("auth", "role", "put", "slurm", "reserve,settle,view,force")
+    token = node.json("auth", "key", "create", "slurm", "--role=slurm", "--scope=acme")["token"]
+    slurm.controller.set(PREEMPTIBLE="spare", QUORATE_TOKEN=token)
+    for flags in "-c4", "-c2", "-c2 --no-requeue":
+        slurm.submit(f"-Aweb -pspare {flags}")
+    slurm.settles({"1": "4", "2": "2", "3": "2"})
+    slurm.submit("-c4")
+    slurm.controller.run()
+    has_holds(slurm, {"1": "4", "2": "2", "3": "2", "4": "waiting"})
+    slurm.settles({"1": "4", "2": "waiting", "4": "4"})
+    assert slurm.field("3", "State") == "CANCELLED"
+
+
+def test_cost_starts_with_the_job_and_not_with_the_grant(slurm: Slurm) -> None:
+    slurm.node.run("price", "set", "vcpus", "3600", "--per=hour")
+    slurm.admin("scontrol update PartitionName=spare State=DOWN")
+    slurm.submit("-pspare")
+    slurm.submit("-Aweb")
+    slurm.settles({"1": "1", "2": "1"}, {"2"})
+    slurm.user("scancel 1 2")
+    slurm.settles({})
+    ml, web = (Decimal(slurm.node.json("cost", "report", scope)["total"]) for scope in ("acme/ml", "acme/web"))
+    assert ml == 0 < web
+
+
+def test_jobs_keep_their_holds_and_places_across_a_restart_of_each_part(slurm: Slurm) -> None:
+    slurm.controller.set(INTERVAL="1s")
+    daemon = slurm.daemon("controller", *slurm.controller.command)
+    for _ in range(3):
+        slurm.submit("-c4")
+    eventually(has_holds, slurm, {"1": "4", "2": "waiting", "3": "waiting"})
+    place = slurm.node.json("hold", "list", "--include-waiters")["holds"][2]
+    slurm.shows("1", "State", "RUNNING")
+    daemon.kill()
+    slurm.daemon("controller", *slurm.controller.command)
+    slurm.node.kill()
+    slurm.user("scancel 1")
+    slurm.shows("1", "State", "CANCELLED")
+    slurm.stop()
+    slurm.node.start()
+    slurm.start()
+    slurm.shows("2", "State", "RUNNING")
+    has_holds(slurm, {"2": "4", "3": "waiting"})
+    assert slurm.node.json("hold", "list", "--include-waiters")["holds"][1] == place
+
+
+def test_uninstalling_strands_no_job_and_keeps_begin_times(slurm: Slurm) -> None:
+    for flags in "--begin=2060-01-01", "-c4", "--array=1-2":
+        slurm.submit(flags)
+    slurm.settles({"2": "4", "3_1": "waiting", "3_2": "waiting"})
+    slurm.stop()
+    slurm.start("")
+    slurm.controller.run("--uninstall")
+    slurm.shows("3", "State", "RUNNING\nRUNNING")
+    assert slurm.field("1", "EligibleTime") == "2060-01-01T00:00:00"
+    has_holds(slurm, {})
