@@ -2,13 +2,14 @@
 
 import json
 import os
+import re
 import shlex
 from pathlib import Path
 from uuid import UUID
 
 import pytest
-from guide import blocks
-from harness import ROOT
+from guide import blocks, run_guide
+from harness import ROOT, TOOLS
 from nodes import Nodes, execute
 
 
@@ -114,6 +115,31 @@ def test_a_guest_is_counted_once_after_a_crash_or_a_reconnect(host: Host) -> Non
     host.qemu("prepare prepare reconnect")
     host.qemu("reconnect attach", guest=2)
     assert host.holds() == guests("a", 1, 2)
+
+
+@pytest.mark.full
+def test_the_guide_installs_the_hook_where_debians_apparmor_profile_lets_it_run(host: Host, tmp_path: Path) -> None:
+    profile = TOOLS.parent / "libvirt/etc/apparmor.d/usr.sbin.libvirtd"
+    if not profile.exists():
+        pytest.skip("the profile is unpacked on Debian 12 only")
+    rules = re.findall(r"(?m)^  (/\S+) (\w*x\w*),$", profile.read_text())
+    globs = {"**": ".*", "*": "[^/]*", "{": "(", ",": "|", "}": ")"}
+
+    def modes(path: Path) -> list[str]:
+        real = str(path.resolve()).removeprefix(str(tmp_path))
+        return [mode for rule, mode in rules if re.fullmatch(re.sub(r"\*+|[{,}]", lambda it: globs[it[0]], rule), real)]
+
+    hook = tmp_path / "etc/libvirt/hooks/qemu.d/quorate"
+    hook.parent.mkdir(parents=True)
+    hook.symlink_to(tmp_path / "usr/local/lib/quorate/libvirt/qemu.sh")
+    assert modes(hook) == modes(tmp_path / "usr/local/bin/quorate") == []
+    run_guide("docs/jobs.md", host.node.env, tmp_path, "install", {"sudo ": "", " /": f" {tmp_path}/"})
+    (shell,) = re.findall(r"(?m)^exec (\S+)", hook.read_text())
+    assert (modes(hook), modes(Path(shell))) == (["rmix"], ["PUx"])
+    hook.write_text(hook.read_text().replace("/usr/local", f"{tmp_path}/usr/local"))
+    hook.replace(host.directory / "qemu")
+    host.qemu("prepare")
+    assert host.holds() == guests("a", 1)
 
 
 def test_a_job_is_counted_over_all_its_nodes_and_again_when_requeued(host: Host) -> None:
