@@ -514,3 +514,148 @@ tests:
             exp_annotations:
               summary: "Preempted holds of cluster a have outlasted their notice, and block guarantees."
               runbook: docs/metrics.md#overdue-holds
+
+  - name: calls of Envoy stay undecided, and others are denied
+    interval: 1m
+    input_series:
+      - series: quorate_envoy_requests_total{cluster="a", outcome="undecided"}
+        values: 0+2x20
+      - series: quorate_envoy_requests_total{cluster="a", outcome="admitted"}
+        values: 0+98x20
+      - series: quorate_envoy_requests_total{cluster="b", outcome="undecided"}
+        values: 0+1x20
+      - series: quorate_envoy_requests_total{cluster="b", outcome="denied"}
+        values: 0+200x20
+    alert_rule_test:
+      - {alertname: QuorateEnvoyUndecided, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateEnvoyUndecided
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Cluster a leaves over 1% of Envoy's calls undecided."
+              runbook: docs/envoy.md#during-a-failover
+
+  - name: calls of Envoy are rejected, and others are denied
+    interval: 1m
+    input_series:
+      - series: quorate_envoy_requests_total{cluster="a", outcome="rejected"}
+        values: 0+2x20
+      - series: quorate_envoy_requests_total{cluster="a", outcome="admitted"}
+        values: 0+98x20
+      - series: quorate_envoy_requests_total{cluster="b", outcome="rejected"}
+        values: 0+1x20
+      - series: quorate_envoy_requests_total{cluster="b", outcome="denied"}
+        values: 0+200x20
+    alert_rule_test:
+      - {alertname: QuorateEnvoyRejecting, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateEnvoyRejecting
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Cluster a rejects over 1% of Envoy's calls for other reasons than a limit."
+              runbook: docs/envoy.md#answers
+
+  - name: the only replica of a webhook turns unready and goes, and another webhook has one left
+    interval: 1m
+    input_series:
+      - series: up{cluster="a", job="quorate-kube"}
+        values: 1 stale
+      - series: quorate_kube_ready{cluster="a"}
+        values: 1 0 stale
+      - series: up{cluster="b", job="quorate-kube"}
+        values: 1x9
+      - series: quorate_kube_ready{cluster="b", instance="w1"}
+        values: 1x9
+      - series: quorate_kube_ready{cluster="b", instance="w2"}
+        values: 0x9
+    alert_rule_test:
+      - {alertname: QuorateWebhookDown, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateWebhookDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: "No replica of the webhook of a is ready."
+              runbook: docs/kubernetes.md#failures
+
+  - name: a webhook fails open, and another denies
+    interval: 1m
+    input_series:
+      - series: quorate_kube_admissions_total{cluster="a", outcome="failed_open"}
+        values: 0+2x20
+      - series: quorate_kube_admissions_total{cluster="a", outcome="admitted"}
+        values: 0+98x20
+      - series: quorate_kube_admissions_total{cluster="b", outcome="failed_open"}
+        values: 0+1x20
+      - series: quorate_kube_admissions_total{cluster="b", outcome="denied"}
+        values: 0+200x20
+    alert_rule_test:
+      - {alertname: QuorateWebhookFailing, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateWebhookFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: "The webhook of a cannot decide over 1% of its admissions."
+              runbook: docs/kubernetes.md#failures
+
+  - name: a tenth of the admissions of one webhook is slow
+    interval: 1m
+    input_series:
+      - series: quorate_kube_admission_seconds_bucket{cluster="a", le="1"}
+        values: 0+90x20
+      - series: quorate_kube_admission_seconds_bucket{cluster="a", le="2"}
+        values: 0+100x20
+      - series: quorate_kube_admission_seconds_bucket{cluster="a", le="+Inf"}
+        values: 0+100x20
+      - series: quorate_kube_admission_seconds_bucket{cluster="b", le="1"}
+        values: 0+100x20
+      - series: quorate_kube_admission_seconds_bucket{cluster="b", le="2"}
+        values: 0+100x20
+      - series: quorate_kube_admission_seconds_bucket{cluster="b", le="+Inf"}
+        values: 0+100x20
+    alert_rule_test:
+      - {alertname: QuorateWebhookSlow, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateWebhookSlow
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "The 99th percentile of admissions in a is over a second."
+              runbook: docs/kubernetes.md#failures
+
+  - name: one controller keeps failing, and another fails once
+    interval: 1m
+    input_series:
+      - series: quorate_kube_errors_total{cluster="a"}
+        values: 0+1x20
+      - series: quorate_kube_errors_total{cluster="b"}
+        values: 0 1x19
+    alert_rule_test:
+      - {alertname: QuorateWebhookErrors, eval_time: 15m, exp_alerts: []}
+      - alertname: QuorateWebhookErrors
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "Watches or repairs in a keep failing: see the webhook's log."
+              runbook: docs/kubernetes.md#failures
+
+  - name: the certificates of two webhooks have 20 and 22 days left
+    interval: 1m
+    input_series:
+      - series: quorate_certificate_expiry_timestamp_seconds{cluster="a", job="quorate-kube"}
+        values: 1728000x20
+      - series: quorate_certificate_expiry_timestamp_seconds{cluster="b", job="quorate-kube"}
+        values: 1900800x20
+    alert_rule_test:
+      - {alertname: QuorateWebhookCertificateExpiring, eval_time: 14m, exp_alerts: []}
+      - alertname: QuorateWebhookCertificateExpiring
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: "The certificate of the webhook of a expires within 21 days."
+              runbook: docs/deployment.md#certificates-and-tokens

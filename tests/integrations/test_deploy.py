@@ -202,6 +202,10 @@ def test_the_chart_accepts_staff_and_service_accounts(release: Release, network:
         ("webhook.enabled=true", "set webhook.cluster"),
         ("oidc.provider.audience=quorate", "needs issuer and audience"),
         ("oidc.existingSecret=sso", "needs oidc.provider.client_id"),
+        ("image.digest=abc", "/image/digest"),
+        (r"podLabels.app\.kubernetes\.io/name=other", "selects its pods by"),
+        ("webhook.count={*}", "/webhook/count"),
+        ("webhook.enabled=true,webhook.cluster=eu,networkPolicy.enabled=true", "set networkPolicy.apiServer"),
         ("webhook.fail=never", "/webhook/fail"),
     ],
 )
@@ -270,18 +274,15 @@ def test_an_upgrade_renews_certificates_and_replaces_a_token_and_a_node_without_
     assert "helm-metrics" in release.quorate("auth", "whoami", "--token", release.token("metrics"))
 
 
-CERTIFICATE_CRD = """
-metadata: {name: certificates.cert-manager.io}
-spec:
-  group: cert-manager.io
-  scope: Namespaced
-  names: {kind: Certificate, plural: certificates}
-  versions:
-    - name: v1
-      served: true
-      storage: true
-      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
-"""
+def define_kind(server: ApiServer, group: str, kind: str) -> None:
+    """A custom resource without a schema."""
+    plural = f"{kind.lower()}s"
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+    spec = {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural}, "versions": [version]}
+    definition = {"metadata": {"name": f"{plural}.{group}"}, "spec": spec}
+    server.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
+    eventually(server.kubectl, "get", plural)
 
 
 def issue_certificates(release: Release) -> None:
@@ -299,8 +300,7 @@ def issue_certificates(release: Release) -> None:
 @pytest.mark.full
 def test_the_secrets_of_cert_manager_form_renew_and_grow_a_cluster_without_restarts(release: Release) -> None:
     server = release.server
-    server.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", yaml.safe_load(CERTIFICATE_CRD))
-    eventually(server.kubectl, "get", "certificates")
+    define_kind(server, "cert-manager.io", "Certificate")
     release.helm("install", CHART, IMAGE, WEBHOOK, "--create-namespace", "-f-", stdin=blocks(GUIDE, "cert-manager")[0])
     assert "quorate-ca" not in server.kubectl("get", "-nledger", "secrets").stdout
     issue_certificates(release)
@@ -410,6 +410,46 @@ def test_the_webhook_enforces_a_quota_and_never_blocks_its_own_namespace(release
     finally:
         server.call("DELETE", "/api/v1/namespaces/training/pods")
         server.kubectl("label", "namespace", "training", "quorate.io/scope-")
+
+
+def scrape(release: Release, name: str, pod: Pod) -> str:
+    """Stands in for the Prometheus Operator: reads the pod's metrics as the ServiceMonitor says."""
+    kubelet = release.kubelet
+    spec = kubelet.get(f"servicemonitors/{name}", "apis/monitoring.coreos.com/v1")["spec"]
+    selector = ",".join(map("=".join, spec["selector"]["matchLabels"].items()))
+    (service,), (endpoint,) = kubelet.get(f"services?labelSelector={selector}")["items"], spec["endpoints"]
+    (port,) = (port["targetPort"] for port in service["spec"]["ports"] if port["name"] == endpoint["port"])
+    ((kind, ca),) = endpoint["tlsConfig"]["ca"].items()
+    data = kubelet.secret(ca["name"]) if kind == "secret" else kubelet.get(f"configmaps/{ca['name']}")["data"]
+    release.ca.write_text(data[ca["key"]])
+    assert release.certificate(pod, endpoint["tlsConfig"]["serverName"])
+    token = endpoint.get("authorization", {}).get("credentials")
+    headers = {"Authorization": f"Bearer {kubelet.secret(token['name'])[token['key']]}"} if token else {}
+    url = f"{endpoint['scheme']}://{pod.address(port)}/metrics"
+    return requests.get(url, headers=headers, verify=str(release.ca), timeout=PATIENCE).text
+
+
+@pytest.mark.full
+def test_with_every_option_the_webhook_starts_and_its_alerts_have_their_series(release: Release) -> None:
+    server = release.server
+    for kind in "ServiceMonitor", "PrometheusRule":
+        define_kind(server, "monitoring.coreos.com", kind)
+    release.install()
+    values = "".join(blocks(GUIDE, marker)[0] for marker in ("permissions", "pods", "network", "monitoring"))
+    release.helm("upgrade", CHART, IMAGE, WEBHOOK, "--set=webhook.missingRequests=refuse", "-f-", stdin=values)
+    assert "quorate_scopes 0" in scrape(release, "quorate", release.start()[0])
+
+    deployment = release.kubelet.get("deployments/quorate-kube", "apis/apps/v1")
+    kubeconfig = server.kubeconfig_of("ledger", "quorate-kube")
+    webhook = Pod(release.kubelet, "webhook", deployment, f"--kubeconfig={kubeconfig}")
+    eventually(webhook.probe, "readiness", release.ca)
+    metrics = scrape(release, "quorate-kube", webhook)
+    execute(["promtool", "check", "metrics"], release.env, stdin=metrics)
+    groups = release.kubelet.get("prometheusrules/quorate", "apis/monitoring.coreos.com/v1")["spec"]["groups"]
+    (rules,) = (group["rules"] for group in groups if group["name"] == "quorate-webhook")
+    selected = {name for rule in rules for name in re.findall(r"quorate_\w+", rule["expr"])}
+    assert selected <= set(re.findall(r"(?m)^\w+", metrics))
+    assert {"quorate_kube_ready 1", "quorate_kube_errors_total 0"} <= set(metrics.splitlines())
 
 
 def compose_services(network: Network) -> Any:

@@ -1,10 +1,17 @@
 # docs/deployment.md is the guide.
 
+# For a parent chart's `condition`. This chart does not read it.
+enabled: true
+# Begins the name of every object, in place of RELEASE-quorate. Fixed after the first install.
+fullnameOverride: ""
+
 image:
   # Required. No image is published: build deploy/Containerfile.
   repository: ""
   # The chart's appVersion by default.
   tag: ""
+  # sha256:…, which wins over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -89,8 +96,11 @@ volumeMounts: []
 podAnnotations: {}
 serviceAccountAnnotations: {}
 affinity: {}
+# One without a labelSelector gets that of these pods.
+topologySpreadConstraints: []
 
 # For all pods.
+podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
@@ -101,6 +111,25 @@ podSecurityContext:
   fsGroup: 10001
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+
+# Admits traffic only from the release's own pods and from these peers, each as in the `from` of a NetworkPolicy.
+networkPolicy:
+  enabled: false
+  # To the nodes' gRPC and HTTPS ports.
+  clients: []
+  # To the webhook, which requires it.
+  apiServer: []
+  # To the HTTPS ports of both.
+  monitoring: []
+
+# For the Prometheus Operator, which finds them by `labels`. See docs/metrics.md.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  interval: 30s
+prometheusRule:
+  enabled: false
+  labels: {}
 
 bootstrap:
   resources:
@@ -116,11 +145,18 @@ webhook:
   fail: closed
   admissionTtl: 1m
   reconcileEvery: 5m
+  # More kinds to count, as RESOURCE[.GROUP]. The webhook may then read them in every namespace, even `secrets`.
+  count: []
+  # warn or refuse, for a pod that does not request a limited resource.
+  missingRequests: warn
+  # Lets Jobs wait in the ledger's queue, and the webhook patch Jobs and delete pods. See docs/kubernetes-jobs.md.
+  queueJobs: false
   # The TOML of --config.
   config: ""
   # Besides kube-system and the release's own. List those of network, DNS and storage drivers.
   excludeNamespaces: []
   podAnnotations: {}
+  topologySpreadConstraints: []
   # Only namespaces with the label quorate.io/scope are asked about. An annotation alone then enforces nothing.
   labelledOnly: false
   # The PEM of --webhook-client-ca.

@@ -1,17 +1,22 @@
 {{- define "quorate.name" -}}
-{{ .Release.Name }}{{ if not (contains "quorate" .Release.Name) }}-quorate{{ end }}
+{{ .Values.fullnameOverride | default (contains "quorate" .Release.Name | ternary .Release.Name (print .Release.Name "-quorate")) }}
 {{- end }}
 
-{{/* The next three take (list $ COMPONENT). */}}
+{{/* The next four take (list $ COMPONENT). */}}
 {{- define "quorate.selector" -}}
 app.kubernetes.io/name: quorate
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/instance: {{ (first .).Values.fullnameOverride | default (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
 {{- define "quorate.metadata" -}}
 namespace: {{ (first .).Release.Namespace | quote }}
 labels: {{- include "quorate.selector" . | nindent 2 }}
+{{- end }}
+
+{{- define "quorate.podLabels" -}}
+{{ include "quorate.selector" . }}
+{{- with (first .).Values.podLabels }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}
 
 {{- define "quorate.antiAffinity" -}}
@@ -22,6 +27,17 @@ podAntiAffinity:
         topologyKey: kubernetes.io/hostname
         labelSelector:
           matchLabels: {{- include "quorate.selector" . | nindent 12 }}
+{{- end }}
+
+{{/* Takes (list $ CONSTRAINTS COMPONENT). */}}
+{{- define "quorate.spread" -}}
+{{- $selector := dict "matchLabels" (include "quorate.selector" . | fromYaml) }}
+{{- with index . 1 -}}
+topologySpreadConstraints:
+  {{- range . }}
+  - {{ set (deepCopy .) "labelSelector" (dig "labelSelector" $selector .) | toJson }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{/* A pod's DNS name. Takes (list $ ORDINAL). */}}
@@ -114,7 +130,7 @@ imagePullSecrets:
 {{- end }}
 
 {{- define "quorate.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:

@@ -1,9 +1,7 @@
 {{- if .Values.webhook.enabled }}
-{{- include "quorate.generate" . }}
 {{- $name := print (include "quorate.name" .) "-kube" }}
 {{- $clusterWide := print $name "." .Release.Namespace }}
 {{- $webhook := .Values.webhook }}
-{{- $isInjected := and .Values.tls.issuerRef (not $webhook.existingSecret) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -18,6 +16,11 @@ rules:
   - apiGroups: [""]
     resources: [namespaces, pods, persistentvolumeclaims, services]
     verbs: [get, list, watch]
+  {{- range $webhook.count }}
+  - apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
+    resources: [{{ splitList "." . | first | quote }}]
+    verbs: [get, list, watch]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -29,36 +32,19 @@ subjects:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
-metadata:
-  name: {{ $clusterWide }}
-  {{- if $isInjected }}
-  annotations:
-    cert-manager.io/inject-ca-from: {{ .Release.Namespace }}/{{ include "quorate.webhookSecret" . }}
-  {{- end }}
-webhooks:
-  - name: quota.quorate.io
-    admissionReviewVersions: [v1]
+{{ include "quorate.registration" (list $ "quota.quorate.io" "/validate") }}
     sideEffects: NoneOnDryRun
-    failurePolicy: {{ eq $webhook.fail "open" | ternary "Ignore" "Fail" }}
-    timeoutSeconds: 10
-    clientConfig:
-      service: {namespace: {{ quote .Release.Namespace }}, name: {{ $name }}, port: 8443, path: /validate}
-      {{- if not $isInjected }}
-      caBundle: {{ or $webhook.ca (.Values.generated.ca).Cert | b64enc }}
-      {{- end }}
-    namespaceSelector:
-      matchExpressions:
-        # The webhook and the ledger must be able to start while they are down.
-        - key: kubernetes.io/metadata.name
-          operator: NotIn
-          values: {{ concat (list "kube-system" .Release.Namespace) $webhook.excludeNamespaces | uniq | toJson }}
-        {{- if $webhook.labelledOnly }}
-        - {key: quorate.io/scope, operator: Exists}
-        {{- end }}
     rules:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
         resources: [pods, pods/resize, persistentvolumeclaims, services]
         scope: Namespaced
+      {{- range $webhook.count }}
+      - apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources: [{{ splitList "." . | first | quote }}]
+        scope: Namespaced
+      {{- end }}
 {{- end }}

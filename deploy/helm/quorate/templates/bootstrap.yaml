@@ -30,7 +30,7 @@ metadata:
 spec:
   template:
     metadata:
-      labels: {{- include "quorate.selector" (list $ "bootstrap") | nindent 8 }}
+      labels: {{- include "quorate.podLabels" (list $ "bootstrap") | nindent 8 }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       automountServiceAccountToken: false

@@ -18,6 +18,7 @@ kind: Service
 metadata:
   name: {{ $name }}-members
   {{- include "quorate.metadata" (list $ "node") | nindent 2 }}
+    quorate.io/members: "true"
 spec:
   clusterIP: None
   # Nodes are ready only after they have found each other.

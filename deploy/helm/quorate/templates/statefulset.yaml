@@ -68,7 +68,7 @@ spec:
     matchLabels: {{- include "quorate.selector" (list $ "node") | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "quorate.selector" (list $ "node") | nindent 8 }}
+      labels: {{- include "quorate.podLabels" (list $ "node") | nindent 8 }}
       annotations:
         checksum/config: {{ print (include "quorate.sharedConfig" .) .Values.config .Values.tls.hosts .Values.clusterDomain | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -77,6 +77,7 @@ spec:
       serviceAccountName: {{ $name }}
       terminationGracePeriodSeconds: 60
       affinity: {{ .Values.affinity | default (include "quorate.antiAffinity" (list $ "node") | fromYaml) | toJson }}
+      {{- include "quorate.spread" (list $ .Values.topologySpreadConstraints "node") | nindent 6 }}
       {{- with .Values.restoreFrom }}
       initContainers:
         - name: restore

@@ -6,7 +6,7 @@
   {{- fail "set image.repository: no image is published, so build deploy/Containerfile and push it" }}
 {{- end }}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) }}
-  {{- fail (printf "choose another release name: %s must be a DNS label of at most 40 characters" $name) }}
+  {{- fail (printf "choose another release name, or set fullnameOverride: %s must be a DNS label of at most 40 characters" $name) }}
 {{- end }}
 {{- $present := 0 }}
 {{- range $ordinal, $id := .Values.nodes }}
@@ -52,6 +52,12 @@
 {{- end }}
 {{- if and $webhook.enabled (not $webhook.cluster) }}
   {{- fail "set webhook.cluster to a name that no other Kubernetes cluster of this ledger has" }}
+{{- end }}
+{{- range $key, $_ := include "quorate.selector" (list $ "node") | fromYaml }}
+  {{- if hasKey ($.Values.podLabels | default dict) $key }}{{ fail (printf "podLabels: the chart selects its pods by %s" $key) }}{{ end }}
+{{- end }}
+{{- if and $webhook.enabled (.Values.networkPolicy).enabled (not (.Values.networkPolicy).apiServer) }}
+  {{- fail "set networkPolicy.apiServer, or the API server cannot reach the webhook" }}
 {{- end }}
 {{- if ne (empty $webhook.existingSecret) (empty $webhook.ca) }}
   {{- fail "set both webhook.existingSecret and webhook.ca, or neither" }}

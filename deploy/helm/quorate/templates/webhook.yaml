@@ -25,6 +25,10 @@ metadata:
 data:
   kube.toml: {{ toJson $webhook.config }}
   client-ca.pem: {{ toJson $webhook.clientCa }}
+  {{- with include "quorate.webhookCa" . }}
+  # For Prometheus.
+  ca.pem: {{ toJson . }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -57,7 +61,7 @@ spec:
     matchLabels: {{- include "quorate.selector" (list $ "webhook") | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "quorate.selector" (list $ "webhook") | nindent 8 }}
+      labels: {{- include "quorate.podLabels" (list $ "webhook") | nindent 8 }}
       annotations:
         checksum/config: {{ print $webhook.config (get .Values.generated.tokens "kube") $webhook.clientCa | sha256sum }}
         {{- with $webhook.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -65,6 +69,7 @@ spec:
       {{- include "quorate.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
       affinity: {{- include "quorate.antiAffinity" (list $ "webhook") | nindent 8 }}
+      {{- include "quorate.spread" (list $ $webhook.topologySpreadConstraints "webhook") | nindent 6 }}
       initContainers:
         # `quorate kube` exits if its token is unknown, as it is until the bootstrap job has run.
         - name: wait-for-key
@@ -85,6 +90,15 @@ spec:
             - --fail={{ $webhook.fail }}
             - --admission-ttl={{ $webhook.admissionTtl }}
             - --reconcile-every={{ $webhook.reconcileEvery }}
+            {{- range $webhook.count }}
+            - --count={{ . }}
+            {{- end }}
+            {{- if eq ($webhook.missingRequests | default "warn") "refuse" }}
+            - --missing-requests=refuse
+            {{- end }}
+            {{- if $webhook.queueJobs }}
+            - --queue-jobs={{ .Release.Namespace }}
+            {{- end }}
             {{- if $webhook.clientCa }}
             - --webhook-client-ca=/etc/quorate/config/client-ca.pem
             {{- end }}

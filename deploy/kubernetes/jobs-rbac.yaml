@@ -1,0 +1,43 @@
+# For `quorate kube --queue-jobs quorate`, besides rbac.yaml. See docs/kubernetes-jobs.md.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: quorate-kube-jobs
+rules:
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, watch, patch]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create]
+  # The pods of a preempted Job that outlast its notice.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: quorate-kube-jobs
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: quorate-kube-jobs}
+subjects:
+  - {kind: ServiceAccount, name: quorate-kube, namespace: quorate}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: quorate-kube-jobs
+  namespace: quorate
+rules:
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, list, watch, create, update, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: quorate-kube-jobs
+  namespace: quorate
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: quorate-kube-jobs}
+subjects:
+  - {kind: ServiceAccount, name: quorate-kube, namespace: quorate}

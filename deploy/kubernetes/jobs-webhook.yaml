@@ -1,0 +1,32 @@
+# Suspends the Jobs that opt in to the queue. Fill it in as webhook.yaml. See docs/kubernetes-jobs.md.
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+metadata:
+  name: quorate
+webhooks:
+  - name: queue.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /mutate
+      caBundle: ""
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+    objectSelector:
+      matchExpressions:
+        - {key: quorate.io/queue, operator: Exists}
+    rules:
+      - apiGroups: [batch]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [jobs]
+        scope: Namespaced

@@ -1,0 +1,114 @@
+"""The objects that the Helm chart renders. test_deploy.py installs and runs them."""
+
+from pathlib import Path
+from typing import Any
+
+import yaml
+from guide import blocks
+from harness import ROOT
+from nodes import execute, isolated_env
+from test_deploy import CHART, GUIDE, IMAGE, WEBHOOK
+
+
+def by_name(manifests: str) -> dict[str, Any]:
+    return {f"{it['kind']}/{it['metadata']['name']}": it for it in yaml.safe_load_all(manifests) if it}
+
+
+def render(home: Path, marker: str | None, *flags: str) -> dict[str, Any]:
+    """With the webhook, and the values of a block of the guide."""
+    command = ["helm", "template", "quorate", CHART, "-nquorate", IMAGE, WEBHOOK, "-f-", *flags]
+    return by_name(execute(command, isolated_env(home), stdin=blocks(GUIDE, marker)[0] if marker else "").stdout)
+
+
+def selector(component: str = "") -> dict[str, dict[str, str]]:
+    labels = {"name": "quorate", "instance": "quorate", "component": component}
+    return {"matchLabels": {f"app.kubernetes.io/{key}": value for key, value in labels.items() if value}}
+
+
+def test_pods_get_labels_spread_constraints_and_a_digest(tmp_path: Path) -> None:
+    digest, own = f"sha256:{'a' * 64}", "webhook.topologySpreadConstraints[0].labelSelector.matchLabels.team=platform"
+    objects = render(tmp_path, "pods", f"--set=image.digest={digest},{own}")
+    pods = {it["kind"]: it["spec"]["template"] for it in objects.values() if "template" in it.get("spec", {})}
+    for kind, component, spread in (
+        ("StatefulSet", "node", [selector("node")]),
+        ("Deployment", "webhook", [{"matchLabels": {"team": "platform"}}]),
+        ("Job", "bootstrap", []),
+    ):
+        assert pods[kind]["metadata"]["labels"] == selector(component)["matchLabels"] | {"team": "platform"}
+        assert pods[kind]["spec"]["containers"][0]["image"].endswith(f"@{digest}")
+        assert [it["labelSelector"] for it in pods[kind]["spec"].get("topologySpreadConstraints", [])] == spread
+    assert objects["StatefulSet/quorate"]["spec"]["selector"] == selector("node")
+
+
+def test_network_policies_admit_only_the_release_and_the_listed_peers(tmp_path: Path) -> None:
+    def admitted(*flags: str) -> dict[int, list[Any]]:
+        objects, ports = render(tmp_path, "network", *flags), {}
+        for name, component in ("quorate", "node"), ("quorate-kube", "webhook"):
+            spec = objects[f"NetworkPolicy/{name}"]["spec"]
+            assert spec["podSelector"] == selector(component)
+            for rule in spec["ingress"]:
+                for port in rule["ports"]:
+                    ports.setdefault(port["port"], []).extend(rule["from"] or ["everyone"])
+        return ports
+
+    peers = yaml.safe_load(blocks(GUIDE, "network")[0])["networkPolicy"]
+    clients = [{"podSelector": selector()}, *peers["clients"]]
+    least = {7101: clients, 7201: [{"podSelector": selector("node")}], 7301: clients, 8443: peers["apiServer"]}
+    assert admitted("--set-json=networkPolicy.monitoring=[]") == least
+    assert admitted() == least | {port: least[port] + peers["monitoring"] for port in (7301, 8443)}
+
+
+def test_monitors_set_the_labels_that_the_rules_expect(tmp_path: Path) -> None:
+    objects = render(tmp_path, "monitoring")
+    rules = objects["PrometheusRule/quorate"]
+    assert rules["spec"] == yaml.safe_load((ROOT / "deploy/monitoring/alerts.yml").read_text())
+    for job, cluster in ("quorate", "quorate"), ("quorate-kube", "eu"):
+        monitor = objects[f"ServiceMonitor/{job}"]
+        assert monitor["metadata"]["labels"]["release"] == rules["metadata"]["labels"]["release"] == "prometheus"
+        labels = {it["targetLabel"]: it.get("replacement") for it in monitor["spec"]["endpoints"][0]["relabelings"]}
+        assert (labels["job"], labels["cluster"]) == (job, cluster)
+
+
+def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Path) -> None:
+    def powers(objects: dict[str, Any]) -> dict[str, list[Any]]:
+        found: dict[str, list[Any]] = {}
+        for it in objects.values():
+            for webhook in it.get("webhooks", []):
+                del webhook["clientConfig"]["caBundle"]
+            for power in it.get("rules", []) + it.get("webhooks", []) + it.get("subjects", []):
+                found.setdefault(it["kind"], []).append(power)
+        return found
+
+    def plain(*names: str) -> dict[str, list[Any]]:
+        return powers(by_name("---\n".join((ROOT / f"deploy/kubernetes/{name}.yaml").read_text() for name in names)))
+
+    assert powers(render(tmp_path, None)) == plain("rbac", "webhook")
+    expected = plain("rbac", "webhook", "jobs-rbac", "jobs-webhook")
+    kinds = [{"apiGroups": [""], "resources": ["secrets"]}, {"apiGroups": ["batch"], "resources": ["jobs"]}]
+    expected["ClusterRole"][1:1] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
+    creation = {"apiVersions": ["*"], "operations": ["CREATE"], "scope": "Namespaced"}
+    expected["ValidatingWebhookConfiguration"][0]["rules"] += [kind | creation for kind in kinds]
+    objects = render(tmp_path, "permissions", "--set=webhook.missingRequests=refuse")
+    assert powers(objects) == expected
+    flags = objects["Deployment/quorate-kube"]["spec"]["template"]["spec"]["containers"][0]["args"]
+    assert flags[-4:] == ["--count=secrets", "--count=jobs.batch", "--missing-requests=refuse", "--queue-jobs=quorate"]
+
+
+def test_a_parent_chart_switches_the_subchart_and_includes_it_twice(tmp_path: Path) -> None:
+    parent, env = tmp_path / "parent", isolated_env(tmp_path)
+    parent.mkdir()
+    (tmp_path / "deploy").symlink_to(ROOT / "deploy")
+    chart = {"apiVersion": "v2", "name": "parent", "version": "9.0.0"} | yaml.safe_load(blocks(GUIDE, "subchart")[0])
+    chart["dependencies"].append(chart["dependencies"][0] | {"alias": "second", "condition": "second.enabled"})
+    shared = {"enabled": True, "image": {"repository": "quorate"}}
+    values = {"global": {"region": "eu"}, "quorate": shared, "second": shared | {"fullnameOverride": "second"}}
+    (parent / "Chart.yaml").write_text(yaml.safe_dump(chart))
+    (parent / "values.yaml").write_text(yaml.safe_dump(values))
+    execute(["helm", "dependency", "build", parent], env)
+
+    both = by_name(execute(["helm", "template", "shop", parent], env).stdout)
+    assert both["Service/shop-quorate"]["spec"]["selector"] != both["Service/second"]["spec"]["selector"]
+    assert both["Secret/shop-quorate-ca"]["data"] != both["Secret/second-ca"]["data"]
+    assert both["Secret/second-tls"]["data"]["ca.pem"] == both["Secret/second-ca"]["data"]["ca.pem"]
+    one = by_name(execute(["helm", "template", "shop", parent, "--set=quorate.enabled=false"], env).stdout)
+    assert set(one) == {name for name in both if "/second" in name}
