@@ -1,0 +1,22 @@
+# Borrows idle GPUs, and is suspended when their owner wants them. See docs/kubernetes-jobs.md.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: sweep
+  labels:
+    quorate.io/queue: "true"
+  annotations:
+    quorate.io/preemptible: "true"
+spec:
+  parallelism: 4
+  completions: 4
+  template:
+    spec:
+      restartPolicy: Never
+      containers:
+        - name: main
+          image: busybox
+          command: [sleep, "3600"]
+          resources:
+            limits:
+              nvidia.com/gpu: 2

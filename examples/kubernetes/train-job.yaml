@@ -1,0 +1,22 @@
+# Waits for 4 GPUs, and is never preempted. See docs/kubernetes-jobs.md.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: train
+  labels:
+    quorate.io/queue: "true"
+  annotations:
+    quorate.io/priority: "10"
+spec:
+  parallelism: 2
+  completions: 2
+  template:
+    spec:
+      restartPolicy: Never
+      containers:
+        - name: main
+          image: busybox
+          command: [sleep, "3600"]
+          resources:
+            limits:
+              nvidia.com/gpu: 2
