@@ -124,7 +124,7 @@ pub(super) async fn carry_out(
         Command::Insight(command) => Box::pin(command.run(&mut context)).await,
         Command::Cost(command) => command.run(&mut context).await,
         Command::Booking(command) => command.run(&mut context).await,
-        Command::Kube(arguments) => Box::pin(arguments.run(&mut context)).await,
+        Command::Kube(arguments) => Box::pin(arguments.run(&mut context, global, &credentials)).await,
         Command::Batch(arguments) => arguments.run(&mut context).await,
         Command::Reconcile(arguments) => Box::pin(arguments.run(&mut context)).await,
         Command::Hold(command) => command.run(&mut context).await,
@@ -162,7 +162,7 @@ pub(super) async fn carry_out(
     result
 }
 
-fn discovery_is_on() -> Result<bool, Failure> {
+pub(super) fn discovery_is_on() -> Result<bool, Failure> {
     match std::env::var_os("QUORATE_DISCOVERY")
         .unwrap_or_default()
         .to_string_lossy()
@@ -195,6 +195,7 @@ impl Command {
             Self::Apply(_) => true,
             Self::Commit(hold::CommitArgs { preview, .. })
             | Self::Release(hold::ReleaseArgs { preview, .. })
+            | Self::Hold(hold::HoldCommand::StartCost(hold::StartCostArgs { preview, .. }))
             | Self::Renew(hold::RenewArgs { preview, .. })
             | Self::Resize(hold::ResizeArgs { preview, .. }) => !preview.is_wanted(),
             Self::Consume(arguments) => !arguments.preview.is_wanted(),

@@ -1,20 +1,25 @@
 //! `quorate kube`: its flags, and the life of its process.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 use quorate_base::net::{Net, TcpNet};
+use quorate_base::values::kubernetes::is_dns_name;
+use quorate_client::{Client, ClientOptions, Credentials};
 use quorate_config::tls::Tls;
 use quorate_config::{TlsSettings, telemetry};
 use quorate_kube::{Access, ConfigFile, Error, Kube, Settings};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{Context, Failure, document, times};
+use super::dispatch::discovery_is_on;
+use super::{Context, Failure, Global, times};
 
 /// The longest call to the ledger: above a failover, and below the time that the API server waits.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(4);
+/// For one call of a full comparison, which may repair thousands of holds.
+const BULK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The arguments of `quorate kube`.
 #[derive(Debug, Args)]
@@ -22,7 +27,7 @@ pub struct KubeArgs {
     /// A name for this Kubernetes cluster: the same for all its replicas, and for no other cluster
     #[arg(long, value_name = "NAME", value_parser = cluster_name)]
     cluster: String,
-    /// Where to serve HTTPS: /validate, /healthz, /readyz and /metrics
+    /// Where to serve HTTPS: /validate, /mutate, /healthz, /readyz and /metrics
     #[arg(long, value_name = "HOST:PORT", default_value = "0.0.0.0:8443")]
     listen: String,
     /// The webhook's certificate in PEM; reloaded when it changes
@@ -49,12 +54,28 @@ pub struct KubeArgs {
     /// How often to compare all holds with all objects
     #[arg(long, value_name = "DURATION", value_parser = times::timeout, default_value = "5m")]
     reconcile_every: Duration,
+    /// Also count the objects of these resources, like secrets,jobs.batch
+    #[arg(long, value_name = "RESOURCE[.GROUP]", value_delimiter = ',')]
+    count: Vec<String>,
+    /// What to do with a pod that lacks a request or limit on which there is a quota
+    #[arg(long, value_name = "MODE", value_parser = ["warn", "refuse"], default_value = "warn")]
+    missing_requests: String,
+    /// Queue the Jobs that opt in, and keep their Leases in this namespace
+    #[arg(long, value_name = "NAMESPACE", value_parser = namespace_name)]
+    queue_jobs: Option<String>,
 }
 
 fn admission_ttl(text: &str) -> Result<u64, String> {
     match times::span(text)? {
         ..1_000 => Err("write at least 1s, or holds expire before their objects are stored".to_owned()),
         ttl_ms => Ok(ttl_ms),
+    }
+}
+
+fn namespace_name(text: &str) -> Result<String, String> {
+    match is_dns_name(text) && !text.contains('.') {
+        true => Ok(text.to_owned()),
+        false => Err("write the name of a namespace, like quorate".to_owned()),
     }
 }
 
@@ -67,8 +88,25 @@ fn cluster_name(text: &str) -> Result<String, String> {
     }
 }
 
+fn bulk_client(global: &Global, credentials: &Credentials) -> Result<Client, Failure> {
+    let options = ClientOptions {
+        actor: global.actor.clone(),
+        reason: global.why.clone(),
+        timeout: BULK_TIMEOUT,
+        try_timeout: BULK_TIMEOUT / 2,
+        seed: None,
+    };
+    let client = Client::with_credentials(&global.endpoints, options, credentials)?;
+    Ok(if discovery_is_on()? { client } else { client.without_discovery() })
+}
+
 impl KubeArgs {
-    pub(super) async fn run(&self, context: &mut Context<'_>) -> Result<(), Failure> {
+    pub(super) async fn run(
+        &self,
+        context: &mut Context<'_>,
+        global: &Global,
+        credentials: &Credentials,
+    ) -> Result<(), Failure> {
         let file = self.config.as_deref().map(ConfigFile::read).transpose().map_err(Failure::Usage)?;
         let ConfigFile { resources, log } = file.unwrap_or_default();
         let settings = Settings {
@@ -78,9 +116,14 @@ impl KubeArgs {
             admission_ttl_ms: self.admission_ttl,
             reconcile_interval: self.reconcile_every,
             resources,
+            count: self.count.clone(),
+            needs_requests: self.missing_requests.eq_ignore_ascii_case("refuse"),
+            queue_jobs: self.queue_jobs.clone(),
         };
         let tls = self.tls()?;
-        let kube = Kube::new(settings, self.access()?, context.client.clone()).map_err(Failure::Usage)?;
+        let access = self.kubeconfig.clone().map_or(Access::InCluster, Access::Kubeconfig);
+        let kube = Kube::new(settings, access, context.client.clone(), bulk_client(global, credentials)?)
+            .map_err(Failure::Usage)?;
         telemetry::init(&log).map_err(|error| Failure::Usage(error.to_string()))?;
         let (mut interrupt, mut terminate) =
             (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -108,12 +151,6 @@ impl KubeArgs {
             Error::Ledger(error) => Failure::Client(error),
             other => Failure::Usage(other.to_string()),
         })
-    }
-
-    fn access(&self) -> Result<Access, Failure> {
-        let Some(path) = &self.kubeconfig else { return Access::in_cluster().map_err(Failure::Usage) };
-        Access::of_kubeconfig(&document::untyped(path)?, path.parent().unwrap_or(Path::new("")))
-            .map_err(|problem| Failure::Usage(format!("{}: {problem}", path.display())))
     }
 
     fn tls(&self) -> Result<Arc<Tls>, Failure> {

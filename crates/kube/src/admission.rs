@@ -10,12 +10,18 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::cache::Footprint;
 use super::object::{Kind, Object, Reference, Texts};
-use super::usage::{Amounts, Usage, growth};
-use super::{Error, Kube, holds, plan};
+use super::reserve::Demand;
+use super::usage::{Usage, growth};
+use super::{Error, Kube, jobs};
 
-/// The label of a hold for growth: a checksum of what the object took before.
-const BASE: &str = "base";
+/// The words of a `ResourceQuota`, by which Argo and Tekton know to wait.
+const EXCEEDED: &str = "exceeded quota";
+const QUEUE_ANNOTATIONS: [&str; 2] = ["quorate.io/priority", "quorate.io/preemptible"];
+
+/// The outcome for the metrics, and the response.
+type Answer = (&'static str, Value);
 
 #[derive(Deserialize)]
 pub(super) struct Review {
@@ -37,14 +43,14 @@ struct Request {
 
 impl Request {
     fn kind(&self) -> Option<Kind> {
-        let is_core = self.resource.get("group").is_none_or(String::is_empty);
+        let group = self.resource.get("group").map_or("", String::as_str);
         let is_spec = matches!(self.sub_resource.as_deref(), None | Some("" | "resize"));
-        Kind::named(self.resource.get("resource")?).filter(|_| is_core && is_spec)
+        self.resource.get("resource").filter(|_| is_spec).map(|plural| Kind::new(group, plural))
     }
 }
 
-fn parse(object: &RawValue) -> Result<Object, Error> {
-    serde_json::from_slice(object.get().as_bytes())
+fn parse(kind: &Kind, object: &RawValue) -> Result<Object, Error> {
+    Object::parse(kind, object.get().as_bytes())
         .map_err(|error| Error::Invalid(format!("the object cannot be read: {error}")))
 }
 
@@ -54,11 +60,7 @@ impl Kube {
         let (start, client) = (Instant::now(), self.client.noting_tries());
         let decided = tokio::time::timeout(patience, Box::pin(self.admit(&client, &request))).await;
         let (outcome, mut response) = match decided.unwrap_or(Err(Error::Later("no answer in time"))) {
-            Ok(None) => ("uncounted", json!({ "allowed": true })),
-            Ok(Some(warnings)) => {
-                let warnings: Vec<_> = warnings.iter().map(describe::over_text).collect();
-                ("admitted", json!({ "allowed": true, "warnings": warnings }))
-            }
+            Ok(answer) => answer,
             Err(error) => {
                 // A call that was never tried waited for the client's own concurrency limit.
                 let is_outage = client.met_outage().unwrap_or(!matches!(error, Error::Ledger(_)));
@@ -79,83 +81,92 @@ impl Kube {
         json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
     }
 
-    /// The ledger's warnings, or `None` if there is nothing to count.
-    async fn admit(&self, client: &Client, request: &Request) -> Result<Option<Vec<v1::Blocking>>, Error> {
-        let (Some(kind), Some(object)) = (request.kind(), &request.object) else { return Ok(None) };
-        let object = parse(object)?;
-        let new = Usage::of(kind, &object);
-        let old = match &request.old_object {
-            Some(old) => Usage::of(kind, &parse(old)?),
-            None => Usage::default(),
+    async fn admit(&self, client: &Client, request: &Request) -> Result<Answer, Error> {
+        let kind = request.kind().filter(|kind| self.kinds.contains(kind));
+        let (Some(kind), Some(new)) = (kind, &request.object) else { return Ok(allow(None, Vec::new())) };
+        let mut new = parse(&kind, new)?;
+        new.metadata.namespace = request.namespace.clone().unwrap_or(new.metadata.namespace);
+        let old = request.old_object.as_deref().map(|old| parse(&kind, old)).transpose()?;
+        if kind == Kind::Pod {
+            let (namespace, is_dry_run) = (&new.metadata.namespace, request.dry_run == Some(true));
+            if let Some(refusal) =
+                Box::pin(jobs::admit_pod(self, namespace, &new, old.as_ref(), is_dry_run)).await
+            {
+                return Ok(refusal);
+            }
+        }
+        let Some(mut demand) = self.demand(request, &kind, &new, old.as_ref()).await? else {
+            return Ok(allow(None, Vec::new()));
         };
+        // Until then the ledger may show room that existing objects take.
+        self.until_ready().await;
+        let mut warnings = Vec::new();
+        if kind == Kind::Pod && old.is_none() {
+            match (self.missing_requests(client, &demand.scope, &new).await, self.settings.needs_requests) {
+                (Ok(Some(problem)), true) => return Err(Error::Invalid(problem)),
+                (Err(error), true) => return Err(error),
+                (missing, _) => warnings.extend(missing.ok().flatten()),
+            }
+            if !self.is_left_to_gang(&demand.new) {
+                let annotations = &new.metadata.annotations;
+                demand.booking_id = jobs::booking(annotations).map_err(Error::Invalid)?;
+                let ignored = QUEUE_ANNOTATIONS.iter().filter(|name| annotations.contains_key(**name));
+                warnings
+                    .extend(ignored.map(|name| format!("{name} is ignored: it applies to queued Jobs only")));
+            }
+        }
+        Ok(allow(self.reserve_for(client, demand).await?, warnings))
+    }
+
+    /// `None` if the object takes nothing more, or its namespace has no scope.
+    async fn demand<'a>(
+        &self,
+        request: &'a Request,
+        kind: &Kind,
+        new: &'a Object,
+        old: Option<&Object>,
+    ) -> Result<Option<Demand<'a>>, Error> {
+        let (after, before) = (Usage::of(kind, new), old.map(|old| Usage::of(kind, old)).unwrap_or_default());
         // An old problem must not keep a finalizer from being removed.
-        let problem = new.problems.iter().find(|problem| !old.problems.contains(problem));
-        if problem.is_none() && growth(&old.amounts, &new.amounts).is_empty() {
+        let problem = after.problems.into_iter().find(|problem| !before.problems.contains(problem));
+        if problem.is_none() && growth(&before.amounts, &after.amounts).is_empty() {
             return Ok(None);
         }
-        let mut object = Reference::new(kind, &object);
-        object.namespace = request.namespace.clone().unwrap_or(object.namespace);
+        let object = Reference::new(kind, new);
         if object.uid.is_empty() || object.namespace.is_empty() {
             let problem = "the object lacks a uid or a namespace: register the webhook as a validating one";
             return Err(Error::Invalid(problem.to_owned()));
         }
         let Some(scope) = self.scope_of(&object.namespace).await? else { return Ok(None) };
         if let Some(problem) = problem {
-            return Err(Error::Invalid(problem.clone()));
+            return Err(Error::Invalid(problem));
         }
         // Controllers repeat creates and ignore the conflict: each try would hold room for the whole TTL.
-        if request.old_object.is_none()
+        if old.is_none()
             && self.cache.has_name_of(&object)
             && self.api.get(kind, &object.namespace, &object.name).await?.is_some()
         {
             return Err(Error::AlreadyExists(object.job()));
         }
-        // Until then the ledger may show room that existing objects take.
-        self.until_ready().await;
-        let convert = |usage: &Usage| self.catalog.convert(&usage.amounts).map_err(Error::Invalid);
-        let mut is_retry = false;
-        loop {
-            let base = convert(&old)?;
-            let more = self.governed(client, &scope, growth(&base, &convert(&new)?)).await?;
-            if more.is_empty() {
-                return Ok(None);
-            }
-            let mut reservation = self.reservation(&object, holds::lines(&scope, &more));
-            reservation.ttl_ms = Some(self.settings.admission_ttl_ms);
-            if request.old_object.is_some() || is_retry {
-                reservation.key = format!("{}#{}.{}", reservation.key, request.uid, u8::from(is_retry));
-            }
-            let is_dry_run = request.dry_run == Some(true);
-            if request.old_object.is_some() && !is_dry_run {
-                let base = format!("{:08x}", crc32c::crc32c(format!("{base:?}").as_bytes()));
-                if Box::pin(self.renew_same(client, &object, &base, &scope, &more)).await? {
-                    return Ok(Some(Vec::new()));
-                }
-                reservation.labels.insert(BASE.to_owned(), base);
-            }
-            let granted = if is_dry_run {
-                reservation.key.clear();
-                Box::pin(client.check(reservation)).await.map_err(Error::from)
-            } else {
-                holds::reserve(client, reservation).await
-            };
-            let reason = granted.as_ref().err().and_then(Error::reason);
-            if is_retry || !matches!(reason, Some(Reason::UnknownQuotas(_) | Reason::UnknownResources(_))) {
-                return granted.map(|grant| Some(grant.warnings));
-            }
-            self.catalog.forget_quotas();
-            self.refresh_catalog().await?;
-            is_retry = true;
-        }
+        Ok(Some(Demand {
+            review_uid: &request.uid,
+            object,
+            owner: new.controller().or(new.metadata.owner_references.first()),
+            scope,
+            old: old.map(|old| Footprint::new(kind, old, before.amounts)),
+            new: Footprint::new(kind, new, after.amounts),
+            booking_id: 0,
+            is_dry_run: request.dry_run == Some(true),
+        }))
     }
 
     /// A namespace may have been made or mapped a moment ago, so the cache alone exempts none.
-    async fn scope_of(&self, namespace: &str) -> Result<Option<String>, Error> {
+    pub(super) async fn scope_of(&self, namespace: &str) -> Result<Option<String>, Error> {
         let cached = self.cache.scope(namespace);
         if let Some(Some(scope)) = cached {
             return Ok(Some(scope));
         }
-        match self.api.get(Kind::Namespace, "", namespace).await {
+        match self.api.get(&Kind::Namespace, "", namespace).await {
             Ok(found) => Ok(found.and_then(|found| found.scope())),
             Err(error) if cached.is_none() => Err(error),
             Err(error) => {
@@ -164,38 +175,17 @@ impl Kube {
             }
         }
     }
-
-    /// An update is admitted anew after each conflict. Only one attempt can be stored, so they share a hold.
-    async fn renew_same(
-        &self,
-        client: &Client,
-        object: &Reference,
-        base: &str,
-        scope: &str,
-        more: &Amounts,
-    ) -> Result<bool, Error> {
-        let holds = self.holds_of(client, object).await?;
-        let same = holds.iter().find(|hold| {
-            hold.labels.get(BASE).is_some_and(|label| label == base) && plan::holds_exactly(hold, scope, more)
-        });
-        let Some(same) = same else { return Ok(false) };
-        let request = v1::RenewRequest {
-            hold_id: same.hold_id,
-            ttl_ms: self.settings.admission_ttl_ms,
-            ..Default::default()
-        };
-        let id = Box::pin(client.new_request_id()).await?;
-        match Box::pin(client.renew_with(id, request)).await.map_err(Error::from) {
-            Err(error) if matches!(error.reason(), Some(Reason::HoldClosed(_) | Reason::UnknownHold(_))) => {
-                Ok(false)
-            }
-            renewed => renewed.map(|_| true),
-        }
-    }
 }
 
-/// The outcome for the metrics, and the response. Only an outage fails open: else load would switch quotas off.
-pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -> (&'static str, Value) {
+/// `counted` has the ledger's warnings if room was taken.
+fn allow(counted: Option<Vec<v1::Blocking>>, mut warnings: Vec<String>) -> Answer {
+    warnings.extend(counted.iter().flatten().map(describe::over_text));
+    let outcome = if counted.is_some() { "admitted" } else { "uncounted" };
+    (outcome, json!({ "allowed": true, "warnings": warnings }))
+}
+
+/// Only an outage fails open: else load would switch quotas off.
+pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -> Answer {
     let refusal = |code: u16, reason: &str, message: String| {
         let status = json!({ "code": code, "reason": reason, "message": message });
         json!({ "allowed": false, "status": status })
@@ -206,10 +196,17 @@ pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -
             let message = match &rejection.reason {
                 Some(Reason::Denied(denied)) => {
                     let reasons = describe::reasons(rejection).join("; ").replace("  ", " ");
-                    format!("{}: {reasons}", describe::denial_headline(denied))
+                    format!("{}: {reasons} ({EXCEEDED})", describe::denial_headline(denied))
                 }
                 Some(Reason::Malformed(malformed)) if malformed.field.ends_with(".scope") => {
                     format!("the quorate.io/scope of the namespace {}", malformed.problem)
+                }
+                _ if matches!(
+                    error.precondition(),
+                    "BOOKING_EXCEEDED" | "BOOKING_NOT_OPEN" | "TOO_MANY_HOLDS"
+                ) =>
+                {
+                    format!("{} ({EXCEEDED})", describe::sentence(rejection))
                 }
                 _ => describe::sentence(rejection),
             };
@@ -218,6 +215,7 @@ pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -
                 refusal(403, "Forbidden", message),
             )
         }
+        Error::Throttled(_) => ("throttled", refusal(403, "Forbidden", format!("{error} ({EXCEEDED})"))),
         Error::AlreadyExists(_) => ("rejected", refusal(409, "AlreadyExists", error.to_string())),
         _ if !error.is_transient() => ("rejected", refusal(403, "Forbidden", error.to_string())),
         _ if !is_outage => ("overloaded", refusal(429, "TooManyRequests", unchecked)),

@@ -1,143 +1,140 @@
-//! Requests to the API server. It is only ever read.
+//! Reads of the counted kinds from the API server.
 
-use std::error::Error as _;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_config::is_secure_url;
-use reqwest::{Certificate, Identity, Response, StatusCode, Url};
-use serde_json::Value;
+use kube::Resource as _;
+use kube::api::{GetParams, ListParams};
+use kube::core::{ApiResource, DynamicObject, GroupVersionKind, ObjectList, Request};
+use kube::discovery::Scope;
+use serde_json::value::RawValue;
+use tokio::time::{Instant, timeout};
 
 use super::object::{Kind, Object};
+use super::transport::Transport;
 use super::{Access, Error};
 
 const GET_TIMEOUT: Duration = Duration::from_secs(5);
-const LIST_TIMEOUT: Duration = Duration::from_secs(60);
-/// Short, so that a watch that has silently died is replaced well within the default admission TTL.
-const WATCH_SECONDS: u64 = 20;
-/// Of a page, or an event.
-const MAX_BYTES: usize = 512 << 20;
+pub(super) const PAGE_SIZE: u32 = 250;
 
 pub(super) struct Api {
-    http: reqwest::Client,
-    server: Url,
-    access: Access,
+    pub transport: Arc<Transport>,
+    client: kube::Client,
+    /// The kinds of `--count`.
+    discovered: OnceLock<BTreeMap<Kind, ApiResource>>,
 }
 
 impl Api {
     pub(super) fn new(access: Access) -> Result<Self, String> {
-        let server = Url::parse(&access.server).ok().filter(|url| is_secure_url(url.as_str()));
-        let server =
-            server.ok_or("the API server must have an https:// URL; http:// is for loopback only")?;
-        // An error means that it is installed already.
-        drop(Arc::unwrap_or_clone(quorate_config::tls::provider()).install_default());
-        let mut http = reqwest::Client::builder()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(GET_TIMEOUT)
-            .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));
-        if let Some(pem) = &access.ca {
-            let roots = Certificate::from_pem_bundle(pem).ok().filter(|roots| !roots.is_empty());
-            http = http.tls_certs_only(roots.ok_or("the CA of the API server is no certificate in PEM")?);
+        let transport = Arc::new(Transport::new(access)?);
+        let shared = Arc::clone(&transport);
+        let service = tower::service_fn(move |request| Arc::clone(&shared).send(request));
+        Ok(Self { transport, client: kube::Client::new(service, "default"), discovered: OnceLock::new() })
+    }
+
+    pub(super) fn client(&self) -> kube::Client {
+        self.client.clone()
+    }
+
+    /// Finds the version of each kind, and checks that it can be counted.
+    pub(super) async fn discover(&self, kinds: &[Kind]) -> Result<(), Error> {
+        let mut discovered = BTreeMap::new();
+        for kind in kinds.iter().filter(|kind| !Kind::ALWAYS.contains(kind)) {
+            let invalid = |problem: &str| Error::Invalid(format!("--count {}: {problem}", kind.name()));
+            let served = match Box::pin(kube::discovery::group(&self.client, kind.group())).await {
+                Err(kube::Error::Discovery(_)) => Vec::new(),
+                group => group?.resources_by_stability(),
+            };
+            let (resource, capabilities) = served
+                .into_iter()
+                .find(|(resource, _)| resource.plural == kind.plural())
+                .ok_or_else(|| invalid("the API server has no such resource; see: kubectl api-resources"))?;
+            if capabilities.scope != Scope::Namespaced || !capabilities.supports_operation("watch") {
+                return Err(invalid("only a namespaced resource that can be watched is counted"));
+            }
+            let request = Request::new(DynamicObject::url_path(&resource, None));
+            match self.read(request.list_metadata(&ListParams::default().limit(1))).await {
+                Err(kube::Error::Api(status)) if status.code == 403 => return Err(invalid(&status.message)),
+                listed => listed?,
+            };
+            discovered.insert(kind.clone(), resource);
         }
-        if let Some(pem) = &access.identity {
-            http = http.identity(
-                Identity::from_pem(pem).map_err(|_| "client-certificate or client-key is not in PEM")?,
-            );
-        }
-        access.token()?;
-        Ok(Self { http: http.build().map_err(|error| failure(error).to_string())?, server, access })
+        self.discovered.get_or_init(|| discovered);
+        Ok(())
+    }
+
+    pub(super) fn resource(&self, kind: &Kind) -> ApiResource {
+        let discovered = self.discovered.get().and_then(|discovered| discovered.get(kind)).cloned();
+        discovered.unwrap_or_else(|| {
+            ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(kind.group(), "v1", ""), kind.plural())
+        })
+    }
+
+    fn path(&self, kind: &Kind, namespace: Option<&str>) -> String {
+        DynamicObject::url_path(&self.resource(kind), namespace.filter(|_| *kind != Kind::Namespace))
+    }
+
+    /// When the API server last accepted a watch of this kind.
+    pub(super) fn watched_at(&self, kind: &Kind) -> Option<Instant> {
+        self.transport.watched_at(&self.path(kind, None))
     }
 
     /// The object as it is now. `namespace` is ignored for a namespace.
-    pub(super) async fn get(&self, kind: Kind, namespace: &str, name: &str) -> Result<Option<Object>, Error> {
-        let path = ["namespaces", namespace, kind.plural(), name];
-        let path = if kind == Kind::Namespace { &path[2..] } else { &path[..] };
-        match Box::pin(self.send(path, &[], GET_TIMEOUT, "NotFound")).await? {
-            Some(response) => parse(&Box::pin(body(response)).await?).map(Some),
-            None => Ok(None),
-        }
-    }
-
-    /// A page of all namespaces' objects.
-    pub(super) async fn list(&self, kind: Kind, page: &str) -> Result<Object, Error> {
-        let response = self
-            .send(&[kind.plural()], &[("limit", "250"), ("continue", page)], LIST_TIMEOUT, "Expired")
-            .await?;
-        let response = response.ok_or(Error::Later("the list expired between two pages"))?;
-        parse(&body(response).await?)
-    }
-
-    /// The events after a version, one per line; `None` if that is too old.
-    pub(super) async fn watch(&self, kind: Kind, version: &str) -> Result<Option<Response>, Error> {
-        let seconds = WATCH_SECONDS.to_string();
-        let query = [
-            ("watch", "true"),
-            ("allowWatchBookmarks", "true"),
-            ("resourceVersion", version),
-            ("timeoutSeconds", seconds.as_str()),
-        ];
-        self.send(&[kind.plural()], &query, Duration::from_secs(WATCH_SECONDS) + GET_TIMEOUT, "Expired").await
-    }
-
-    /// `None` if the API server itself gives the `expected` reason: the 404 of a proxy must release nothing.
-    async fn send(
+    pub(super) async fn get(
         &self,
-        path: &[&str],
-        query: &[(&str, &str)],
-        timeout: Duration,
-        expected: &str,
-    ) -> Result<Option<Response>, Error> {
-        let mut url = self.server.clone();
-        url.path_segments_mut()
-            .expect("an HTTP URL has a path")
-            .pop_if_empty()
-            .push("api")
-            .push("v1")
-            .extend(path);
-        for (key, value) in query {
-            url.query_pairs_mut().append_pair(key, value);
+        kind: &Kind,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<Object>, Error> {
+        let get = if kind.is_metadata_only() { Request::get_metadata } else { Request::get };
+        let request = get(&Request::new(self.path(kind, Some(namespace))), name, &GetParams::default());
+        match timeout(GET_TIMEOUT, self.read(request)).await {
+            Err(_) => Err(Error::Api("no answer in time".to_owned())),
+            // By the reason, since the 404 of a proxy must release nothing.
+            Ok(Err(kube::Error::Api(status))) if status.reason == "NotFound" => Ok(None),
+            Ok(text) => Object::parse(kind, text?.as_bytes()).map(Some).map_err(unreadable),
         }
-        let mut request = self.http.get(url).timeout(timeout);
-        if let Some(token) = self.access.token().map_err(Error::Api)? {
-            request = request.bearer_auth(token);
-        }
-        let response = request.send().await.map_err(failure)?;
-        let code = response.status();
-        if code == StatusCode::OK {
-            return Ok(Some(response));
-        }
-        match serde_json::from_slice::<Value>(&body(response).await?) {
-            Ok(status) if status["reason"] == expected => Ok(None),
-            Ok(status) => {
-                Err(Error::Api(format!("{code}: {:.500}", status["message"].as_str().unwrap_or_default())))
+    }
+
+    /// Visits the objects of one namespace, or of all, as they are now.
+    pub(super) async fn list(
+        &self,
+        kind: &Kind,
+        namespace: Option<&str>,
+        mut visit: impl FnMut(&Object),
+    ) -> Result<(), Error> {
+        let list = if kind.is_metadata_only() { Request::list_metadata } else { Request::list };
+        let request = Request::new(self.path(kind, namespace));
+        let mut parameters = ListParams::default().limit(PAGE_SIZE);
+        loop {
+            let text = match self.read(list(&request, &parameters)).await {
+                // A deleted CustomResourceDefinition takes its objects along.
+                Err(kube::Error::Api(status)) if status.code == 404 && kind.is_metadata_only() => {
+                    return Ok(());
+                }
+                text => text?,
+            };
+            let page: ObjectList<Box<RawValue>> = serde_json::from_str(&text).map_err(unreadable)?;
+            for item in &page.items {
+                visit(&Object::parse(kind, item.get().as_bytes()).map_err(unreadable)?);
+                tokio::task::coop::consume_budget().await;
             }
-            Err(_) => Err(Error::Api(code.to_string())),
+            parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+            if parameters.continue_token.is_none() {
+                return Ok(());
+            }
         }
     }
-}
 
-async fn body(mut response: Response) -> Result<Vec<u8>, Error> {
-    let mut bytes = Vec::new();
-    while read_more(&mut response, &mut bytes).await? {}
-    Ok(bytes)
-}
-
-/// Appends the next chunk; false at the end.
-pub(super) async fn read_more(response: &mut Response, bytes: &mut Vec<u8>) -> Result<bool, Error> {
-    let Some(chunk) = response.chunk().await.map_err(failure)? else { return Ok(false) };
-    if bytes.len() + chunk.len() > MAX_BYTES {
-        return Err(Error::Api(format!("an answer is larger than {} MiB", MAX_BYTES >> 20)));
+    async fn read(
+        &self,
+        request: Result<hyper::Request<Vec<u8>>, kube::core::request::Error>,
+    ) -> kube::Result<String> {
+        Box::pin(self.client.request_text(request.map_err(kube::Error::BuildRequest)?)).await
     }
-    bytes.extend_from_slice(&chunk);
-    Ok(true)
 }
 
-pub(super) fn parse(bytes: &[u8]) -> Result<Object, Error> {
-    serde_json::from_slice(bytes).map_err(|error| Error::Api(format!("an answer cannot be read: {error}")))
-}
-
-fn failure(error: reqwest::Error) -> Error {
-    let cause = std::iter::successors(error.source(), |&cause| cause.source()).last();
-    Error::Api(cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
+pub(super) fn unreadable(error: serde_json::Error) -> Error {
+    Error::Api(format!("an answer cannot be read: {error}"))
 }

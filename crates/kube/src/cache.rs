@@ -1,56 +1,86 @@
-//! The objects as the watches have shown them, and the queue of those whose holds may have to change.
+//! The objects as the watches have shown them.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use super::object::{Kind, Object, Reference};
-use super::usage::{Amounts, Usage};
+use super::usage::{self, Amounts, Usage};
 
-/// Beyond so many queued objects, a full comparison finds the rest.
-const MAX_QUEUED: usize = 100_000;
-
-/// Objects, each with whether it is known to have finished or to be gone.
-pub(super) type Queue = BTreeMap<Reference, bool>;
-
-#[derive(Default)]
-pub(super) struct Cache {
-    state: Mutex<State>,
-    pub work_due: Notify,
-    pub reconcile_due: Notify,
+/// The part of an object that decides its holds.
+#[derive(Clone, PartialEq)]
+pub(super) struct Footprint {
+    pub amounts: Amounts,
+    /// Whether it is a pod without a node.
+    pub is_unscheduled: bool,
+    /// Whether it is a pod of a queued Job.
+    pub is_member: bool,
 }
 
-#[derive(Default)]
-struct State {
-    view: View,
-    listed: [bool; Kind::ALL.len()],
-    queue: Queue,
+impl Footprint {
+    pub(super) fn new(kind: &Kind, object: &Object, amounts: Amounts) -> Self {
+        let is_pod = *kind == Kind::Pod;
+        Self {
+            amounts,
+            is_unscheduled: is_pod && object.spec.node_name.is_empty(),
+            is_member: is_pod && super::jobs::is_member(object),
+        }
+    }
+
+    pub(super) fn of(kind: &Kind, object: &Object) -> Self {
+        Self::new(kind, object, Usage::of(kind, object).amounts)
+    }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct View {
-    scopes: BTreeMap<String, Option<String>>,
-    /// Only objects that take something.
-    usage: BTreeMap<Reference, Amounts>,
+    pub scopes: BTreeMap<String, Option<String>>,
+    pub objects: BTreeMap<Arc<Reference>, Arc<Footprint>>,
+    /// When deleted pods stop counting. No event marks that moment.
+    grace_ends: BTreeMap<Reference, Instant>,
 }
 
 impl View {
     /// Returns whether that changes what is counted.
-    pub(super) fn update(&mut self, kind: Kind, object: &Object, is_deleted: bool) -> bool {
-        if kind == Kind::Namespace {
+    pub(super) fn update(&mut self, kind: &Kind, object: &Object, is_deleted: bool) -> bool {
+        if *kind == Kind::Namespace {
             let (name, scope) = (&object.metadata.name, object.scope());
             return match is_deleted {
                 true => self.scopes.remove(name).flatten().is_some(),
                 false => self.scopes.insert(name.clone(), scope.clone()).is_some_and(|old| old != scope),
             };
         }
-        let (reference, amounts) = (Reference::new(kind, object), Usage::of(kind, object).amounts);
-        if is_deleted || amounts.is_empty() {
-            return self.usage.remove(&reference).is_some();
+        let reference = Reference::new(kind, object);
+        if is_deleted {
+            self.grace_ends.remove(&reference);
+            return self.objects.remove(&reference).is_some();
         }
-        self.usage.insert(reference, amounts.clone()) != Some(amounts)
+        if let Some(end) = object.grace_left().and_then(|left| Instant::now().checked_add(left)) {
+            self.grace_ends.insert(reference.clone(), end);
+        }
+        // The pods of a workload sort together, and share one footprint.
+        let footprint = Footprint::of(kind, object);
+        let before = self.objects.range::<Reference, _>(..&reference).next_back();
+        let mut neighbours =
+            before.into_iter().chain(self.objects.range::<Reference, _>(&reference..).take(2));
+        let shared = neighbours.find(|(_, other)| ***other == footprint).map(|(_, other)| Arc::clone(other));
+        let footprint = shared.unwrap_or_else(|| Arc::new(footprint));
+        self.objects.insert(Arc::new(reference), Arc::clone(&footprint)) != Some(footprint)
     }
+}
+
+#[derive(Default)]
+pub(super) struct Cache {
+    state: Mutex<State>,
+    pub reconcile_due: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    view: View,
+    listed_at: BTreeMap<Kind, Instant>,
 }
 
 impl Cache {
@@ -59,45 +89,38 @@ impl Cache {
     }
 
     /// Takes a complete list of one kind.
-    pub(super) fn replace(&self, kind: Kind, mut list: View) {
+    pub(super) fn replace(&self, kind: &Kind, mut list: View) {
         let mut state = self.state();
-        if kind == Kind::Namespace {
-            state.view.scopes = list.scopes;
+        match kind {
+            Kind::Namespace => state.view.scopes = list.scopes,
+            Kind::Pod => state.view.grace_ends = list.grace_ends,
+            _ => {}
         }
-        state.view.usage.retain(|object, _| object.kind != kind);
-        state.view.usage.append(&mut list.usage);
-        state.listed[kind as usize] = true;
+        state.view.objects.retain(|object, _| object.kind != *kind);
+        state.view.objects.append(&mut list.objects);
+        state.listed_at.insert(kind.clone(), Instant::now());
         self.reconcile_due.notify_one();
     }
 
-    /// Takes an event of a watch.
-    pub(super) fn observe(&self, kind: Kind, object: &Object, is_deleted: bool) {
-        if !self.state().view.update(kind, object, is_deleted) {
-            return;
-        }
-        if kind == Kind::Namespace {
-            self.reconcile_due.notify_one();
-        } else if self.scope(&object.metadata.namespace) != Some(None) {
-            self.enqueue(Reference::new(kind, object), is_deleted || object.has_finished());
-        }
+    /// Takes an event of a watch, and returns whether that changes what is counted.
+    pub(super) fn update(&self, kind: &Kind, object: &Object, is_deleted: bool) -> bool {
+        self.state().view.update(kind, object, is_deleted)
     }
 
-    pub(super) fn enqueue(&self, object: Reference, has_ended: bool) {
-        let mut state = self.state();
-        if state.queue.len() < MAX_QUEUED {
-            *state.queue.entry(object).or_default() |= has_ended;
-            self.work_due.notify_one();
-        } else {
-            self.reconcile_due.notify_one();
+    /// Stops counting the pods that are past their grace, and returns them.
+    pub(super) fn end_graces(&self) -> Vec<Reference> {
+        let (view, now, mut ended) = (&mut self.state().view, Instant::now(), Vec::new());
+        for (pod, _) in view.grace_ends.extract_if(.., |_, end| *end <= now) {
+            if let Some(footprint) = view.objects.get_mut(&pod).map(Arc::make_mut) {
+                footprint.amounts = usage::ended(&footprint.amounts);
+                ended.push(pod);
+            }
         }
+        ended
     }
 
-    pub(super) fn take_queue(&self) -> Queue {
-        std::mem::take(&mut self.state().queue)
-    }
-
-    pub(super) fn is_complete(&self) -> bool {
-        !self.state().listed.contains(&false)
+    pub(super) fn listed_at(&self, kind: &Kind) -> Option<Instant> {
+        self.state().listed_at.get(kind).copied()
     }
 
     /// `None` for an unknown namespace, and `Some(None)` for one without a scope.
@@ -105,17 +128,17 @@ impl Cache {
         self.state().view.scopes.get(namespace).cloned()
     }
 
-    pub(super) fn usage(&self, object: &Reference) -> Option<Amounts> {
-        self.state().view.usage.get(object).cloned()
+    pub(super) fn footprint(&self, object: &Reference) -> Option<Arc<Footprint>> {
+        self.state().view.objects.get(object).cloned()
     }
 
     /// Whether a counted object has this one's name, under any uid.
     pub(super) fn has_name_of(&self, object: &Reference) -> bool {
         let with_uid = |uid: String| Reference { uid, ..object.clone() };
-        self.state().view.usage.range(with_uid(String::new())..with_uid(char::MAX.into())).next().is_some()
+        self.state().view.objects.range(with_uid(String::new())..with_uid(char::MAX.into())).next().is_some()
     }
 
-    pub(super) fn objects(&self) -> Vec<Reference> {
-        self.state().view.usage.keys().cloned().collect()
+    pub(super) fn snapshot(&self) -> View {
+        self.state().view.clone()
     }
 }

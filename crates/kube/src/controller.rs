@@ -1,89 +1,50 @@
-//! Commits, shrinks, releases and repairs holds: for each object that changes, and periodically for all.
+//! Commits, shrinks, releases and repairs the holds of each object that changes.
 //!
 //! The cache may lag, and other replicas work on the same holds. So the cache is trusted only with what cannot become
-//! untrue: that an object was created, or has ended. Every other change is planned from a fresh read.
+//! untrue: that an object was created, was scheduled, or has ended. Every other change is planned from a fresh read.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 use tokio::task::JoinSet;
 
-use super::cache::Queue;
+use super::cache::Footprint;
 use super::object::{Kind, Reference};
 use super::plan::{Desired, Step};
-use super::usage::Usage;
-use super::{Error, Kube, RETRY, holds, plan};
+use super::queue::Batch;
+use super::usage::{self, Amounts};
+use super::{Error, Kube, RETRY, TICK, holds, plan};
 
 const CONCURRENCY: usize = 16;
 /// Steps for one object before others get their turn.
 const MAX_STEPS: usize = 16;
 
+/// That the holds of an object are as they were read.
+type Condition = Option<Box<v1::HoldCondition>>;
+
 impl Kube {
     pub(super) async fn work(self: Arc<Self>) {
         loop {
-            self.cache.work_due.notified().await;
-            if !self.sync_all(self.cache.take_queue()).await {
+            if !self.sync_all(self.queue.take().await).await {
                 tokio::time::sleep(RETRY).await;
             }
         }
     }
 
-    pub(super) async fn keep_reconciling(self: Arc<Self>) {
+    pub(super) async fn keep_time(self: Arc<Self>) {
         loop {
-            tokio::select! {
-                () = self.cache.reconcile_due.notified() => {}
-                () = tokio::time::sleep(self.settings.reconcile_interval) => {}
-            }
-            if !self.cache.is_complete() {
-                continue;
-            }
-            while let Err(error) = Box::pin(self.reconcile()).await {
-                self.report("reconcile", &error);
-                tokio::time::sleep(RETRY).await;
-            }
-            self.metrics.reconciles.inc();
-            self.ready.send_replace(true);
-        }
-    }
-
-    async fn reconcile(self: &Arc<Self>) -> Result<(), Error> {
-        let (mut all, mut foreign) = (BTreeMap::<Reference, Vec<v1::Hold>>::new(), 0_usize);
-        for hold in self.list_holds(&self.client, "").await?.holds {
-            match self.owner(&hold) {
-                Some(object) => all.entry(object).or_default().push(hold),
-                None => foreign += 1,
+            tokio::time::sleep(TICK).await;
+            self.pending.expire();
+            self.cache.end_graces().into_iter().for_each(|pod| self.queue.push(pod, true));
+            if self.queue.tick() {
+                self.cache.reconcile_due.notify_one();
             }
         }
-        if foreign > 0 {
-            let problem = format!(
-                "{foreign} holds of {} are not of this cluster, and are left alone; does another have the same --cluster?",
-                self.settings.consumer
-            );
-            self.report("reconcile", &Error::Invalid(problem));
-        }
-        for object in self.cache.objects() {
-            all.entry(object).or_default();
-        }
-        self.catalog.forget_quotas();
-        let mut drifted = Queue::new();
-        for (object, holds) in all {
-            match self.cached(&object).await {
-                Ok(Some(desired)) if plan::next_step(&desired, &holds)?.is_none() => {}
-                Err(error) if error.is_transient() => return Err(error),
-                _ => {
-                    drifted.insert(object, false);
-                }
-            }
-            // Admissions share the thread.
-            tokio::task::coop::consume_budget().await;
-        }
-        if self.sync_all(drifted).await { Ok(()) } else { Err(Error::Later("some repairs are outstanding")) }
     }
 
     /// Returns false if some were queued again. A rejected one waits for the next comparison.
-    async fn sync_all(self: &Arc<Self>, mut queue: Queue) -> bool {
+    pub(super) async fn sync_all(self: &Arc<Self>, mut queue: Batch) -> bool {
         let (mut running, mut is_done) = (JoinSet::new(), true);
         loop {
             while running.len() < CONCURRENCY
@@ -94,7 +55,7 @@ impl Kube {
                     let Err(error) = Box::pin(kube.sync(&object, has_ended)).await else { return true };
                     kube.report(&format!("count {}", object.job()), &error);
                     if error.is_transient() {
-                        kube.cache.enqueue(object, has_ended);
+                        kube.queue.push(object, has_ended);
                     }
                     !error.is_transient()
                 });
@@ -105,113 +66,187 @@ impl Kube {
     }
 
     async fn sync(&self, object: &Reference, has_ended: bool) -> Result<(), Error> {
-        let mut holds = self.holds_of(&self.client, object).await?;
+        let mut found = self.holds_of(&self.client, object).await?;
         let cached = self.cached(object).await?;
         // A finished pod may still count under `count/pods`.
         if has_ended && cached.as_ref().is_none_or(|desired| desired.amounts.is_empty()) {
-            for hold in holds {
-                self.release(hold.hold_id).await?;
+            for hold in found.holds {
+                self.release(hold.hold_id, None).await?;
             }
             return Ok(());
         }
-        if let Some(desired) = cached {
-            if plan::next_step(&desired, &holds)?.is_none() {
-                return Ok(());
-            }
-            if let [hold] = &holds[..]
-                && hold.key == self.key(object)
-                && plan::holds_exactly(hold, &desired.scope, &desired.amounts)
-                && self.commit(hold.hold_id).await?
-            {
-                return Ok(());
-            }
+        if let Some(desired) = cached
+            && Box::pin(self.sync_from_cache(object, &desired, &found)).await?
+        {
+            return Ok(());
         }
         let mut has_forced = false;
         for _ in 0..MAX_STEPS {
             // The same holds before and after show that they and the object are of one moment.
             let desired = Box::pin(self.current(object)).await?;
-            let before = std::mem::replace(&mut holds, self.holds_of(&self.client, object).await?);
-            if before != holds {
+            let before = std::mem::replace(&mut found, self.holds_of(&self.client, object).await?);
+            if before.holds != found.holds {
                 continue;
             }
-            match plan::next_step(&desired, &holds)? {
+            let condition = self.condition(object, &found);
+            match plan::next_step(&desired, &found.holds)? {
                 None => return Ok(()),
                 Some(Step::Commit(hold_id)) => self.commit(hold_id).await?,
-                Some(Step::Release(hold_id)) => self.release(hold_id).await?,
-                Some(Step::Shrink(hold_id, lines)) => self.shrink(hold_id, lines).await?,
+                Some(Step::StartCost(hold_id)) => self.start_cost(hold_id).await?,
+                Some(Step::Release(hold_id)) => self.release(hold_id, condition).await?,
+                Some(Step::Shrink(hold_id, lines)) => self.shrink(hold_id, lines, condition).await?,
                 Some(Step::Force(amounts)) => {
-                    let newest = holds.last().map_or(0, |hold| hold.hold_id);
-                    let number = (!std::mem::replace(&mut has_forced, true)).then_some(newest);
-                    Box::pin(self.force(object, holds::lines(&desired.scope, &amounts), number)).await?
+                    // Replicas that see the same holds choose the same key, and so make one hold. That key may be
+                    // spent on an earlier repair, so a second attempt takes a new one.
+                    let is_first = !std::mem::replace(&mut has_forced, true);
+                    let newest = found.holds.last().map_or(0, |hold| hold.hold_id);
+                    let suffix = format!("#r{}", if is_first { newest } else { found.revision + 1 });
+                    Box::pin(self.force(
+                        object,
+                        &Desired { amounts, ..desired },
+                        &suffix,
+                        condition,
+                        is_first,
+                    ))
+                    .await?
                 }
             };
-            holds = self.holds_of(&self.client, object).await?;
+            found = self.holds_of(&self.client, object).await?;
         }
         Err(Error::Later("its holds are still changing"))
     }
 
+    /// Returns whether the holds are right now.
+    async fn sync_from_cache(
+        &self,
+        object: &Reference,
+        desired: &Desired,
+        found: &v1::ListHoldsResponse,
+    ) -> Result<bool, Error> {
+        match (plan::next_step(desired, &found.holds)?, &found.holds[..]) {
+            (None, _) => Ok(true),
+            (Some(Step::StartCost(hold_id)), [_]) => self.start_cost(hold_id).await,
+            (Some(Step::Commit(hold_id)), [hold])
+                if !hold.labels.contains_key(holds::BASE)
+                    && plan::holds_exactly(hold, &desired.scope, &desired.amounts) =>
+            {
+                let should_start = hold.defer_cost && !desired.defer_cost;
+                Ok(self.commit(hold_id).await? && (!should_start || self.start_cost(hold_id).await?))
+            }
+            // Under the key of admission, which is spent if a replica that is ahead has released the object.
+            (Some(Step::Force(_)), []) => {
+                let is_forced = self.force(object, desired, "", self.condition(object, found), true).await?;
+                Ok(is_forced && self.has_version_14()
+                    || plan::next_step(desired, &self.holds_of(&self.client, object).await?.holds)?.is_none())
+            }
+            _ => Ok(false),
+        }
+    }
+
+    pub(super) fn is_left_to_gang(&self, footprint: &Footprint) -> bool {
+        footprint.is_member && self.jobs.is_some()
+    }
+
+    pub(super) fn defers_cost(&self, footprint: &Footprint) -> bool {
+        footprint.is_unscheduled && self.has_version_14()
+    }
+
+    /// The amounts of an object's own holds, in the ledger's resources.
+    pub(super) fn convert(&self, footprint: &Footprint) -> Result<Amounts, Error> {
+        let rest = self.is_left_to_gang(footprint).then(|| usage::ended(&footprint.amounts));
+        self.catalog.convert(rest.as_ref().unwrap_or(&footprint.amounts)).map_err(Error::Invalid)
+    }
+
+    pub(super) async fn desired(&self, scope: &str, footprint: &Footprint) -> Result<Desired, Error> {
+        let amounts = self.governed(&self.client, scope, self.convert(footprint)?).await?;
+        Ok(Desired { scope: scope.to_owned(), amounts, defer_cost: self.defers_cost(footprint) })
+    }
+
     /// `None` if the namespace is newer than the cache.
-    async fn cached(&self, object: &Reference) -> Result<Option<Desired>, Error> {
-        match (self.cache.usage(object), self.cache.scope(&object.namespace)) {
+    pub(super) async fn cached(&self, object: &Reference) -> Result<Option<Desired>, Error> {
+        match (self.cache.footprint(object), self.cache.scope(&object.namespace)) {
             (None, _) | (_, Some(None)) => Ok(Some(Desired::default())),
             (_, None) => Ok(None),
-            (Some(usage), Some(Some(scope))) => {
-                let amounts = self.catalog.convert(&usage).map_err(Error::Invalid)?;
-                Ok(Some(Desired { amounts: self.governed(&self.client, &scope, amounts).await?, scope }))
-            }
+            (Some(footprint), Some(Some(scope))) => self.desired(&scope, &footprint).await.map(Some),
         }
     }
 
     async fn current(&self, object: &Reference) -> Result<Desired, Error> {
-        let stored = self.api.get(object.kind, &object.namespace, &object.name).await?;
+        if !self.kinds.contains(&object.kind) {
+            return Ok(Desired::default());
+        }
+        let stored = self.api.get(&object.kind, &object.namespace, &object.name).await?;
         let Some(stored) = stored.filter(|stored| stored.metadata.uid == object.uid) else {
             return Ok(Desired::default());
         };
-        let namespace = self.api.get(Kind::Namespace, "", &object.namespace).await?;
+        let namespace = self.api.get(&Kind::Namespace, "", &object.namespace).await?;
         let Some(scope) = namespace.and_then(|namespace| namespace.scope()) else {
             return Ok(Desired::default());
         };
         self.refresh_catalog().await?;
-        let amounts =
-            self.catalog.convert(&Usage::of(object.kind, &stored).amounts).map_err(Error::Invalid)?;
-        Ok(Desired { amounts: self.governed_now(&self.client, &scope, amounts).await?, scope })
+        let footprint = Footprint::of(&object.kind, &stored);
+        let amounts = self.governed_now(&self.client, &scope, self.convert(&footprint)?).await?;
+        Ok(Desired { scope, amounts, defer_cost: self.defers_cost(&footprint) })
     }
 
+    fn condition(&self, object: &Reference, found: &v1::ListHoldsResponse) -> Condition {
+        let hold_ids = found.holds.iter().take(MAX_STEPS).map(|hold| hold.hold_id).collect();
+        let condition = v1::HoldCondition { revision: found.revision, hold_ids, key: self.key(object) };
+        self.has_version_14().then(|| Box::new(condition))
+    }
+
+    /// A booking may deny the commit of a hold that is not lasting. Its object exists all the same.
     async fn commit(&self, hold_id: u64) -> Result<bool, Error> {
-        let id = Box::pin(self.client.new_request_id()).await?;
-        let request = v1::CommitRequest { hold_id, ..Default::default() };
-        self.count("commit", Box::pin(self.client.commit(id, request)).await.err().map(Error::from))
+        let mut error = None;
+        for force in [false, true] {
+            let id = Box::pin(self.client.new_request_id()).await?;
+            let request = v1::CommitRequest { hold_id, force, ..Default::default() };
+            error = Box::pin(self.client.commit(id, request)).await.err().map(Error::from);
+            if !matches!(error.as_ref().and_then(Error::reason), Some(Reason::Denied(_))) {
+                break;
+            }
+        }
+        self.count("commit", error)
     }
 
-    async fn release(&self, hold_id: u64) -> Result<bool, Error> {
+    async fn start_cost(&self, hold_id: u64) -> Result<bool, Error> {
         let id = Box::pin(self.client.new_request_id()).await?;
-        let request = v1::ReleaseRequest { hold_id, ..Default::default() };
+        let request = v1::StartCostRequest { hold_id, ..Default::default() };
+        self.count("start_cost", Box::pin(self.client.start_cost(id, request)).await.err().map(Error::from))
+    }
+
+    async fn release(&self, hold_id: u64, if_unchanged: Condition) -> Result<bool, Error> {
+        let id = Box::pin(self.client.new_request_id()).await?;
+        let request = v1::ReleaseRequest { hold_id, if_unchanged, ..Default::default() };
         self.count("release", Box::pin(self.client.release(id, request)).await.err().map(Error::from))
     }
 
-    async fn shrink(&self, hold_id: u64, lines: Vec<v1::HoldAmount>) -> Result<bool, Error> {
+    async fn shrink(
+        &self,
+        hold_id: u64,
+        lines: Vec<v1::HoldAmount>,
+        if_unchanged: Condition,
+    ) -> Result<bool, Error> {
         let id = Box::pin(self.client.new_request_id()).await?;
-        let request = v1::ResizeRequest { hold_id, lines, ..Default::default() };
+        let request = v1::ResizeRequest { hold_id, lines, if_unchanged, ..Default::default() };
         self.count("shrink", Box::pin(self.client.resize_with(id, request)).await.err().map(Error::from))
     }
 
-    /// Replicas that see the same holds give the same `number`, and so make one hold. That key may be spent on an earlier
-    /// repair, so a second attempt gives none, and gets a new key.
+    /// The rejection of a key that `may_be_spent` can be a replay, and is no error.
     async fn force(
         &self,
         object: &Reference,
-        lines: Vec<v1::Line>,
-        number: Option<u64>,
+        missing: &Desired,
+        suffix: &str,
+        if_unchanged: Condition,
+        may_be_spent: bool,
     ) -> Result<bool, Error> {
-        let suffix = match number {
-            Some(number) => number,
-            None => self.list_holds(&self.client, &object.job()).await?.revision + 1,
-        };
         let request = v1::ReserveRequest {
-            key: format!("{}#r{suffix}", self.key(object)),
+            key: self.key(object) + suffix,
             mode: v1::Mode::Force.into(),
             commit: true,
-            ..self.reservation(object, lines)
+            if_unchanged,
+            ..self.reservation(object, missing)
         };
         match holds::reserve(&self.client, request).await {
             Ok(grant) if grant.replayed => Ok(false),
@@ -219,8 +254,8 @@ impl Kube {
                 tracing::info!(hold = grant.hold_id, "{} lacked a hold, and is counted now", object.job());
                 self.count("force", None)
             }
-            Err(error) if number.is_some() && !error.is_transient() => Ok(false),
-            Err(error) => Err(error),
+            Err(error) if may_be_spent && !error.is_transient() => Ok(false),
+            Err(error) => self.count("force", Some(error)),
         }
     }
 
@@ -230,9 +265,6 @@ impl Kube {
             self.metrics.changes.with_label_values(&[action]).inc();
             return Ok(true);
         };
-        match error.reason() {
-            Some(Reason::HoldClosed(_) | Reason::UnknownHold(_) | Reason::HoldTooSmall(_)) => Ok(false),
-            _ => Err(error),
-        }
+        if error.is_lost_race() { Ok(false) } else { Err(error) }
     }
 }

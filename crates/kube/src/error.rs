@@ -3,6 +3,8 @@
 use quorate_client::ClientError;
 use quorate_client::v1::rejection::Reason;
 
+use super::kubeconfig::first_line;
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the ledger: {0}")]
@@ -11,11 +13,25 @@ pub enum Error {
     Api(String),
     #[error("{0} already exists")]
     AlreadyExists(String),
+    /// The objects that fill their owner's window.
+    #[error("{0} were admitted and have not appeared; a ResourceQuota or another webhook may refuse them")]
+    Throttled(String),
     /// An object or a setting is at fault.
     #[error("{0}")]
     Invalid(String),
     #[error("{0}")]
     Later(&'static str),
+}
+
+impl From<kube::Error> for Error {
+    fn from(error: kube::Error) -> Self {
+        if let kube::Error::Api(status) = &error {
+            return Self::Api(format!("{}: {:.500}", status.code, status.message));
+        }
+        let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |&cause| cause.source());
+        let (text, cause) = (first_line(&error), causes.last().map(first_line).unwrap_or_default());
+        Self::Api(if text.contains(&cause) { text } else { format!("{text}: {cause}") })
+    }
 }
 
 impl Error {
@@ -27,6 +43,22 @@ impl Error {
                 | Self::AlreadyExists(_)
                 | Self::Ledger(ClientError::Rejected { .. } | ClientError::Invalid { .. })
         )
+    }
+
+    /// Whether another replica, or the hold's expiry, came first.
+    pub(super) fn is_lost_race(&self) -> bool {
+        matches!(
+            self.reason(),
+            Some(Reason::HoldClosed(_) | Reason::UnknownHold(_) | Reason::HoldTooSmall(_))
+        ) || matches!(self.precondition(), "HOLD_CHANGED" | "KEY_REUSED")
+    }
+
+    /// The name of the precondition that failed, or "".
+    pub(super) fn precondition(&self) -> &str {
+        match self.reason() {
+            Some(Reason::PreconditionFailed(failed)) => &failed.reason,
+            _ => "",
+        }
     }
 
     /// The reason, if the rules rejected a command.

@@ -2,11 +2,14 @@
 
 use quorate_client::{Client, v1};
 
-use super::object::Reference;
+use super::object::{Reference, Texts};
+use super::plan::Desired;
 use super::usage::Amounts;
 use super::{Error, Kube};
 
 const CLUSTER_UID: &str = "cluster-uid";
+/// The label of a hold for growth: a checksum of what the object took before.
+pub(super) const BASE: &str = "base";
 
 pub(super) fn lines(scope: &str, amounts: &Amounts) -> Vec<v1::Line> {
     let lines = amounts.iter().map(|(resource, amount)| v1::Line {
@@ -32,12 +35,17 @@ impl Kube {
         format!("{}/{}", self.settings.consumer, object.uid)
     }
 
-    pub(super) fn reservation(&self, object: &Reference, lines: Vec<v1::Line>) -> v1::ReserveRequest {
+    pub(super) fn owner_labels(&self) -> Texts {
+        self.cluster_uid.get().map(|uid| (CLUSTER_UID.to_owned(), uid.clone())).into_iter().collect()
+    }
+
+    pub(super) fn reservation(&self, object: &Reference, desired: &Desired) -> v1::ReserveRequest {
         let mut labels = object.labels();
-        labels.extend(self.cluster_uid.get().map(|uid| (CLUSTER_UID.to_owned(), uid.clone())));
+        labels.extend(self.owner_labels());
         let consumer = self.settings.consumer.clone();
         v1::ReserveRequest {
-            lines,
+            lines: lines(&desired.scope, &desired.amounts),
+            defer_cost: desired.defer_cost,
             key: self.key(object),
             job: object.job(),
             consumer,
@@ -53,10 +61,17 @@ impl Kube {
     }
 
     /// The live holds of an object, oldest first.
-    pub(super) async fn holds_of(&self, client: &Client, object: &Reference) -> Result<Vec<v1::Hold>, Error> {
-        let mut holds = self.list_holds(client, &object.job()).await?.holds;
-        holds.retain(|hold| self.owner(hold).as_ref() == Some(object));
-        Ok(holds)
+    pub(super) async fn holds_of(
+        &self,
+        client: &Client,
+        object: &Reference,
+    ) -> Result<v1::ListHoldsResponse, Error> {
+        self.list_holds(client, &object.job(), |hold| self.owner(hold).as_ref() == Some(object)).await
+    }
+
+    /// The ledger's revision, by a read that finds nothing.
+    pub(super) async fn revision(&self) -> Result<u64, Error> {
+        Ok(self.list_holds(&self.client, "namespaces/kube-system", |_| false).await?.revision)
     }
 
     /// All pages of this consumer's holds for a job; "" is any.
@@ -64,6 +79,7 @@ impl Kube {
         &self,
         client: &Client,
         job: &str,
+        is_wanted: impl Fn(&v1::Hold) -> bool,
     ) -> Result<v1::ListHoldsResponse, Error> {
         let mut all = v1::ListHoldsResponse::default();
         loop {
@@ -75,6 +91,7 @@ impl Kube {
                 ..Default::default()
             };
             let mut page = Box::pin(client.list_holds(request)).await?;
+            page.holds.retain(&is_wanted);
             all.holds.append(&mut page.holds);
             all = v1::ListHoldsResponse { holds: all.holds, ..page };
             if all.next_page_token.is_empty() {

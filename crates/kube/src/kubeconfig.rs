@@ -1,104 +1,125 @@
 //! The address of the API server and the credentials for it: of a kubeconfig, or of the pod's service account.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use hyper::Uri;
+use hyper::header::{HeaderValue, USER_AGENT};
+use kube::Config;
+use kube::config::{ExecInteractiveMode, Kubeconfig};
+use quorate_config::is_secure_url;
 use serde_json::Value;
 
-const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Above the interval of a watch's bookmarks.
+const READ_TIMEOUT: Duration = Duration::from_secs(90);
 
-pub struct Access {
-    pub(super) server: String,
-    /// PEM. Without it, the system's roots.
-    pub(super) ca: Option<Vec<u8>>,
-    /// A client certificate and its key, in PEM.
-    pub(super) identity: Option<Vec<u8>>,
-    token: Option<String>,
-    token_file: Option<PathBuf>,
+#[derive(Clone)]
+pub enum Access {
+    InCluster,
+    /// The current context of this file.
+    Kubeconfig(PathBuf),
+}
+
+/// A client with the credentials and the CA of one moment.
+pub(super) struct Session {
+    pub client: kube::Client,
+    pub server: Uri,
+    token_file: Option<String>,
 }
 
 impl Access {
-    pub fn in_cluster() -> Result<Self, String> {
-        let variable = |name: &str| {
-            std::env::var(name).map_err(|_| format!("{name} is not set: outside a pod, give --kubeconfig"))
-        };
-        let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
-        let host = if host.contains(':') { format!("[{host}]") } else { host };
-        let folder = Path::new(SERVICE_ACCOUNT);
-        Ok(Self {
-            server: format!("https://{host}:{port}"),
-            ca: Some(read(&folder.join("ca.crt"))?),
-            identity: None,
-            token: None,
-            token_file: Some(folder.join("token")),
-        })
-    }
-
-    /// The current context of a kubeconfig whose scalars are all text. Paths are relative to `folder`.
-    pub fn of_kubeconfig(file: &Value, folder: &Path) -> Result<Self, String> {
-        let context =
-            entry(file, "context", text(file, "current-context").ok_or("it has no current-context")?)?;
-        let cluster = entry(file, "cluster", text(context, "cluster").ok_or("its context has no cluster")?)?;
-        let user =
-            text(context, "user").map(|name| entry(file, "user", name)).transpose()?.unwrap_or(&Value::Null);
-        if let Some(key) =
-            ["exec", "auth-provider", "username", "as"].into_iter().find(|key| !user[*key].is_null())
-        {
-            return Err(format!(
-                "{key} is not supported: give the user a token, a tokenFile or a client certificate"
-            ));
-        }
-        let is_set = |key: &&str| text(cluster, key).is_some_and(|value| value != "false");
-        if let Some(key) =
-            ["insecure-skip-tls-verify", "tls-server-name", "proxy-url"].into_iter().find(is_set)
-        {
-            return Err(format!(
-                "{key} is not supported: name the server as its certificate does, and give its certificate-authority"
-            ));
-        }
-        let identity = match (pem(user, "client-certificate", folder)?, pem(user, "client-key", folder)?) {
-            (Some(certificate), Some(key)) => Some([certificate, key].join(&b'\n')),
-            (None, None) => None,
-            _ => return Err("client-certificate and client-key need each other".to_owned()),
-        };
-        Ok(Self {
-            server: text(cluster, "server").ok_or("its cluster has no server")?.to_owned(),
-            ca: pem(cluster, "certificate-authority", folder)?,
-            identity,
-            token: text(user, "token").map(str::to_owned),
-            token_file: text(user, "tokenFile").map(|path| folder.join(path)),
-        })
-    }
-
-    /// A token file is read for each request, since the kubelet rotates it.
-    pub(super) fn token(&self) -> Result<Option<String>, String> {
-        match &self.token_file {
-            Some(path) => Ok(Some(String::from_utf8_lossy(&read(path)?).trim().to_owned())),
-            None => Ok(self.token.clone()),
+    /// Blocks while a credential plugin runs.
+    pub(super) fn open(&self) -> Result<Session, String> {
+        match self {
+            Self::InCluster => Config::incluster()
+                .map_err(|error| format!("{error}: outside a pod, give --kubeconfig"))
+                .and_then(Session::new),
+            Self::Kubeconfig(path) => {
+                read(path).and_then(Session::new).map_err(|problem| format!("{}: {problem}", path.display()))
+            }
         }
     }
 }
 
-fn text<'a>(mapping: &'a Value, key: &str) -> Option<&'a str> {
-    mapping[key].as_str().map(str::trim).filter(|text| !text.is_empty())
-}
+impl Session {
+    fn new(mut config: Config) -> Result<Self, String> {
+        let server = config.cluster_url.clone();
+        if !is_secure_url(&server.to_string()) {
+            return Err("the API server must have an https:// URL; http:// is for loopback only".to_owned());
+        }
+        if config.root_cert.as_ref().is_some_and(Vec::is_empty) {
+            return Err("the CA of the API server is no certificate in PEM".to_owned());
+        }
+        // An error means that it is installed already.
+        drop(Arc::unwrap_or_clone(quorate_config::tls::provider()).install_default());
+        let token_file = config.auth_info.token_file.take();
+        if token_file.is_some() {
+            config.auth_info.token = None;
+        }
+        if let Some(plugin) = &mut config.auth_info.exec {
+            plugin.interactive_mode = Some(ExecInteractiveMode::Never);
+        }
+        let agent = HeaderValue::from_static(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+        config.headers.push((USER_AGENT, agent));
+        config.connect_timeout = Some(CONNECT_TIMEOUT);
+        config.read_timeout = Some(READ_TIMEOUT);
+        config.reset_reader_on_write = true;
+        // The library's retries forget a Retry-After when their caller times out.
+        config.default_retry = false;
+        let client = kube::Client::try_from(config).map_err(first_line)?;
+        let session = Self { client, server, token_file };
+        session.authorization()?;
+        Ok(session)
+    }
 
-fn entry<'a>(file: &'a Value, kind: &str, name: &str) -> Result<&'a Value, String> {
-    let found = file[format!("{kind}s")].as_array().into_iter().flatten().find(|entry| entry["name"] == name);
-    found.map(|entry| &entry[kind]).ok_or_else(|| format!("it has no {kind} named {name:?}"))
-}
-
-fn pem(mapping: &Value, key: &str, folder: &Path) -> Result<Option<Vec<u8>>, String> {
-    match text(mapping, &format!("{key}-data")) {
-        Some(data) => STANDARD
-            .decode(data.replace(['\n', ' '], ""))
-            .map(Some)
-            .map_err(|_| format!("{key}-data is not base64")),
-        None => text(mapping, key).map(|path| read(&folder.join(path))).transpose(),
+    /// Reads the token file. The library would keep it for a minute, and refuse its final line break.
+    pub(super) fn authorization(&self) -> Result<Option<HeaderValue>, String> {
+        let Some(path) = &self.token_file else { return Ok(None) };
+        let token = std::fs::read_to_string(path).map_err(|error| format!("read {path}: {error}"))?;
+        let mut header = HeaderValue::try_from(format!("Bearer {}", token.trim()))
+            .map_err(|_| format!("{path} is no token"))?;
+        header.set_sensitive(true);
+        Ok(Some(header))
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    std::fs::read(path).map_err(|error| format!("read {}: {error}", path.display()))
+fn read(path: &Path) -> Result<Config, String> {
+    let mut file =
+        serde_json::to_value(Kubeconfig::read_from(path).map_err(first_line)?).map_err(first_line)?;
+    unfold(&mut file);
+    let file: Kubeconfig = serde_json::from_value(file).map_err(first_line)?;
+    let proxies: Vec<Uri> = file
+        .clusters
+        .iter()
+        .filter_map(|named| named.cluster.as_ref()?.proxy_url.as_ref()?.parse().ok())
+        .collect();
+    let mut config = Config::try_from(file).map_err(first_line)?;
+    // A proxy from the environment is ignored.
+    if config.proxy_url.take().is_some_and(|proxy| proxies.contains(&proxy)) {
+        return Err("proxy-url is not supported: name the server itself".to_owned());
+    }
+    if config.accept_invalid_certs {
+        return Err("insecure-skip-tls-verify is not supported: give the certificate-authority".to_owned());
+    }
+    Ok(config)
+}
+
+/// Removes the line breaks of block scalars from tokens and base64, which the library refuses.
+fn unfold(value: &mut Value) {
+    value.as_array_mut().into_iter().flatten().for_each(unfold);
+    for (key, field) in value.as_object_mut().into_iter().flatten() {
+        match field {
+            Value::String(text) if key == "token" || key.ends_with("-data") => {
+                text.retain(|character| !character.is_whitespace());
+            }
+            _ => unfold(field),
+        }
+    }
+}
+
+/// The later lines of a YAML error quote the input, credentials included.
+pub(super) fn first_line(error: impl ToString) -> String {
+    error.to_string().lines().next().unwrap_or_default().to_owned()
 }

@@ -1,19 +1,22 @@
 //! `quorate kube`: a validating admission webhook and a controller, as a client of the ledger.
 //!
 //! Admission only adds holds that expire. The controller makes an object's committed holds add up to what the stored
-//! object takes. Neither has state of its own to lose, so replicas need no coordination.
+//! object takes. Any replica can finish the work of another, so replicas need no coordination.
 //!
 //! It uses the client and the TLS of `quorate-config`, and nothing of a node. Start with `admission`, then `controller`.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `object`, `usage` | the fields that are read of an object; what it takes |
-//! | `catalog` | usage as lines of a reservation |
-//! | `kubeconfig`, `api`, `informer` | credentials; requests to the API server; list and watch |
-//! | `cache` | what the watches have shown, and the work queue |
+//! | `kind`, `object`, `usage` | the kinds of objects; the fields that are read of one; what it takes |
+//! | `resources`, `catalog` | usage as lines of a reservation |
+//! | `kubeconfig`, `transport`, `api` | credentials; their renewal and `Retry-After`; reads from the API server |
+//! | `raw`, `informer`, `cache`, `queue` | the watcher of kube-rs; the objects that it has shown; the work queue |
 //! | `holds` | calls to the ledger |
-//! | `admission`, `webhook` | the decision; its HTTPS server |
+//! | `webhook`, `admission`, `reserve` | the HTTPS server; the decision; its reservation |
+//! | `pending`, `confirm` | this replica's unconfirmed admissions; committing and renewing them |
 //! | `plan`, `controller` | the next change to an object's holds; making it |
+//! | `inventory`, `reconcile` | the full comparison |
+//! | `jobs` | Jobs that wait in the ledger's queue |
 //! | `settings`, `metrics`, `error` | as named |
 
 #![forbid(unsafe_code)]
@@ -24,25 +27,38 @@ mod admission;
 mod api;
 mod cache;
 mod catalog;
+mod confirm;
 mod controller;
 mod error;
 mod holds;
 mod informer;
+mod inventory;
+mod jobs;
+mod kind;
 mod kubeconfig;
 mod metrics;
 mod object;
+mod pending;
 mod plan;
+mod queue;
+mod raw;
+mod reconcile;
+mod reserve;
+mod resources;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod transport;
 mod usage;
 mod webhook;
 
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use quorate_base::net::Listener;
-use quorate_client::{Client, ClientError};
+use quorate_client::{Client, ClientError, v1};
 use quorate_config::tls::Tls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -54,17 +70,31 @@ pub use self::error::Error;
 pub use self::kubeconfig::Access;
 use self::metrics::Metrics;
 use self::object::Kind;
+use self::pending::Pending;
+use self::queue::Queue;
 pub use self::settings::{ConfigFile, Settings};
 
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(1);
+/// The resolution of timers.
+const TICK: Duration = Duration::from_millis(250);
 
 /// The parts that the webhook and the controller share.
 pub struct Kube {
     settings: Settings,
+    /// The kinds that are watched and admitted.
+    kinds: Vec<Kind>,
     client: Client,
+    /// With a timeout that suits a full comparison.
+    bulk_client: Client,
+    cluster_version: AtomicU32,
     api: Api,
     cache: Cache,
+    queue: Queue,
+    pending: Pending,
+    /// By scope: a quota's `max_ttl` that is below the admission TTL.
+    max_ttls: Mutex<BTreeMap<String, u64>>,
+    jobs: Option<jobs::Jobs>,
     catalog: Catalog,
     metrics: Metrics,
     /// The uid of the namespace `kube-system`.
@@ -75,14 +105,34 @@ pub struct Kube {
 }
 
 impl Kube {
-    pub fn new(settings: Settings, access: Access, client: Client) -> Result<Arc<Self>, String> {
+    pub fn new(
+        settings: Settings,
+        access: Access,
+        client: Client,
+        bulk_client: Client,
+    ) -> Result<Arc<Self>, String> {
+        let mut kinds = Vec::from(Kind::ALWAYS);
+        for name in &settings.count {
+            let problem = || format!("--count {name}: write RESOURCE[.GROUP], like secrets or jobs.batch");
+            kinds.push(Kind::named(name).ok_or_else(problem)?);
+        }
+        kinds.sort();
+        kinds.dedup();
+        let metrics = Metrics::new().expect("the metrics have valid and distinct names");
         Ok(Arc::new(Self {
-            catalog: Catalog::new(settings.resources.clone()),
+            catalog: Catalog::new(settings.resources.clone()).counting(kinds.clone()),
+            jobs: settings.queue_jobs.clone().map(|namespace| jobs::Jobs::new(namespace, &metrics.registry)),
             settings,
+            kinds,
             client,
+            bulk_client,
+            cluster_version: AtomicU32::new(0),
             api: Api::new(access)?,
             cache: Cache::default(),
-            metrics: Metrics::new().expect("the metrics have valid and distinct names"),
+            queue: Queue::default(),
+            pending: Pending::default(),
+            max_ttls: Mutex::default(),
+            metrics,
             cluster_uid: OnceLock::new(),
             ready: watch::Sender::new(false),
             stopping: watch::Sender::new(false),
@@ -93,6 +143,7 @@ impl Kube {
     pub async fn run(self: Arc<Self>, listener: Box<dyn Listener>, tls: Arc<Tls>) -> Result<(), Error> {
         let (mut serving, mut tasks) = (JoinSet::new(), JoinSet::new());
         tasks.spawn(Arc::clone(&tls).keep_current());
+        tasks.spawn(Arc::clone(&self.api.transport).keep_current());
         serving.spawn(webhook::serve(Arc::clone(&self), listener, tls));
         let controlling = async {
             while let Err(error) = Box::pin(self.connect()).await {
@@ -102,12 +153,19 @@ impl Kube {
                 self.report("start", &error);
                 tokio::time::sleep(RETRY).await;
             }
-            for kind in Kind::ALL {
+            for kind in self.kinds.clone() {
                 tasks.spawn(informer::run(Arc::clone(&self), kind));
             }
             tasks.spawn(Arc::clone(&self).keep_catalog_current());
             tasks.spawn(Arc::clone(&self).work());
             tasks.spawn(Arc::clone(&self).keep_reconciling());
+            tasks.spawn(Arc::clone(&self).keep_committing());
+            tasks.spawn(Arc::clone(&self).keep_renewing());
+            tasks.spawn(Arc::clone(&self).keep_time());
+            tasks.spawn(Arc::clone(&self).keep_version_current());
+            if self.jobs.is_some() {
+                tasks.spawn(jobs::run(Arc::clone(&self)));
+            }
             Ok(tasks.join_next().await)
         };
         let ended = tokio::select! {
@@ -116,18 +174,50 @@ impl Kube {
         };
         // A webhook without its controller would admit what nobody commits.
         ended.transpose().expect("no task panics");
+        Box::pin(self.commit_stored()).await;
         Ok(())
     }
 
     async fn connect(&self) -> Result<(), Error> {
-        let system = self.api.get(Kind::Namespace, "", "kube-system").await?;
+        let system = self.api.get(&Kind::Namespace, "", "kube-system").await?;
         let system = system.ok_or_else(|| Error::Api("there is no namespace kube-system yet".to_owned()))?;
+        self.api.discover(&self.kinds).await?;
         self.refresh_catalog().await?;
+        self.refresh_version().await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
         // Shows a missing permission at once.
-        self.list_holds(&self.client, "namespaces/kube-system").await?;
+        self.revision().await?;
         self.cluster_uid.get_or_init(|| system.metadata.uid);
         Ok(())
+    }
+
+    fn has_version_14(&self) -> bool {
+        self.cluster_version.load(Ordering::Relaxed) >= 14
+    }
+
+    async fn keep_version_current(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(RETRY).await;
+            if let Err(error) = self.refresh_version().await {
+                self.report("read the cluster version", &error);
+            }
+        }
+    }
+
+    async fn refresh_version(&self) -> Result<(), Error> {
+        if !self.has_version_14() {
+            let time = Box::pin(self.client.get_time(v1::GetTimeRequest {})).await?;
+            self.cluster_version.fetch_max(time.cluster_version, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// A lost watch of a kind of `--count` refuses only that kind.
+    fn check_ready(&self) -> Result<(), Error> {
+        if !*self.ready.borrow() {
+            return Err(Error::Later("existing objects are not counted yet"));
+        }
+        Kind::ALWAYS.iter().try_for_each(|kind| self.check_watches(kind))
     }
 
     pub async fn until_ready(&self) {

@@ -1,12 +1,26 @@
 //! The figures of `/metrics`.
 
-use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
+use prometheus::{
+    Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, Registry, TextEncoder,
+};
+use quorate_client::v1;
+use quorate_config::tls::Tls;
 
-const OUTCOMES: [&str; 7] =
-    ["admitted", "uncounted", "denied", "rejected", "overloaded", "failed_closed", "failed_open"];
+const OUTCOMES: [&str; 8] = [
+    "admitted",
+    "uncounted",
+    "denied",
+    "rejected",
+    "throttled",
+    "overloaded",
+    "failed_closed",
+    "failed_open",
+];
 
 pub(super) struct Metrics {
-    registry: Registry,
+    pub registry: Registry,
+    ready: IntGauge,
+    certificate_expiry: IntGauge,
     pub admissions: IntCounterVec,
     pub admission_seconds: Histogram,
     pub changes: IntCounterVec,
@@ -28,12 +42,16 @@ impl Metrics {
             let counter = IntCounter::new(name, help)?;
             registry.register(Box::new(counter.clone())).map(|()| counter)
         };
+        let gauge = |name: &str, help: &str| {
+            let gauge = IntGauge::new(name, help)?;
+            registry.register(Box::new(gauge.clone())).map(|()| gauge)
+        };
         let seconds = HistogramOpts::new("quorate_kube_admission_seconds", "Time to decide an admission.");
         let admission_seconds = Histogram::with_opts(
             seconds.buckets(vec![0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 1.0, 5.0]),
         )?;
         registry.register(Box::new(admission_seconds.clone()))?;
-        let actions = ["commit", "shrink", "release", "force"];
+        let actions = ["commit", "shrink", "release", "force", "start_cost"];
         Ok(Self {
             admissions: counters(
                 "quorate_kube_admissions_total",
@@ -45,11 +63,20 @@ impl Metrics {
             changes: counters("quorate_kube_changes_total", "Changes to holds.", "action", &actions)?,
             reconciles: counter("quorate_kube_reconciles_total", "Completed full comparisons.")?,
             errors: counter("quorate_kube_errors_total", "Failures of watches and repairs.")?,
+            ready: gauge("quorate_kube_ready", "Whether this replica is ready.")?,
+            certificate_expiry: gauge(
+                "quorate_certificate_expiry_timestamp_seconds",
+                "When the first of the webhook's certificates expires.",
+            )?,
             registry,
         })
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(super) fn text(&self, is_ready: bool, tls: &Tls) -> String {
+        let mut status = v1::NodeStatus::default();
+        tls.report(&mut status);
+        self.certificate_expiry.set((status.certificate_expires_at_ms / 1_000).cast_signed());
+        self.ready.set(is_ready.into());
         TextEncoder::new().encode_to_string(&self.registry.gather()).expect("every family has a metric")
     }
 }

@@ -7,10 +7,11 @@ use super::Error;
 use super::usage::Amounts;
 
 /// The amounts that an object should have in the ledger.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Desired {
     pub scope: String,
     pub amounts: Amounts,
+    pub defer_cost: bool,
 }
 
 #[cfg_attr(test, derive(Debug, PartialEq))]
@@ -19,13 +20,14 @@ pub(super) enum Step {
     Force(Amounts),
     Shrink(u64, Vec<v1::HoldAmount>),
     Release(u64),
+    StartCost(u64),
 }
 
 pub(super) fn is_pending(hold: &v1::Hold) -> bool {
     hold.state() == v1::HoldState::Held
 }
 
-fn amount(text: &str) -> Result<Decimal, Error> {
+pub(super) fn amount(text: &str) -> Result<Decimal, Error> {
     Decimal::from_str_exact(text).map_err(|_| Error::Invalid(format!("a hold has the amount {text:?}")))
 }
 
@@ -63,7 +65,8 @@ pub(super) fn next_step(desired: &Desired, holds: &[v1::Hold]) -> Result<Option<
     }
     missing.retain(|_, amount| !amount.is_zero());
     if missing.is_empty() {
-        return Ok(surplus);
+        let deferred = holds.iter().find(|hold| hold.defer_cost && !desired.defer_cost && !is_pending(hold));
+        return Ok(surplus.or(deferred.map(|hold| Step::StartCost(hold.hold_id))));
     }
     let helps = |line: &v1::HoldLine| line.scope == desired.scope && missing.contains_key(&line.resource);
     let exact = holds.iter().find(|hold| holds_exactly(hold, &desired.scope, &missing));

@@ -16,6 +16,12 @@ pub struct Settings {
     pub admission_ttl_ms: u64,
     pub reconcile_interval: Duration,
     pub resources: BTreeMap<String, String>,
+    /// More kinds to count, as `RESOURCE[.GROUP]`.
+    pub count: Vec<String>,
+    /// Whether a pod that lacks a limited request is refused.
+    pub needs_requests: bool,
+    /// The namespace for the Leases of queued Jobs. Without it no Job is queued.
+    pub queue_jobs: Option<String>,
 }
 
 #[derive(Default, Deserialize)]

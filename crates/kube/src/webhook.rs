@@ -1,4 +1,4 @@
-//! The HTTPS server: `/validate`, the probes and the metrics.
+//! The HTTPS server: `/validate`, `/mutate`, the probes and the metrics.
 
 use std::convert::Infallible;
 use std::io;
@@ -10,7 +10,7 @@ use axum::body::Body;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, Response};
+use hyper::{Request, Response, Uri};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::net::{Connection, Listener, Origin};
 use quorate_base::values::duration;
@@ -18,7 +18,7 @@ use quorate_config::tls::{Port, Tls};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{Kube, RETRY, until_set};
+use super::{Kube, RETRY, jobs, until_set};
 
 const MAX_CONNECTIONS: usize = 900;
 /// A review has an object twice, and the API server takes one of up to 3 MiB.
@@ -40,7 +40,7 @@ pub(super) async fn serve(kube: Arc<Kube>, mut listener: Box<dyn Listener>, tls:
             Ok(connection) => {
                 let (kube, tls) = (Arc::clone(&kube), Arc::clone(&tls));
                 open.spawn(async move {
-                    if let Err(error) = Box::pin(converse(kube, &tls, connection)).await {
+                    if let Err(error) = Box::pin(converse(kube, tls, connection)).await {
                         tracing::debug!(%error, "a connection ended");
                     }
                 });
@@ -57,12 +57,12 @@ pub(super) async fn serve(kube: Arc<Kube>, mut listener: Box<dyn Listener>, tls:
     }
 }
 
-async fn converse(kube: Arc<Kube>, tls: &Tls, connection: Connection) -> io::Result<()> {
+async fn converse(kube: Arc<Kube>, tls: Arc<Tls>, connection: Connection) -> io::Result<()> {
     let connection = timeout(PATIENCE, Box::pin(tls.accept(Port::Http, connection))).await??;
     let (shared, origin) = (Arc::clone(&kube), connection.origin.clone());
     let service = service_fn(move |request: Request<Incoming>| {
-        let (kube, origin) = (Arc::clone(&shared), origin.clone());
-        async move { Ok::<_, Infallible>(Box::pin(route(&kube, &origin, request)).await) }
+        let (kube, tls, origin) = (Arc::clone(&shared), Arc::clone(&tls), origin.clone());
+        async move { Ok::<_, Infallible>(Box::pin(route(&kube, &tls, &origin, request)).await) }
     });
     let serving = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -77,34 +77,49 @@ async fn converse(kube: Arc<Kube>, tls: &Tls, connection: Connection) -> io::Res
     serving.await.map_err(io::Error::other)
 }
 
-async fn route(kube: &Kube, origin: &Origin, request: Request<Incoming>) -> Response<Body> {
+async fn route(kube: &Kube, tls: &Tls, origin: &Origin, request: Request<Incoming>) -> Response<Body> {
     let (head, body) = request.into_parts();
-    let is_ready = *kube.ready.borrow();
     match (head.method.as_str(), head.uri.path()) {
         _ if origin.lacks_tls => text(400, "this port speaks HTTPS"),
-        ("GET" | "HEAD", "/readyz") if !is_ready => text(503, "existing objects are not counted yet"),
-        ("GET" | "HEAD", "/healthz" | "/readyz") => text(200, "ok"),
-        ("GET" | "HEAD", "/metrics") => response(200, prometheus::TEXT_FORMAT, kube.metrics.text()),
-        ("POST", "/validate") if kube.settings.needs_client_certificate && origin.subject.is_none() => {
+        ("GET" | "HEAD", "/healthz") => text(200, "ok"),
+        ("GET" | "HEAD", "/readyz") => match kube.check_ready() {
+            Ok(()) => text(200, "ok"),
+            Err(error) => text(503, &error.to_string()),
+        },
+        ("GET" | "HEAD", "/metrics") => {
+            response(200, prometheus::TEXT_FORMAT, kube.metrics.text(kube.check_ready().is_ok(), tls))
+        }
+        ("POST", "/validate" | "/mutate")
+            if kube.settings.needs_client_certificate && origin.subject.is_none() =>
+        {
             text(403, "a client certificate with a common name is needed")
         }
-        ("POST", "/validate") => validate(kube, head.uri.query().unwrap_or_default(), Body::new(body)).await,
-        (_, "/validate" | "/healthz" | "/readyz" | "/metrics") => text(405, "the method is not allowed here"),
-        _ => text(404, "there are POST /validate, and GET /healthz, /readyz and /metrics"),
+        ("POST", "/validate" | "/mutate") => review(kube, &head.uri, Body::new(body)).await,
+        (_, "/validate" | "/mutate" | "/healthz" | "/readyz" | "/metrics") => {
+            text(405, "the method is not allowed here")
+        }
+        _ => text(404, "there are POST /validate and /mutate, and GET /healthz, /readyz and /metrics"),
     }
 }
 
-async fn validate(kube: &Kube, query: &str, body: Body) -> Response<Body> {
+async fn review(kube: &Kube, uri: &Uri, body: Body) -> Response<Body> {
     let body = match timeout(PATIENCE, axum::body::to_bytes(body, MAX_BODY_BYTES)).await {
         Ok(Ok(body)) => body,
         Ok(Err(_)) => return text(413, "the body is larger than 8 MiB, or was cut off"),
         Err(_) => return text(408, "the body did not arrive in time"),
     };
     // The API server says how long it waits; an answer just before that can still explain itself.
+    let query = uri.query().unwrap_or_default();
     let waits_ms = query.split('&').find_map(|pair| duration::parse(pair.strip_prefix("timeout=")?).ok());
     let patience = waits_ms.map_or(PATIENCE, Duration::from_millis).min(PATIENCE) * 9 / 10;
-    match serde_json::from_slice(&body) {
-        Ok(review) => response(200, "application/json", kube.review(review, patience).await.to_string()),
+    let answer = async {
+        match uri.path() {
+            "/mutate" => Box::pin(jobs::mutate(kube, &body)).await,
+            _ => Ok(kube.review(serde_json::from_slice(&body)?, patience).await),
+        }
+    };
+    match answer.await {
+        Ok(answer) => response(200, "application/json", answer.to_string()),
         Err(error) => text(400, &format!("this is no AdmissionReview: {:.200}", error.to_string())),
     }
 }

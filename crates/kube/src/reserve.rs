@@ -1,0 +1,153 @@
+//! The reservation that admits a create or a growth. It expires, since the request may still fail.
+
+use std::collections::BTreeMap;
+use std::sync::MutexGuard;
+
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, v1};
+use tokio::time::Instant;
+
+use super::cache::Footprint;
+use super::holds::{self, BASE};
+use super::object::{Owner, Reference};
+use super::pending::Grant;
+use super::plan::{self, Desired};
+use super::usage::growth;
+use super::{Error, Kube};
+
+/// One, and another for each rejection that can be corrected.
+const MAX_ATTEMPTS: u8 = 4;
+
+/// A create or an update that takes more.
+pub(super) struct Demand<'a> {
+    pub review_uid: &'a str,
+    pub object: Reference,
+    pub owner: Option<&'a Owner>,
+    pub scope: String,
+    /// `None` for a create.
+    pub old: Option<Footprint>,
+    pub new: Footprint,
+    pub booking_id: u64,
+    pub is_dry_run: bool,
+}
+
+/// The ledger's warnings, or `None` if there is nothing to count.
+type Reserved = Result<Option<Vec<v1::Blocking>>, Error>;
+
+impl Kube {
+    pub(super) fn max_ttls(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
+        self.max_ttls.lock().expect("nothing panics while it holds the TTLs")
+    }
+
+    pub(super) async fn reserve_for(&self, client: &Client, mut demand: Demand<'_>) -> Reserved {
+        let mut attempt = 0;
+        loop {
+            let error = match Box::pin(self.try_reserve(client, &demand, attempt)).await {
+                Err(error) if attempt + 1 < MAX_ATTEMPTS => error,
+                ended => return ended,
+            };
+            match error.reason() {
+                Some(Reason::UnknownQuotas(_) | Reason::UnknownResources(_)) => {
+                    self.catalog.forget_quotas();
+                    self.refresh_catalog().await?;
+                }
+                Some(Reason::TtlTooLong(limit)) => {
+                    self.max_ttls().insert(demand.scope.clone(), limit.maximum_ms);
+                }
+                // A role without `force` may not defer a cost.
+                _ if error.precondition() == "PERMISSION_DENIED" && demand.new.is_unscheduled => {
+                    demand.new.is_unscheduled = false;
+                }
+                _ => return Err(error),
+            }
+            attempt += 1;
+        }
+    }
+
+    async fn try_reserve(&self, client: &Client, demand: &Demand<'_>, attempt: u8) -> Reserved {
+        let Demand { object, scope, .. } = demand;
+        let base = demand.old.as_ref().map(|old| self.convert(old)).transpose()?.unwrap_or_default();
+        let amounts = self.governed(client, scope, growth(&base, &self.convert(&demand.new)?)).await?;
+        if amounts.is_empty() {
+            return Ok(None);
+        }
+        let owner = match self.check_watches(&object.kind) {
+            Ok(()) => demand.owner,
+            // Without a watch no window would ever open.
+            Err(_) if self.settings.fails_open => None,
+            Err(error) => return Err(error),
+        };
+        let held = Desired { scope: scope.clone(), amounts, defer_cost: self.defers_cost(&demand.new) };
+        let ttl_ms = self.max_ttls().get(scope).copied().unwrap_or(self.settings.admission_ttl_ms);
+        let mut request =
+            v1::ReserveRequest { booking_id: demand.booking_id, ..self.reservation(object, &held) };
+        if demand.old.is_some() || attempt > 0 {
+            request.key = format!("{}#{}.{attempt}", request.key, demand.review_uid);
+        }
+        if demand.is_dry_run {
+            return check_as_committed(client, request).await.map(|grant| Some(grant.warnings));
+        }
+        if demand.old.is_some() {
+            let base = format!("{:08x}", crc32c::crc32c(format!("{base:?}").as_bytes()));
+            if Box::pin(self.renew_same(client, object, &base, &held, ttl_ms)).await? {
+                return Ok(Some(Vec::new()));
+            }
+            request.labels.insert(BASE.to_owned(), base);
+            return self.reserve_lasting(client, request, ttl_ms).await.map(|grant| Some(grant.warnings));
+        }
+        let slot = self.pending.slot(object, owner).await?;
+        let v1::ReserveResponse { hold_id, warnings, .. } =
+            self.reserve_lasting(client, request, ttl_ms).await?;
+        let at = Instant::now();
+        slot.fill(Grant { object: object.clone(), hold_id, held, ttl_ms, admitted_at: at, at });
+        Ok(Some(warnings))
+    }
+
+    /// An object has no end, so it must not backfill before a booking.
+    async fn reserve_lasting(
+        &self,
+        client: &Client,
+        request: v1::ReserveRequest,
+        ttl_ms: u64,
+    ) -> Result<v1::ReserveResponse, Error> {
+        let lasting = self.has_version_14();
+        if !lasting
+            && let Err(error) = check_as_committed(client, request.clone()).await
+            // The reservation meets a hard limit too, and records the denial.
+            && !matches!(error.reason(), Some(Reason::Denied(denied))
+                if denied.blocking.iter().any(|blocking| blocking.rule() == v1::Rule::HardLimit))
+        {
+            return Err(error);
+        }
+        holds::reserve(client, v1::ReserveRequest { lasting, ttl_ms: Some(ttl_ms), ..request }).await
+    }
+
+    /// An update is admitted anew after each conflict. Only one attempt can be stored, so they share a hold.
+    async fn renew_same(
+        &self,
+        client: &Client,
+        object: &Reference,
+        base: &str,
+        more: &Desired,
+        ttl_ms: u64,
+    ) -> Result<bool, Error> {
+        let holds = self.holds_of(client, object).await?.holds;
+        let same = holds.iter().find(|hold| {
+            hold.labels.get(BASE).is_some_and(|label| label == base)
+                && plan::holds_exactly(hold, &more.scope, &more.amounts)
+        });
+        let Some(same) = same else { return Ok(false) };
+        let id = Box::pin(client.new_request_id()).await?;
+        match Box::pin(client.renew(id, same.hold_id, ttl_ms)).await.map_err(Error::from) {
+            Err(error) if error.is_lost_race() => Ok(false),
+            renewed => renewed.map(|_| true),
+        }
+    }
+}
+
+async fn check_as_committed(
+    client: &Client,
+    request: v1::ReserveRequest,
+) -> Result<v1::ReserveResponse, Error> {
+    Ok(Box::pin(client.check(v1::ReserveRequest { commit: true, key: String::new(), ..request })).await?)
+}
