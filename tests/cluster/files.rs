@@ -86,10 +86,11 @@ async fn manifests_become_quotas_of_their_namespaces() {
     let list =
         save(&shell, "list", format!(r#"{{"apiVersion":"v1","items":[{}],"kind":"List"}}"#, items.join(",")));
     let notes = apply(&shell, &format!("{example} -f {list} --under clusters/eu")).await;
-    assert!(notes.contains("with scopes") && notes.contains("skipped a LimitRange"), "{notes}");
+    assert!(notes.contains("--count deployments.apps") && notes.contains("skipped a LimitRange"), "{notes}");
     for (quota, limit) in [
         ("ml vcpus", "0.5"),
         ("ml pods", "100"),
+        ("ml pods@BestEffort", "2"),
         ("ml memory_gb", "274.877906944"),
         ("ml storage_gb", "1.288490189"),
         ("ml limits.memory", "549755813888"),

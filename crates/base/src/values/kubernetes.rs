@@ -1,5 +1,7 @@
 //! Resource names and quantities of Kubernetes, and what they are in a ledger. Names are those of a `ResourceQuota`.
 
+pub mod selector;
+
 use rust_decimal::{Decimal, RoundingStrategy};
 
 use super::quantity::{Quantity, Target};
@@ -14,6 +16,20 @@ pub const BANDWIDTHS: [&str; 2] = ["kubernetes.io/ingress-bandwidth", "kubernete
 /// Stands between a storage class and a name that is counted for it.
 pub const CLASS_SUFFIX: &str = ".storageclass.storage.k8s.io/";
 
+/// Follows a device class of dynamic resource allocation.
+pub const DEVICES_SUFFIX: &str = ".deviceclass.resource.k8s.io/devices";
+
+pub const RESOURCE_CLAIMS: &str = "resourceclaims.resource.k8s.io";
+
+/// The kinds that `quorate kube` counts without `--count`.
+pub const DEFAULT_KINDS: [&str; 3] = ["pods", "persistentvolumeclaims", "services"];
+
+/// The further kinds that are counted under their bare names, as well as under `count/`.
+pub const LEGACY_COUNTS: [&str; 4] = ["configmaps", "replicationcontrollers", "resourcequotas", "secrets"];
+
+/// The remaining namespaced kinds of the core group that can be watched.
+const OTHER_CORE_KINDS: [&str; 5] = ["endpoints", "events", "limitranges", "podtemplates", "serviceaccounts"];
+
 /// The built-in resources that stand for those of Kubernetes.
 const BUILT_IN: [(&str, &str); 6] = [
     ("requests.cpu", "vcpus"),
@@ -26,24 +42,55 @@ const BUILT_IN: [(&str, &str); 6] = [
 
 /// The resources that may stand for a name, in order of precedence.
 pub fn resources(name: &str) -> impl Iterator<Item = &str> {
-    let extended = name.strip_prefix("requests.").filter(|name| name.contains('/'));
+    let extended = name.strip_prefix("requests.").filter(|name| name.contains('/') && !name.contains('@'));
     let built_in = BUILT_IN.iter().find(|(known, _)| *known == name).map(|(_, resource)| *resource);
     [Some(name), extended, built_in].into_iter().flatten()
 }
 
-/// Whether `quorate kube` counts the usage under a name.
+/// Whether a name has a form that the configuration of `quorate kube` may map to a resource.
 pub fn is_counted(name: &str) -> bool {
-    let name = name.split_once(CLASS_SUFFIX).map_or(name, |(_, name)| name);
-    name.starts_with("requests.")
-        || name.starts_with("limits.")
-        || BANDWIDTHS.contains(&name)
-        || ["services.loadbalancers", "services.nodeports"].contains(&name)
-        || ["pods", "persistentvolumeclaims", "services"]
-            .contains(&name.strip_prefix("count/").unwrap_or(name))
+    let last = name.split_once(CLASS_SUFFIX).map_or(name, |(_, name)| name);
+    counted_kind(name).is_some()
+        || !name.contains('@') && (last.starts_with("requests.") || last.starts_with("limits."))
+}
+
+/// The kind, as `RESOURCE[.GROUP]`, whose objects have usage under a name. `None` if no object can have any.
+pub fn counted_kind(name: &str) -> Option<&str> {
+    let (name, requirements) = selector::split(name)?;
+    unscoped_kind(name).filter(|kind| requirements.iter().all(|requirement| requirement.kind() == *kind))
+}
+
+fn unscoped_kind(name: &str) -> Option<&str> {
+    let has_bare_name = |kind: &str| DEFAULT_KINDS.contains(&kind) || LEGACY_COUNTS.contains(&kind);
+    if let Some(kind) = name.strip_prefix("count/") {
+        let may_exist = kind.contains('.') || has_bare_name(kind) || OTHER_CORE_KINDS.contains(&kind);
+        return (may_exist && is_dns_name(kind)).then_some(kind);
+    }
+    let last = name.split_once(CLASS_SUFFIX).map_or(name, |(_, name)| name);
+    match last {
+        "requests.storage" | "persistentvolumeclaims" => Some("persistentvolumeclaims"),
+        _ if last != name => None,
+        "services.loadbalancers" | "services.nodeports" => Some("services"),
+        _ if has_bare_name(name) => Some(name),
+        _ if name.ends_with(DEVICES_SUFFIX) => Some(RESOURCE_CLAIMS),
+        _ if BANDWIDTHS.contains(&name) => Some("pods"),
+        _ => {
+            let resource = name.strip_prefix("requests.").or_else(|| name.strip_prefix("limits."))?;
+            let is_standard = ["cpu", "memory", "ephemeral-storage"].contains(&resource);
+            (is_standard || resource.starts_with("hugepages-") || resource.contains('/')).then_some("pods")
+        }
+    }
+}
+
+/// Whether a text has the characters of a DNS subdomain, as the names of kinds and classes do.
+pub fn is_dns_name(text: &str) -> bool {
+    let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+    text.split('.').all(|label| !label.is_empty() && label.bytes().all(is_allowed))
 }
 
 /// The unit of a resource's quantities in Kubernetes, and their decimals.
 pub fn unit(name: &str) -> (&'static str, u32) {
+    let name = name.split_once('@').map_or(name, |(name, _)| name);
     let last = name.rsplit('/').next().unwrap_or(name);
     match last.strip_prefix("requests.").or_else(|| last.strip_prefix("limits.")) {
         Some("cpu") => ("vCPU", 3),

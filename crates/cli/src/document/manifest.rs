@@ -1,6 +1,6 @@
 //! Kubernetes `ResourceQuota` manifests: which hard limits they have, and what those are in a ledger.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use quorate_base::text_file::closest;
 use quorate_base::values::kubernetes;
@@ -11,12 +11,14 @@ use quorate_ledger::amount::MAX_AMOUNT;
 use rust_decimal::{Decimal, RoundingStrategy};
 
 use super::problem::{Position, Problem, excerpt};
+use super::quota_scopes::QuotaScopes;
 use super::read::{expected, text_of};
 use super::syntax::Event;
 use super::tree::{Documents, Key, Node, Value};
 use super::{limits, syntax};
 
 const KIND: &str = "ResourceQuota";
+const MAX_NAME_BYTES: usize = 255;
 
 /// Whether a document that begins with this key is a Kubernetes object. Plans have none of these.
 pub(super) fn is_object(first_key: &str) -> bool {
@@ -57,7 +59,7 @@ pub(super) fn kinds(text: &str) -> HashMap<Position, String> {
 pub(super) struct HardLimit {
     pub(super) at: Position,
     pub(super) namespace: Option<String>,
-    /// `cpu` is `requests.cpu`, and so on.
+    /// `cpu` is `requests.cpu`, and so on. The quota's scopes follow.
     name: String,
     /// In bytes, CPUs or objects.
     pub(super) amount: Decimal,
@@ -141,18 +143,9 @@ impl Manifests {
     }
 
     fn spec(&mut self, spec: &Node, namespace: Option<&str>) -> Result<(), Problem> {
-        const FIELDS: [&str; 3] = ["hard", "scopes", "scopeSelector"];
-        if let Some((key, _)) = entries(spec)?.iter().find(|(key, _)| !FIELDS.contains(&&*key.name)) {
-            let problem = "is no field of a ResourceQuota's spec, which has hard, scopes, scopeSelector";
-            return Err(key.at.problem(problem).under(&key.name));
-        }
-        let selector = spec.get("scopeSelector").and_then(|selector| selector.get("matchExpressions"));
-        let is_empty = |node: &Node| matches!(&node.value, Value::List(items) if items.is_empty());
-        if let Some(scopes) = spec.get("scopes").into_iter().chain(selector).find(|node| !is_empty(node)) {
-            let note = "skipped a ResourceQuota with scopes: it limits only some pods of its namespace";
-            self.notes.push(scopes.at.problem(note));
-            return Ok(());
-        }
+        check_fields(spec, "a ResourceQuota's spec", &["hard", "scopes", "scopeSelector"])?;
+        let scopes = QuotaScopes::of(spec)?;
+        let suffix = scopes.suffix();
         let Some(hard) = spec.get("hard") else {
             self.notes.push(spec.at.problem("skipped a ResourceQuota without limits"));
             return Ok(());
@@ -164,10 +157,16 @@ impl Manifests {
         }
         for (key, quantity) in entries(hard).map_err(|problem| problem.under("hard"))? {
             let name = match &*key.name {
-                name @ ("cpu" | "memory" | "ephemeral-storage") => format!("requests.{name}"),
-                name if name.starts_with("hugepages-") => format!("requests.{name}"),
-                name => name.to_owned(),
+                name @ ("cpu" | "memory" | "ephemeral-storage") => format!("requests.{name}{suffix}"),
+                name if name.starts_with("hugepages-") => format!("requests.{name}{suffix}"),
+                name => format!("{name}{suffix}"),
             };
+            let is_too_long = !suffix.is_empty() && name.len() > MAX_NAME_BYTES;
+            let too_long = is_too_long.then_some("its quota scopes are too long for a resource's name");
+            if let Some(reason) = scopes.unsupported.as_deref().or(too_long) {
+                self.notes.push(key.at.problem(format!("skipped {}: {reason}", excerpt(&key.name))));
+                continue;
+            }
             let amount = amount(&name, quantity, &mut self.notes)
                 .map_err(|problem| problem.under(&key.name).under("hard"))?;
             if self.limits.len() == limits::PLAN_ITEMS {
@@ -180,23 +179,54 @@ impl Manifests {
 
     /// Notes what was skipped. Call it at the end of the file.
     pub(super) fn finish(&mut self) {
-        let mut seen = HashSet::new();
-        let uncounted: Vec<_> = self
-            .limits
-            .iter()
-            .filter(|limit| !kubernetes::is_counted(&limit.name) && seen.insert(&limit.name))
-            .collect();
-        if let Some(first) = uncounted.first() {
-            let names: Vec<_> = uncounted.iter().map(|limit| excerpt(&limit.name)).collect();
-            let note =
-                format!("quorate kube does not count {}: keep a ResourceQuota for that", names.join(", "));
-            self.notes.insert(0, first.at.problem(note));
-        }
+        // First, since only a few notes are shown.
+        self.notes.splice(..0, uncounted(&self.limits));
         if let Some((at, kind, count)) = self.skipped.take() {
             let more = if count > 1 { format!(" and {} more objects", count - 1) } else { String::new() };
             self.notes.push(at.problem(format!("skipped a {kind}{more}: only {KIND} of v1 is read")));
         }
     }
+}
+
+/// Names the limits that `quorate kube` never counts, or only when it is told to.
+fn uncounted(limits: &[HardLimit]) -> Vec<Problem> {
+    let (mut never, mut bare, mut optional) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut seen, mut kinds) = (HashSet::new(), BTreeSet::new());
+    for limit in limits.iter().filter(|limit| seen.insert(&limit.name)) {
+        match kubernetes::counted_kind(&limit.name) {
+            Some(kind) if kubernetes::DEFAULT_KINDS.contains(&kind) => {}
+            Some(kind) => {
+                kinds.insert(kind);
+                optional.push(limit);
+            }
+            None if is_extended_resource(&limit.name) => bare.push(limit),
+            None => never.push(limit),
+        }
+    }
+    let note = |limits: &[&HardLimit], before: &str, after: &str| {
+        let names: Vec<_> = limits.iter().map(|limit| format!("{:.MAX_NAME_BYTES$}", limit.name)).collect();
+        limits.first().map(|first| first.at.problem(format!("{before} {}{after}", names.join(", "))))
+    };
+    let flag = format!(" only with --count {}", Vec::from_iter(kinds).join(","));
+    let notes = [
+        note(&never, "nothing will count", ": no object has usage under such a name"),
+        note(&bare, "Kubernetes ignores", ": write \"requests.\" before an extended resource"),
+        note(&optional, "quorate kube counts", &flag),
+    ];
+    notes.into_iter().flatten().collect()
+}
+
+/// Whether a name is like `nvidia.com/gpu`.
+fn is_extended_resource(name: &str) -> bool {
+    !name.contains('@')
+        && name.split_once('/').is_some_and(|(domain, _)| domain.contains('.') && !domain.ends_with("k8s.io"))
+}
+
+pub(super) fn check_fields(node: &Node, subject: &str, fields: &[&str]) -> Result<(), Problem> {
+    let Some((key, _)) = entries(node)?.iter().find(|(key, _)| !fields.contains(&&*key.name)) else {
+        return Ok(());
+    };
+    Err(key.at.problem(format!("is no field of {subject}, which has {}", fields.join(", "))).under(&key.name))
 }
 
 /// The entries of a mapping in which no key is repeated.

@@ -62,7 +62,7 @@ impl PlanFiles {
         }
         if loader.encoder.documents == 0 && loader.hard_limits.is_empty() {
             let names: Vec<_> = self.file.iter().map(|file| super::name_of(file)).collect();
-            let problem = "there is no ResourceQuota in it that limits a whole namespace";
+            let problem = "there is no ResourceQuota in it with a limit to import";
             return Err(Position::default().problem(problem).in_file(&names.join(", ")));
         }
         if !loader.hard_limits.is_empty() {
@@ -221,8 +221,10 @@ impl Loader {
 
     /// Kubernetes enforces every quota of a namespace, so the least limit holds.
     fn add_hard_limits(&mut self, resources: Vec<v1::Resource>) -> Result<(), Failure> {
+        let resources: Vec<_> = resources.into_iter().chain(self.encoder.planned_resources()).collect();
+        let others = resources.iter().filter(|known| known.kind() != v1::ResourceKind::Capacity);
+        let mut uncounted: HashSet<_> = others.map(|known| known.name.clone()).collect();
         let mut units: HashMap<_, _> = resources.into_iter().map(|known| (known.name, known.unit)).collect();
-        units.extend(self.encoder.planned_resources().map(|planned| (planned.name, planned.unit)));
         let files = std::mem::take(&mut self.hard_limits);
         let mut least: IndexMap<_, (&str, &HardLimit)> = IndexMap::new();
         for (file, limit) in
@@ -236,6 +238,10 @@ impl Loader {
         }
         for ((namespace, resource), (file, limit)) in least {
             self.encoder.map.enter_file(file);
+            if uncounted.remove(resource) {
+                let problem = format!("nothing will count {resource}: in the ledger it is not a capacity");
+                note(&limit.at.problem(problem).in_file(file).to_string());
+            }
             if !units.contains_key(resource) {
                 let new = limit.new_resource();
                 self.add_resource(limit.at, &new).map_err(|problem| problem.in_file(file))?;

@@ -1,0 +1,60 @@
+"""The import of ResourceQuotas: quota scopes, and the notes on limits that are not counted."""
+
+import json
+
+from kube_setup import Object, manifest
+from nodes import Nodes
+
+
+def apply(node: Nodes, *specs: Object, code: int = 0) -> list[str]:
+    """The notes and errors, without their places."""
+    text = "\n---\n".join(json.dumps(manifest("ResourceQuota", spec, namespace="shop")) for spec in specs)
+    result = node.run("apply", "-f", "-", "--under", "acme", stdin=f"---\n{text}", code=code)
+    return [line.split(": ", 2)[2] for line in result.stderr.splitlines()]
+
+
+def selecting(**expression: object) -> Object:
+    return {
+        "hard": {"cpu": "1500m"},
+        "scopeSelector": {"matchExpressions": [{"scopeName": "PriorityClass"} | expression]},
+    }
+
+
+def test_limits_that_are_not_counted_are_named(node: Nodes) -> None:
+    node.run("apply", "-f", "-", stdin="resources: [{name: services, unit: object, kind: budget}]")
+    names = "count/pods services secrets count/jobs.batch count/jobs count/nodes requests.gpu amd.com/gpu"
+    assert apply(
+        node,
+        {"hard": dict.fromkeys(names.split(), 1)},
+        {"hard": {"count/secrets": 1}, "scopes": ["BestEffort"]},
+        {"hard": {"pods": 1}, "scopes": ["Spot"]},
+        selecting(operator="In", values=["a+b"]),
+        selecting(operator="In", values=["a" * 250]),
+    ) == [
+        (
+            "nothing will count count/jobs, count/nodes, requests.gpu, count/secrets@BestEffort: "
+            "no object has usage under such a name"
+        ),
+        'Kubernetes ignores amd.com/gpu: write "requests." before an extended resource',
+        "quorate kube counts secrets, count/jobs.batch only with --count jobs.batch,secrets",
+        'skipped pods: the quota scope "Spot" is unknown',
+        'skipped cpu: no class can be named "a+b"',
+        "skipped cpu: its quota scopes are too long for a resource's name",
+        "nothing will count services: in the ledger it is not a capacity",
+    ]
+
+
+def test_equal_selectors_limit_one_resource_and_malformed_ones_are_refused(node: Nodes) -> None:
+    higher = selecting(operator="In", values=["a", "b"]) | {"hard": {"requests.cpu": 2}}
+    assert apply(node, higher, selecting(operator="In", values=["b", "a", "b"])) == []
+    [quota] = node.json("quota", "list", "acme/shop")["quotas"]
+    assert (quota["resource"], quota["policy"]["limit"]["amount"]) == ("requests.cpu@PriorityClass/a+b", "1.5")
+    for spec, problem in [
+        (selecting(), "operator: is missing"),
+        (selecting(operator="in"), 'operator: is "in"; write In, NotIn, Exists or DoesNotExist'),
+        (selecting(operator="NotIn"), 'operator: is "NotIn", which needs values'),
+        (selecting(operator="Exists", values=["a"]), 'operator: is "Exists", which takes no values'),
+        (selecting(scopeName="BestEffort", operator="In"), 'operator: is "In", but BestEffort takes only Exists'),
+        (selecting(value="a"), "value: is no field of an expression, which has scopeName, operator, values"),
+    ]:
+        assert apply(node, spec, code=2) == [f"spec.scopeSelector.matchExpressions.{problem}"]
