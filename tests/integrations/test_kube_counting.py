@@ -1,6 +1,7 @@
 """The amounts that `quorate kube` counts, and the scopes that it counts them in."""
 
 import json
+import secrets
 from pathlib import Path
 
 import pytest
@@ -142,14 +143,15 @@ def test_a_pod_counts_until_it_has_failed_or_is_gone(kube: Kube, node: Nodes) ->
     set_quotas(node, "acme", vcpus=7)
     kube.enforce()
     namespace = kube.namespace()
-    terminating, failing = namespace.create(pod("1", finalizers=["example.com/wait"])), namespace.create(pod("2"))
+    bound = manifest("Pod", pod("1")["spec"] | {"nodeName": "lost", "terminationGracePeriodSeconds": 3600})
+    terminating, failing = namespace.create(bound), namespace.create(pod("2"))
     namespace.create(pod("4"))
     settles(node, vcpus=7)
     kube.server.call("PATCH", f"{failing}/status", {"status": {"phase": "Failed"}})
     settles(node, vcpus=5)
     kube.server.call("DELETE", f"{namespace.path}/pods")
     settles(node, vcpus=1)
-    kube.server.call("PATCH", terminating, {"metadata": {"finalizers": None}})
+    kube.server.call("DELETE", terminating, {"gracePeriodSeconds": 0})
     settles(node, vcpus=0)
 
 
@@ -205,3 +207,65 @@ def test_imported_object_counts_are_enforced(kube: Kube, node: Nodes, tmp_path: 
     assert "count/pods" in refusal(namespace.try_create(pod("1")))
     kube.server.call("DELETE", first)
     settles(node, "acme", **{"count/pods": 0})
+
+
+def import_limits(node: Nodes, hard: Object) -> None:
+    node.run("apply", "-f", "-", "--under", "acme", stdin=json.dumps(manifest("ResourceQuota", {"hard": hard})))
+
+
+def test_a_custom_resource_is_counted_only_with_its_flag(kube: Kube, node: Nodes) -> None:
+    kind, resource = "pods.example.com", "count/pods.example.com"
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    spec = {
+        "group": "example.com",
+        "scope": "Namespaced",
+        "names": {"kind": "Pod", "plural": "pods"},
+        "versions": [{"name": "v2", "served": True, "storage": True, "schema": schema}],
+    }
+    definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+    kube.server.call("POST", definitions, {"metadata": {"name": kind}, "spec": spec})
+    import_limits(node, {resource: 2, "pods": 0})
+    namespace = kube.namespace()
+    # Its name and its fields clash with those of a real pod.
+    body = manifest("Pod", {"containers": 3}) | {"apiVersion": "example.com/v2", "status": "fine"}
+    eventually(namespace.create, body)
+    kube.count(kind)
+    kube.enforce()
+    assert usage(node, "acme", resource) == ("1", "0")
+    namespace.create(body)
+    assert f"no room for 1 {resource}" in refusal(namespace.try_create(body))
+    settles(node, "acme", **{resource: 2})
+    kube.kill()
+    kube.counted.clear()
+    kube.start()
+    settles(node, "acme", **{resource: 0})
+    assert f"{resource} is not counted without --count {kind}" in kube.log.read_text()
+
+
+def test_the_data_of_stored_secrets_is_never_fetched(kube: Kube, node: Nodes) -> None:
+    def bytes_served() -> float:
+        lines = kube.server.call("GET", "/metrics").text.splitlines()
+        sums = ("apiserver_response_sizes_sum", "apiserver_watch_events_sizes_sum")
+        return sum(float(line.split()[-1]) for line in lines if line.startswith(sums) and '"secret' in line.lower())
+
+    import_limits(node, {"secrets": 2})
+    namespace, size = kube.namespace(), 500_000
+    # Random, since responses may be compressed.
+    data = {"key": secrets.token_hex(size)}
+    body = {"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "test-"}, "stringData": data}
+    path = namespace.create(body)
+    kube.count("secrets")
+    before = bytes_served()
+    kube.enforce()
+    settles(node, secrets=1)
+    assert bytes_served() - before < size
+    kube.server.call("GET", path)
+    assert bytes_served() - before > size
+
+
+def test_many_quota_scopes_of_other_namespaces_refuse_no_pod(kube: Kube, node: Nodes) -> None:
+    import_limits(node, {f"pods@NotPriorityClass/class{index}": 0 for index in range(70)})
+    set_quotas(node, "other", vcpus=1)
+    kube.enforce()
+    kube.namespace("other").create(pod("1"))
+    settles(node, "other", vcpus=1)

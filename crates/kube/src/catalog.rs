@@ -4,29 +4,32 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use quorate_base::values::kubernetes;
-use quorate_base::values::quantity::Target;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, v1};
 use rust_decimal::Decimal;
 use tokio::time::Instant;
 
 use super::holds::lines;
-use super::object::Texts;
-use super::usage::Amounts;
+use super::object::{Kind, Object, Texts};
+use super::resources::Resources;
+use super::usage::{Amounts, pod, scopes};
 use super::{Error, Kube};
 
 /// How long a new resource or quota may go unnoticed.
 const FRESH: Duration = Duration::from_secs(2);
 
+/// The most lines of a reservation.
+const MAX_LINES: usize = 64;
+
 pub(super) struct Catalog {
     overrides: Texts,
+    kinds: Vec<Kind>,
     known: Mutex<Known>,
 }
 
 #[derive(Default)]
 struct Known {
-    capacities: BTreeMap<String, v1::Resource>,
+    resources: Resources,
     /// By scope and resource.
     quotas: BTreeMap<(String, String), Quota>,
 }
@@ -39,7 +42,13 @@ enum Quota {
 
 impl Catalog {
     pub(super) fn new(overrides: Texts) -> Self {
-        Self { overrides, known: Mutex::default() }
+        Self { overrides, kinds: Kind::ALWAYS.into(), known: Mutex::default() }
+    }
+
+    /// Adds the kinds of `--count`.
+    pub(super) fn counting(mut self, kinds: Vec<Kind>) -> Self {
+        self.kinds.extend(kinds);
+        self
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -48,13 +57,17 @@ impl Catalog {
 
     /// Returns whether that is a change.
     pub(super) fn set_resources(&self, resources: Vec<v1::Resource>) -> bool {
-        let mut capacities = BTreeMap::new();
-        for resource in resources.into_iter().filter(|resource| resource.kind() == v1::ResourceKind::Capacity)
-        {
-            capacities.insert(resource.name.clone(), resource);
+        let resources = Resources::new(self.overrides.clone(), resources);
+        if self.known().resources == resources {
+            return false;
         }
-        let mut known = self.known();
-        std::mem::replace(&mut known.capacities, capacities) != known.capacities
+        for (name, kind) in resources.names() {
+            if self.kinds.iter().all(|counted| counted.name() != kind) {
+                tracing::warn!("{name} is not counted without --count {kind}");
+            }
+        }
+        self.known().resources = resources;
+        true
     }
 
     pub(super) fn forget_quotas(&self) {
@@ -74,21 +87,7 @@ impl Catalog {
 
     /// From names and units of Kubernetes to those of the ledger.
     pub(super) fn convert(&self, usage: &Amounts) -> Result<Amounts, String> {
-        let (known, mut amounts) = (self.known(), Amounts::new());
-        for (name, amount) in usage {
-            let bandwidth = kubernetes::BANDWIDTHS.contains(&name.as_str()).then_some("bandwidth_mbps");
-            let resource = match self.overrides.get(name) {
-                Some(resource) => known.capacities.get(resource),
-                None => {
-                    kubernetes::resources(name).chain(bandwidth).find_map(|name| known.capacities.get(name))
-                }
-            };
-            let Some(v1::Resource { name: resource, unit, decimals, .. }) = resource else { continue };
-            let amount = kubernetes::convert(name, *amount, Target { resource, unit, decimals: *decimals });
-            *amounts.entry(resource.clone()).or_default() += amount
-                .ok_or_else(|| format!("{name} cannot be counted as {resource}, whose unit is {unit}"))?;
-        }
-        Ok(amounts)
+        self.known().resources.convert(usage)
     }
 
     /// The governed amounts, unless the ledger has to be asked.
@@ -133,6 +132,28 @@ impl Kube {
         Ok(())
     }
 
+    /// Names the containers that escape a quota on CPU or memory, in the words of a `ResourceQuota`.
+    pub(super) async fn missing_requests(
+        &self,
+        client: &Client,
+        scope: &str,
+        object: &Object,
+    ) -> Result<Option<String>, Error> {
+        let mut missing = Vec::new();
+        for (name, containers) in pod::unspecified(object) {
+            let mut probe = scopes::markers(&Kind::Pod, object);
+            probe.insert(name.to_owned(), Decimal::ONE);
+            let probe = self.catalog.convert(&probe).map_err(Error::Invalid)?;
+            // A remembered quota is confirmed, since no reservation would show that it was deleted.
+            let probe = self.catalog.governed(scope, &probe).unwrap_or(probe);
+            if !self.governed_now(client, scope, probe).await?.is_empty() {
+                missing.push(format!("{name} for: {}", containers.join(",")));
+            }
+        }
+        Ok((!missing.is_empty())
+            .then(|| format!("failed quota: {scope}: must specify {}", missing.join("; "))))
+    }
+
     /// The amounts that have a quota at or above the scope, from memory if possible.
     pub(super) async fn governed(
         &self,
@@ -153,19 +174,17 @@ impl Kube {
         scope: &str,
         mut amounts: Amounts,
     ) -> Result<Amounts, Error> {
-        if amounts.is_empty() {
-            return Ok(amounts);
-        }
-        let request =
-            v1::ReserveRequest { lines: lines(scope, &amounts), commit: true, ..Default::default() };
-        let absent = match Box::pin(client.check(request)).await.map_err(Error::from) {
-            Ok(_) => Vec::new(),
-            Err(error) => match error.reason() {
-                Some(Reason::UnknownQuotas(unknown)) => unknown.quotas.clone(),
-                Some(Reason::Denied(_) | Reason::Locked(_)) => Vec::new(),
+        let mut absent = Vec::new();
+        // The quota scopes of other namespaces may select an object any number of times.
+        for lines in lines(scope, &amounts).chunks(MAX_LINES) {
+            let request = v1::ReserveRequest { lines: lines.to_vec(), commit: true, ..Default::default() };
+            let Err(error) = Box::pin(client.check(request)).await.map_err(Error::from) else { continue };
+            match error.reason() {
+                Some(Reason::UnknownQuotas(unknown)) => absent.extend_from_slice(&unknown.quotas),
+                Some(Reason::Denied(_) | Reason::Locked(_)) => {}
                 _ => return Err(error),
-            },
-        };
+            }
+        }
         let mut known = self.catalog.known();
         amounts.retain(|resource, _| {
             let is_governed = absent.iter().all(|quota| quota.resource != *resource);

@@ -1,43 +1,24 @@
-//! The fields that are read of Kubernetes objects. One struct serves all kinds: their fields do not clash.
+//! The fields that are read of Kubernetes objects. One struct serves the kinds whose specs are read: their fields do
+//! not clash.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use quorate_base::clock::{Clock as _, SystemClock};
+use quorate_base::values::time;
 use quorate_client::v1;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+pub(super) use super::kind::Kind;
 
 const SCOPE: &str = "quorate.io/scope";
 const MAX_JOB_BYTES: usize = 255;
 
 pub(super) type Texts = BTreeMap<String, String>;
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
-    Namespace,
-    Pod,
-    Claim,
-    Service,
-}
-
-impl Kind {
-    pub(super) const ALL: [Self; 4] = [Self::Namespace, Self::Pod, Self::Claim, Self::Service];
-
-    /// Its name in URLs.
-    pub(super) fn plural(self) -> &'static str {
-        match self {
-            Self::Namespace => "namespaces",
-            Self::Pod => "pods",
-            Self::Claim => "persistentvolumeclaims",
-            Self::Service => "services",
-        }
-    }
-
-    pub(super) fn named(plural: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.plural() == plural)
-    }
-}
-
 /// The identity of an object.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Reference {
     pub kind: Kind,
     pub namespace: String,
@@ -47,9 +28,9 @@ pub(super) struct Reference {
 }
 
 impl Reference {
-    pub(super) fn new(kind: Kind, object: &Object) -> Self {
+    pub(super) fn new(kind: &Kind, object: &Object) -> Self {
         let Metadata { uid, namespace, name, .. } = &object.metadata;
-        Self { uid: uid.clone(), kind, namespace: namespace.clone(), name: name.clone() }
+        Self { uid: uid.clone(), kind: kind.clone(), namespace: namespace.clone(), name: name.clone() }
     }
 
     pub(super) fn of_hold(hold: &v1::Hold) -> Option<Self> {
@@ -65,7 +46,7 @@ impl Reference {
     pub(super) fn labels(&self) -> Texts {
         let labels: [(&str, &str); 4] = [
             ("uid", &self.uid),
-            ("kind", self.kind.plural()),
+            ("kind", self.kind.name()),
             ("namespace", &self.namespace),
             ("name", &self.name),
         ];
@@ -74,13 +55,13 @@ impl Reference {
 
     /// The job of its holds, which the ledger indexes. Other objects may have the same.
     pub(super) fn job(&self) -> String {
-        let mut job = format!("{}/{}/{}", self.kind.plural(), self.namespace, self.name);
+        let mut job = format!("{}/{}/{}", self.kind.name(), self.namespace, self.name);
         job.truncate(job.floor_char_boundary(MAX_JOB_BYTES));
         job
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Object {
     pub metadata: Metadata,
@@ -91,6 +72,36 @@ pub(super) struct Object {
 }
 
 impl Object {
+    pub(super) fn parse(kind: &Kind, json: &[u8]) -> serde_json::Result<Self> {
+        #[derive(Deserialize)]
+        struct Partial {
+            #[serde(default)]
+            metadata: Metadata,
+        }
+        if !kind.is_metadata_only() {
+            return serde_json::from_slice(json);
+        }
+        let Partial { mut metadata } = serde_json::from_slice(json)?;
+        // `kubectl apply` copies a Secret's data into an annotation.
+        metadata.annotations.clear();
+        Ok(Self { metadata, ..Self::default() })
+    }
+
+    pub(super) fn controller(&self) -> Option<&Owner> {
+        self.metadata.owner_references.iter().find(|owner| owner.controller)
+    }
+
+    /// How much longer a deleted pod counts; zero once it is past its grace.
+    ///
+    /// The deletion timestamp is the end of the grace period already. Kubernetes adds the period once more.
+    pub(super) fn grace_left(&self) -> Option<Duration> {
+        self.spec.containers.as_ref()?;
+        let deletion_ms = time::parse(self.metadata.deletion_timestamp.as_ref()?).ok()?;
+        let grace_ms = self.metadata.deletion_grace_period_seconds?.saturating_mul(1_000);
+        let end_ms = deletion_ms.saturating_add_signed(grace_ms);
+        Some(Duration::from_millis(end_ms.saturating_sub(SystemClock.now_ms())))
+    }
+
     /// The scope of a namespace.
     pub(super) fn scope(&self) -> Option<String> {
         let annotated = self.metadata.annotations.get(SCOPE).filter(|scope| !scope.is_empty()).cloned();
@@ -106,7 +117,7 @@ impl Object {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Metadata {
     pub uid: String,
@@ -115,42 +126,132 @@ pub(super) struct Metadata {
     pub resource_version: String,
     pub labels: Texts,
     pub annotations: Texts,
+    pub generation: i64,
+    pub owner_references: Vec<Owner>,
+    pub deletion_timestamp: Option<String>,
+    pub deletion_grace_period_seconds: Option<i64>,
     #[serde(rename = "continue")]
     pub next_page: String,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Owner {
+    pub uid: String,
+    pub kind: String,
+    pub name: String,
+    pub controller: bool,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Spec {
     /// Null in a bookmark.
     pub containers: Option<Vec<Container>>,
     pub init_containers: Vec<Container>,
     pub overhead: Texts,
+    pub node_name: String,
+    pub priority_class_name: String,
+    pub active_deadline_seconds: Option<i64>,
+    pub affinity: Affinity,
     pub resources: Resources,
     pub storage_class_name: Option<String>,
+    pub volume_attributes_class_name: String,
     #[serde(rename = "type")]
     pub service_type: String,
     pub ports: Vec<Port>,
     pub allocate_load_balancer_node_ports: Option<bool>,
+    pub devices: Devices,
 }
 
-#[derive(Default, Deserialize)]
+impl Spec {
+    pub(super) fn all_containers(&self) -> impl Iterator<Item = &Container> {
+        self.containers.iter().flatten().chain(&self.init_containers)
+    }
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Affinity {
+    pub pod_affinity: PodAffinity,
+    pub pod_anti_affinity: PodAffinity,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct PodAffinity {
+    #[serde(rename = "requiredDuringSchedulingIgnoredDuringExecution")]
+    pub required: Vec<AffinityTerm>,
+    #[serde(rename = "preferredDuringSchedulingIgnoredDuringExecution")]
+    pub preferred: Vec<WeightedTerm>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct WeightedTerm {
+    pub pod_affinity_term: AffinityTerm,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct AffinityTerm {
+    pub namespaces: Vec<IgnoredAny>,
+    pub namespace_selector: Option<IgnoredAny>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Devices {
+    pub requests: Option<Vec<DeviceRequest>>,
+}
+
+/// A request or a subrequest. In `v1beta1` a request itself has the fields of `exactly`.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct DeviceRequest {
+    pub exactly: Option<Box<DeviceRequest>>,
+    pub first_available: Vec<DeviceRequest>,
+    pub device_class_name: String,
+    pub allocation_mode: String,
+    pub count: u64,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Port {
     pub node_port: u32,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Status {
     pub phase: String,
     pub container_statuses: Vec<Container>,
     pub init_container_statuses: Vec<Container>,
     pub allocated_resources: Texts,
+    pub qos_class: String,
+    pub conditions: Vec<Condition>,
+    pub current_volume_attributes_class_name: String,
+    pub modify_volume_status: ModifyVolumeStatus,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Condition {
+    #[serde(rename = "type")]
+    pub kind: String,
+    pub reason: String,
+    pub observed_generation: Option<i64>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct ModifyVolumeStatus {
+    pub target_volume_attributes_class_name: String,
 }
 
 /// A container, or its status.
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Container {
     pub name: String,
@@ -159,9 +260,15 @@ pub(super) struct Container {
     pub allocated_resources: Texts,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Resources {
     pub requests: Texts,
     pub limits: Texts,
+}
+
+impl Resources {
+    pub(super) fn is_empty(&self) -> bool {
+        self.requests.is_empty() && self.limits.is_empty()
+    }
 }

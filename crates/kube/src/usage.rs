@@ -1,105 +1,74 @@
 //! The amounts that an object takes, under the names and in the units of a `ResourceQuota`.
 
+pub(super) mod pod;
+pub(super) mod scopes;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_base::values::kubernetes;
-use quorate_base::values::kubernetes::{BANDWIDTHS, CLASS_SUFFIX};
+use quorate_base::values::kubernetes::{CLASS_SUFFIX, DEVICES_SUFFIX, LEGACY_COUNTS};
 use rust_decimal::Decimal;
 
-use super::object::{Container, Kind, Object, Resources, Spec, Texts};
+use super::object::{Kind, Object, Spec, Texts};
 
 const STORAGE: &str = "requests.storage";
+
+/// The most devices that Kubernetes allocates to one claim.
+const ALL_DEVICES: u64 = 32;
 
 pub(super) type Amounts = BTreeMap<String, Decimal>;
 
 #[derive(Default)]
 pub(super) struct Usage {
-    /// None is 0.
+    /// None is 0. The markers of [`scopes`] are among them.
     pub amounts: Amounts,
     /// Quantities that were left out, and why.
     pub problems: Vec<String>,
 }
 
 impl Usage {
-    pub(super) fn of(kind: Kind, object: &Object) -> Self {
+    pub(super) fn of(kind: &Kind, object: &Object) -> Self {
         let mut usage = Self::default();
         usage.amounts = match kind {
-            Kind::Pod if !object.has_finished() => usage.pod(object),
+            Kind::Namespace => return usage,
+            Kind::Pod if !object.has_finished() && object.grace_left() != Some(Duration::ZERO) => {
+                usage.pod(object)
+            }
             Kind::Claim => usage.claim(object),
             Kind::Service => service(&object.spec),
-            Kind::Pod => Amounts::new(),
-            Kind::Namespace => return usage,
+            Kind::ResourceClaim => devices(&object.spec),
+            _ if LEGACY_COUNTS.contains(&kind.name()) => {
+                Amounts::from([(kind.name().to_owned(), Decimal::ONE)])
+            }
+            Kind::Pod | Kind::Other(_) => Amounts::new(),
         };
-        // Unlike `pods`, `count/pods` includes those that have finished.
-        usage.amounts.insert(format!("count/{}", kind.plural()), Decimal::ONE);
+        // Unlike `pods`, `count/pods` includes those that have ended.
+        usage.amounts.insert(format!("count/{}", kind.name()), Decimal::ONE);
+        usage.amounts.extend(scopes::markers(kind, object));
         usage.amounts.retain(|_, amount| !amount.is_zero());
         usage
-    }
-
-    fn pod(&mut self, pod: &Object) -> Amounts {
-        let (mut total, mut peak) = (Amounts::new(), Amounts::new());
-        for container in &pod.spec.init_containers {
-            let mut own = self.container(container, &pod.status.init_container_statuses);
-            if container.restart_policy == "Always" {
-                add(&mut total, own);
-            } else {
-                // It runs beside the sidecars before it.
-                add(&mut own, total.clone());
-                raise(&mut peak, own);
-            }
-        }
-        for container in pod.spec.containers.iter().flatten() {
-            add(&mut total, self.container(container, &pod.status.container_statuses));
-        }
-        raise(&mut total, peak);
-        total.append(&mut self.resources(&pod.spec.resources));
-        add(&mut total, self.read("requests", &pod.spec.overhead));
-        let mut on_limits = self.read("limits", &pod.spec.overhead);
-        on_limits.retain(|name, _| total.contains_key(name));
-        add(&mut total, on_limits);
-        for name in BANDWIDTHS {
-            if let Some(text) = pod.metadata.annotations.get(name) {
-                total.insert(name.to_owned(), self.quantity(name, text));
-            }
-        }
-        total.insert(Kind::Pod.plural().to_owned(), Decimal::ONE);
-        total
-    }
-
-    /// A container that is resized down keeps what it has until its status follows.
-    fn container(&mut self, container: &Container, statuses: &[Container]) -> Amounts {
-        let mut own = self.read("requests", &container.resources.limits);
-        own.append(&mut self.resources(&container.resources));
-        if let Some(status) = statuses.iter().find(|status| status.name == container.name) {
-            raise(&mut own, self.resources(&status.resources));
-            raise(&mut own, self.read("requests", &status.allocated_resources));
-        }
-        own
     }
 
     fn claim(&mut self, claim: &Object) -> Amounts {
         let mut size = Decimal::ZERO;
         for sizes in [&claim.spec.resources.requests, &claim.status.allocated_resources] {
             if let Some(text) = sizes.get("storage") {
-                size = size.max(self.quantity(STORAGE, text));
+                size = size.max(self.quantity(STORAGE, text).ceil());
             }
         }
         let class = claim.metadata.annotations.get("volume.beta.kubernetes.io/storage-class");
         let class = class.or(claim.spec.storage_class_name.as_ref()).filter(|class| !class.is_empty());
         let mut total = Amounts::new();
-        for (name, amount) in [(STORAGE, size), (Kind::Claim.plural(), Decimal::ONE)] {
+        for (name, amount) in [(STORAGE, size), ("persistentvolumeclaims", Decimal::ONE)] {
             total.insert(name.to_owned(), amount);
             if let Some(class) = class {
                 total.insert(format!("{class}{CLASS_SUFFIX}{name}"), amount);
             }
         }
         total
-    }
-
-    fn resources(&mut self, resources: &Resources) -> Amounts {
-        let mut both = self.read("requests", &resources.requests);
-        both.append(&mut self.read("limits", &resources.limits));
-        both
     }
 
     fn read(&mut self, prefix: &str, quantities: &Texts) -> Amounts {
@@ -129,6 +98,32 @@ fn service(spec: &Spec) -> Amounts {
         ("services.nodeports", node_ports),
     ];
     counts.into_iter().map(|(name, count)| (name.to_owned(), count.into())).collect()
+}
+
+/// The worst case: of a request's alternatives, the largest of each class.
+fn devices(spec: &Spec) -> Amounts {
+    let mut total = Amounts::new();
+    for request in spec.devices.requests.iter().flatten() {
+        let mut worst = Amounts::new();
+        for choice in request.first_available.iter().chain(request.exactly.as_deref()).chain([request]) {
+            let count = match choice.allocation_mode.as_str() {
+                "ExactCount" => choice.count,
+                "All" => ALL_DEVICES,
+                _ => continue,
+            };
+            let name = format!("{}{DEVICES_SUFFIX}", choice.device_class_name);
+            raise(&mut worst, Amounts::from([(name, count.into())]));
+        }
+        add(&mut total, worst);
+    }
+    total
+}
+
+/// The part of a pod's usage that lasts as long as the object.
+pub(super) fn ended(usage: &Amounts) -> Amounts {
+    let mut rest = usage.clone();
+    rest.retain(|name, _| name.starts_with("count/") || name.starts_with(scopes::MARK));
+    rest
 }
 
 fn add(total: &mut Amounts, more: Amounts) {
