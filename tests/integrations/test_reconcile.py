@@ -116,7 +116,8 @@ def test_holds_that_an_inventory_cannot_judge_are_counted_and_stay(acme: Nodes) 
     before = holds(acme)
     acme.run("reserve", "acme/ml:api_calls=5", "acme/ml:vcpus=1", "--commit", "--key", "vm-leaked")
     skipped = reconcile(acme, inventory(acme), "--key-prefix", "vm-", *ANYWAY)["skipped"]
-    assert skipped == {"newer": 0, "expiring": 1, "partly_outside": 1, "budgets": 1, "unkeyed": 1, "other_prefix": 1}
+    counted = {name: count for name, count in skipped.items() if count}
+    assert counted == {"expiring": 1, "partly_outside": 1, "budgets": 1, "unkeyed": 1, "other_prefix": 1}
     assert holds(acme) == before
     acme.run("consume", "acme:api_calls=92", code=3)
 
@@ -198,3 +199,69 @@ def test_of_two_holds_with_one_base_key_the_listed_one_stays(acme: Nodes) -> Non
     allocate(acme, **{"b#r1": 1, "b#r2": 1})
     reconcile(acme, inventory(acme, item("b#r2", vcpus=1)), *ANYWAY)
     assert holds(acme) == {"b#r2": 1}
+
+
+def test_a_controller_reconciles_its_own_keys_in_every_tree(acme: Nodes) -> None:
+    acme.run("scope", "create", "lab")
+    acme.run("quota", "set", "lab", "vcpus", "9")
+    acme.run("reserve", "lab:vcpus=1", "--commit", "--key", "k/leaked", "--label", "site=here")
+    acme.run("reserve", "acme/ml:vcpus=5", "--commit", "--key", "k/foreign", "--label", "site=there")
+    allocate(acme, **{"k/grown": 2, "k/grown#x.0": 2, "k/grown#r1": 1, "k/bad": 4})
+    items = item("k/grown", vcpus=3), item("k/bad", "gone", vcpus=1), item("k/new", "lab", vcpus=2)
+    taken = inventory(acme, *items) | {"subkeys": True, "owner_labels": {"site": "here"}, "skip_invalid": True}
+    assert "needs a key_prefix" in refusal(acme, taken, 2, "/")
+    found = acme.json("reconcile", "/", "-f", "-", "--key-prefix", "k/", *ANYWAY, stdin=json.dumps(taken), code=4)
+    assert (found["repaired"], found["rejected"], found["skipped"]["other_owner"]) == (3, 1, 1)
+    assert [drift["key"] for drift in found["drift"]] == ["k/bad", "k/grown", "k/leaked", "k/new"]
+    assert holds(acme) == {"k/foreign": 5, "k/grown": 2, "k/grown#x.0": 1, "k/bad": 4}
+    [new] = acme.json("hold", "list", "lab")["holds"]
+    assert (new["key"], new["labels"]) == ("k/new", {"site": "here"})
+
+
+def test_the_cost_of_an_item_starts_when_it_runs(acme: Nodes) -> None:
+    def deferred() -> list[str]:
+        return [hold["key"] for hold in acme.json("hold", "list")["holds"] if hold["defer_cost"]]
+
+    api = f"http://{acme.http[1]}/api/v1"
+    acme.run("price", "set", "vcpus", "1", "--per", "hour")
+    acme.run("reserve", "acme/ml:vcpus=1", "--commit", "--defer-cost", "--key", "a")
+    body = item("b", vcpus=1) | {"defer_cost": True, "lasting": True}
+    assert requests.post(f"{api}/allocations", json=body, timeout=PATIENCE).status_code == 201
+    assert "lasting, cost deferred" in acme.run("hold", "get", "--hold-key", "b").stdout
+    pending = [item(key, vcpus=1) | {"defer_cost": True} for key in "bc"]
+    found = reconcile(acme, inventory(acme, *pending, a=1), "--apply")
+    assert (found["differing"], found["matching"], found["missing"], deferred()) == (1, 1, 1, ["b", "c"])
+    assert requests.post(f"{api}/hold-keys/b/start-cost", json={}, timeout=PATIENCE).status_code == 200
+    acme.run("hold", "start-cost", "--hold-key", "c")
+    assert deferred() == []
+    assert acme.run("events", "list", "--kind", "cost_started").stdout.count("started the cost of") == 3
+    stale = acme.run("release", "--hold-key", "a", "--if-unchanged", str(found["revision"]), code=4)
+    assert "has changed after revision" in stale.stderr
+
+
+def test_a_repair_never_overwrites_a_concurrent_resize(acme: Nodes) -> None:
+    def send(path: str, body: Json) -> None:
+        requests.post(f"http://{acme.http[1]}/api/v1/{path}", json=body, timeout=PATIENCE).raise_for_status()
+
+    keys = [f"vm-{number}" for number in range(30)]
+    send("batch", {"commands": [{"reserve": item(key, vcpus=1) | {"commit": True}} for key in keys]})
+    taken = inventory(acme, **dict.fromkeys(keys, 2))
+    with ThreadPoolExecutor(8) as pool:
+        resizes = pool.map(lambda key: send(f"hold-keys/{key}/resize", item(f"grow-{key}", vcpus=3)), keys)
+        assert post(acme.http[1], taken).json()["rejected"] == 0
+        list(resizes)
+    assert holds(acme) == dict.fromkeys(keys, 3)
+
+
+def test_a_moved_item_is_reserved_before_it_is_released(acme: Nodes) -> None:
+    allocate(acme, vm=97)
+    taken = inventory(acme, item("vm", "acme/web", vcpus=97))
+    acme.run("reconcile", "acme", "-f", "-", *ANYWAY, stdin=json.dumps(taken))
+    query = {"from_revision": taken["revision"] + 1}
+    events = requests.get(f"http://{acme.http[1]}/api/v1/events", params=query, timeout=PATIENCE).json()["events"]
+    conditions = [
+        event["command"][verb]["if_unchanged"] for event, verb in zip(events, ("reserve", "release"), strict=True)
+    ]
+    assert conditions == [
+        {"revision": event["revision"] - 1, "hold_ids": [taken["revision"]], "key": "vm"} for event in events
+    ]

@@ -5,7 +5,11 @@ export const VERSION = 14;
 
 const NEW_FIELDS: Record<string, string[] | undefined> = {
   CommitRequest: ["actual", "labels"],
-  ReserveRequest: ["wait_ms", "priority", "preemptible", "confirm_release"],
+  ReserveRequest: ["wait_ms", "priority", "preemptible", "confirm_release", "lasting", "defer_cost", "if_unchanged"],
+  ReleaseRequest: ["if_unchanged"],
+  ResizeRequest: ["if_unchanged"],
+  ReconcileRequest: ["subkeys", "owner_labels", "skip_invalid"],
+  InventoryItem: ["defer_cost"],
   CheckAllocationRequest: ["preemptible"],
   CheckPlacementRequest: ["preemptible"],
   Policy: ["guarantee", "lend", "weight", "notice_ms"],

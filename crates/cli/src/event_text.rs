@@ -217,6 +217,9 @@ fn hold_event(event: &v1::Event, body: &Body) -> Option<String> {
             let hold = changed(event, renewed.hold_id, &renewed.origin);
             format!("renewed {hold} until {}", utc(renewed.expires_at_ms))
         }
+        Body::CostStarted(started) => {
+            format!("started the cost of {}", changed(event, started.hold_id, &started.origin))
+        }
         Body::Resized(resized) => format!(
             "resized {}{}{}{}",
             changed(event, resized.hold_id, &resized.origin),
@@ -574,6 +577,7 @@ mod tests {
             Body::Released(v1::Released::default()),
             Body::Expired(v1::Expired::default()),
             Body::Renewed(v1::Renewed::default()),
+            Body::CostStarted(v1::CostStarted::default()),
             Body::Resized(v1::Resized::default()),
             Body::TimeRefused(v1::TimeRefused::default()),
             Body::Rejected(v1::Rejected::default()),

@@ -6,19 +6,23 @@ use quorate_describe::sentence;
 
 use super::event_text::changed;
 use super::event_text_time::lines_text;
-use super::hold::scheduling_words;
+use super::hold::{flag_words, scheduling_words};
 use super::queue::earmark_text;
 use super::times::{span_text, utc};
 
 pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
     Some(match body {
-        Body::Queued(queued) => format!(
-            "queued {}: {} until {}{}",
-            changed(event, queued.hold_id, &queued.origin),
-            lines_text(&queued.lines, |line| &line.held),
-            utc(queued.deadline_ms),
-            suffix(&scheduling_words(queued.priority, queued.preemptible, queued.confirm_release))
-        ),
+        Body::Queued(queued) => {
+            let mut words = scheduling_words(queued.priority, queued.preemptible, queued.confirm_release);
+            words.extend(flag_words(queued.lasting, queued.defer_cost));
+            format!(
+                "queued {}: {} until {}{}",
+                changed(event, queued.hold_id, &queued.origin),
+                lines_text(&queued.lines, |line| &line.held),
+                utc(queued.deadline_ms),
+                suffix(&words)
+            )
+        }
         Body::Earmarked(earmarked) => {
             let hold = changed(event, earmarked.hold_id, &earmarked.origin);
             match earmark_text(earmarked.earmark()) {
@@ -62,9 +66,10 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
     })
 }
 
-/// The additions to a grant that is preemptible or has waited.
+/// The additions to a grant that is preemptible, has flags or has waited.
 pub(super) fn of_grant(event: &v1::Event, reserved: &v1::Reserved) -> String {
     let mut words = scheduling_words(reserved.priority, reserved.preemptible, reserved.confirm_release);
+    words.extend(flag_words(reserved.lasting, reserved.defer_cost));
     if let Some(queued_at_ms) = reserved.queued_at_ms {
         let waited = span_text(event.log_time_ms.saturating_sub(queued_at_ms));
         words.push(format!("{} waited {waited}", reserved.actor).trim_start().to_owned());

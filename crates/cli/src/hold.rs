@@ -36,6 +36,19 @@ impl HoldName {
 }
 
 #[derive(Debug, Args)]
+struct Condition {
+    /// Only if the hold has not changed after this revision
+    #[arg(long, value_name = "REVISION")]
+    if_unchanged: Option<u64>,
+}
+
+impl Condition {
+    fn message(self) -> Option<Box<v1::HoldCondition>> {
+        self.if_unchanged.map(|revision| Box::new(v1::HoldCondition { revision, ..Default::default() }))
+    }
+}
+
+#[derive(Debug, Args)]
 pub struct CommitArgs {
     #[command(flatten)]
     name: HoldName,
@@ -70,6 +83,8 @@ pub struct ReleaseArgs {
     #[arg(value_name = "LINE", value_parser = arguments::hold_line)]
     lines: Vec<v1::HoldAmount>,
     #[command(flatten)]
+    condition: Condition,
+    #[command(flatten)]
     pub(super) preview: Preview,
 }
 
@@ -92,6 +107,8 @@ pub struct ResizeArgs {
     #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]
     lines: Vec<v1::HoldAmount>,
     #[command(flatten)]
+    condition: Condition,
+    #[command(flatten)]
     pub(super) preview: Preview,
 }
 
@@ -101,6 +118,16 @@ pub enum HoldCommand {
     Get(GetHoldArgs),
     /// Show live holds, the oldest first
     List(ListHoldsArgs),
+    /// Start the cost of a hold that was reserved with --defer-cost
+    StartCost(StartCostArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct StartCostArgs {
+    #[command(flatten)]
+    name: HoldName,
+    #[command(flatten)]
+    pub(super) preview: Preview,
 }
 
 #[derive(Debug, Args)]
@@ -163,11 +190,18 @@ impl CommitArgs {
 
 impl ReleaseArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, preview } = self;
+        let Self { name, lines, condition, preview } = self;
         let (hold_id, hold_key, hold) = name.parts();
         let part = if lines.is_empty() { "" } else { "a part of " };
         let validate_only = preview.is_wanted();
-        let message = v1::ReleaseRequest { hold_id, hold_key, lines, validate_only, ..Default::default() };
+        let message = v1::ReleaseRequest {
+            hold_id,
+            hold_key,
+            lines,
+            validate_only,
+            if_unchanged: condition.message(),
+            ..Default::default()
+        };
         let response = context.send(message, Client::release).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
@@ -196,10 +230,17 @@ impl RenewArgs {
 
 impl ResizeArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, preview } = self;
+        let Self { name, lines, condition, preview } = self;
         let (hold_id, hold_key, hold) = name.parts();
         let validate_only = preview.is_wanted();
-        let message = v1::ResizeRequest { hold_id, hold_key, lines, validate_only, ..Default::default() };
+        let message = v1::ResizeRequest {
+            hold_id,
+            hold_key,
+            lines,
+            validate_only,
+            if_unchanged: condition.message(),
+            ..Default::default()
+        };
         let response = context.send(message, Client::resize_with).await?;
         context.output.show(&response, |response| {
             let told = Told { unchanged: response.unchanged, ..Told::from(response) };
@@ -225,6 +266,16 @@ impl HoldCommand {
                 Ok(())
             }
             Self::List(arguments) => arguments.run(context).await,
+            Self::StartCost(StartCostArgs { name, preview }) => {
+                let (hold_id, hold_key, hold) = name.parts();
+                let validate_only = preview.is_wanted();
+                let message = v1::StartCostRequest { hold_id, hold_key, validate_only, ..Default::default() };
+                let response = context.send(message, Client::start_cost).await?;
+                context.output.show(&response, |response| {
+                    preview.sentence(&format!("cost started: hold {hold}"), &Told::from(response))
+                })?;
+                Ok(())
+            }
         }
     }
 }
@@ -278,6 +329,7 @@ fn holds(holds: &[v1::Hold], now_ms: u64) -> String {
 
 fn notes(hold: &v1::Hold, now_ms: u64) -> String {
     let mut words = scheduling_words(hold.priority, hold.preemptible, hold.confirm_release);
+    words.extend(flag_words(hold.lasting, hold.defer_cost));
     let notice = if hold.overdue { "overdue since" } else { "preempted with notice until" };
     for (label, ms) in [("queued until", hold.deadline_ms), (notice, hold.notice_ends_at_ms)] {
         words.extend((ms > 0).then(|| format!("{label} {}", utc_and_distance(ms, now_ms))));
@@ -293,6 +345,13 @@ pub(super) fn scheduling_words(priority: i32, preemptible: bool, confirm_release
         confirm_release.then(|| "confirms its release".to_owned()),
     ];
     words.into_iter().flatten().collect()
+}
+
+pub(super) fn flag_words(lasting: bool, defer_cost: bool) -> impl Iterator<Item = String> {
+    [lasting.then_some("lasting"), defer_cost.then_some("cost deferred")]
+        .into_iter()
+        .flatten()
+        .map(str::to_owned)
 }
 
 /// "hold 17: acme/ml:gpu=2, priority 0, job train-7".

@@ -207,7 +207,7 @@ pub enum Command {
     Resize(hold::ResizeArgs),
     /// Run a command under a hold: reserve, renew meanwhile, release at the end
     Run(Box<run::RunArgs>),
-    /// Show holds
+    /// Show holds, or start their cost
     #[command(subcommand)]
     Hold(hold::HoldCommand),
     /// Show the reservations that wait, and why

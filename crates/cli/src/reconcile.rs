@@ -23,7 +23,7 @@ Exit code 5: there is drift, and --apply was not given. 4: a repair was refused.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct ReconcileArgs {
-    /// The root of the subtree
+    /// The root of the subtree; with a key prefix, / is every tree
     scope: String,
     #[command(flatten)]
     inventory: DocumentArgs,
@@ -49,6 +49,9 @@ impl ReconcileArgs {
             apply: self.apply,
             allow_mass_release: self.allow_mass_release,
             epoch_id: inventory.epoch_id,
+            subkeys: inventory.subkeys,
+            owner_labels: inventory.owner_labels,
+            skip_invalid: inventory.skip_invalid,
         };
         let response =
             Box::pin(context.client.reconcile(request)).await.map_err(|error| source.locate(&[], error))?;
@@ -64,7 +67,7 @@ impl ReconcileArgs {
 }
 
 fn has_drift(response: &v1::ReconcileResponse) -> bool {
-    response.leaked > 0 || response.missing > 0 || response.differing > 0
+    response.leaked > 0 || response.missing > 0 || response.differing > 0 || response.rejected > 0
 }
 
 fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
@@ -73,7 +76,10 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
     if has_drift(response) {
         let headers = ["key", "drift", "holds", "scope", "resource", "#ledger", "#inventory", "repair"];
         let rows: Vec<_> = response.drift.iter().flat_map(rows).collect();
-        lines.push(table(&headers[..headers.len() - usize::from(!is_applied)], rows));
+        lines.push(table(
+            &headers[..headers.len() - usize::from(!is_applied && response.rejected == 0)],
+            rows,
+        ));
         if response.drift_omitted > 0 {
             lines.push(format!("and {} more keys", response.drift_omitted));
         }
@@ -92,6 +98,7 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
             (skipped.unkeyed, "without a key"),
             (skipped.other_prefix, "with another key prefix"),
             (skipped.waiting, "waiting or preempted"),
+            (skipped.other_owner, "of another owner"),
         ],
     ));
     lines.extend(counts(
@@ -122,7 +129,9 @@ fn rows(drift: &v1::HoldDrift) -> Vec<Vec<String>> {
         HoldDriftKind::Unspecified => "-",
         HoldDriftKind::Leaked => "leaked",
         HoldDriftKind::Missing => "missing",
+        HoldDriftKind::Differing if drift.lines.is_empty() => "cost deferred",
         HoldDriftKind::Differing => "differing",
+        HoldDriftKind::Invalid => "invalid",
     };
     let repair = match drift.outcome() {
         RepairOutcome::Unspecified => None,
@@ -136,5 +145,9 @@ fn rows(drift: &v1::HoldDrift) -> Vec<Vec<String>> {
             [&drift.key, kind, &holds, &line.scope, &line.resource, &line.ledger, &line.inventory];
         cells.into_iter().map(str::to_owned).chain(repair.clone()).collect()
     };
+    if drift.lines.is_empty() {
+        let [scope, resource, ledger, inventory] = ["-"; 4].map(str::to_owned);
+        return vec![row(&v1::LineDrift { scope, resource, ledger, inventory })];
+    }
     drift.lines.iter().map(row).collect()
 }

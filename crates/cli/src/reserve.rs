@@ -72,6 +72,12 @@ pub struct ReserveArgs {
     /// Once preempted, count until the release, even after the notice; needs the permission force at the root
     #[arg(long, requires = "preemptible")]
     confirm_release: bool,
+    /// Count as committed for bookings and guarantees despite the time to live, so that they cannot refuse the commit
+    #[arg(long)]
+    lasting: bool,
+    /// Capacities cost nothing until `quorate hold start-cost`; needs the permission force
+    #[arg(long)]
+    defer_cost: bool,
     /// What it is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
@@ -141,6 +147,8 @@ impl ReserveArgs {
             priority: self.priority,
             preemptible: self.preemptible,
             confirm_release: self.confirm_release,
+            lasting: self.lasting,
+            defer_cost: self.defer_cost,
             job: self.job,
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,

@@ -68,6 +68,10 @@ impl Keys {
         let (key, from_now_ms) = (key("key", &self.key)?, self.from_now_ms);
         let mut meant = command::encode_logged(&command);
         if let Logged::One(v1::BatchCommand { command: Some(message), .. }) = &mut meant {
+            // A repeat may have read a later revision.
+            if let Some(condition) = command::condition_mut(message) {
+                *condition = None;
+            }
             for ((_, time, from_now), ms) in
                 times(message).into_iter().zip(from_now_ms).filter(|(_, ms)| *ms > 0)
             {

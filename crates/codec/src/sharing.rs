@@ -1,5 +1,6 @@
 //! The parts of a queue that events, rows and reads have in common.
 
+use quorate_ledger::hold::HoldFlags;
 use quorate_ledger::sharing::{Cursor, Earmark, Progress, Scheduling, WaitTerms};
 use quorate_ledger::{HoldId, ScopeId};
 use quorate_proto::v1;
@@ -21,6 +22,8 @@ pub(super) fn encode_request(hold_id: HoldId, actor: &str, terms: &WaitTerms) ->
         priority,
         preemptible,
         confirm_release,
+        lasting: terms.flags.lasting,
+        defer_cost: terms.flags.defer_cost,
         commit: terms.commit,
         ttl_ms: terms.ttl_ms,
         labels,
@@ -33,6 +36,7 @@ pub(super) fn decode_terms(message: &v1::Queued) -> Result<WaitTerms, Corrupt> {
     Ok(WaitTerms {
         deadline: deadline_ms,
         scheduling: Scheduling { priority, preemptible, confirm_release },
+        flags: HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost },
         commit,
         ttl_ms,
         tags: decode_tags(WHAT, &origin.job, &origin.consumer, message.labels.clone())?,

@@ -701,6 +701,7 @@ fn hold_bodies() -> Vec<Body> {
         Body::Expired { hold: 3, origin: origin(), after: Some(after()) },
         Body::Expired { hold: 3, origin: origin(), after: None },
         Body::Renewed { hold: 3, origin: origin(), expires_at: NonZeroU64::MIN },
+        Body::CostStarted { hold: 3, origin: origin() },
         Body::Resized { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::TimeRefused { clock: 0, node: 2 },
         Body::EpochStarted { epoch: 2, id: 77, cause: quorate_ledger::epoch::EpochCause::Recovery },

@@ -190,6 +190,7 @@ fn hold_key(state: &State, id: HoldId) -> String {
 /// A live hold.
 pub fn hold(state: &State, live: &Hold) -> v1::Hold {
     let lines = state.lines_of(live).map(|(line, path)| hold_line(state, line, path));
+    let flags = state.hold_flags(live.id);
     let terms = state.preemptible(live.id);
     let notice = terms.and_then(|terms| terms.notice);
     let (job, consumer, labels) = hold::encode_tags(live.tags.as_deref());
@@ -211,6 +212,8 @@ pub fn hold(state: &State, live: &Hold) -> v1::Hold {
         notice_ends_at_ms: notice.map_or(0, |notice| notice.until),
         overdue: notice.is_some_and(|notice| notice.is_overdue),
         deadline_ms: 0,
+        lasting: flags.lasting,
+        defer_cost: flags.defer_cost,
     }
 }
 
@@ -235,6 +238,8 @@ pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
         preemptible,
         confirm_release,
         deadline_ms: waiter.terms.deadline,
+        lasting: waiter.terms.flags.lasting,
+        defer_cost: waiter.terms.flags.defer_cost,
         ..Default::default()
     }
 }

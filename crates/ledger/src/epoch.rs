@@ -74,6 +74,11 @@ impl State {
         (self.revision + 1).saturating_add(self.epoch().hold_offset())
     }
 
+    /// A lower bound of the ids of the holds that were made after a revision.
+    pub(super) fn first_hold_after(&self, revision: Revision) -> HoldId {
+        (revision + 1).saturating_add(self.epoch_at(revision).hold_offset())
+    }
+
     /// The revision that would have created a hold; `None` for an id of a lost future.
     pub fn revision_of_hold(&self, hold: HoldId) -> Option<Revision> {
         let of_hold = self.globals.epochs.iter().rfind(|epoch| epoch.hold_offset() < hold);

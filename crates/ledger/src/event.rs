@@ -384,6 +384,13 @@ pub enum Body {
         /// Its end now.
         expires_at: NonZeroU64,
     },
+    /// The deferred cost of a hold started.
+    CostStarted {
+        /// Which.
+        hold: HoldId,
+        /// Where it comes from.
+        origin: Origin,
+    },
     /// A hold takes another amount now.
     Resized {
         /// Which.

@@ -50,6 +50,22 @@ pub struct Hold {
     pub tags: Option<Arc<Tags>>,
 }
 
+/// Kept beside the few holds that have any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub struct HoldFlags {
+    /// Bookings and guarantees ignore its expiry.
+    pub lasting: bool,
+    /// Its capacities cost nothing yet.
+    pub defer_cost: bool,
+}
+
+impl HoldFlags {
+    #[inline]
+    pub fn any(self) -> bool {
+        self.lasting || self.defer_cost
+    }
+}
+
 /// Where a hold comes from. Whatever happens to it says so again: who sees only that knows whose it was.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {

@@ -67,6 +67,7 @@ impl Event {
             | Body::Credit(_)
             | Body::QueueScanned(_)
             | Body::Accrued { .. }
+            | Body::CostStarted { .. }
             | Body::BudgetExhausted { .. }
             | Body::BookingEnded { .. }
             | Body::BookingExtended { .. }

@@ -171,6 +171,10 @@ impl Command {
             Self::CommitAndClose(_) => ("closing a hold by a commit".to_owned(), self.since()),
             Self::DeleteIdleScope(_) => ("deleting a scope if it is idle".to_owned(), self.since()),
             Self::ReserveShared(_) => ("waiting, a priority or a preemptible hold".to_owned(), self.since()),
+            Self::Reserve(_) | Self::ReserveBooked(_) if self.since() > 13 => {
+                ("a lasting hold or a deferred cost".to_owned(), self.since())
+            }
+            Self::Conditional(_) => ("a condition on holds".to_owned(), self.since()),
             Self::ReserveBooked(_) => ("drawing on a booking".to_owned(), self.since()),
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),
             Self::Keyed(keyed) if keyed.command().since() > 13 => {

@@ -107,10 +107,17 @@ export const usageHistory = ({ scope, resource }: api.QuotaName, spanMs: number,
 export const usageCsvPath = ({ scope, resource }: api.QuotaName, spanMs: number) =>
   usagePath(scope) + queryString({ resource, start: since(spanMs), format: "csv" });
 
-export const check = ({ lines, ttl_ms, preemptible }: NonNullable<api.BatchCommand["reserve"]>, signal: AbortSignal) =>
+export const check = (
+  { lines, ttl_ms, preemptible, lasting }: NonNullable<api.BatchCommand["reserve"]>,
+  signal: AbortSignal,
+) =>
   ask<api.CheckAllocationResponse>(
     "/allocations/check",
-    { lines: lines.map(({ scope, resource, amount }) => ({ scope, resource, amount })), ttl_ms, preemptible },
+    {
+      lines: lines.map(({ scope, resource, amount }) => ({ scope, resource, amount })),
+      ttl_ms: lasting ? undefined : ttl_ms,
+      preemptible,
+    },
     signal,
   );
 

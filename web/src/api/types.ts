@@ -370,6 +370,8 @@ export interface Hold {
   consumer: string;
   priority: number;
   preemptible: boolean;
+  lasting: boolean;
+  defer_cost: boolean;
   notice_ends_at?: Time;
   overdue: boolean;
   deadline?: Time;
@@ -444,7 +446,7 @@ export interface CheckAllocationResponse {
 }
 
 export interface BatchCommand {
-  reserve?: { lines: Line[]; job: string; consumer: string; ttl_ms?: number; preemptible: boolean };
+  reserve?: { lines: Line[]; job: string; consumer: string; ttl_ms?: number; preemptible: boolean; lasting: boolean };
 }
 
 export interface HoldOrigin {
@@ -493,6 +495,8 @@ export interface Event {
     forced: boolean;
     job: string;
     preemptible: boolean;
+    lasting: boolean;
+    defer_cost: boolean;
     queued_at?: Time;
   };
   queued?: { hold_id: number; origin?: HoldOrigin; lines: HoldLine[] };
@@ -511,6 +515,7 @@ export interface Event {
   released?: { hold_id: number; origin?: HoldOrigin };
   expired?: { hold_id: number; origin?: HoldOrigin };
   renewed?: { hold_id: number; origin?: HoldOrigin };
+  cost_started?: { hold_id: number; origin?: HoldOrigin };
   resized?: { hold_id: number; origin?: HoldOrigin };
   rejected?: { command: string; rejection?: Rejection };
   unchanged?: { command: string };

@@ -19,7 +19,7 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
       {holds.map((hold) => (
         <tr key={hold.hold_id}>
           <td>
-            <HoldLink id={hold.hold_id} /> <Preemption hold={hold} />
+            <HoldLink id={hold.hold_id} /> <Preemption hold={hold} /> {hold.defer_cost && <Badge>Cost deferred</Badge>}
           </td>
           <td class="name">
             {hold.job && <JobLink job={hold.job} />}

@@ -13,7 +13,10 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
   ["", { title: "All events", kinds: [] }],
   ["denied", { title: "Denials", kinds: DENIAL_KINDS }],
   ["rejected", { title: "All rejections", kinds: ["rejected"] }],
-  ["holds", { title: "Holds", kinds: ["reserved", "committed", "released", "expired", "renewed", "resized"] }],
+  [
+    "holds",
+    { title: "Holds", kinds: ["reserved", "committed", "released", "expired", "renewed", "resized", "cost_started"] },
+  ],
   [
     "queue",
     { title: "Queue and preemptions", kinds: ["queued", "earmarked", "dequeued", "preempted", "preemption_overdue"] },

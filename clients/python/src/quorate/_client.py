@@ -31,11 +31,13 @@ class Tags(Identity, total=False):
 
 
 class Terms(Tags, total=False):
-    """Also the standing of a reservation in the queue, and in a reclaim."""
+    """Also the standing of a reservation in the queue, in a reclaim, beside bookings and in billing."""
 
     priority: int
     preemptible: bool
     confirm_release: bool
+    lasting: bool
+    defer_cost: bool
 
 
 def _milliseconds(seconds: float, name: str = "ttl") -> int:

@@ -7,7 +7,19 @@ from . import v1
 VERSION = 14
 NEW_FIELDS: dict[type[Message], set[str]] = {
     v1.CommitRequest: {"actual", "labels"},
-    v1.ReserveRequest: {"wait_ms", "priority", "preemptible", "confirm_release"},
+    v1.ReserveRequest: {
+        "wait_ms",
+        "priority",
+        "preemptible",
+        "confirm_release",
+        "lasting",
+        "defer_cost",
+        "if_unchanged",
+    },
+    v1.ReleaseRequest: {"if_unchanged"},
+    v1.ResizeRequest: {"if_unchanged"},
+    v1.ReconcileRequest: {"subkeys", "owner_labels", "skip_invalid"},
+    v1.InventoryItem: {"defer_cost"},
     v1.CheckAllocationRequest: {"preemptible"},
     v1.CheckPlacementRequest: {"preemptible"},
     v1.Policy: {"guarantee", "lend", "weight", "notice_ms"},

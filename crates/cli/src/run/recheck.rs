@@ -123,6 +123,7 @@ fn may_make_room(event: &v1::Event) -> bool {
                 | Body::Unchanged(_)
                 | Body::Reserved(_)
                 | Body::Renewed(_)
+                | Body::CostStarted(_)
         )
     )
 }

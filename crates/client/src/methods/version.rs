@@ -20,6 +20,8 @@ const TIMING: NewerField = (13, "autoscaling, a period or a rate");
 const PACING: NewerField = (14, "a cap or a rate refund");
 const SHARING: NewerField = (14, "a guarantee, a lending limit, a weight or a notice");
 const SCHEDULING: NewerField = (14, "a reservation that waits, has a priority or is preemptible");
+const FLAGS: NewerField = (14, "a lasting hold or a deferred cost");
+const CONDITION: NewerField = (14, "a condition on holds");
 
 pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
     plan.prices.len() + plan.absent_quotas.len() + plan.oversubscribed_quotas.len()
@@ -35,7 +37,19 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
             || reserve.confirm_release;
         is_scheduled
             .then_some(SCHEDULING)
+            .or((reserve.lasting || reserve.defer_cost).then_some(FLAGS))
+            .or(reserve.if_unchanged.is_some().then_some(CONDITION))
             .or((reserve.booking_id != 0).then_some((13, "drawing on a booking")))
+    } else if let Some(release) = request.downcast_ref::<v1::ReleaseRequest>() {
+        release.if_unchanged.is_some().then_some(CONDITION)
+    } else if let Some(resize) = request.downcast_ref::<v1::ResizeRequest>() {
+        resize.if_unchanged.is_some().then_some(CONDITION)
+    } else if request.is::<v1::StartCostRequest>() {
+        Some(FLAGS)
+    } else if let Some(reconcile) = request.downcast_ref::<v1::ReconcileRequest>() {
+        (reconcile.subkeys || reconcile.skip_invalid || !reconcile.owner_labels.is_empty())
+            .then_some((14, "an inventory with subkeys, owner_labels or skip_invalid"))
+            .or(reconcile.items.iter().any(|item| item.defer_cost).then_some(FLAGS))
     } else if let Some(check) = request.downcast_ref::<v1::CheckAllocationRequest>() {
         check.preemptible.then_some(SCHEDULING)
     } else if let Some(check) = request.downcast_ref::<v1::CheckPlacementRequest>() {
@@ -91,6 +105,9 @@ pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<NewerField> 
     let field = match command {
         Command::Reserve(request) => newer_field(request),
         Command::Commit(request) => newer_field(request),
+        Command::Release(request) => newer_field(request),
+        Command::Resize(request) => newer_field(request),
+        Command::StartCost(request) => newer_field(request),
         Command::SetQuota(request) => newer_field(&**request),
         Command::PutTemplate(request) => newer_field(request),
         Command::DeleteScope(request) => newer_field(request),

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use quorate_ledger::command::{
-    Commit, CommitActual, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked, ReserveShared,
-    Resize,
+    Commit, CommitActual, Conditional, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked,
+    ReserveShared, Resize,
 };
-use quorate_ledger::hold::Tags;
+use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::sharing::Scheduling;
 use quorate_ledger::{Command, Malformed, Name, Path};
 use quorate_proto::v1;
 
-use super::{encode_labels, labels};
-use crate::number;
+use super::{Message, encode_labels, labels};
+use crate::{idempotency, number};
 
 /// Most holders that a denial names per blocking quota.
 const MAX_HOLDERS: u32 = 10;
@@ -40,7 +40,8 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     let lines = lines.collect::<Result<Vec<_>, Malformed>>()?;
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
-    let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?;
+    let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?
+        .with_flags(HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost });
     let scheduling = Scheduling {
         priority: message.priority,
         preemptible: message.preemptible,
@@ -86,6 +87,8 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
         mode: encode_mode(command.mode),
         commit: command.commit,
         ttl_ms: command.ttl_ms,
+        lasting: command.flags.lasting,
+        defer_cost: command.flags.defer_cost,
         job: text(tags.and_then(|tags| tags.job.as_ref())),
         consumer: text(tags.and_then(|tags| tags.consumer.as_ref())),
         labels: tags.map(|tags| encode_labels(&tags.labels)).unwrap_or_default(),
@@ -186,6 +189,34 @@ pub(super) fn resize(message: &v1::ResizeRequest) -> Result<Command, Malformed> 
 
 pub(super) fn encode_resize(command: &Resize) -> v1::ResizeRequest {
     v1::ResizeRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
+}
+
+/// Of the commands that [`Conditional`] wraps.
+pub fn condition_mut(message: &mut Message) -> Option<&mut Option<Box<v1::HoldCondition>>> {
+    match message {
+        Message::Reserve(message) => Some(&mut message.if_unchanged),
+        Message::Release(message) => Some(&mut message.if_unchanged),
+        Message::Resize(message) => Some(&mut message.if_unchanged),
+        Message::StartCost(message) => Some(&mut message.if_unchanged),
+        _ => None,
+    }
+}
+
+pub(super) fn conditional(command: Command, condition: v1::HoldCondition) -> Result<Command, Malformed> {
+    let v1::HoldCondition { revision, hold_ids, key } = condition;
+    let key = (!key.is_empty()).then(|| idempotency::key("if_unchanged.key", &key)).transpose()?;
+    Conditional::new(command, revision, hold_ids, key).map(Box::new).map(Command::Conditional)
+}
+
+pub(super) fn encode_conditional(conditional: &Conditional) -> Message {
+    let mut message = super::encode(&conditional.command);
+    *condition_mut(&mut message).expect("the command came with a condition") =
+        Some(Box::new(v1::HoldCondition {
+            revision: conditional.revision,
+            hold_ids: conditional.holds.clone(),
+            key: conditional.key.as_ref().map(|key| key.as_str().to_owned()).unwrap_or_default(),
+        }));
+    message
 }
 
 pub(super) fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {

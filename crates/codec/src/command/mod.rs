@@ -23,6 +23,7 @@ mod template;
 pub(crate) mod timed;
 pub(super) mod tree;
 
+pub use hold::condition_mut;
 pub(super) use plain::{read_plain_reserve, write_plain_reserve};
 use quorate_ledger::command::{Batch, ExtendBooking, Forced, MAX_BATCH, UpdateResource};
 use quorate_ledger::version::{UnusedIds, UpgradeCluster};
@@ -144,7 +145,11 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
     }
     let keys = Keys::take(&mut message)?;
     let is_forced = force_mut(&mut message).is_some_and(std::mem::take);
-    let command = decode_without_keys(message)?;
+    let condition = condition_mut(&mut message).and_then(Option::take);
+    let mut command = decode_without_keys(message)?;
+    if let Some(condition) = condition {
+        command = hold::conditional(command, *condition)?;
+    }
     keys.wrap(if is_forced { Command::Forced(Box::new(Forced::new(command)?)) } else { command })
 }
 
@@ -169,6 +174,7 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Release(message) => hold::release(&message),
         Message::Renew(message) => hold::renew(&message),
         Message::Resize(message) => hold::resize(&message),
+        Message::StartCost(message) => Ok(Command::StartCost(message.hold_id)),
         Message::Consume(message) => timed::consume(message),
         Message::Refund(message) => timed::refund(message),
         Message::ResetQuota(message) => timed::reset_quota(&message),
@@ -258,6 +264,10 @@ pub fn encode(command: &Command) -> Message {
         Command::Release(command) => Message::Release(hold::encode_release(command)),
         Command::Renew(command) => Message::Renew(hold::encode_renew(command)),
         Command::Resize(command) => Message::Resize(hold::encode_resize(command)),
+        &Command::StartCost(hold_id) => {
+            Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() })
+        }
+        Command::Conditional(conditional) => hold::encode_conditional(conditional),
         Command::CreateScope(command) => Message::CreateScope(tree::encode_create_scope(command)),
         Command::UpdateScope(command) => Message::UpdateScope(tree::encode_update_scope(command)),
         Command::MoveScope(command) => Message::MoveScope(tree::encode_move_scope(command)),

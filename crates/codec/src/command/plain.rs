@@ -44,6 +44,8 @@ pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
             message.chosen(5, ttl);
         }
         write_tags(message, 6, reserve.tags.as_deref());
+        message.number(16, reserve.flags.lasting);
+        message.number(17, reserve.flags.defer_cost);
     });
 }
 

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Reserved};
-use quorate_ledger::hold::Origin;
+use quorate_ledger::hold::{HoldFlags, Origin};
 use quorate_ledger::sharing::{Scheduled, Scheduling};
 use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
 use quorate_proto::v1;
@@ -40,6 +40,9 @@ pub(super) fn encode(body: &Body) -> Message {
             expires_at_ms: expires_at.get(),
             origin: Some(encode_origin(origin)),
         }),
+        Body::CostStarted { hold, origin } => {
+            Message::CostStarted(v1::CostStarted { hold_id: *hold, origin: Some(encode_origin(origin)) })
+        }
         Body::Resized { hold, origin, after, overruns } => Message::Resized(v1::Resized {
             hold_id: *hold,
             after: Some(encode_after(after)),
@@ -75,6 +78,9 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
             origin: decode_origin(body.origin)?,
             expires_at: required(NonZeroU64::new(body.expires_at_ms), WHAT, "expires_at_ms")?,
         },
+        Message::CostStarted(body) => {
+            Body::CostStarted { hold: body.hold_id, origin: decode_origin(body.origin)? }
+        }
         Message::Resized(body) => Body::Resized {
             hold: body.hold_id,
             origin: decode_origin(body.origin)?,
@@ -88,6 +94,7 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
 fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Reserved {
     let Scheduling { priority, preemptible, confirm_release } =
         scheduled.map(|scheduled| scheduled.scheduling).unwrap_or_default();
+    let HoldFlags { lasting, defer_cost } = scheduled.map(|scheduled| scheduled.flags).unwrap_or_default();
     let queued = scheduled.and_then(|scheduled| scheduled.queued.as_ref());
     let (job, consumer, labels) = encode_tags(reserved.tags.as_deref());
     let granted = reserved.granted.iter().flatten().map(|amount| number::write(*amount));
@@ -105,15 +112,19 @@ fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Re
         priority,
         preemptible,
         confirm_release,
+        lasting,
+        defer_cost,
         queued_at_ms: queued.map(|(time, _)| *time),
         actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
 }
 
-/// `None` for a firm hold that did not wait.
+/// `None` for a firm hold without flags that did not wait.
 pub(super) fn decode_scheduled(message: &v1::Reserved) -> Option<Scheduled> {
     let &v1::Reserved { priority, preemptible, confirm_release, queued_at_ms, .. } = message;
-    (preemptible || queued_at_ms.is_some()).then(|| Scheduled {
+    let flags = HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost };
+    (preemptible || flags.any() || queued_at_ms.is_some()).then(|| Scheduled {
+        flags,
         scheduling: Scheduling { priority, preemptible, confirm_release },
         queued: queued_at_ms.map(|time| (time, message.actor.as_str().into())),
     })

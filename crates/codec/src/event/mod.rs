@@ -218,6 +218,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Released { .. }
         | Body::Expired { .. }
         | Body::Renewed { .. }
+        | Body::CostStarted { .. }
         | Body::Resized { .. } => hold::encode(&event.body),
         Body::Automation(event) => automation::encode_event(event),
         Body::AccessChanged(change) => {
@@ -288,6 +289,7 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Released(_)
         | Message::Expired(_)
         | Message::Renewed(_)
+        | Message::CostStarted(_)
         | Message::Resized(_) => hold::decode(message, revision, decimals),
         Message::Consumed(_)
         | Message::Refunded(_)

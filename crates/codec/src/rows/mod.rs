@@ -308,6 +308,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Unsettled(row) => decode_unsettled(row)?,
         Message::Preemptible(row) => Row::Pool(pool::decode_preemptible(row)),
         Message::Waiter(row) => Row::Pool(pool::decode_waiter(row, decimals)?),
+        Message::HoldFlags(row) => Row::Pool(pool::decode_flags(row)),
         Message::QueueProgress(row) => {
             Row::Pool(PoolRow::Progress(ScopeId(row.scope_id), sharing::decode_progress(&row)))
         }

@@ -1,7 +1,7 @@
-//! Rows of waiters, preemptible holds and unfinished scans.
+//! Rows of waiters, preemptible holds, flags and unfinished scans.
 
 use quorate_ledger::ScopeId;
-use quorate_ledger::hold::HoldLine;
+use quorate_ledger::hold::{HoldFlags, HoldLine};
 use quorate_ledger::sharing::{Notice, PoolRow, Preemptible, Waiter};
 use quorate_proto::storage::v1 as storage;
 
@@ -30,6 +30,9 @@ pub(super) fn encode(row: &PoolRow) -> Message {
             earmark: sharing::encode_earmark(waiter.earmark),
             revision: waiter.revision,
         }),
+        &PoolRow::Flags(hold_id, HoldFlags { lasting, defer_cost }) => {
+            Message::HoldFlags(storage::HoldFlagsRow { hold_id, lasting, defer_cost })
+        }
         PoolRow::Progress(root, progress) => {
             Message::QueueProgress(sharing::encode_progress(*root, *progress))
         }
@@ -57,6 +60,10 @@ pub(super) fn decode_preemptible(row: storage::PreemptibleRow) -> PoolRow {
         row.hold_id,
         Preemptible { priority: row.priority, confirm_release: row.confirm_release, notice },
     )
+}
+
+pub(super) fn decode_flags(row: storage::HoldFlagsRow) -> PoolRow {
+    PoolRow::Flags(row.hold_id, HoldFlags { lasting: row.lasting, defer_cost: row.defer_cost })
 }
 
 pub(super) fn decode_waiter(row: storage::WaiterRow, decimals: Decimals<'_>) -> Result<PoolRow, Corrupt> {

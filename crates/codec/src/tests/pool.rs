@@ -1,6 +1,7 @@
 //! Guarantees, waiters, victims and extended bookings: samples for the round trips, and their own tests.
 
 use quorate_ledger::calendar::Window;
+use quorate_ledger::hold::HoldFlags;
 use quorate_ledger::pacing::Pacing;
 use quorate_ledger::sharing::{
     Cursor, Earmark, Notice, PoolRow, Preemptible, Progress, QueueChange, QueueEvent, QueueScanned,
@@ -14,6 +15,8 @@ const SCOPE: ScopeId = ScopeId(3);
 const RESOURCE: ResourceId = ResourceId(4);
 const LOWEST: Scheduling = Scheduling { priority: i32::MIN, preemptible: true, confirm_release: true };
 const FIRM: Scheduling = Scheduling { priority: 0, preemptible: false, confirm_release: false };
+const LASTING: HoldFlags = HoldFlags { lasting: true, defer_cost: false };
+const DEFERRED: HoldFlags = HoldFlags { lasting: false, defer_cost: true };
 const EARMARKS: [Option<Earmark>; 4] =
     [None, Some(Earmark::Claim), Some(Earmark::DependentClaim), Some(Earmark::Head)];
 const PROGRESS: [Progress; 3] = [
@@ -34,7 +37,14 @@ fn pacing<A>(of: fn(&str) -> A) -> Pacing<A> {
 }
 
 fn terms() -> WaitTerms {
-    WaitTerms { deadline: 9, scheduling: LOWEST, commit: false, ttl_ms: Some(8), tags: tags() }
+    WaitTerms {
+        deadline: 9,
+        scheduling: LOWEST,
+        flags: DEFERRED,
+        commit: false,
+        ttl_ms: Some(8),
+        tags: tags(),
+    }
 }
 
 fn request(change: fn(&mut v1::ReserveRequest)) -> Message {
@@ -71,7 +81,20 @@ pub(super) fn commands() -> Vec<Command> {
     };
     let fields = vec![PolicyField::Guarantee, PolicyField::Lend, PolicyField::Weight, PolicyField::Notice];
     let extend = Command::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
-    reservations().into_iter().chain([set(None), set(Some(fields)), extend]).collect()
+    let flagged = [
+        request(|message| message.lasting = true),
+        request(|message| message.defer_cost = true),
+        request(|message| {
+            message.if_unchanged =
+                Some(Box::new(v1::HoldCondition { revision: 9, hold_ids: vec![3], key: "vm".into() }));
+        }),
+    ]
+    .map(|message| command::decode(message).expect("a command"));
+    reservations()
+        .into_iter()
+        .chain(flagged)
+        .chain([set(None), set(Some(fields)), extend, Command::StartCost(3)])
+        .collect()
 }
 
 pub(super) fn denial() -> Rejection {
@@ -96,7 +119,7 @@ fn grants() -> [Body; 3] {
     ]
     .map(|(hold, scheduling, queued)| {
         let mut body = Body::Reserved(Reserved { hold, ..reserved() });
-        body.itemization_mut().scheduled = Some(Scheduled { scheduling, queued });
+        body.itemization_mut().scheduled = Some(Scheduled { scheduling, flags: LASTING, queued });
         body
     })
 }
@@ -154,6 +177,7 @@ pub(super) fn rows() -> Vec<Row> {
         .into_iter()
         .chain([None, Some(notice)].map(preemptible))
         .chain(PROGRESS.map(|progress| PoolRow::Progress(SCOPE, progress)))
+        .chain([LASTING, DEFERRED].map(|flags| PoolRow::Flags(3, flags)))
         .map(Row::Pool)
         .chain([Row::Account(
             SCOPE,

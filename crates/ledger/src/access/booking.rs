@@ -162,7 +162,9 @@ fn undrawn<'a>(
 ) -> impl Iterator<Item = (BookedLine, &'a [Window])> + use<'a> {
     let (open, later) = booking.windows.split_at(1);
     let holds = booking.holds.iter().filter_map(|id| state.hold(*id));
-    let prepaid = holds.filter(|hold| hold.expires_at.is_some_and(|end| end.get() >= open[0].end));
+    let prepaid = holds.filter(|hold| {
+        !state.hold_flags(hold.id).defer_cost && hold.expires_at.is_some_and(|end| end.get() >= open[0].end)
+    });
     booking.lines.iter().zip(state.drawn_by(booking, prepaid.flat_map(|hold| &hold.lines))).flat_map(
         move |(line, drawn)| {
             [(BookedLine { amount: line.amount.saturating_sub(drawn), ..*line }, open), (*line, later)]

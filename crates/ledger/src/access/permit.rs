@@ -7,7 +7,9 @@ use quorate_base::planted::{Bug, planted};
 use super::rights::lacks;
 use super::{Permission, Permissions, PlanWithGrants, Rights, permission_denied};
 use crate::booking::BookingId;
-use crate::command::{ByHoldKey, CommitActual, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject};
+use crate::command::{
+    ByHoldKey, CommitActual, Conditional, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject,
+};
 use crate::event::OverrunReason;
 use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, booking};
 
@@ -107,7 +109,17 @@ impl<'a> Permit<'a> {
             Permission::Reserve,
             scopes().take(if planted(Bug::OnlyFirstLinePermitted) { 1 } else { usize::MAX }),
         )?;
-        if command.mode == Mode::Force { self.at(Permission::Force, scopes()) } else { Ok(()) }
+        // A cost that is never started evades every budget.
+        if command.mode == Mode::Force || command.flags.defer_cost {
+            self.at(Permission::Force, scopes())
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(crate) fn conditional(self, conditional: &Conditional) -> Allowed {
+        conditional.command.permit(self)?;
+        conditional.holds.iter().try_for_each(|id| self.hold(Permission::Settle, *id, &[]))
     }
 
     pub(crate) fn consume(self, command: &Consume) -> Allowed {
@@ -294,6 +306,7 @@ fn hold_lines(command: &Command) -> &[HoldAmount] {
         Command::Release(release) => &release.lines,
         Command::Resize(resize) => &resize.lines,
         Command::Forced(forced) => hold_lines(forced.command()),
+        Command::Conditional(conditional) => hold_lines(&conditional.command),
         _ => &[],
     }
 }

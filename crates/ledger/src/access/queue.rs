@@ -67,8 +67,12 @@ impl State {
         );
         let Some(asker) = self.asker(&signed, now) else { return Ok(()) };
         let may = asker.permit(self, now)?;
-        may.at(Permission::Reserve, waiter.lines.iter().map(|line| &self.scope(line.scope).path))
+        let scopes = || waiter.lines.iter().map(|line| &self.scope(line.scope).path);
+        may.at(Permission::Reserve, scopes())
             .map_err(|_| permission_denied("its principal may no longer reserve there"))?;
+        if waiter.terms.flags.defer_cost {
+            may.at(Permission::Force, scopes())?;
+        }
         may.scheduling(waiter.terms.scheduling, &self.scope(waiter.home()).path)
     }
 }

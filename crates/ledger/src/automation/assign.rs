@@ -295,6 +295,9 @@ pub(crate) fn auto_create(
         _ if state.automation.rules.is_empty() => return Ok(false),
         Command::Reserve(reserve) => reserve.lines().iter().map(|line| &line.resource).collect(),
         Command::ReserveShared(shared) => shared.reserve.lines().iter().map(|line| &line.resource).collect(),
+        Command::Conditional(conditional) => {
+            return auto_create(state, now, &conditional.command, missing, events);
+        }
         Command::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
         _ => return Ok(false),
     };

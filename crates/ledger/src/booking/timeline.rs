@@ -9,7 +9,7 @@ use super::steps::Steps;
 use super::{Booking, BookingId};
 use crate::LogTime;
 use crate::calendar::Window;
-use crate::hold::{HoldId, HoldLine};
+use crate::hold::{Hold, HoldId, HoldLine};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
 use crate::state::{Due, State};
@@ -40,6 +40,11 @@ pub(crate) struct Timeline {
 }
 
 impl State {
+    /// The expiry of a hold, if bookings and guarantees may rely on it.
+    pub(crate) fn planned_end(&self, hold: &Hold) -> Option<NonZeroU64> {
+        hold.expires_at.filter(|_| !self.hold_flags(hold.id).lasting)
+    }
+
     /// Whether anything is booked at or below a scope.
     pub(crate) fn has_bookings(&self, scope: ScopeId) -> bool {
         self.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).next().is_some()
@@ -52,7 +57,7 @@ impl State {
             return timeline;
         }
         for hold in self.holds_within(scope) {
-            let Some(end) = hold.expires_at.map(NonZeroU64::get) else { continue };
+            let Some(end) = self.planned_end(hold).map(NonZeroU64::get) else { continue };
             let lines = hold.lines.iter();
             for line in lines.filter(|line| line.resource == resource && self.is_within(line.scope, scope)) {
                 timeline.load.add(end, -line.held.units());
@@ -112,14 +117,14 @@ impl State {
     pub(crate) fn add_to_timelines(&mut self, id: HoldId, sign: i128) {
         if !self.timelines.is_empty() {
             let hold = self.hold(id).expect("the hold is live");
-            self.add_load(self.relief(&hold.lines, hold.expires_at, self.booking_of(id)), sign);
+            self.add_load(self.relief(&hold.lines, self.planned_end(hold), self.booking_of(id)), sign);
         }
     }
 
     /// Starts (1) or stops (-1) counting a hold as drawn on a booking.
     fn add_draw(&mut self, booking: BookingId, id: HoldId, sign: i128) {
         if let Some(hold) = self.hold(id) {
-            self.add_load(self.cover(&hold.lines, hold.expires_at, &self.bookings[&booking]), sign);
+            self.add_load(self.cover(&hold.lines, self.planned_end(hold), &self.bookings[&booking]), sign);
         }
         match sign {
             1 => self.draws.insert(id, booking),

@@ -2,10 +2,10 @@
 
 use super::{
     AddCredit, AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule,
-    Commit, CommitActual, Consume, CountDenials, CreateBooking, CreateScope, CreditName, DeleteQuota,
-    DeleteScope, ExtendBooking, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope, OverrideQuota, Plan,
-    PutTemplate, Refund, Release, Renew, Reserve, ReserveBooked, ReserveShared, ResetQuota, Resize, SetPrice,
-    SetQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
+    Commit, CommitActual, Conditional, Consume, CountDenials, CreateBooking, CreateScope, CreditName,
+    DeleteQuota, DeleteScope, ExtendBooking, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope,
+    OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, Reserve, ReserveBooked, ReserveShared,
+    ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
 };
 use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
 use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
@@ -296,7 +296,7 @@ commands! {
     }
     /// Takes all lines or nothing.
     Reserve(command: Reserve) {
-        since: 12,
+        since: if command.flags.any() { 14 } else { 12 },
         subject: Subject::Lines(command.lines()),
         permit: |may| may.reserve(command),
         cost: Cost::Small,
@@ -338,6 +338,25 @@ commands! {
         cost: Cost::Small,
         grows: Grows::BeyondLive(command.hold, &command.lines),
         decide: decide::settle::resize,
+    }
+    /// Starts the deferred cost of a hold.
+    StartCost(hold: HoldId) {
+        since: 14,
+        subject: Subject::Hold(*hold),
+        permit: |may| may.hold(Settle, *hold, &[]),
+        cost: Cost::Small,
+        // A full disk or key table must not lose the cost, and each hold starts once.
+        grows: Grows::Never,
+        decide: decide::settle::start_cost,
+    }
+    /// A command on the condition that holds have not changed.
+    Conditional(conditional: Box<Conditional>) {
+        since: 14,
+        subject: conditional.command.subject(),
+        permit: |may| may.conditional(conditional),
+        cost: conditional.command.cost(),
+        grows: conditional.command.grows(),
+        decide: decide::conditional::decide,
     }
     /// Spends budgets and leaves no hold.
     Consume(command: Consume) {
@@ -450,7 +469,7 @@ commands! {
     }
     /// Reserves from a booking.
     ReserveBooked(command: Box<ReserveBooked>) {
-        since: 13,
+        since: if command.reserve.flags.any() { 14 } else { 13 },
         subject: Subject::Lines(command.reserve.lines()),
         permit: |may| may.reserve(&command.reserve).and_then(|()| may.sees_booking(command.booking)),
         cost: Cost::Small,

@@ -7,7 +7,7 @@ use rust_decimal::Decimal;
 
 use super::policy::check_duration;
 use crate::amount::MAX_AMOUNT;
-use crate::hold::{HoldId, Tags};
+use crate::hold::{HoldFlags, HoldId, Tags};
 use crate::labels::{Labels, check_text};
 use crate::name::{Name, Path};
 use crate::rejection::Malformed;
@@ -40,6 +40,8 @@ pub struct Reserve {
     pub ttl_ms: Option<u64>,
     /// To find it by.
     pub tags: Option<Arc<Tags>>,
+    #[doc(hidden)]
+    pub flags: HoldFlags,
 }
 
 /// One part of a reservation.
@@ -114,7 +116,14 @@ impl Reserve {
                     line.minimum.map(|least| least.normalize()).filter(|least| *least != line.amount);
             }
         }
-        Ok(Self { lines, mode, commit, ttl_ms, tags: tags.filter(|tags| **tags != Tags::default()) })
+        let tags = tags.filter(|tags| **tags != Tags::default());
+        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default() })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_flags(self, flags: HoldFlags) -> Self {
+        Self { flags, ..self }
     }
 
     /// What is asked for.

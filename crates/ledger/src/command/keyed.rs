@@ -71,6 +71,8 @@ fn hold_of(command: &mut Command) -> Option<&mut HoldId> {
     match command {
         Command::Commit(command) | Command::CommitAndClose(command) => Some(&mut command.hold),
         Command::Forced(forced) => hold_of(&mut forced.0),
+        Command::Conditional(conditional) => hold_of(&mut conditional.command),
+        Command::StartCost(hold) => Some(hold),
         Command::CommitActual(command) => Some(&mut command.hold),
         Command::Release(command) => Some(&mut command.hold),
         Command::Renew(command) => Some(&mut command.hold),
@@ -119,6 +121,7 @@ impl Command {
         match self.unkeyed() {
             Self::ByHoldKey(by_key) => by_key.command.verb(),
             Self::Forced(forced) => forced.0.verb(),
+            Self::Conditional(conditional) => conditional.command.verb(),
             Self::CommitAndClose(_) | Self::CommitActual(_) => "Commit",
             Self::Access(change) => change.name(),
             Self::Automation(change) => change.name(),

@@ -14,6 +14,7 @@
 
 mod audit;
 mod booking;
+mod conditional;
 mod credit;
 mod declaration;
 pub mod hold;
@@ -29,6 +30,7 @@ pub mod tree;
 
 pub use audit::{AuditedOperation, OperationKind};
 pub use booking::{CreateBooking, ExtendBooking, Forced, Repeat, ReserveBooked};
+pub use conditional::Conditional;
 pub use credit::{AddCredit, CreditName};
 pub use declaration::{Command, Subject};
 pub use hold::{Commit, CommitActual, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};

@@ -62,6 +62,25 @@ pub(super) fn of(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Resu
     through(cx, step, admission, cx.now.min(end))
 }
 
+/// The accrual that a step adds once its cost starts. It charges nothing, but a dry budget refuses it.
+pub(super) fn deferred(cx: Context<'_>, step: &Step<'_>) -> Vec<LineChange> {
+    let mut changes = Vec::new();
+    for &(scope, resource, change) in &step.changes {
+        let counted = cx.state.resource(resource);
+        if counted.kind == ResourceKind::Capacity && change.growth() > 0 {
+            let amount = Amount::zero(counted.decimals).clamped(change.growth());
+            for flow in cx.state.tariff().flows(scope, resource, amount, cx.now) {
+                changes.push((
+                    scope,
+                    flow.budget,
+                    Change { hourly: flow.units.min(MAX_HOURLY), ..Change::default() },
+                ));
+            }
+        }
+    }
+    changes
+}
+
 fn through(
     cx: Context<'_>,
     step: &Step<'_>,
@@ -85,7 +104,10 @@ fn through(
     }
     let spends = add_spends(state, &mut items, step, &labels, admission.metering.spent_at.unwrap_or(time));
     let mut invoice = itemize(state, &items, before, step.reversal, spends);
-    let billable = || step.after.iter().filter(|line| state.is_billable(line));
+    let defers = step.flags(state).defer_cost;
+    let is_deferred =
+        |line: &HoldLine| defers && state.resource(line.resource).kind == ResourceKind::Capacity;
+    let billable = || step.after.iter().filter(|line| state.is_billable(line) && !is_deferred(line));
     billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step.expires_at));
     let price_change = billable()
         .filter_map(|line| state.tariff().next_change(line.scope, line.resource, time.saturating_add(1)))

@@ -210,8 +210,8 @@ pub(super) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
         }
         jumps
     };
-    let mut jumps = weight(step.after, step.expires_at);
-    let before = step.before.map(|hold| weight(&hold.lines, hold.expires_at)).unwrap_or_default();
+    let mut jumps = weight(step.after, step.planned_end(state));
+    let before = step.before.map(|hold| weight(&hold.lines, state.planned_end(hold))).unwrap_or_default();
     jumps.extend(before.into_iter().map(|(place, time, units)| (place, time, -units)));
     jumps
 }

@@ -110,7 +110,7 @@ fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2]
     let mut booked: Vec<Jump> = undrawn.collect();
     let mut firm = booked.clone();
     for hold in booking.holds.iter().filter_map(|id| state.hold(*id)) {
-        let Some(expiry) = hold.expires_at else { continue };
+        let Some(expiry) = state.planned_end(hold) else { continue };
         let rest = Window { start: expiry.get().clamp(added.start, added.end), ..added };
         for line in &hold.lines {
             let Some(position) = state.line_drawn_on(booking, line) else { continue };
@@ -127,8 +127,8 @@ fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &
             .lines
             .iter()
             .filter(|line| line.resource == charge.resource && state.is_within(line.scope, charge.scope.id));
-        let units: i128 =
-            here.map(|line| if hold.is_expired(excess.at) { line.used } else { line.live() }.units()).sum();
+        let has_ended = state.planned_end(hold).is_some_and(|end| end.get() <= excess.at);
+        let units: i128 = here.map(|line| if has_ended { line.used } else { line.live() }.units()).sum();
         (units > 0).then_some((Reverse(units), hold.id))
     });
     let mut holds: Vec<_> = if excess.holds > 0 { alive.collect() } else { Vec::new() };

@@ -72,9 +72,11 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<
 }
 
 pub(super) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
-    let before =
-        step.before.into_iter().flat_map(|hold| span(cx, &hold.lines, hold.expires_at, step.booking));
-    span(cx, step.after, step.expires_at, step.booking)
+    let before = step
+        .before
+        .into_iter()
+        .flat_map(|hold| span(cx, &hold.lines, cx.state.planned_end(hold), step.booking));
+    span(cx, step.after, step.planned_end(cx.state), step.booking)
         .chain(before.map(|(place, time, units)| (place, time, -units)))
         .collect()
 }
@@ -143,7 +145,7 @@ fn span(
 }
 
 fn expiry(cx: Context<'_>, hold: &Hold) -> impl Iterator<Item = Jump> {
-    span(cx, &hold.lines, hold.expires_at, cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
+    span(cx, &hold.lines, cx.state.planned_end(hold), cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
 }
 
 /// The undrawn parts of the bookings at or below a place, which start before a time.

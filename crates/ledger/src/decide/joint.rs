@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::charge::{Admission, Admitted, Change};
 use super::{Context, Rejection, State, bill, booked, booking, charge, firm, overflow, shared};
 use crate::booking::Booking;
-use crate::hold::{Hold, HoldLine, Tags};
+use crate::hold::{Hold, HoldFlags, HoldLine, Tags};
 use crate::itemization::ItemizedCost;
 use crate::labels::Labels;
 use crate::lots::Reversal;
@@ -36,6 +36,8 @@ pub(super) struct Step<'a> {
     /// Of a new hold.
     pub(super) preemptible: bool,
     pub(super) waiter: Option<&'a Waiter>,
+    /// `None` keeps those of `before`.
+    pub(super) new_flags: Option<HoldFlags>,
 }
 
 impl Step<'_> {
@@ -52,7 +54,17 @@ impl Step<'_> {
             fallback_labels: None,
             preemptible: false,
             waiter: None,
+            new_flags: None,
         }
+    }
+
+    pub(super) fn flags(&self, state: &State) -> HoldFlags {
+        self.new_flags.or_else(|| Some(state.hold_flags(self.before?.id))).unwrap_or_default()
+    }
+
+    /// As [`State::planned_end`], of the hold afterwards.
+    pub(super) fn planned_end(&self, state: &State) -> Option<NonZeroU64> {
+        self.expires_at.filter(|_| !self.flags(state).lasting)
     }
 }
 
@@ -93,14 +105,14 @@ pub(super) fn admit(
         }
         intrusions.extend(shared::intrusions(cx, &step));
     }
-    let mut cost = None;
-    if let Some(bill) = bill {
-        if is_refusable {
-            charge::check_locks(state, &charge::charges(state, bill.changes.iter().copied()))?;
-        }
-        step.changes.extend(bill.changes);
-        cost = Some(bill.costing);
+    let (mut billed, cost) = bill.map_or((Vec::new(), None), |bill| (bill.changes, Some(bill.costing)));
+    if is_refusable && step.flags(state).defer_cost {
+        billed.extend(bill::deferred(cx, &step));
     }
+    if is_refusable && !billed.is_empty() {
+        charge::check_locks(state, &charge::charges(state, billed.iter().copied()))?;
+    }
+    step.changes.extend(billed);
     let mut charges = charge::charges(state, step.changes.iter().copied());
     if let Some(reversal) = step.reversal {
         charge::add_offsets(state, &mut charges, reversal);

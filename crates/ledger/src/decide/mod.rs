@@ -21,6 +21,7 @@
 //! | `overflow` | commands whose later cost or limit could not be counted |
 //! | `joint` | limits, rates, cost and bookings in one step |
 //! | `reserve`, `settle`, `actual` | holds, and what becomes of them |
+//! | `conditional` | the precondition that holds have not changed |
 //! | `credit` | credits |
 //! | `shared`, `firm`, `guarantee` | admission to a pool; of firm holds and bookings; of changes to its policies |
 //! | `queue`, `reclaim` | waiters; their victims |
@@ -33,6 +34,7 @@ pub(super) mod bill;
 mod booked;
 pub(super) mod booking;
 mod charge;
+pub(super) mod conditional;
 pub(super) mod credit;
 pub(super) mod decimals;
 mod explain;

@@ -150,6 +150,8 @@ pub(super) fn check_step(
     };
     if cx.state.width() == Width::Narrow
         || billing.is_none_or(is_cheap)
+// A deferred cost is in no billing, and its start must be countable.
+&& !step.flags(cx.state).defer_cost
             && step
                 .after
                 .iter()

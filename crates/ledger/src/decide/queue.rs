@@ -25,7 +25,10 @@ pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
     let rejection =
         match reserve_from(cx, reserve, Request { preemptible: scheduling.preemptible, ..Request::PLAIN }) {
             Ok(decision) if scheduling.preemptible => {
-                return Ok(with_scheduled(decision, Scheduled { scheduling: *scheduling, queued: None }));
+                return Ok(with_scheduled(
+                    decision,
+                    Scheduled { scheduling: *scheduling, flags: reserve.flags, queued: None },
+                ));
             }
             Ok(decision) => return Ok(decision),
             Err(rejection) => rejection,
@@ -46,6 +49,7 @@ pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
     let terms = WaitTerms {
         deadline: cx.now.saturating_add(wait_ms),
         scheduling: *scheduling,
+        flags: reserve.flags,
         commit: reserve.commit,
         ttl_ms: reserve.ttl_ms,
         tags,
@@ -65,7 +69,7 @@ fn with_scheduled(mut decision: Decision, scheduled: Scheduled) -> Decision {
 
 /// Decides the reservation of a waiter anew.
 pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided {
-    let WaitTerms { scheduling, commit, ttl_ms, tags, .. } = waiter.terms.clone();
+    let WaitTerms { scheduling, flags, commit, ttl_ms, tags, .. } = waiter.terms.clone();
     let lines = event_lines(cx.state, &waiter.lines).map(|line| Line {
         scope: line.path,
         resource: line.name,
@@ -74,7 +78,8 @@ pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided
         if_sequence: None,
     });
     let reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
-        .map_err(Rejection::Malformed)?;
+        .map_err(Rejection::Malformed)?
+        .with_flags(flags);
     let decision = reserve_from(
         cx,
         &reserve,
@@ -82,7 +87,7 @@ pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided
     )?;
     Ok(with_scheduled(
         decision,
-        Scheduled { scheduling, queued: Some((waiter.queued_at, waiter.origin().actor)) },
+        Scheduled { scheduling, flags, queued: Some((waiter.queued_at, waiter.origin().actor)) },
     ))
 }
 

@@ -113,7 +113,7 @@ fn grant_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Ste
     let expires_at = reserve::expiry(cx, lines.iter().flat_map(quotas), terms.ttl_ms)
         .unwrap_or_default()
         .filter(|_| !terms.commit);
-    Step { after: lines, expires_at, ..Step::new(Vec::new()) }
+    Step { after: lines, expires_at, new_flags: Some(terms.flags), ..Step::new(Vec::new()) }
 }
 
 impl<'a> Search<'a> {

@@ -112,7 +112,7 @@ fn renewals(cx: Context<'_>, (scope, resource): Place) -> Vec<Renewal> {
         let is_ending = hold.is_expired(cx.now)
             || state.booking_of(hold.id).is_some()
             || state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some());
-        let Some(expiry) = hold.expires_at.filter(|_| !is_ending) else { continue };
+        let Some(expiry) = state.planned_end(hold).filter(|_| !is_ending) else { continue };
         let lines = hold.lines.iter().filter(|line| {
             line.resource == resource && !line.held.is_zero() && state.is_within(line.scope, scope)
         });

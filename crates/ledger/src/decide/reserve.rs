@@ -16,7 +16,7 @@ use crate::quota::Quota;
 use crate::rejection::{Malformed, Mismatch};
 use crate::resource::ResourceId;
 use crate::scope::{Scope, ScopeId};
-use crate::sharing::Waiter;
+use crate::sharing::{Scheduled, Scheduling, Waiter};
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]
@@ -87,6 +87,7 @@ pub(super) fn reserve_from(cx: Context<'_>, command: &Reserve, request: Request<
         false => expiry(cx, charged.iter().filter_map(quota_of), command.ttl_ms)?,
     };
     if cx.state.has_prices_or_bookings()
+        || command.flags.any()
         || lines.iter().any(|found| cx.state.is_pooled((found.scope.id, found.resource)))
     {
         return reserve_jointly(cx, command, lines, expires_at, booking, request);
@@ -111,7 +112,7 @@ pub(super) fn reserve_from(cx: Context<'_>, command: &Reserve, request: Request<
     Ok(Decision { body: Body::Reserved(reserved), touched: admitted.touched })
 }
 
-/// The rest of a reservation where something is priced, booked or shared.
+/// The rest of a reservation where something is priced, booked, shared or flagged.
 fn reserve_jointly(
     cx: Context<'_>,
     command: &Reserve,
@@ -120,8 +121,9 @@ fn reserve_jointly(
     booking: Option<&Booking>,
     request: Request<'_>,
 ) -> Decided {
-    let window_end =
-        booking.filter(|_| !command.commit).and_then(|booking| NonZeroU64::new(booking.windows[0].end));
+    let window_end = booking
+        .filter(|_| !command.commit && !command.flags.lasting)
+        .and_then(|booking| NonZeroU64::new(booking.windows[0].end));
     let expires_at = expires_at.into_iter().chain(window_end).min();
     let forced = command.mode == Mode::Force;
     let attempt = |lines: &[Found<'_>], explains: bool| {
@@ -136,6 +138,7 @@ fn reserve_jointly(
             tags: command.tags.as_ref(),
             preemptible: request.preemptible,
             waiter: request.waiter,
+            new_flags: Some(command.flags),
             ..Step::new(changes.collect())
         };
         joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })
@@ -173,7 +176,12 @@ fn reserve_jointly(
         booking: booking.map(|booking| booking.id),
         broken: Vec::new(),
     };
-    Ok(Decision { body: annotated.into_body().with_items(items), touched: admitted.touched })
+    let mut body = annotated.into_body().with_items(items);
+    if command.flags.any() {
+        body.itemization_mut().scheduled =
+            Some(Scheduled { scheduling: Scheduling::default(), flags: command.flags, queued: None });
+    }
+    Ok(Decision { body, touched: admitted.touched })
 }
 
 /// The lines of a waiter; `None` if those of one quota add up to more than a request may name.

@@ -1,4 +1,4 @@
-//! What becomes of a hold: commit, release, renew, resize, expire.
+//! What becomes of a hold: commit, release, renew, resize, start its cost, expire.
 //!
 //! Each says what the lines of the hold are afterwards; what follows for the accounts is the same
 //! for all of them.
@@ -17,7 +17,7 @@ use crate::amount::Amount;
 use crate::billing::Costing;
 use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
 use crate::event::{Body, EventLine, HoldAfter, Spend};
-use crate::hold::{Hold, HoldId, HoldLine, HoldState};
+use crate::hold::{Hold, HoldFlags, HoldId, HoldLine, HoldState};
 use crate::itemization::ItemizedCost;
 use crate::lots::{Reversal, Selection};
 use crate::meter::Metering;
@@ -178,6 +178,26 @@ pub(crate) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
         Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) },
     )?;
     let body = Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at };
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+}
+
+/// The work runs already, so no budget and no lock refuses it.
+pub(crate) fn start_cost(cx: Context<'_>, &id: &HoldId) -> Decided {
+    let ((hold, _), flags) = (alive(cx, id)?, cx.state.hold_flags(id));
+    if !flags.defer_cost {
+        return Ok(unchanged("StartCost", 0));
+    }
+    let step = Step {
+        before: Some(hold),
+        after: &hold.lines,
+        expires_at: hold.expires_at,
+        booking: cx.state.booking_of(id),
+        tags: hold.tags.as_ref(),
+        new_flags: Some(HoldFlags { defer_cost: false, ..flags }),
+        ..Step::new(Vec::new())
+    };
+    let (admitted, cost) = joint::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
+    let body = Body::CostStarted { hold: id, origin: hold.origin() };
     Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
 }
 

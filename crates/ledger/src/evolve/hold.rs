@@ -62,6 +62,7 @@ impl State {
             self.drop_hold(id);
         }
         self.drop_pool_row(PoolKey::Preemptible(id));
+        self.drop_pool_row(PoolKey::Flags(id));
         self.remember_closed(id, closed, within);
     }
 

@@ -17,7 +17,7 @@ use super::access::IdSpaces;
 use super::epoch::Epoch;
 use super::event::{Body, Cause, Event, Touched};
 use super::floors::Floors;
-use super::hold::HoldState;
+use super::hold::{HoldFlags, HoldState};
 use super::itemization::CreditPayment;
 use super::lots::Reversal;
 use super::meter::Metering;
@@ -302,6 +302,10 @@ impl State {
             }
             Body::Renewed { hold, expires_at, .. } => {
                 self.change_hold(*hold, event.revision, |hold| hold.expires_at = Some(*expires_at));
+            }
+            Body::CostStarted { hold, .. } => {
+                self.set_hold_flags(*hold, HoldFlags { defer_cost: false, ..self.hold_flags(*hold) });
+                self.change_hold(*hold, event.revision, |_| {});
             }
             Body::Resized { hold, after, overruns, .. } => {
                 self.settle(event, *hold, Some(after), HoldState::Held);

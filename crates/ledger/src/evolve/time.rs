@@ -34,6 +34,7 @@ pub(crate) fn hold_of(body: &Body) -> Option<HoldId> {
         | Body::Released { hold, .. }
         | Body::Expired { hold, .. }
         | Body::Renewed { hold, .. }
+        | Body::CostStarted { hold, .. }
         | Body::Resized { hold, .. }
         | Body::Accrued { hold, .. } => Some(*hold),
         _ => None,
@@ -147,6 +148,7 @@ impl State {
             | Body::Consumed(_)
             | Body::Committed { .. }
             | Body::Resized { .. }
+            | Body::CostStarted { .. }
             | Body::Renewed { .. } => Metering::taking(now),
             Body::Expired { hold, .. } => {
                 return Metering::expired(self, now, self.hold(*hold).expect("what expires is live"));

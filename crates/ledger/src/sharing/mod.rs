@@ -25,7 +25,7 @@ pub use self::policy::{DEFAULT_NOTICE_MS, Sharing};
 pub(crate) use self::scheduler::Scheduler;
 pub use self::view::Share;
 use crate::event::EventLine;
-use crate::hold::{HoldLine, Origin, Tags};
+use crate::hold::{HoldFlags, HoldLine, Origin, Tags};
 use crate::{HoldId, LogTime, Path, Rejection, Revision, ScopeId};
 
 /// The standing of a request in the queue, and of its hold in a reclaim.
@@ -43,6 +43,7 @@ pub struct Scheduling {
 pub struct WaitTerms {
     pub deadline: LogTime,
     pub scheduling: Scheduling,
+    pub flags: HoldFlags,
     pub commit: bool,
     pub ttl_ms: Option<u64>,
     pub tags: Option<Arc<Tags>>,
@@ -115,6 +116,7 @@ pub enum PoolKey {
     Preemptible(HoldId),
     Waiter(HoldId),
     Progress(ScopeId),
+    Flags(HoldId),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,6 +124,7 @@ pub enum PoolRow {
     Preemptible(HoldId, Preemptible),
     Waiter(Arc<Waiter>),
     Progress(ScopeId, Progress),
+    Flags(HoldId, HoldFlags),
 }
 
 impl PoolRow {
@@ -130,6 +133,7 @@ impl PoolRow {
             Self::Preemptible(hold, _) => PoolKey::Preemptible(*hold),
             Self::Waiter(waiter) => PoolKey::Waiter(waiter.id),
             Self::Progress(root, _) => PoolKey::Progress(*root),
+            Self::Flags(hold, _) => PoolKey::Flags(*hold),
         }
     }
 }
@@ -167,10 +171,11 @@ pub struct QueueScanned {
     pub progress: Progress,
 }
 
-/// The additions to a `Reserved` that is preemptible or has waited.
+/// The additions to a `Reserved` that is preemptible, has flags or has waited.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scheduled {
     pub scheduling: Scheduling,
+    pub flags: HoldFlags,
     /// The time and the actor of a queued request.
     pub queued: Option<(LogTime, Arc<str>)>,
 }

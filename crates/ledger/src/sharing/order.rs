@@ -13,6 +13,7 @@ use super::Waiter;
 use super::load::View;
 use super::store::{FIRST_VICTIM, toggle};
 use crate::booking::timeline::Place;
+use crate::hold::HoldFlags;
 use crate::{HoldId, ResourceId, ResourceKind, ScopeId, State};
 
 /// The fractional bits of a share.
@@ -24,6 +25,7 @@ pub(super) struct Shape {
     lines: SmallVec<[(Place, i128); 1]>,
     priority: i32,
     preemptible: bool,
+    flags: HoldFlags,
     commit: bool,
     ttl_ms: Option<u64>,
     /// Labels select the prices of budgets.
@@ -118,6 +120,7 @@ impl State {
             lines: lines.iter().map(|line| ((line.scope, line.resource), line.held.units())).collect(),
             priority: terms.scheduling.priority,
             preemptible: terms.scheduling.preemptible,
+            flags: terms.flags,
             commit: terms.commit,
             ttl_ms: terms.ttl_ms,
             labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),

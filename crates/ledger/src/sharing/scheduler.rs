@@ -42,6 +42,7 @@ impl Scheduler {
                 PoolKey::Preemptible(id) => run.end_notice(id),
                 PoolKey::Waiter(id) => run.change(id, QueueChange::Dequeued(WaitEnd::TimedOut)),
                 PoolKey::Progress(root) => roots.push(root),
+                PoolKey::Flags(_) => unreachable!("flags have no deadline"),
             }
         }
         for root in roots {

@@ -11,6 +11,7 @@ use super::{
     Scheduled, Scheduling, WaitEnd, Waiter,
 };
 use crate::booking::timeline::Place;
+use crate::hold::HoldFlags;
 use crate::rows::{BadRows, RowKey};
 use crate::{Body, Event, HoldId, HoldState, LogTime, ResourceId, ResourceKind, Revision, ScopeId, State};
 
@@ -26,12 +27,13 @@ pub(crate) enum Awaits {
     OwnVictims,
 }
 
-/// The first three fields are rows, from which the others follow.
+/// The first four fields are rows, from which the others follow.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pool {
     pub(super) preemptible: BTreeMap<HoldId, Preemptible>,
     pub(crate) waiters: BTreeMap<HoldId, Arc<Waiter>>,
     pub(super) progress: BTreeMap<ScopeId, Progress>,
+    flags: BTreeMap<HoldId, HoldFlags>,
     pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
     pub(crate) loads: BTreeMap<Place, LoadNode>,
     /// The children of a place that are over their guarantee, with a candidate below them.
@@ -81,6 +83,7 @@ impl Pool {
             PoolKey::Preemptible(id) => PoolRow::Preemptible(id, *self.preemptible.get(&id)?),
             PoolKey::Waiter(id) => PoolRow::Waiter(self.waiters.get(&id)?.clone()),
             PoolKey::Progress(root) => PoolRow::Progress(root, *self.progress.get(&root)?),
+            PoolKey::Flags(id) => PoolRow::Flags(id, *self.flags.get(&id)?),
         })
     }
 
@@ -88,6 +91,7 @@ impl Pool {
         (self.preemptible.iter().map(|(id, terms)| PoolRow::Preemptible(*id, *terms)))
             .chain(self.waiters.values().cloned().map(PoolRow::Waiter))
             .chain(self.progress.iter().map(|(root, progress)| PoolRow::Progress(*root, *progress)))
+            .chain(self.flags.iter().map(|(id, flags)| PoolRow::Flags(*id, *flags)))
     }
 
     pub(crate) fn head(&self, root: ScopeId) -> Option<&Waiter> {
@@ -113,6 +117,7 @@ impl PoolRow {
                 terms.notice.filter(|notice| !notice.is_overdue).map(|notice| notice.until)
             }
             Self::Waiter(waiter) => Some(waiter.terms.deadline),
+            Self::Flags(..) => None,
             Self::Progress(_, progress) => {
                 progress.cursor.map(|cursor| cursor.moved_at).into_iter().chain(progress.retry_at).min()
             }
@@ -151,8 +156,37 @@ impl State {
             (PoolKey::Preemptible(id), None) => drop(self.pool.preemptible.remove(&id)),
             (PoolKey::Waiter(id), None) => drop(self.pool.waiters.remove(&id)),
             (PoolKey::Progress(root), None) => drop(self.pool.progress.remove(&root)),
+            (_, Some(PoolRow::Flags(id, flags))) => self.replace_flags(*id, Some(*flags)),
+            (PoolKey::Flags(id), None) => self.replace_flags(id, None),
         }
         row.iter().for_each(|new| self.index_row(new, true));
+    }
+
+    #[inline]
+    #[doc(hidden)]
+    pub fn hold_flags(&self, id: HoldId) -> HoldFlags {
+        self.pool.flags.get(&id).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
+        if flags.any() {
+            self.put_pool_row(PoolRow::Flags(id, flags));
+        } else {
+            self.drop_pool_row(PoolKey::Flags(id));
+        }
+    }
+
+    /// The rows of a hold and of its flags can come and go in any order.
+    fn replace_flags(&mut self, id: HoldId, flags: Option<HoldFlags>) {
+        let is_live = self.hold(id).is_some();
+        if is_live {
+            self.add_to_timelines(id, -1);
+        }
+        self.pool.flags.remove(&id);
+        self.pool.flags.extend(flags.map(|flags| (id, flags)));
+        if is_live {
+            self.add_to_timelines(id, 1);
+        }
     }
 
     fn put_pool_row(&mut self, row: PoolRow) {
@@ -182,7 +216,7 @@ impl State {
                 self.index_claim(notice.claimant, true);
             }
             PoolRow::Waiter(waiter) => self.index_waiter(waiter, is_in),
-            PoolRow::Progress(..) => {}
+            PoolRow::Progress(..) | PoolRow::Flags(..) => {}
         }
     }
 
@@ -280,7 +314,7 @@ impl State {
     /// After all other rows, once scopes have their places.
     pub(crate) fn load_pool_row(&mut self, row: PoolRow) -> Result<(), BadRows> {
         let fits = match &row {
-            PoolRow::Preemptible(id, _) => self.hold(*id).is_some(),
+            PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) => self.hold(*id).is_some(),
             PoolRow::Progress(root, _) => self.find_scope(*root).is_some(),
             PoolRow::Waiter(waiter) => {
                 let mut lines = waiter.lines.iter();
@@ -362,6 +396,7 @@ impl State {
         if scheduled.queued.is_some() {
             self.drop_waiter(id);
         }
+        self.set_hold_flags(id, scheduled.flags);
         if let Scheduling { preemptible: true, priority, confirm_release } = scheduled.scheduling {
             self.put_pool_row(PoolRow::Preemptible(
                 id,

@@ -168,6 +168,8 @@ impl Replay {
                     hold_of(event).or_else(|| self.actual.hold_with_key(by_key.key(), event.time).ok())?;
                 return self.translated(&by_key.on(hold), event);
             }
+            // The condition was met, and the fork has other revisions.
+            Command::Conditional(conditional) => return self.translated(&conditional.command, event),
             Command::Forced(forced) => {
                 **forced =
                     Forced::new(self.translated(forced.command(), event)?).expect("it was forced before");
@@ -185,7 +187,7 @@ impl Replay {
             Command::Release(release) => release.hold = self.id_in_fork(release.hold)?,
             Command::Renew(renew) => renew.hold = self.id_in_fork(renew.hold)?,
             Command::Resize(resize) => resize.hold = self.id_in_fork(resize.hold)?,
-            Command::CancelBooking(id) => *id = self.id_in_fork(*id)?,
+            Command::CancelBooking(id) | Command::StartCost(id) => *id = self.id_in_fork(*id)?,
             Command::ExtendBooking(extend) => extend.booking = self.id_in_fork(extend.booking)?,
             _ => {}
         }
@@ -214,7 +216,7 @@ pub(super) fn is_use(command: &Command) -> bool {
 
 /// Whether limits can refuse such a use.
 fn is_demand(command: &Command) -> bool {
-    !matches!(command.verb(), "Release" | "Refund" | "CancelBooking")
+    !matches!(command.verb(), "Release" | "Refund" | "CancelBooking" | "StartCost")
 }
 
 fn is_batch(request: &Request) -> bool {
@@ -231,7 +233,8 @@ fn drop_sequences(reserve: &mut Reserve) {
         let lines: Vec<_> =
             reserve.lines().iter().map(|line| Line { if_sequence: None, ..line.clone() }).collect();
         *reserve = Reserve::with(lines, reserve.mode, reserve.commit, reserve.ttl_ms, reserve.tags.clone())
-            .expect("it was valid before");
+            .expect("it was valid before")
+            .with_flags(reserve.flags);
     }
 }
 
@@ -249,6 +252,7 @@ fn hold_of(event: &Event) -> Option<HoldId> {
         Body::Committed { hold, .. }
         | Body::Released { hold, .. }
         | Body::Renewed { hold, .. }
+        | Body::CostStarted { hold, .. }
         | Body::Resized { hold, .. } => Some(*hold),
         Body::Queue(queue) => Some(queue.hold),
         Body::Consumed(spend) => spend.hold.or(event.body.actual_of()),

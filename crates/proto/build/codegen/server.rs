@@ -117,6 +117,7 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
             {arms}Command::Keyed(keyed) => shape(keyed.command()),
             Command::ByHoldKey(by_key) => shape(by_key.command()),
             Command::Forced(forced) => shape(forced.command()),
+            Command::Conditional(conditional) => shape(&conditional.command),
             Command::ApplyWithGrants(command) => shape(command.plan()),
             Command::Access(_) | Command::Automation(_) => unreachable!(\"each has its RPC\"),
                 Command::CommitAndClose(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),

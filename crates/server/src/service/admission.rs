@@ -24,6 +24,7 @@ impl Operation {
                 | Self::Release
                 | Self::Renew
                 | Self::Resize
+                | Self::StartCost
                 | Self::Batch
                 | Self::ShouldRateLimit
         )

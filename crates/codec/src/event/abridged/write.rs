@@ -202,6 +202,7 @@ fn is_usual(body: &Body) -> bool {
                 | Resized { .. }
                 | Body::Consumed(_)
                 | Body::Queue(_)
+                | Body::CostStarted { .. }
                 | Rejected { .. }
         )
 }

@@ -81,6 +81,9 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
         (Happened::Changed(hold, seen), Body::Renewed(body)) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
+        (Happened::Changed(hold, seen), Body::CostStarted(body)) => {
+            changed(hold, seen, body.hold_id, &body.origin);
+        }
         (Happened::Changed(hold, seen), Body::Resized(body)) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
@@ -106,6 +109,7 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
             | Body::TimeRefused(_)
             | Body::Rejected(_)
             | Body::Renewed(_)
+            | Body::CostStarted(_)
             | Body::Reserved(_)
             | Body::Committed(_)
             | Body::Released(_)

@@ -195,6 +195,7 @@ impl Sight {
             | Body::TemplatePut(_)
             | Body::TemplateApplied(_)
             | Body::Renewed(_)
+            | Body::CostStarted(_)
             | Body::Accrued(_)
             | Body::Unchanged(_)
             | Body::AccessChanged(_)

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use quorate_codec::command::Message;
-use quorate_ledger::{HoldId, Path, Revision};
+use quorate_ledger::{HoldId, Revision};
 use quorate_node::watch::NoEvents;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
@@ -18,7 +18,8 @@ const MAX_EVENTS: u64 = 1_000_000;
 const PAGE: usize = 1_000;
 
 pub(super) struct Changes {
-    root: Path,
+    root: String,
+    subkeys: bool,
     /// The revision of the inventory.
     pub since: Revision,
     /// The last event that was read.
@@ -29,8 +30,9 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    pub(super) fn new(root: Path, since: Revision) -> Self {
-        Self { root, since, read: since, keys: BTreeSet::new(), scopes: BTreeSet::new() }
+    pub(super) fn new(request: &v1::ReconcileRequest) -> Self {
+        let (root, subkeys, since) = (request.scope.clone(), request.subkeys, request.revision);
+        Self { root, subkeys, since, read: since, keys: BTreeSet::new(), scopes: BTreeSet::new() }
     }
 
     pub(super) fn affect(&self, key: &str, entry: &Entry) -> bool {
@@ -128,7 +130,7 @@ impl Changes {
     }
 
     fn note_key(&mut self, key: &str) {
-        self.keys.insert(base_key(key).to_owned());
+        self.keys.insert(base_key(key, self.subkeys).to_owned());
     }
 }
 
@@ -141,6 +143,7 @@ async fn events_from(service: &Service, from: Revision, limit: usize) -> Result<
     service.node.events_from(from, limit).await
 }
 
-fn is_within(path: &str, top: &str) -> bool {
-    path.strip_prefix(top).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+/// An empty `top` is above every tree.
+pub(super) fn is_within(path: &str, top: &str) -> bool {
+    top.is_empty() || path.strip_prefix(top).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

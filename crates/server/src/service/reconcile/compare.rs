@@ -35,6 +35,7 @@ pub(super) struct LiveHold {
     pub id: HoldId,
     pub capacity: Amounts,
     pub budgets: Amounts,
+    pub defer_cost: bool,
 }
 
 /// Why a key is left alone.
@@ -44,6 +45,7 @@ pub(super) enum Skip {
     Expiring,
     PartlyOutside,
     Waiting,
+    OtherOwner,
 }
 
 /// Both sides of one key.
@@ -60,6 +62,8 @@ pub(super) struct Entry {
     /// The holds count together. A surplus is taken from the last ones.
     pub holds: Vec<LiveHold>,
     pub skip: Option<Skip>,
+    /// The reason and the message, if the item is invalid.
+    pub problem: Option<Box<(String, String)>>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -71,6 +75,7 @@ pub(super) enum Step {
     /// To the first amounts. A resize cannot be forced, so after a denial the second ones are reserved.
     Grow(HoldId, Amounts, Amounts),
     Reserve(Amounts),
+    StartCost(HoldId),
 }
 
 impl Entry {
@@ -80,6 +85,14 @@ impl Entry {
             sum.add(place, *amount);
         }
         sum
+    }
+
+    fn should_start(&self, hold: &LiveHold) -> bool {
+        hold.defer_cost && self.item.as_ref().is_some_and(|item| !item.defer_cost)
+    }
+
+    pub(super) fn matches(&self, held: &Amounts) -> bool {
+        *held == self.wanted && !self.holds.iter().any(|hold| self.should_start(hold))
     }
 
     /// Holds are never replaced: their owners know them by id or key.
@@ -104,6 +117,9 @@ impl Entry {
                 steps.push(Step::Release(hold.id, all));
             } else if !smaller.0.is_empty() {
                 steps.push(Step::Shrink(hold.id, smaller));
+            }
+            if stays && self.should_start(hold) {
+                steps.push(Step::StartCost(hold.id));
             }
         }
         lacking.0.retain(|(_, amount)| !amount.is_zero());
@@ -162,8 +178,14 @@ pub(super) fn text(amount: Decimal) -> String {
     number::write(amount.normalize())
 }
 
-/// A key without the `#rN` that a repair may have appended.
-pub(super) fn base_key(key: &str) -> &str {
+/// A key without the `#rN` that a repair may have appended; with `subkeys`, without any `#…`.
+pub(super) fn base_key(key: &str, subkeys: bool) -> &str {
+    if subkeys
+        && let Some((base, _)) = key.split_once('#')
+        && !base.is_empty()
+    {
+        return base;
+    }
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     key.rsplit_once("#r")
         .filter(|(base, number)| !base.is_empty() && is_number(number))
@@ -178,6 +200,11 @@ pub(super) fn compare(
     let (mut drift, mut response, mut totals) =
         (Vec::new(), v1::ReconcileResponse::default(), Totals::default());
     for (key, entry) in entries {
+        if let Some(problem) = entry.problem {
+            let (kind, outcome) = (HoldDriftKind::Invalid, RepairOutcome::Rejected);
+            drift.push(Drift { key, kind, entry: Entry::default(), outcome, rejection: *problem });
+            continue;
+        }
         let held = entry.held();
         totals.add(&entry, &held);
         let (count, kind) = match entry.skip {
@@ -185,9 +212,10 @@ pub(super) fn compare(
             Some(Skip::Expiring) => (&mut skipped.expiring, None),
             Some(Skip::PartlyOutside) => (&mut skipped.partly_outside, None),
             Some(Skip::Waiting) => (&mut skipped.waiting, None),
+            Some(Skip::OtherOwner) => (&mut skipped.other_owner, None),
             None if entry.takes_nothing && entry.holds.is_empty() => (&mut response.matching, None),
             None if held.0.is_empty() && entry.wanted.0.is_empty() => (&mut skipped.budgets, None),
-            None if held == entry.wanted => (&mut response.matching, None),
+            None if entry.matches(&held) => (&mut response.matching, None),
             None if entry.item.is_none() => (&mut response.leaked, Some(HoldDriftKind::Leaked)),
             None if entry.holds.is_empty() => (&mut response.missing, Some(HoldDriftKind::Missing)),
             None => (&mut response.differing, Some(HoldDriftKind::Differing)),

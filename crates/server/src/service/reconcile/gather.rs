@@ -9,9 +9,10 @@ use quorate_ledger::hold::HoldLine;
 use quorate_ledger::{Hold, HoldId, Malformed, Path, Rejection, ResourceKind, State};
 use quorate_proto::v1;
 
+use super::changes::is_within;
 use super::compare::{Amounts, Entry, LiveHold, Skip, base_key, text};
 use super::lines::{Notes, amount};
-use super::{pause, refusal};
+use super::{pause, reason_and_message, refusal};
 use crate::service::page::MOST_LOOKED_AT;
 use crate::service::{Caller, Failure, Service};
 
@@ -25,7 +26,6 @@ impl Service {
     pub(super) async fn gather_entries(
         &self,
         caller: &Caller,
-        root: &Path,
         request: &mut v1::ReconcileRequest,
     ) -> Result<(BTreeMap<String, Entry>, v1::ReconcileSkipped, Vec<String>), Failure> {
         let items = std::mem::take(&mut request.items);
@@ -37,7 +37,7 @@ impl Service {
             return Err(Malformed::new("items", problem).into());
         }
         let mut table = Table {
-            root,
+            root: &request.scope,
             request,
             entries: BTreeMap::new(),
             skipped: Default::default(),
@@ -67,7 +67,7 @@ impl Service {
 }
 
 struct Table<'a> {
-    root: &'a Path,
+    root: &'a str,
     request: &'a v1::ReconcileRequest,
     entries: BTreeMap<String, Entry>,
     skipped: v1::ReconcileSkipped,
@@ -76,9 +76,9 @@ struct Table<'a> {
 
 impl Table<'_> {
     fn add_item(&mut self, service: &Service, item: v1::InventoryItem) -> Result<(), Failure> {
-        let v1::InventoryItem { key: listed_key, mut lines, job, consumer, labels } = item;
+        let listed_key = item.key.clone();
         idempotency::key("key", &listed_key)?;
-        let (key, prefix) = (base_key(&listed_key), self.request.key_prefix.as_str());
+        let (key, prefix) = (base_key(&listed_key, self.request.subkeys), self.request.key_prefix.as_str());
         if !key.starts_with(prefix) {
             return Err(
                 Malformed::new("key", format!("does not begin with the key prefix {prefix:?}")).into()
@@ -89,6 +89,19 @@ impl Table<'_> {
                 Malformed::new("key", format!("names {key:?} a second time (KEY#rN counts as KEY)")).into()
             );
         }
+        let entry = match self.entry_of(service, key, item) {
+            Err(failure) if self.request.skip_invalid => {
+                Entry { problem: Some(Box::new(reason_and_message(&failure))), ..Entry::default() }
+            }
+            entry => entry?,
+        };
+        self.entries.insert(key.to_owned(), entry);
+        Ok(())
+    }
+
+    fn entry_of(&mut self, service: &Service, key: &str, item: v1::InventoryItem) -> Result<Entry, Failure> {
+        let v1::InventoryItem { key: listed_key, mut lines, job, consumer, mut labels, defer_cost } = item;
+        labels.extend(self.request.owner_labels.clone());
         if let Some(index) =
             lines.iter().position(|line| line.if_sequence.is_some() || !line.minimum.is_empty())
         {
@@ -114,6 +127,7 @@ impl Table<'_> {
             job,
             consumer,
             labels,
+            defer_cost,
             ..Default::default()
         });
         service.normalize_text(&mut message)?;
@@ -122,12 +136,10 @@ impl Table<'_> {
         }
         let Message::Reserve(item) = message else { unreachable!("it stays a reservation") };
         let item = Some(Box::new(v1::ReserveRequest { lines: Vec::new(), ..item }));
-        self.entries
-            .insert(key.to_owned(), Entry { item, listed_key, wanted, takes_nothing, ..Entry::default() });
-        Ok(())
+        Ok(Entry { item, listed_key, wanted, takes_nothing, ..Entry::default() })
     }
 
-    /// Also rewrites the amounts as plain decimals. A misspelled name fails the whole inventory, or the line that was
+    /// Also rewrites the amounts as plain decimals. A misspelled name fails the whole item, or the line that was
     /// meant would be released.
     fn capacity(&mut self, state: &State, key: &str, lines: &mut [v1::Line]) -> Result<Amounts, Failure> {
         let unknown = |rejection| Failure::not_found(rejection, state.revision());
@@ -136,7 +148,7 @@ impl Table<'_> {
             let within = |error| command::within(&format!("lines[{index}]"), error);
             let scope = command::path("scope", &line.scope).map_err(within)?;
             let name = command::name("resource", &line.resource).map_err(within)?;
-            if !scope.is_within(self.root) {
+            if !is_within(scope.as_str(), self.root) {
                 let problem = format!("is {scope}, which is not within {}", self.root);
                 return Err(within(Malformed::new("scope", problem)).into());
             }
@@ -159,8 +171,9 @@ impl Table<'_> {
     fn add_waiters(&mut self, state: &State, from: HoldId) -> Option<HoldId> {
         let mut waiters = state.waiters_from(from);
         for waiter in waiters.by_ref().take(MOST_LOOKED_AT) {
-            if waiter.lines.iter().any(|line| state.scope(line.scope).path.is_within(self.root))
-                && let Some(key) = state.hold_key(waiter.id).map(|named| base_key(named.key.as_str()))
+            if waiter.lines.iter().any(|line| is_within(state.scope(line.scope).path.as_str(), self.root))
+                && let Some(key) =
+                    state.hold_key(waiter.id).map(|named| base_key(named.key.as_str(), self.request.subkeys))
                 && key.starts_with(self.request.key_prefix.as_str())
             {
                 self.entries.entry(key.to_owned()).or_default().skip = Some(Skip::Waiting);
@@ -183,7 +196,7 @@ impl Table<'_> {
 
     fn add_hold(&mut self, state: &State, hold: &Hold) {
         let root = self.root;
-        let is_inside = |(_, path): (&HoldLine, &Path)| path.is_within(root);
+        let is_inside = |(_, path): (&HoldLine, &Path)| is_within(path.as_str(), root);
         if !state.lines_of(hold).any(is_inside) {
             return;
         }
@@ -191,7 +204,7 @@ impl Table<'_> {
             self.skipped.unkeyed += 1;
             return;
         };
-        let key = base_key(full_key);
+        let key = base_key(full_key, self.request.subkeys);
         if !key.starts_with(self.request.key_prefix.as_str()) {
             self.skipped.other_prefix += 1;
             return;
@@ -200,6 +213,11 @@ impl Table<'_> {
         if !state.lines_of(hold).all(is_inside) {
             // Its amounts stay out of the totals, which a tenant is told.
             entry.skip = Some(Skip::PartlyOutside);
+            return;
+        }
+        let mut labels = hold.tags.iter().flat_map(|tags| tags.labels.iter());
+        if labels.any(|(name, value)| self.request.owner_labels.get(name).is_some_and(|own| own != value)) {
+            entry.skip = Some(Skip::OtherOwner);
             return;
         }
         if hold.revision > self.request.revision {
@@ -212,7 +230,8 @@ impl Table<'_> {
             // A victim cannot grow. One whose item is gone is released like any other hold.
             entry.skip = Some(Skip::Waiting);
         }
-        let mut live = LiveHold { id: hold.id, ..LiveHold::default() };
+        let mut live =
+            LiveHold { id: hold.id, defer_cost: state.hold_flags(hold.id).defer_cost, ..LiveHold::default() };
         for (line, path) in state.lines_of(hold) {
             let resource = state.resource(line.resource);
             let side =

@@ -18,9 +18,10 @@ mod repair;
 mod tests;
 
 use quorate_base::panics::{Isolated, isolate};
+use quorate_codec::access::TOP;
 use quorate_codec::command;
 use quorate_ledger::access::Permission;
-use quorate_ledger::{Malformed, Path, Rejection, Revision};
+use quorate_ledger::{Malformed, Rejection, Revision};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 use quorate_proto::v1::RepairOutcome;
@@ -33,6 +34,7 @@ use super::{Caller, Failure, Service, size};
 
 const MAX_LISTED: usize = 1_000;
 const MAX_LISTED_BYTES: usize = 1 << 20;
+const MESSAGE_CHARACTERS: usize = 400;
 
 impl Service {
     pub(super) async fn reconcile(
@@ -57,14 +59,13 @@ impl Service {
         if request.apply {
             self.authorize_locally(caller, Need::Subtree(&[Permission::Settle]), Some(&mut request.scope))?;
         }
-        let root = command::path("scope", &request.scope)?;
-        self.check_inventory(&root, &request)?;
+        self.check_inventory(&mut request)?;
 
-        let gathering = Box::pin(self.gather_entries(caller, &root, &mut request));
+        let gathering = Box::pin(self.gather_entries(caller, &mut request));
         let (mut entries, skipped, notes) = Isolated::new("Reconcile", gathering).await??;
         let revision = self.node.state().revision();
-        let mut changes = Changes::new(root, request.revision);
-        if entries.values().any(|entry| entry.skip.is_none() && entry.held() != entry.wanted) {
+        let mut changes = Changes::new(&request);
+        if entries.values().any(|entry| entry.skip.is_none() && !entry.matches(&entry.held())) {
             changes.read_through(self, caller, revision).await?;
             for (key, entry) in &mut entries {
                 if changes.affect(key, entry) {
@@ -91,11 +92,20 @@ impl Service {
         Ok(response)
     }
 
-    fn check_inventory(&self, root: &Path, request: &v1::ReconcileRequest) -> Result<(), Failure> {
+    /// Leaves the scope empty if it stands for every tree.
+    fn check_inventory(&self, request: &mut v1::ReconcileRequest) -> Result<(), Failure> {
         let (revision, last) = (request.revision, self.node.state().revision());
-        if self.node.state().scope_at(root).is_none() {
-            return Err(Failure::not_found(Rejection::UnknownScopes(vec![root.clone()]), last));
+        if !matches!(request.scope.as_str(), "" | TOP) {
+            let root = command::path("scope", &request.scope)?;
+            if self.node.state().scope_at(&root).is_none() {
+                return Err(Failure::not_found(Rejection::UnknownScopes(vec![root]), last));
+            }
+        } else if request.key_prefix.is_empty() {
+            return Err(Malformed::new("scope", "is missing; comparing every tree needs a key_prefix").into());
+        } else {
+            request.scope.clear();
         }
+        command::labels("owner_labels", request.owner_labels.clone())?;
         let problem = match revision {
             0 => "is missing".to_owned(),
             _ if revision > last => format!("is {revision}, and the ledger is only at {last}"),
@@ -106,6 +116,7 @@ impl Service {
             }
             _ => return Ok(()),
         };
+        let root = if request.scope.is_empty() { "SCOPE" } else { &request.scope };
         let remedy = format!("read it before taking the inventory: quorate scope get {root} --output json");
         Err(Malformed::new("revision", format!("{problem}; {remedy}")).into())
     }
@@ -123,6 +134,11 @@ fn list(drift: &[Drift], response: &mut v1::ReconcileResponse) {
     listed.truncate(size::fitting(&listed, MAX_LISTED_BYTES));
     response.drift_omitted = count(drift.len() - listed.len());
     response.drift = listed;
+}
+
+fn reason_and_message(failure: &Failure) -> (String, String) {
+    let detail = failure.detail(MESSAGE_CHARACTERS);
+    (detail.reason.to_owned(), detail.message)
 }
 
 fn refusal(reason: &str, violation: String, revision: Revision) -> Failure {

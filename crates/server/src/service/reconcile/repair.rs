@@ -1,30 +1,41 @@
 //! Proposes repairs as commands of the caller. Each has an idempotency key that a concurrent reconcile derives too.
+//! The commands of one key go in turn, each on the condition that only its predecessors have changed the key's holds.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use quorate_codec::batch::Prepared;
-use quorate_codec::command::Message;
+use quorate_codec::command::{Message, condition_mut};
 use quorate_codec::idempotency;
-use quorate_ledger::command::Release;
+use quorate_ledger::command::{Conditional, Release};
 use quorate_ledger::key::KEY_REUSED;
 use quorate_ledger::{Command, HoldId, Malformed, Rejection, Revision, State};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
-use quorate_proto::v1::RepairOutcome;
+use quorate_proto::v1::{HoldDriftKind, RepairOutcome};
 
 use super::changes::Changes;
 use super::compare::{Amounts, Drift, LiveHold, Step, text};
+use super::{MESSAGE_CHARACTERS, reason_and_message};
 use crate::service::{Caller, Failure, Service, command};
 
-/// Keys that are checked again and repaired together.
+/// Keys that are repaired together.
 const CHUNK: usize = 256;
 /// The greatest N of `KEY#rN`.
 const MAX_SUFFIX: u32 = 2_000;
-const MESSAGE_CHARACTERS: usize = 400;
 
-struct Proposal {
+/// The first cluster version with conditions on holds.
+const CONDITIONS_SINCE: u32 = 14;
+
+/// The remaining commands for one key.
+struct Repair {
     /// Of its drift in the chunk.
     index: usize,
+    proposals: VecDeque<Proposal>,
+    condition: v1::HoldCondition,
+}
+
+struct Proposal {
     message: Message,
     after_denial: Option<Message>,
 }
@@ -54,45 +65,63 @@ impl Service {
         chunk: &mut [Drift],
     ) -> Result<(), Failure> {
         self.node.linearize(caller.deadline).await?;
-        let mut proposals = Vec::new();
-        for (index, drift) in chunk.iter_mut().enumerate() {
+        let mut planned = Vec::new();
+        for (index, drift) in
+            chunk.iter_mut().enumerate().filter(|(_, drift)| drift.kind != HoldDriftKind::Invalid)
+        {
             drift.outcome = RepairOutcome::Superseded;
-            let planned = plan(&self.node.state(), caller, index, drift, changes.since);
-            match planned {
-                Ok(planned) => proposals.extend(planned),
+            let proposals = plan(&self.node.state(), caller, drift, changes.since);
+            match proposals {
+                Ok(proposals) => planned.push((index, proposals)),
                 Err(error) => reject(drift, &error.into()),
             }
         }
-        // After the keys are chosen: a rival's reservation is either among these events, or has the same key.
+        // The events cover the time up to this revision, with holds that came and went, and the condition the rest.
+        // It is read after the keys are chosen, so a rival's reservation is among the events or has the same key.
         let revision = self.node.state().revision();
         changes.read_through(self, caller, revision).await?;
-        proposals.retain(|proposal| {
-            let (Drift { key, entry, .. }, state) = (&chunk[proposal.index], self.node.state());
+        let mut repairs = Vec::new();
+        for (index, proposals) in planned {
+            let (Drift { key, entry, .. }, state) = (&chunk[index], self.node.state());
             let is_unchanged =
                 |hold: &LiveHold| state.hold(hold.id).is_some_and(|now| now.revision <= changes.since);
-            entry.holds.iter().all(is_unchanged) && !changes.affect(key, entry)
-        });
-        while !proposals.is_empty() {
-            proposals = self.propose_repairs(caller, proposals, chunk).await?;
+            if entry.holds.iter().all(is_unchanged) && !changes.affect(key, entry) {
+                let hold_ids = entry.holds.iter().take(Conditional::MAX_HOLDS).map(|hold| hold.id).collect();
+                let condition = v1::HoldCondition { revision, hold_ids, key: key.clone() };
+                repairs.push(Repair { index, proposals, condition });
+            }
+        }
+        while !repairs.is_empty() {
+            repairs = self.propose_repairs(caller, repairs, chunk).await?;
         }
         Ok(())
     }
 
-    /// Returns the proposals that follow denials.
+    /// Proposes the next command of each repair, and returns the repairs that go on.
     async fn propose_repairs(
         &self,
         caller: &Caller,
-        proposals: Vec<Proposal>,
+        repairs: Vec<Repair>,
         chunk: &mut [Drift],
-    ) -> Result<Vec<Proposal>, Failure> {
+    ) -> Result<Vec<Repair>, Failure> {
         let (mut requests, mut sent, mut next) = (Vec::<Prepared>::new(), Vec::new(), Vec::new());
-        for Proposal { index, message, after_denial } in proposals {
+        let has_conditions = self.node.state().version() >= CONDITIONS_SINCE;
+        for mut repair in repairs {
+            let Some(Proposal { mut message, after_denial }) = repair.proposals.pop_front() else { continue };
+            *condition_mut(&mut message).expect("every repair takes a condition") =
+                has_conditions.then(|| Box::new(repair.condition.clone()));
+            if let Message::Release(release) = &message {
+                repair.condition.hold_ids.retain(|id| *id != release.hold_id);
+            }
             match command::request(caller, message) {
                 Ok(request) => {
                     requests.push(request);
-                    sent.push((index, after_denial));
+                    sent.push((repair, after_denial));
                 }
-                Err(error) => reject(&mut chunk[index], &error.into()),
+                Err(error) => {
+                    reject(&mut chunk[repair.index], &error.into());
+                    next.push(repair);
+                }
             }
         }
         if requests.is_empty() {
@@ -100,27 +129,32 @@ impl Service {
         }
         let results = self.propose_all(requests, caller.deadline).await;
         self.metrics.note_commands(&results);
-        for ((index, after_denial), result) in sent.into_iter().zip(results) {
-            let drift = &mut chunk[index];
+        for ((mut repair, after_denial), result) in sent.into_iter().zip(results) {
+            let drift = &mut chunk[repair.index];
             let mut outcome = match result {
                 Err(error) if matches!(error.kind, ErrorKind::NoRoom { .. }) => {
                     reject(drift, &error.into());
+                    next.push(repair);
                     continue;
                 }
                 result => result?,
             };
             caller.sight.verdict(&mut outcome.verdict);
             match (outcome.verdict, after_denial) {
-                (Ok(_), _) if outcome.replayed => {}
-                (Ok(_), _) => drift.outcome = drift.outcome.max(RepairOutcome::Repaired),
-                (Err(rejection), Some(message)) if matches!(*rejection, Rejection::Denied(_)) => {
-                    next.push(Proposal { index, message, after_denial: None });
+                (Ok(_), _) if outcome.replayed => repair.condition.revision = outcome.revision,
+                (Ok(_), _) => {
+                    repair.condition.revision = outcome.revision;
+                    drift.outcome = drift.outcome.max(RepairOutcome::Repaired);
                 }
-                (Err(rejection), _) if is_lost_race(&rejection) => {}
+                (Err(rejection), Some(message)) if matches!(*rejection, Rejection::Denied(_)) => {
+                    repair.proposals.push_front(Proposal { message, after_denial: None });
+                }
+                (Err(rejection), _) if is_lost_race(&rejection) => continue,
                 (Err(rejection), _) => {
                     reject(drift, &Failure::rejected(rejection, outcome.revision, outcome.replayed));
                 }
             }
+            next.push(repair);
         }
         Ok(next)
     }
@@ -142,15 +176,14 @@ fn interrupted(failure: Failure) -> Failure {
 fn is_lost_race(rejection: &Rejection) -> bool {
     match rejection {
         Rejection::HoldClosed { .. } | Rejection::HoldTooSmall { .. } => true,
-        Rejection::PreconditionFailed { reason, .. } => &**reason == KEY_REUSED,
+        Rejection::PreconditionFailed { reason, .. } => matches!(&**reason, KEY_REUSED | Conditional::FAILED),
         _ => false,
     }
 }
 
 fn reject(drift: &mut Drift, failure: &Failure) {
-    let detail = failure.detail(MESSAGE_CHARACTERS);
     drift.outcome = RepairOutcome::Rejected;
-    drift.rejection = (detail.reason.to_owned(), detail.message);
+    drift.rejection = reason_and_message(failure);
 }
 
 pub(super) fn step_key(hold: HoldId, since: Revision, verb: &str) -> String {
@@ -160,20 +193,23 @@ pub(super) fn step_key(hold: HoldId, since: Revision, verb: &str) -> String {
 fn plan(
     state: &State,
     caller: &Caller,
-    index: usize,
     drift: &Drift,
     since: Revision,
-) -> Result<Vec<Proposal>, Malformed> {
+) -> Result<VecDeque<Proposal>, Malformed> {
     let resize = |hold_id: HoldId, amounts: &Amounts, verb: &str| {
         let key = step_key(hold_id, since, verb);
         Message::Resize(v1::ResizeRequest { hold_id, lines: lines(amounts), key, ..Default::default() })
     };
-    let mut proposals = Vec::new();
+    let mut proposals = VecDeque::new();
     for step in drift.entry.steps() {
         let (message, after_denial) = match step {
             Step::Release(hold_id, all) => {
                 let (lines, key) = (lines(&all), step_key(hold_id, since, "release"));
                 (Message::Release(v1::ReleaseRequest { hold_id, lines, key, ..Default::default() }), None)
+            }
+            Step::StartCost(hold_id) => {
+                let key = step_key(hold_id, since, "start");
+                (Message::StartCost(v1::StartCostRequest { hold_id, key, ..Default::default() }), None)
             }
             Step::Shrink(hold, to) => (resize(hold, &to, "shrink"), None),
             Step::Grow(hold, to, by) => {
@@ -181,7 +217,13 @@ fn plan(
             }
             Step::Reserve(amounts) => (reserve(state, caller, drift, &amounts)?, None),
         };
-        proposals.push(Proposal { index, message, after_denial });
+        // An item that moved stays counted throughout. A tenant cannot force the limits above it, and needs the room first.
+        let position = if matches!(message, Message::Reserve(_)) && caller.sight.confined().is_none() {
+            0
+        } else {
+            proposals.len()
+        };
+        proposals.insert(position, Proposal { message, after_denial });
     }
     Ok(proposals)
 }

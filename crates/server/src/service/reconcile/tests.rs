@@ -30,9 +30,9 @@ fn mass_release(entries: Vec<Entry>) -> String {
 
 #[test]
 fn only_a_numbered_suffix_is_taken_off_a_key() {
-    assert_eq!(base_key("vm#r12"), "vm");
+    assert_eq!(base_key("vm#r12", false), "vm");
     for key in ["vm", "vm#r", "vm#rx", "vm#1", "#r1"] {
-        assert_eq!(base_key(key), key);
+        assert_eq!(base_key(key, false), key);
     }
 }
 

@@ -41,6 +41,9 @@ pub(super) async fn create(call: Call) -> Answer {
         priority: asked.priority,
         preemptible: asked.preemptible,
         confirm_release: asked.confirm_release,
+        lasting: asked.lasting,
+        defer_cost: asked.defer_cost,
+        if_unchanged: None,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
     let (status, state) = match granted.outcome() {
@@ -62,6 +65,8 @@ pub(super) async fn create(call: Call) -> Answer {
         notes: granted.notes,
         deadline_ms: granted.deadline_ms,
         notice_ends_at_ms: 0,
+        lasting: asked.lasting,
+        defer_cost: asked.defer_cost,
     };
     Ok(located(write::response(&allocation), status, format!("/api/v1/allocations/{}", allocation.id)))
 }
@@ -70,8 +75,18 @@ pub(super) async fn read(call: Call) -> Answer {
     let rest::AllocationRequest { id, read } = call.request();
     let request = v1::GetHoldRequest { hold_id: hold_id(&id)?, read, ..Default::default() };
     let found = call.service().query(&call.caller, request).await?;
-    let v1::Hold { hold_id, state, lines, job, expires_at_ms, deadline_ms, notice_ends_at_ms, .. } =
-        found.hold.unwrap_or_default();
+    let v1::Hold {
+        hold_id,
+        state,
+        lines,
+        job,
+        expires_at_ms,
+        deadline_ms,
+        notice_ends_at_ms,
+        lasting,
+        defer_cost,
+        ..
+    } = found.hold.unwrap_or_default();
     let (id, revision) = (hold_id.to_string(), found.revision);
     Ok(write::response(&rest::Allocation {
         id,
@@ -81,6 +96,8 @@ pub(super) async fn read(call: Call) -> Answer {
         expires_at_ms,
         deadline_ms,
         notice_ends_at_ms,
+        lasting,
+        defer_cost,
         revision,
         ..Default::default()
     }))
