@@ -17,11 +17,11 @@
 //! | `merge` | one plan from several documents; the place of what the server refuses |
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
+//! | `quota_scopes` | the scopes of a `ResourceQuota` |
 //! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
 //! | `prices` | the files of `price import` |
 //! | `folder` | the files of a folder |
 //! | `commands` | batch files |
-//! | `untyped` | files of other programs: a kubeconfig |
 //! | `write`, `emit` | a plan as JSON and YAML |
 
 mod cell_amount;
@@ -39,6 +39,7 @@ mod merge;
 mod plan_files;
 mod prices;
 mod problem;
+mod quota_scopes;
 mod read;
 mod source_map;
 mod syntax;
@@ -46,7 +47,6 @@ mod table;
 #[cfg(test)]
 pub(super) mod tests;
 mod tree;
-mod untyped;
 mod words;
 mod write;
 
@@ -74,7 +74,6 @@ use self::problem::Problem;
 use self::read::Encoder;
 use self::source_map::SourceMap;
 use self::tree::Documents;
-pub(super) use self::untyped::untyped;
 pub(super) use self::write::{json, yaml};
 use super::Failure;
 use super::output::{Described, descriptor};
