@@ -29,7 +29,7 @@ def becomes(read: Callable[[], object], expected: object) -> None:
 
 
 def pod_spec(gpus: int) -> Object:
-    container = {"name": "main", "image": "none", "resources": {"limits": {"nvidia.com/gpu": gpus}}}
+    container = {"name": "main", "image": "none", "resources": {"limits": {"nvidia.com/gpu": str(gpus)}}}
     return {"restartPolicy": "Never", "containers": [container]}
 
 

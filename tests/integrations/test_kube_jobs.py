@@ -71,9 +71,9 @@ def test_the_guide_works_up_to_uninstalling(pool: Pool, live_kube: Kube, node: N
             assert line in described
 
     eventually(explains)
-    assert [(hold["consumer"], hold["job"], hold["priority"]) for hold in pool.holds()] == [
-        ("kube-jobs/eu", "jobs.batch/speech/train", 0),
-        ("kube-jobs/eu", "jobs.batch/vision/sweep", 0),
+    assert [(hold["consumer"], hold["job"], hold["state"]) for hold in pool.holds()] == [
+        ("kube-jobs/eu", "jobs.batch/speech/train", "HOLD_STATE_COMMITTED"),
+        ("kube-jobs/eu", "jobs.batch/vision/sweep", "HOLD_STATE_WAITING"),
     ]
     assert (pool.peak(), pool.forced()) == (LIMIT, [])
     actions = {"queue": 3, "resume": 2, "suspend": 1, "release": 1, "force": 0}
@@ -147,6 +147,18 @@ def test_orphans_keep_the_hold_until_it_is_reclaimed(pool: Pool, vision: Namespa
     assert "exceeded quota" in refusal(vision.try_create(gpu_pod(1)))
     Job(speech, gang(1, 4)).runs(1)
     assert (borrower.pods(), pool.peak(), pool.forced()) == ([], LIMIT, [])
+
+
+@pytest.mark.full
+def test_a_job_that_cannot_be_patched_is_still_reclaimed(pool: Pool, vision: Namespace, speech: Namespace) -> None:
+    pool.nodes.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
+    borrower = Job(vision, gang(2, 4, preemptible=True))
+    borrower.runs(2)
+    # Annotations at their maximum size leave no room for the status.
+    full = dict.fromkeys(borrower.read()["metadata"]["annotations"]) | {"a": "a" * (256 * 1024 - 1)}
+    borrower.patch(metadata={"annotations": full})
+    Job(speech, gang(1, 4)).runs(1)
+    assert (borrower.read()["spec"]["suspend"], borrower.pods(), pool.peak()) == (False, [], LIMIT)
 
 
 @pytest.mark.full

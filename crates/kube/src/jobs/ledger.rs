@@ -7,7 +7,6 @@ use rust_decimal::Decimal;
 use super::Gang;
 use super::job::Terms;
 use super::record::Record;
-use crate::plan::Desired;
 use crate::usage::Amounts;
 use crate::{Error, Kube, holds};
 

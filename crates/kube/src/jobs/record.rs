@@ -24,6 +24,7 @@ pub(super) struct Record {
     /// Only rises. A key replays its first outcome, so each attempt has its own.
     pub attempt: u64,
     pub grant: Option<Grant>,
+    revoked_at_ms: u64,
     /// The size of the real pods if it exceeds that of the template, else empty.
     #[serde(with = "decimals")]
     pub real_size: Amounts,
@@ -56,9 +57,14 @@ impl Record {
     }
 
     pub(super) fn revoke(&mut self, reason: &str) {
-        if let Some(grant) = &mut self.grant {
-            grant.revoked.get_or_insert_with(|| reason.to_owned());
+        if let Some(grant) = self.grant.as_mut().filter(|grant| grant.revoked.is_none()) {
+            grant.revoked = Some(reason.to_owned());
+            self.revoked_at_ms = SystemClock.now_ms();
         }
+    }
+
+    pub(super) fn has_been_revoked_for(&self, duration_ms: u64) -> bool {
+        self.open_grant().is_none() && SystemClock.now_ms().saturating_sub(self.revoked_at_ms) > duration_ms
     }
 
     /// Updates the members from pods that were listed after the record was read. Returns whether they changed.

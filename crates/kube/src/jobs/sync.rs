@@ -19,6 +19,8 @@ use crate::usage::{Amounts, Usage, growth};
 /// The delay for changes that no watch reports, such as a raised limit or the deadline of a slot.
 pub(super) const RECHECK: Duration = Duration::from_secs(5);
 const RESYNC: Duration = Duration::from_secs(60);
+/// How long an overdue Job has to become suspended.
+const SUSPENSION_MS: u64 = 15_000;
 /// Waiters behind this position are explained equally often.
 const MAX_POSITION: u32 = 60;
 
@@ -53,6 +55,13 @@ impl Snapshot {
         scheduled.any(|pod| !pod.has_finished() || is_member(&pod.metadata.uid))
     }
 
+    /// Until the Job is suspended, a deleted pod counts against `backoffLimit`. But its owner can obstruct that patch.
+    fn must_delete_pods(&self) -> bool {
+        self.listed.holds.iter().any(|hold| hold.overdue)
+            && (self.active_job().is_none_or(|job| job.has_condition("Suspended"))
+                || self.record.as_ref().is_some_and(|record| record.has_been_revoked_for(SUSPENSION_MS)))
+    }
+
     fn reason_to_revoke(&self, grant: &Grant) -> Option<&'static str> {
         let Some(job) = self.active_job() else { return Some("its owner suspended it") };
         let is_held = self.hold.as_ref().is_some_and(|hold| !is_waiting(hold));
@@ -78,18 +87,15 @@ impl Gang<'_> {
                 self.start_cost(hold.hold_id).await?;
             }
         }
-        // Neither may hold the other up: a tenant's Job can refuse patches, and a locked quota refuses force.
+        // No failure may hold up the rest: a tenant's Job can refuse patches, and a locked quota refuses force.
         let settled = Box::pin(self.settle_other_holds(&now)).await;
-        let next = Box::pin(self.advance(&now)).await?;
-        // Until Kubernetes has seen the suspension, a deleted pod would count against `backoffLimit`.
-        if now.listed.holds.iter().any(|hold| hold.overdue)
-            && now.active_job().is_none_or(|job| job.has_condition("Suspended"))
-        {
+        let next = Box::pin(self.advance(&now)).await;
+        if now.must_delete_pods() {
             for pod in now.live_pods() {
                 Box::pin(self.kill(pod)).await?;
             }
         }
-        settled.map(|()| next)
+        settled.and(next)
     }
 
     async fn snapshot(&self) -> Result<Option<Snapshot>, Error> {
@@ -236,8 +242,11 @@ impl Gang<'_> {
     async fn follow_grant(&self, now: &Snapshot, mut record: Record, grant: &Grant) -> Result<Next, Error> {
         let has_changed = record.refresh_members(&now.pods);
         if let Some(reason) = &grant.revoked {
-            if let Some(job) = now.active_job() {
-                self.set_state(job, State::Stopping, reason).await?;
+            if let Some(job) = now.active_job()
+                && let Err(error) = self.set_state(job, State::Stopping, reason).await
+            {
+                // The room must pass on even so.
+                self.kube.report(&format!("suspend {}", self.id.job()), &error);
             }
             if record.members.is_empty() {
                 return self.next_attempt(&record).await.map(|_| AGAIN);
