@@ -187,6 +187,22 @@ impl Fair {
         Some(Command::ExtendBooking(ExtendBookingRequest { booking_id, end_ms, ..Default::default() }))
     }
 
+    /// At times, makes a ride lasting or defers its cost. It needs cluster version 14.
+    pub fn add_flags(random: &mut SmallRng, command: &mut Command) {
+        if let Command::Reserve(reserve) = command
+            && reserve.lines[0].resource == RIDES
+        {
+            (reserve.lasting, reserve.defer_cost) = (random.random_ratio(1, 4), random.random_ratio(1, 3));
+        }
+    }
+
+    /// At times, starts the cost of a recent ride that is still as it was made. It needs cluster version 14.
+    pub fn start(&self, random: &mut SmallRng) -> Option<Command> {
+        let hold_id = recent(random, &self.riders).filter(|_| random.random_ratio(1, 3))?;
+        let if_unchanged = Some(Box::new(HoldCondition { revision: hold_id, ..Default::default() }));
+        Some(Command::StartCost(StartCostRequest { hold_id, if_unchanged, ..Default::default() }))
+    }
+
     /// The next command. `now` is in milliseconds since the Unix epoch.
     pub fn next(&self, random: &mut SmallRng, now: u64) -> Command {
         let units = random.random_range(1..5u64);

@@ -67,6 +67,7 @@ pub fn next(random: &mut SmallRng, jobs: &[u64]) -> Command {
                 priority: if commit { -1 } else { random.random_range(0..2) },
                 preemptible,
                 confirm_release,
+                lasting: kind == 5,
                 ..Default::default()
             })
         }

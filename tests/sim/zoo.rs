@@ -136,6 +136,8 @@ impl Keeper {
                     commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
                     commands.extend((0..count).map(|_| pool::next(&mut self.random, &self.jobs)));
                     commands.extend(fair.extension(&mut self.random, now_ms()));
+                    commands.iter_mut().for_each(|command| Fair::add_flags(&mut self.random, command));
+                    commands.extend(fair.start(&mut self.random));
                 }
             }
         }

@@ -103,6 +103,14 @@ fn used(scope: &Scope, resource: ResourceId) -> Decimal {
 fn check_counters(state: &State, refunded: &BTreeSet<ResourceId>) {
     let mut taken: BTreeMap<(ScopeId, ResourceId), (Decimal, Decimal)> = BTreeMap::new();
     for hold in state.holds_from(0) {
+        let accrues = state
+            .billing(hold.id)
+            .is_some_and(|billing| billing.lines.iter().any(|line| !line.hourly.is_zero()));
+        assert!(
+            !(accrues && state.hold_flags(hold.id).defer_cost),
+            "hold {} accrues a deferred cost",
+            hold.id
+        );
         for line in &hold.lines {
             for scope in state.path_up(line.scope) {
                 let (held, used) = taken.entry((scope.id, line.resource)).or_default();

@@ -60,7 +60,8 @@ kinds! {
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking;
+        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking
+        StartCost Conditional;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -79,7 +80,7 @@ kinds! {
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
         BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
-        Queue QueueScanned BookingExtended;
+        Queue QueueScanned BookingExtended CostStarted;
     QueueChange: Queued Earmarked Dequeued Preempted Overdue;
     Earmark: Claim DependentClaim Head;
     WaitEnd: Cancelled TimedOut Rejected;

@@ -38,12 +38,14 @@
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N] [force]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
-//!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]]
+//!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]] [lasting] [defer_cost]
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
 //! commit HOLD PATH@RESOURCE=AMOUNT … actual [label.KEY=VALUE …]
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
 //! renew HOLD DURATION
 //! resize HOLD PATH@RESOURCE=AMOUNT …
+//! start_cost HOLD
+//!   reserve, release, resize and start_cost take [if_unchanged=REVISION [if_hold=HOLD] [if_key=TEXT]]
 //! consume PATH@RESOURCE=AMOUNT … [force] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! refund PATH@RESOURCE=AMOUNT … [spent=DURATION_ago] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! reset PATH RESOURCE [if_version=N]
@@ -243,6 +245,9 @@ scripts! {
     a_priced_capacity_costs_per_hour: "cost_per_hour",
     a_booking_is_accepted_only_if_it_always_fits: "bookings",
     a_hold_draws_on_a_booking: "booking_draws",
+    a_lasting_hold_expires_but_counts_as_committed_for_bookings_and_guarantees: "lasting_holds",
+    a_deferred_cost_accrues_from_its_start: "deferred_cost",
+    a_conditional_command_needs_unchanged_holds: "if_unchanged",
     a_booking_is_extended_with_its_holds_or_not_at_all: "booking_extension",
     a_booking_names_the_holds_that_it_may_keep_from_renewing: "booking_notes",
     an_overdue_victim_alerts: "alert_overdue",

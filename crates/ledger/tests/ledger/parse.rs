@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_codec::idempotency;
 use quorate_ledger::command::{NewLimit, NewPolicy};
-use quorate_ledger::hold::Tags;
+use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::quota::{Enforcement, OnReduce, PolicyField};
 use quorate_ledger::settings::{Setting, Settings};
 use quorate_ledger::sharing::Scheduling;
@@ -52,8 +52,16 @@ const TERMS: [(&str, PolicyField); 25] = [
 pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
     match name {
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
-        "reserve" | "commit" | "release" | "renew" | "resize" => {
-            Ok(hold(name, arguments)?.and_then(|command| {
+        "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" => {
+            let (revision, other) = (arguments.number("if_unchanged")?, arguments.number("if_hold")?);
+            Ok(hold(name, arguments)?.and_then(|mut command| {
+                if let Some(revision) = revision {
+                    let key =
+                        arguments.key("if_key").map(|key| idempotency::key("if_key", key)).transpose()?;
+                    command = Command::Conditional(
+                        command::Conditional::new(command, revision, Vec::from_iter(other), key)?.into(),
+                    );
+                }
                 let Some(key) = arguments.key("hold_key") else { return Ok(command) };
                 Ok(Command::ByHoldKey(Box::new(command::ByHoldKey::new(
                     idempotency::key("hold_key", key)?,
@@ -402,6 +410,7 @@ fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
             .and_then(|command| forced(command, arguments)),
         "release" => command::Release::new(hold, lines).map(Command::Release),
         "resize" => command::Resize::new(hold, lines).map(Command::Resize),
+        "start_cost" => Ok(Command::StartCost(hold)),
         _ => command::Renew::new(hold, duration(arguments.word(1)?)?).map(Command::Renew),
     })
 }
@@ -448,7 +457,9 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
     }
     let reserve =
         command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags)));
-    Ok(reserve.and_then(|reserve| match booking {
+    let flags =
+        HoldFlags { lasting: arguments.has_word("lasting"), defer_cost: arguments.has_word("defer_cost") };
+    Ok(reserve.map(|reserve| reserve.with_flags(flags)).and_then(|reserve| match booking {
         Some(booking) => Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking }))),
         None if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
             .map(Box::new)

@@ -169,3 +169,17 @@ fn a_what_if_replays_an_extension_as_one_request() {
     assert_eq!(what_if(&[], &["quota acme vcpus 9"], history), []);
     assert_eq!(what_if(&[], &["quota acme vcpus 7"], history), [("denied", 1), ("groups", 1)]);
 }
+
+#[test]
+fn a_what_if_keeps_the_flags_of_a_hold_and_drops_its_conditions() {
+    let history = &[
+        "book acme/b@vcpus=4 start_in=2h end_in=3h",
+        "reserve acme/a@vcpus=4 if_sequence=0 ttl=1h lasting defer_cost",
+        "start_cost #1 if_unchanged=#1",
+    ];
+    assert_eq!(what_if(&[], &["quota acme vcpus 9"], history), []);
+    assert_eq!(
+        what_if(&[], &["quota acme vcpus 7"], history),
+        [("denied", 1), ("groups", 1), ("orphaned", 1)]
+    );
+}

@@ -82,7 +82,8 @@ impl goldenscript::Runner for Script {
         let preview = command.name == "preview";
         let name = if preview { arguments.shift()? } else { command.name.clone() };
         let place = match name.as_str() {
-            "commit" | "release" | "renew" | "resize" | "cancel_booking" | "extend_booking" => Some(0),
+            "commit" | "release" | "renew" | "resize" | "start_cost" | "cancel_booking"
+            | "extend_booking" => Some(0),
             "advance" => Some(1),
             "cancel" => Some(2),
             "show" if arguments.word(0)? == "hold" => Some(1),
@@ -91,7 +92,9 @@ impl goldenscript::Runner for Script {
         if let Some(place) = place {
             arguments.replace(place, &self.named);
         }
-        arguments.replace_value("booking", &self.named);
+        for key in ["booking", "if_unchanged", "if_hold"] {
+            arguments.replace_value(key, &self.named);
+        }
         if self.block.is_some() && name != "end" {
             return self.gather(&name, &arguments);
         }

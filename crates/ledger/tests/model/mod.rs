@@ -234,6 +234,8 @@ impl World {
             | Command::VoidCredit(_)
             | Command::ReserveShared(_)
             | Command::ExtendBooking(_)
+            | Command::StartCost(_)
+            | Command::Conditional(_)
             | Command::ResetQuota(_)
             | Command::CountDenials(_)
             | Command::RecordOperation(_)

@@ -132,7 +132,7 @@ impl Random {
                 &[" preemptible", " preemptible", " preemptible confirm_release"],
             ),
             self.maybe(50, &[" priority=1", " priority=2", " priority=3"]),
-            self.maybe(25, &[" commit", " ttl=1m", " ttl=4m"]),
+            self.maybe(25, &[" commit", " ttl=1m", " ttl=4m", " ttl=1m lasting", " defer_cost"]),
         ];
         format!("reserve {lines}{}", terms.concat())
     }
@@ -151,6 +151,7 @@ impl Random {
             1 => format!("release {name} {place}=1"),
             2 => format!("commit {name} {place}=1{}", self.maybe(50, &[" keep"])),
             3 => format!("renew {name} {}", self.pick(&["30s", "10m"])),
+            4 if state.hold_flags(hold).defer_cost => format!("start_cost {name}"),
             _ => format!("release {name}"),
         })
     }

@@ -167,6 +167,7 @@ fn body(state: &State, event: &Event) -> String {
         | Body::Released { .. }
         | Body::Expired { .. }
         | Body::Renewed { .. }
+        | Body::CostStarted { .. }
         | Body::Resized { .. } => hold_body(event),
         body => over_time::body(state, body).unwrap_or_else(|| policy_body(state, event)),
     }
@@ -267,6 +268,7 @@ fn hold_body(event: &Event) -> String {
         Body::Renewed { hold, expires_at, .. } => {
             format!("hold {hold} renewed until {}", time(expires_at.get()))
         }
+        Body::CostStarted { hold, .. } => format!("hold {hold} starts to cost"),
         Body::Resized { hold, after, .. } => format!("hold {hold} resized{}", left(Some(after))),
         body => unreachable!("{body:?} is not about a hold"),
     }

@@ -19,11 +19,16 @@ pub fn terms(sharing: &Sharing<Amount>) -> impl Iterator<Item = String> {
     terms.into_iter().flatten()
 }
 
-fn scheduling(Scheduling { priority, preemptible, confirm_release }: Scheduling) -> String {
+fn scheduling(
+    Scheduling { priority, preemptible, confirm_release }: Scheduling,
+    flags: hold::HoldFlags,
+) -> String {
     let terms = [
         (preemptible, ", preemptible"),
         (priority != 0, &format!(", priority {priority}")),
         (confirm_release, ", confirms its release"),
+        (flags.lasting, ", lasting"),
+        (flags.defer_cost, ", cost deferred"),
     ];
     terms.into_iter().filter(|(is_set, _)| *is_set).map(|(_, text)| text).collect()
 }
@@ -33,7 +38,7 @@ pub fn scheduled(body: &Body, hold: HoldId) -> String {
     let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
     scheduled.map_or(String::new(), |scheduled| {
         let waiter = scheduled.queued.as_ref().map(|_| format!(", for waiter {hold}"));
-        scheduling(scheduled.scheduling) + &waiter.unwrap_or_default()
+        scheduling(scheduled.scheduling, scheduled.flags) + &waiter.unwrap_or_default()
     })
 }
 
@@ -55,7 +60,7 @@ pub fn event(QueueEvent { hold, lines, change, .. }: &QueueEvent) -> String {
         format!("{} {} {}", line.path, line.name, line.held.number() + line.used.number())
     });
     match change {
-        QueueChange::Queued(terms) => format!("queued: {lines}{}", scheduling(terms.scheduling)),
+        QueueChange::Queued(terms) => format!("queued: {lines}{}", scheduling(terms.scheduling, terms.flags)),
         QueueChange::Earmarked(Some(earmark)) => format!("waiter {hold} is {}", earmarked(*earmark)),
         QueueChange::Earmarked(None) => format!("waiter {hold} loses its earmark"),
         QueueChange::Dequeued(WaitEnd::Cancelled) => format!("waiter {hold} cancelled"),
@@ -81,7 +86,7 @@ pub fn waiter(state: &State, waiter: &Waiter) -> String {
         "waiter {}: {}{}{}{}",
         waiter.id,
         joined(&waiter.lines, |line| format!("{} {}", place(state, line.scope, line.resource), line.held)),
-        scheduling(waiter.terms.scheduling),
+        scheduling(waiter.terms.scheduling, waiter.terms.flags),
         if state.is_entitled(waiter) { ", entitled" } else { "" },
         waiter.earmark.map_or(String::new(), |earmark| format!(", {}", earmarked(earmark))),
     )

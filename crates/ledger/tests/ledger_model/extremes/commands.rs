@@ -6,7 +6,7 @@ use quorate_ledger::automation::{
     Alert, AlertKind, AssignmentRule, AutomationChange, Named, Pattern, Selector,
 };
 use quorate_ledger::command::{HoldAmount, Mode};
-use quorate_ledger::hold::Tags;
+use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::quota::PolicyField;
 use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::settings::{Setting, Settings};
@@ -103,6 +103,12 @@ kinds! { d;
     ExtendBooking, 4 => command::ExtendBooking::new(d.booking(), d.time()).ok()?;
     ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
     ReserveShared, 30 => d.reserve_shared()?.into();
+    StartCost, 6 => d.hold().0;
+    Conditional, 12 => {
+        let (revision, key) = (d.pick(&[1, d.state.revision(), u64::MAX]), idempotency::key("key", &d.key()).ok());
+        let holds = Vec::from_iter(d.maybe(30, |d| d.hold().0));
+        command::Conditional::new(d.command()?, revision, holds, key).ok()?.into()
+    };
     Forced, 16 => command::Forced::new(d.command()?).ok()?.into();
     CompactEvents, 1 => d.pick(&[1, d.state.revision().max(1), u64::MAX]);
     UpgradeCluster, 1 => UpgradeCluster::to(d.rng.random_range(13..=NEWEST)).ok().filter(|_| d.chance(30))?;
@@ -252,7 +258,13 @@ impl Draw<'_> {
         }
         let commit = self.chance(35);
         let ttl_ms = self.maybe(if commit { 0 } else { 50 }, Self::duration);
-        command::Reserve::with(lines, mode, commit, ttl_ms, Some(self.tags().into())).ok()
+        let percent = if self.state.version() < 14 { 1 } else { 15 };
+        let flags = HoldFlags { lasting: self.chance(percent), defer_cost: self.chance(percent) };
+        Some(
+            command::Reserve::with(lines, mode, commit, ttl_ms, Some(self.tags().into()))
+                .ok()?
+                .with_flags(flags),
+        )
     }
 
     fn reserve_shared(&mut self) -> Option<command::ReserveShared> {

@@ -29,6 +29,7 @@ fn random_command(run: &mut Run, strict: bool) -> Message {
         },
     );
     let (later, span, force) = (run.now + run.upto(90) * MINUTE, run.upto(90) * MINUTE, !strict && run.is(4));
+    let has_flags = run.state.version() >= 14;
     match run.upto(22) {
         1..=6 => {
             let line = v1::Line {
@@ -41,6 +42,8 @@ fn random_command(run: &mut Run, strict: bool) -> Message {
                 lines: vec![line],
                 ttl_ms: (!run.is(4)).then_some(span),
                 booking_id: if run.is(3) { booking_id } else { 0 },
+                lasting: has_flags && run.is(4),
+                defer_cost: has_flags && run.is(4),
                 ..Default::default()
             };
             if force {
@@ -58,6 +61,9 @@ fn random_command(run: &mut Run, strict: bool) -> Message {
             force,
             ..Default::default()
         }),
+        9 | 10 if run.state.hold_flags(hold_id).defer_cost => {
+            Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() })
+        }
         9..=11 => Message::Release(v1::ReleaseRequest { hold_id, ..Default::default() }),
         12 => Message::Renew(v1::RenewRequest { hold_id, ttl_ms: span, ..Default::default() }),
         13 => Message::Resize(v1::ResizeRequest { hold_id, lines: of_hold, ..Default::default() }),
@@ -152,7 +158,8 @@ fn check_guarantee(state: &State, now: u64) {
                         && state.is_within(line.scope, top)
                 });
                 if line.resource == gpus && state.is_within(line.scope, scope.id) && !is_covered {
-                    held += if hold.is_expired(time) { line.used } else { line.live() }.units();
+                    let has_ended = hold.is_expired(time) && !state.hold_flags(hold.id).lasting;
+                    held += if has_ended { line.used } else { line.live() }.units();
                 }
             }
             assert!(
@@ -216,9 +223,16 @@ fn prices_and_bookings_survive_reloads_rollbacks_and_replays_and_keep_their_prom
         }
         assert_eq!(StateDigest::of(&run.state), StateDigest::of(&run.follower), "seed {seed}");
     }
-    for kind in
-        ["consumed", "refunded", "accrued", "budget_exhausted", "booking_ended", "scope_moved", "renewed"]
-    {
+    for kind in [
+        "consumed",
+        "refunded",
+        "accrued",
+        "budget_exhausted",
+        "booking_ended",
+        "scope_moved",
+        "renewed",
+        "cost_started",
+    ] {
         assert!(kinds.contains(kind), "no {kind}");
     }
 }

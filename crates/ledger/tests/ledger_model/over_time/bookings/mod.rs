@@ -27,6 +27,7 @@ const QUOTAS: [(Place, u64); 5] = [
 ];
 
 const KINDS: &[&str] = &[
+    "lasting commit: granted",
     "book: granted",
     "book: unbookable",
     "book: unbookable for ever",
@@ -154,6 +155,10 @@ fn count(tally: &mut Tally, before: &Oracle, ask: &Ask, answer: &Answer) {
         Ask::Reserve { booking: None, .. } => "reserve",
         Ask::Reserve { .. } => "draw",
         Ask::Commit { close: true, .. } => "close",
+        Ask::Commit { hold, .. } if before.holds[hold].lasting => {
+            assert!(answer.is_ok(), "the commit of a lasting hold is refused: {answer:?}");
+            "lasting commit"
+        }
         Ask::Commit { .. } => "commit",
         Ask::Renew { .. } => "renew",
         Ask::Resize { .. } => "resize",
@@ -176,7 +181,8 @@ fn count(tally: &mut Tally, before: &Oracle, ask: &Ask, answer: &Answer) {
     tally.count(format!("{verb}: {outcome}"));
     // Why it was granted shows in what would have become of a similar request.
     let strictly = |line, ttl| {
-        let ask = Ask::Reserve { line, ttl, booking: None, commit: false, mode: Mode::Strict };
+        let ask =
+            Ask::Reserve { line, ttl, booking: None, commit: false, mode: Mode::Strict, lasting: false };
         before.clone().decide(&ask, u64::MAX)
     };
     let is_booked = |answer| matches!(answer, Err(Refusal::Denied(quotas)) if quotas.values().all(|it| *it));

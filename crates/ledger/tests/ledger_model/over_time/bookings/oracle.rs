@@ -29,6 +29,7 @@ pub enum Ask {
         booking: Option<u64>,
         commit: bool,
         mode: Mode,
+        lasting: bool,
     },
     Commit {
         hold: u64,
@@ -113,6 +114,7 @@ pub struct Hold {
     pub amount: u64,
     pub expires: Option<u64>,
     pub committed: bool,
+    pub lasting: bool,
     /// On whose first window it draws.
     pub booking: Option<u64>,
 }
@@ -203,7 +205,10 @@ impl Oracle {
             })
         };
         let holds = self.holds.values().filter(|hold| counts_at(hold.place, quota) && !is_covered(hold));
-        holds.filter(|hold| hold.expires.is_none_or(|end| at < end)).map(|hold| hold.amount).sum()
+        holds
+            .filter(|hold| hold.lasting || hold.expires.is_none_or(|end| at < end))
+            .map(|hold| hold.amount)
+            .sum()
     }
 
     pub fn taken(&self, quota: Place) -> u64 {
@@ -259,7 +264,7 @@ impl Oracle {
                 }
                 self.detach(booking);
             }
-            Ask::Reserve { line: (place, most), ttl, booking, commit, mode } => {
+            Ask::Reserve { line: (place, most), ttl, booking, commit, mode, lasting } => {
                 let mut expires = ttl.map(|ttl| now + ttl);
                 if let Some(booking) = booking {
                     let Some(booking) = self.bookings.get_mut(&booking) else {
@@ -270,11 +275,14 @@ impl Oracle {
                         return precondition("BOOKING_NOT_OPEN");
                     }
                     booking.claimed = true;
-                    expires = (!commit).then_some(expires.map_or(end, |expires| expires.min(end)));
+                    if !lasting {
+                        expires = (!commit).then_some(expires.map_or(end, |expires| expires.min(end)));
+                    }
                 }
                 let least = if mode == Mode::Partial { 1 } else { most };
                 for amount in (least..=most).rev() {
-                    self.holds.insert(id, Hold { place, amount, expires, committed: commit, booking });
+                    self.holds
+                        .insert(id, Hold { place, amount, expires, committed: commit, lasting, booking });
                     match self.check_hold(before, id, mode == Mode::Force) {
                         Ok(()) => break,
                         Err(refusal) if amount == least => return Err(refusal),

@@ -15,6 +15,7 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
     let from = if run.is(3) { now } else { now + run.upto(12) };
     let mode = if force { Mode::Force } else { run.pick(&[Mode::Strict, Mode::Strict, Mode::Partial]) };
     let commit = run.is(6);
+    let lasting = run.state.version() >= 14 && run.is(4);
     let ttl = (!commit && !run.is(6)).then_some(span);
     Some(match run.upto(30) {
         1..=6 => {
@@ -29,7 +30,7 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
             Ask::Book { lines, window: from..from + span, every, count, lapse }
         }
         7 => Ask::Cancel { booking: run.any(oracle.bookings.keys().chain(&[1])).copied()? },
-        8..=12 => Ask::Reserve { line: (place, amount), ttl, booking: None, commit, mode },
+        8..=12 => Ask::Reserve { line: (place, amount), ttl, booking: None, commit, mode, lasting },
         13..=17 => {
             let any = run.is(5);
             let open = oracle.bookings.iter().filter(|(_, booking)| any || booking.windows[0].start <= now);
@@ -37,7 +38,7 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
             let ((top, resource), booked) = run.pick(&booking.lines);
             let scope = run.any(SCOPES.into_iter().filter(|scope| any || is_within(scope, top)))?;
             let (line, booking) = (((scope, resource), run.upto(booked)), if run.is(20) { 1 } else { *id });
-            Ask::Reserve { line, ttl, booking: Some(booking), commit, mode }
+            Ask::Reserve { line, ttl, booking: Some(booking), commit, mode, lasting }
         }
         18..=21 => {
             let hold = *run.any(oracle.holds.iter().filter(|(_, hold)| !hold.committed))?.0;
@@ -96,7 +97,7 @@ pub fn message(ask: &Ask) -> Message {
         Ask::Cancel { booking } => {
             Message::CancelBooking(v1::CancelBookingRequest { booking_id: booking, ..Default::default() })
         }
-        Ask::Reserve { line: ((scope, resource), amount), ttl, booking, commit, mode } => {
+        Ask::Reserve { line: ((scope, resource), amount), ttl, booking, commit, mode, lasting } => {
             let mut request = v1::ReserveRequest {
                 lines: vec![v1::Line {
                     scope: scope.into(),
@@ -108,6 +109,7 @@ pub fn message(ask: &Ask) -> Message {
                 ttl_ms: ttl.map(|ttl| ttl * HOUR),
                 booking_id: booking.unwrap_or(0),
                 commit,
+                lasting,
                 ..Default::default()
             };
             request.set_mode(match mode {

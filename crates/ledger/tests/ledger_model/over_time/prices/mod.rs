@@ -23,6 +23,10 @@ const TICK: u64 = HOUR / TICKS_AN_HOUR;
 const BUDGETS: [&str; 2] = [GPU_HOURS, COST];
 
 const KINDS: &[&str] = &[
+    "start: granted",
+    "deferred reserve: granted",
+    "deferred reserve: no cost_usd",
+    "deferred reserve: locked",
     "price: granted",
     "price: PRICE_IN_THE_PAST",
     "later price: granted",
@@ -148,6 +152,8 @@ fn count(tally: &mut Tally, before: &Oracle, ask: &Ask, answer: &Result<(), Refu
         Ask::Consume { .. } => "consume",
         Ask::Refund { spent_at: None, .. } => "refund",
         Ask::Refund { .. } => "dated refund",
+        Ask::StartCost { .. } => "start",
+        Ask::Reserve { defer_cost: true, .. } => "deferred reserve",
         Ask::Reserve { ttl: None, .. } => "endless reserve",
         Ask::Reserve { .. } => "reserve",
         Ask::Commit { close: true, .. } => "close",

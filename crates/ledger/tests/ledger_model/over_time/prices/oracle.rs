@@ -39,6 +39,7 @@ pub enum Ask {
         lines: Lines,
         ttl: Option<u64>,
         commit: bool,
+        defer_cost: bool,
         force: bool,
     },
     /// Without lines: all that is held.
@@ -55,6 +56,9 @@ pub enum Ask {
     Resize {
         hold: u64,
         lines: Lines,
+    },
+    StartCost {
+        hold: u64,
     },
     Release {
         hold: u64,
@@ -83,6 +87,7 @@ pub struct Hold {
     pub scope: &'static str,
     pub lines: Lines,
     pub committed: bool,
+    pub defer_cost: bool,
     pub expires: Option<u64>,
     /// When it was last charged.
     pub since: u64,
@@ -123,7 +128,7 @@ fn counts_at(place: Place, quota: Place) -> bool {
 impl Oracle {
     /// What a hold accrues in an hour, at the prices of a time.
     pub fn hourly(&self, hold: &Hold, at: u64) -> BTreeMap<Charge, u64> {
-        let capacities = hold.lines.iter().filter(|(resource, _)| !is_budget(resource));
+        let capacities = hold.lines.iter().filter(|(resource, _)| !hold.defer_cost && !is_budget(resource));
         let charges =
             capacities.flat_map(|(resource, amount)| self.tariff.hourly(resource, hold.scope, *amount, at));
         charges.filter(|(_, hourly)| *hourly > 0).collect()
@@ -253,6 +258,7 @@ impl Oracle {
         if let Ask::Commit { hold, .. }
         | Ask::Renew { hold, .. }
         | Ask::Resize { hold, .. }
+        | Ask::StartCost { hold }
         | Ask::Release { hold } = ask
         {
             self.settle(*hold);
@@ -285,10 +291,11 @@ impl Oracle {
                 self.take_back(place, amount, at);
                 self.take_back((place.0, COST), self.tariff.cost((place.1, COST), place.0, amount, at), at);
             }
-            Ask::Reserve { scope, lines, ttl, commit, force } => {
+            Ask::Reserve { scope, lines, ttl, commit, defer_cost, force } => {
                 let expires = ttl.map(|ttl| now + ttl);
                 let (accrued, prices) = (BTreeMap::new(), self.tariff.0.len());
-                let hold = Hold { scope, lines, committed: false, expires, since: now, accrued, prices };
+                let hold =
+                    Hold { scope, lines, committed: false, defer_cost, expires, since: now, accrued, prices };
                 self.holds.insert(id, hold);
                 if commit {
                     self.commit(id, Lines::new());
@@ -322,6 +329,7 @@ impl Oracle {
                     self.check(&before, Some(hold), false)?;
                 }
             }
+            Ask::StartCost { hold } => self.holds.get_mut(&hold).unwrap().defer_cost = false,
             Ask::Release { hold } => {
                 self.holds.remove(&hold);
             }
@@ -359,7 +367,7 @@ impl Oracle {
     fn check(&self, before: &Self, hold: Option<u64>, force: bool) -> Result<(), Refusal> {
         let hourly = |oracle: &Self| {
             hold.and_then(|id| oracle.holds.get(&id))
-                .map(|hold| oracle.hourly(hold, self.now))
+                .map(|hold| oracle.hourly(&Hold { defer_cost: false, ..hold.clone() }, self.now))
                 .unwrap_or_default()
         };
         // Each priced resource counts for itself: less of one does not pay for more of another.
@@ -369,7 +377,9 @@ impl Oracle {
                     && *pace > hourly(before).get(charge).copied().unwrap_or(0)
             })
         };
-        let is_endless = hold.and_then(|id| self.holds.get(&id)).is_some_and(|hold| hold.expires.is_none());
+        let is_endless = hold
+            .and_then(|id| self.holds.get(&id))
+            .is_some_and(|hold| hold.defer_cost || hold.expires.is_none());
         let (mut locked, mut denied) = (BTreeSet::new(), BTreeSet::new());
         for (place, quota) in &self.quotas {
             let taken = self.figures(*place).taken();

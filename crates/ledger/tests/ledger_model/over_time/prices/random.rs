@@ -42,7 +42,9 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
         },
         9..=11 => Ask::Consume { place, amount: amount(run, place.1, 5), force },
         // From version 14 on, refunds follow the journal of `ledger/journal.rs`.
-        12 | 13 if run.state.version() >= 14 => return None,
+        12 | 13 if run.state.version() >= 14 => {
+            Ask::StartCost { hold: *run.any(oracle.holds.iter().filter(|(_, hold)| hold.defer_cost))?.0 }
+        }
         12 | 13 => {
             let spent_at = run.is(2).then(|| now.saturating_sub(run.upto(12)));
             Ask::Refund { place, amount: amount(run, place.1, 8), spent_at }
@@ -51,7 +53,15 @@ pub fn ask(run: &mut Run, oracle: &Oracle) -> Option<Ask> {
             let resources = [(); 2].map(|()| run.pick(&[GPUS, CPUS, GPU_HOURS]));
             let lines = resources.into_iter().map(|resource| (resource, amount(run, resource, 4))).collect();
             let commit = run.is(8);
-            Ask::Reserve { scope, lines, ttl: (!commit && !run.is(4)).then_some(ttl), commit, force }
+            let defer_cost = run.state.version() >= 14 && run.is(3);
+            Ask::Reserve {
+                scope,
+                lines,
+                ttl: (!commit && !run.is(4)).then_some(ttl),
+                commit,
+                defer_cost,
+                force,
+            }
         }
         21..=24 => {
             let (id, hold) = run.any(held())?;
@@ -141,7 +151,7 @@ pub fn message(ask: &Ask, oracle: &Oracle) -> Message {
             spent_at_ms: spent_at.map_or(0, time_of),
             ..Default::default()
         }),
-        Ask::Reserve { scope, lines, ttl, commit, force } => {
+        Ask::Reserve { scope, lines, ttl, commit, defer_cost, force } => {
             let line = |v1::HoldAmount { scope, resource, amount }| v1::Line {
                 scope,
                 resource,
@@ -152,6 +162,7 @@ pub fn message(ask: &Ask, oracle: &Oracle) -> Message {
                 lines: amounts(scope, lines).into_iter().map(line).collect(),
                 ttl_ms: ttl.map(|ttl| ttl * TICK),
                 commit,
+                defer_cost,
                 ..Default::default()
             };
             request.set_mode(if force { v1::Mode::Force } else { v1::Mode::Strict });
@@ -172,6 +183,9 @@ pub fn message(ask: &Ask, oracle: &Oracle) -> Message {
             lines: amounts(oracle.holds[&hold].scope, lines),
             ..Default::default()
         }),
+        Ask::StartCost { hold } => {
+            Message::StartCost(v1::StartCostRequest { hold_id: hold, ..Default::default() })
+        }
         Ask::Release { hold } => Message::Release(v1::ReleaseRequest { hold_id: hold, ..Default::default() }),
     }
 }
