@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quorate_client::v1::rejection::Reason;
-use quorate_client::{Client, v1};
+use quorate_client::{Client, ClientError, v1};
 use rust_decimal::Decimal;
 use tokio::time::Instant;
 
@@ -177,17 +177,11 @@ impl Kube {
         let mut absent = Vec::new();
         // The quota scopes of other namespaces may select an object any number of times.
         for lines in lines(scope, &amounts).chunks(MAX_LINES) {
-            let request = v1::ReserveRequest { lines: lines.to_vec(), commit: true, ..Default::default() };
-            let Err(error) = Box::pin(client.check(request)).await.map_err(Error::from) else { continue };
-            match error.reason() {
-                Some(Reason::UnknownQuotas(unknown)) => absent.extend_from_slice(&unknown.quotas),
-                Some(Reason::Denied(_) | Reason::Locked(_)) => {}
-                _ => return Err(error),
-            }
+            absent.append(&mut ungoverned(client, lines.to_vec()).await?);
         }
         let mut known = self.catalog.known();
         amounts.retain(|resource, _| {
-            let is_governed = absent.iter().all(|quota| quota.resource != *resource);
+            let is_governed = !absent.contains(resource);
             let quota = if is_governed { Quota::Present } else { Quota::Absent(Instant::now()) };
             let before = known.quotas.insert((scope.to_owned(), resource.clone()), quota);
             if is_governed && matches!(before, Some(Quota::Absent(_))) {
@@ -196,5 +190,28 @@ impl Kube {
             is_governed
         });
         Ok(amounts)
+    }
+}
+
+/// The resources of the lines that have no quota. A long rejection is truncated, so the rest is checked again.
+async fn ungoverned(client: &Client, mut lines: Vec<v1::Line>) -> Result<Vec<String>, Error> {
+    let mut absent = Vec::new();
+    loop {
+        let request = v1::ReserveRequest { lines: lines.clone(), commit: true, ..Default::default() };
+        let Err(error) = Box::pin(client.check(request)).await else { return Ok(absent) };
+        let ClientError::Rejected { rejection: Some(rejection), .. } = &error else {
+            return Err(error.into());
+        };
+        match &rejection.reason {
+            Some(Reason::UnknownQuotas(unknown)) if !unknown.quotas.is_empty() => {
+                absent.extend(unknown.quotas.iter().map(|quota| quota.resource.clone()));
+            }
+            Some(Reason::Denied(_) | Reason::Locked(_)) => return Ok(absent),
+            _ => return Err(error.into()),
+        }
+        if rejection.omitted == 0 {
+            return Ok(absent);
+        }
+        lines.retain(|line| !absent.contains(&line.resource));
     }
 }
