@@ -100,6 +100,7 @@ impl Kube {
         };
         // Until then the ledger may show room that existing objects take.
         self.until_ready().await;
+        demand.defer_cost = self.has_version_14();
         let mut warnings = Vec::new();
         if kind == Kind::Pod && old.is_none() {
             match (self.missing_requests(client, &demand.scope, &new).await, self.settings.needs_requests) {
@@ -156,6 +157,7 @@ impl Kube {
             old: old.map(|old| Footprint::new(kind, old, before.amounts)),
             new: Footprint::new(kind, new, after.amounts),
             booking_id: 0,
+            defer_cost: false,
             is_dry_run: request.dry_run == Some(true),
         }))
     }

@@ -147,7 +147,7 @@ impl Kube {
         footprint.is_member && self.jobs.is_some()
     }
 
-    pub(super) fn defers_cost(&self, footprint: &Footprint) -> bool {
+    fn defers_cost(&self, footprint: &Footprint) -> bool {
         footprint.is_unscheduled && self.has_version_14()
     }
 

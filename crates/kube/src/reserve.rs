@@ -28,6 +28,8 @@ pub(super) struct Demand<'a> {
     pub old: Option<Footprint>,
     pub new: Footprint,
     pub booking_id: u64,
+    /// Otherwise the hold prepays its TTL, which a rate on the budget may never allow.
+    pub defer_cost: bool,
     pub is_dry_run: bool,
 }
 
@@ -55,8 +57,8 @@ impl Kube {
                     self.max_ttls().insert(demand.scope.clone(), limit.maximum_ms);
                 }
                 // A role without `force` may not defer a cost.
-                _ if error.precondition() == "PERMISSION_DENIED" && demand.new.is_unscheduled => {
-                    demand.new.is_unscheduled = false;
+                _ if error.precondition() == "PERMISSION_DENIED" && demand.defer_cost => {
+                    demand.defer_cost = false;
                 }
                 _ => return Err(error),
             }
@@ -77,7 +79,7 @@ impl Kube {
             Err(_) if self.settings.fails_open => None,
             Err(error) => return Err(error),
         };
-        let held = Desired { scope: scope.clone(), amounts, defer_cost: self.defers_cost(&demand.new) };
+        let held = Desired { scope: scope.clone(), amounts, defer_cost: demand.defer_cost };
         let ttl_ms = self.max_ttls().get(scope).copied().unwrap_or(self.settings.admission_ttl_ms);
         let mut request =
             v1::ReserveRequest { booking_id: demand.booking_id, ..self.reservation(object, &held) };
