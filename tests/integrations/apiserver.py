@@ -121,7 +121,7 @@ class ApiServer:
         self.process.kill()
         self.process.wait()
 
-    def write_kubeconfig(self, name: str, user: dict[str, str]) -> Path:
+    def write_kubeconfig(self, name: str, user: dict[str, Any]) -> Path:
         cluster = {"server": self.url, "certificate-authority": str(self.authority.path)}
         config = {
             "apiVersion": "v1",

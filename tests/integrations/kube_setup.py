@@ -3,6 +3,7 @@
 import base64
 import re
 import secrets
+import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -20,6 +21,11 @@ Object = dict[str, Any]
 MANIFESTS = ROOT / "deploy/kubernetes"
 SCOPE = "quorate.io/scope"
 WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+
+
+def released_program() -> Path:
+    """The first release with `quorate kube`; built on first use."""
+    return Path(subprocess.check_output([ROOT / "scripts/build-commit.sh", "f3a006c"], text=True).strip())
 
 
 def manifest(kind: str, spec: Object, **metadata: Any) -> Object:
@@ -112,6 +118,7 @@ class Kube:
 
     def __init__(self, server: ApiServer, nodes: Nodes, name: str, stack: ExitStack) -> None:
         self.server, self.nodes, self.name, self.stack = server, nodes, name, stack
+        self.program = PROGRAM
         self.address = free_address(stack)
         self.counted: list[str] = []
         replica = f"kube-{secrets.token_hex(4)}"
@@ -146,8 +153,11 @@ class Kube:
             *(f"--count={kind}" for kind in self.counted),
         ]
 
+    def launch(self, *flags: str | Path) -> None:
+        self.process = self.stack.enter_context(running([self.program, *self.arguments(), *flags], self.log))
+
     def start(self, *flags: str | Path) -> None:
-        self.process = self.stack.enter_context(running([PROGRAM, *self.arguments(), *flags], self.log))
+        self.launch(*flags)
         eventually(self.ready)
 
     def ready(self) -> None:

@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import yaml
+from cryptography import x509
 from guide import run_script
 from harness import PATIENCE, ROOT, eventually, running
 from kube_setup import MANIFESTS, Kube, events, holds, pod, refusal, set_quotas, settles
@@ -22,6 +23,8 @@ def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: No
     set_quotas(node, "acme/web")
     kube.enforce()
     annotated, labelled = kube.namespace("acme"), kube.namespace("acme.web", by="labels")
+    expiry = x509.load_pem_x509_certificate(kube.certificate.read_bytes()).not_valid_after_utc.timestamp()
+    assert f"\nquorate_certificate_expiry_timestamp_seconds {expiry:.0f}\n" in kube.request("GET", "/metrics").text
 
     before = events(node)
     annotated.create(pod("4"), "?dryRun=All")
@@ -38,7 +41,7 @@ def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: No
     assert (hold["consumer"], hold["job"], hold["expires_at_ms"]) == ("kube/eu", f"pods/{annotated.name}/first", 0)
 
     denial = kube.server.kubectl("create", "-n", labelled.name, "-f", "-", stdin=json.dumps(pod("2")), code=1).stderr
-    for part in ("Forbidden", "no room for 2 vcpus", "limit 4", "used 2.5", "short by 0.5"):
+    for part in ("Forbidden", "exceeded quota", "no room for 2 vcpus", "limit 4", "used 2.5", "short by 0.5"):
         assert part in denial
     assert labelled.pods() == []
 

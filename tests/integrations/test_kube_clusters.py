@@ -103,7 +103,7 @@ def test_the_limit_holds_while_creates_fail_and_controllers_and_leaders_die(kube
         namespace.server.call("PATCH", f"{quota}/status", {"status": {"hard": none, "used": none}})
 
     def fail_after_admission(namespace: Namespace) -> None:
-        assert "exceeded quota" in refusal(namespace.try_create(pod("1")))
+        assert "forbidden: exceeded quota" in refusal(namespace.try_create(pod("1")))
 
     churn = Churn()
     with ThreadPoolExecutor(6) as pool:
