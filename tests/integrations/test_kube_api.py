@@ -8,7 +8,7 @@ import pytest
 from api_proxy import start_proxy
 from apiserver import Authority, start_apiserver
 from harness import eventually
-from kube_setup import Kube, events, holds, pod, prepare_kube, refusal, set_quotas, settles, usage
+from kube_setup import Kube, container, events, holds, pod, prepare_kube, refusal, set_quotas, settles, usage
 from nodes import Nodes
 
 PODS = "/api/v1/pods"
@@ -19,9 +19,9 @@ def quota(node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=4)
 
 
-def becomes_ready(kube: Kube, is_ready: bool) -> None:
+def becomes_ready(kube: Kube, is_ready: bool, fails_open: bool = False) -> None:
     def check() -> None:
-        assert kube.request("GET", "/readyz").status_code == (200 if is_ready else 503)
+        assert kube.request("GET", "/readyz").status_code == (200 if is_ready or fails_open else 503)
         assert kube.metric("ready") == is_ready
 
     eventually(check)
@@ -47,20 +47,21 @@ def test_a_replica_whose_token_is_refused_admits_nothing(kube: Kube, node: Nodes
 @pytest.mark.full
 def test_a_pod_that_runs_unseen_keeps_its_hold(kube: Kube, node: Nodes) -> None:
     def renewed_past_its_ttl() -> None:
-        assert len(events(node, "--kind", "renewed")) >= 3
+        assert len(events(node, "--kind", "renewed")) >= 6
 
     namespace = kube.namespace()
     with start_proxy(kube) as proxy:
         kube.enforce("--admission-ttl=6s", "--fail=open")
         proxy.refusals[PODS] = (401, {})
-        becomes_ready(kube, False)
-        namespace.create(pod("4"))
+        becomes_ready(kube, False, fails_open=True)
+        path = namespace.create(pod("1"))
+        kube.server.call("PATCH", f"{path}/resize", {"spec": {"containers": [container("main", "4")]}})
         eventually(renewed_past_its_ttl)
         assert usage(node) == ("0", "4")
         assert "no room" in refusal(namespace.try_create(pod("1")))
         proxy.refusals.clear()
         settles(node, vcpus=4)
-    assert len(events(node, "--kind", "reserved")) == 1
+    assert len(events(node, "--kind", "reserved")) == 2
 
 
 @pytest.mark.full

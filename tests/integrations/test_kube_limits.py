@@ -98,6 +98,20 @@ def test_an_owner_is_admitted_again_once_its_failed_admissions_expire(kube: Kube
     settles(node, vcpus=100)
 
 
+@pytest.mark.full
+def test_an_outage_fails_open_for_all_pods_of_an_owner(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", vcpus=100)
+    namespace = kube.namespace()
+    kube.enforce("--fail=open", "--timeout=2s")
+    owned = pod("1", ownerReferences=[{"apiVersion": "v1", "kind": "Workflow", "name": "build", "uid": "1"}])
+    namespace.create(owned)
+    node.kill()
+    with ThreadPoolExecutor(10) as pool:
+        list(pool.map(namespace.create, [owned] * 10))
+    node.start()
+    settles(node, vcpus=11)
+
+
 def test_cost_starts_when_a_pod_is_scheduled(live_kube: Kube, node: Nodes) -> None:
     def costs(hourly: str) -> None:
         assert node.json("cost", "report", "acme")["period"]["hourly_cost"] == hourly

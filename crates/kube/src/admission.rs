@@ -58,7 +58,9 @@ impl Kube {
     /// The answer, within `patience`.
     pub(super) async fn review(&self, Review { request }: Review, patience: Duration) -> Value {
         let (start, client) = (Instant::now(), self.client.noting_tries());
-        let decided = tokio::time::timeout(patience, Box::pin(self.admit(&client, &request))).await;
+        let decided =
+            tokio::time::timeout(patience, Box::pin(self.admit(&client, &request, start + patience / 2)))
+                .await;
         let (outcome, mut response) = match decided.unwrap_or(Err(Error::Later("no answer in time"))) {
             Ok(answer) => answer,
             Err(error) => {
@@ -81,11 +83,15 @@ impl Kube {
         json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
     }
 
-    async fn admit(&self, client: &Client, request: &Request) -> Result<Answer, Error> {
+    async fn admit(&self, client: &Client, request: &Request, waits_until: Instant) -> Result<Answer, Error> {
         let kind = request.kind().filter(|kind| self.kinds.contains(kind));
         let (Some(kind), Some(new)) = (kind, &request.object) else { return Ok(allow(None, Vec::new())) };
         let mut new = parse(&kind, new)?;
         new.metadata.namespace = request.namespace.clone().unwrap_or(new.metadata.namespace);
+        if request.sub_resource.as_deref() == Some("resize") {
+            // The kubelet's verdict is on the previous resize.
+            new.status.conditions.retain(|condition| condition.kind != "PodResizePending");
+        }
         let old = request.old_object.as_deref().map(|old| parse(&kind, old)).transpose()?;
         if kind == Kind::Pod {
             let (namespace, is_dry_run) = (&new.metadata.namespace, request.dry_run == Some(true));
@@ -95,7 +101,7 @@ impl Kube {
                 return Ok(refusal);
             }
         }
-        let Some(mut demand) = self.demand(request, &kind, &new, old.as_ref()).await? else {
+        let Some(mut demand) = self.demand(request, &kind, &new, old.as_ref(), waits_until).await? else {
             return Ok(allow(None, Vec::new()));
         };
         // Until then the ledger may show room that existing objects take.
@@ -126,6 +132,7 @@ impl Kube {
         kind: &Kind,
         new: &'a Object,
         old: Option<&Object>,
+        waits_until: Instant,
     ) -> Result<Option<Demand<'a>>, Error> {
         let (after, before) = (Usage::of(kind, new), old.map(|old| Usage::of(kind, old)).unwrap_or_default());
         // An old problem must not keep a finalizer from being removed.
@@ -153,6 +160,7 @@ impl Kube {
             review_uid: &request.uid,
             object,
             owner: new.controller().or(new.metadata.owner_references.first()),
+            waits_until,
             scope,
             old: old.map(|old| Footprint::new(kind, old, before.amounts)),
             new: Footprint::new(kind, new, after.amounts),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use kube::Resource as _;
 use kube::api::{GetParams, ListParams};
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind, ObjectList, Request};
-use kube::discovery::Scope;
+use kube::discovery::{ApiCapabilities, Scope};
 use serde_json::value::RawValue;
 use tokio::time::{Instant, timeout};
 
@@ -42,13 +42,9 @@ impl Api {
         let mut discovered = BTreeMap::new();
         for kind in kinds.iter().filter(|kind| !Kind::ALWAYS.contains(kind)) {
             let invalid = |problem: &str| Error::Invalid(format!("--count {}: {problem}", kind.name()));
-            let served = match Box::pin(kube::discovery::group(&self.client, kind.group())).await {
-                Err(kube::Error::Discovery(_)) => Vec::new(),
-                group => group?.resources_by_stability(),
-            };
-            let (resource, capabilities) = served
-                .into_iter()
-                .find(|(resource, _)| resource.plural == kind.plural())
+            let (resource, capabilities) = self
+                .served(kind)
+                .await?
                 .ok_or_else(|| invalid("the API server has no such resource; see: kubectl api-resources"))?;
             if capabilities.scope != Scope::Namespaced || !capabilities.supports_operation("watch") {
                 return Err(invalid("only a namespaced resource that can be watched is counted"));
@@ -62,6 +58,14 @@ impl Api {
         }
         self.discovered.get_or_init(|| discovered);
         Ok(())
+    }
+
+    async fn served(&self, kind: &Kind) -> Result<Option<(ApiResource, ApiCapabilities)>, Error> {
+        let served = match Box::pin(kube::discovery::group(&self.client, kind.group())).await {
+            Err(kube::Error::Discovery(_)) => Vec::new(),
+            group => group?.resources_by_stability(),
+        };
+        Ok(served.into_iter().find(|(resource, _)| resource.plural == kind.plural()))
     }
 
     pub(super) fn resource(&self, kind: &Kind) -> ApiResource {
@@ -105,13 +109,15 @@ impl Api {
         mut visit: impl FnMut(&Object),
     ) -> Result<(), Error> {
         let list = if kind.is_metadata_only() { Request::list_metadata } else { Request::list };
-        let request = Request::new(self.path(kind, namespace));
+        let mut request = Request::new(self.path(kind, namespace));
         let mut parameters = ListParams::default().limit(PAGE_SIZE);
         loop {
             let text = match self.read(list(&request, &parameters)).await {
-                // A deleted CustomResourceDefinition takes its objects along.
-                Err(kube::Error::Api(status)) if status.code == 404 && kind.is_metadata_only() => {
-                    return Ok(());
+                Err(kube::Error::Api(status)) if status.code == 404 => {
+                    // A deleted CustomResourceDefinition takes its objects along, and a retired version does not.
+                    let Some((resource, _)) = self.served(kind).await? else { return Ok(()) };
+                    request = Request::new(DynamicObject::url_path(&resource, namespace));
+                    self.read(list(&request, &parameters)).await?
                 }
                 text => text?,
             };

@@ -82,8 +82,8 @@ impl Kube {
         let results = self.batch(grants.iter().map(renew).collect()).await?;
         for (grant, result) in grants.iter().zip(results) {
             match (result.code, result.result) {
-                (0, _) => self.pending.note_renewed(&grant.object.uid),
-                (_, Some(v1::batch_result::Result::Rejection(_))) => self.pending.forget(&grant.object.uid),
+                (0, _) => self.pending.note_renewed(&grant.id),
+                (_, Some(v1::batch_result::Result::Rejection(_))) => self.pending.forget(&grant.id),
                 _ => {}
             }
         }

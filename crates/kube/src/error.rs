@@ -14,7 +14,9 @@ pub enum Error {
     #[error("{0} already exists")]
     AlreadyExists(String),
     /// The objects that fill their owner's window.
-    #[error("{0} were admitted and have not appeared; a ResourceQuota or another webhook may refuse them")]
+    #[error(
+        "{0} were admitted and have not appeared yet; a ResourceQuota or another webhook may refuse them"
+    )]
     Throttled(String),
     /// An object or a setting is at fault.
     #[error("{0}")]

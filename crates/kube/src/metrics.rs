@@ -63,7 +63,7 @@ impl Metrics {
             changes: counters("quorate_kube_changes_total", "Changes to holds.", "action", &actions)?,
             reconciles: counter("quorate_kube_reconciles_total", "Completed full comparisons.")?,
             errors: counter("quorate_kube_errors_total", "Failures of watches and repairs.")?,
-            ready: gauge("quorate_kube_ready", "Whether this replica is ready.")?,
+            ready: gauge("quorate_kube_ready", "Whether this replica has counted what exists, and watches.")?,
             certificate_expiry: gauge(
                 "quorate_certificate_expiry_timestamp_seconds",
                 "When the first of the webhook's certificates expires.",

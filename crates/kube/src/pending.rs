@@ -1,4 +1,4 @@
-//! This replica's admissions of creates, until their holds are committed or expire.
+//! This replica's admissions, until their holds are committed or expire.
 //!
 //! Nobody reports a create that fails after admission, and its controller retries under a new uid. So each owner has
 //! a window of unconfirmed admissions, which widens while its objects do appear.
@@ -19,7 +19,7 @@ const MIN_WINDOW: usize = 2;
 const MAX_WINDOW: usize = 16;
 /// So many stored objects widen their owner's window by one.
 const STORED_PER_SLOT: usize = 4;
-/// The longest wait for a slot. A window that is idle for as long narrows again.
+/// A window that is idle for so long narrows again, and nothing waits for it any more.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// With the namespace, since anyone may write any owner reference.
@@ -28,6 +28,8 @@ type OwnerKey = (Kind, String, String);
 /// The hold of an admission.
 #[derive(Clone)]
 pub(super) struct Grant {
+    /// The uid of a created object. A growth has its hold's key, which no watch confirms: it is only renewed.
+    pub id: String,
     pub object: Reference,
     pub hold_id: u64,
     pub held: Desired,
@@ -46,7 +48,7 @@ pub(super) struct Pending {
 
 #[derive(Default)]
 struct State {
-    /// By the object's uid.
+    /// By id.
     unconfirmed: BTreeMap<String, (Option<OwnerKey>, Grant)>,
     /// Likewise; the watch has shown these.
     stored: BTreeMap<String, Grant>,
@@ -73,8 +75,8 @@ impl State {
         self.windows.entry(owner.clone()).or_insert(new)
     }
 
-    fn remove(&mut self, uid: &str, is_stored: bool) -> Option<Grant> {
-        let (owner, grant) = self.unconfirmed.remove(uid)?;
+    fn remove(&mut self, id: &str, is_stored: bool) -> Option<Grant> {
+        let (owner, grant) = self.unconfirmed.remove(id)?;
         if let Some(window) = owner.map(|owner| self.window(&owner)) {
             window.unconfirmed -= 1;
             window.stored += usize::from(is_stored);
@@ -89,27 +91,30 @@ impl Pending {
         self.state.lock().expect("nothing panics while it holds the admissions")
     }
 
-    /// Waits for room in the window of the object's owner.
-    pub(super) async fn slot(&self, object: &Reference, owner: Option<&Owner>) -> Result<Slot<'_>, Error> {
+    /// Waits for room in the window of the object's owner, while that makes progress and until `latest`.
+    pub(super) async fn slot(
+        &self,
+        object: &Reference,
+        owner: Option<&Owner>,
+        latest: Instant,
+    ) -> Result<Slot<'_>, Error> {
         let Some(owner) = owner else { return Ok(Slot { pending: self, owner: None }) };
-        let (key, start) =
-            ((object.kind.clone(), object.namespace.clone(), owner.uid.clone()), Instant::now());
+        let key = (object.kind.clone(), object.namespace.clone(), owner.uid.clone());
         loop {
             let freed = self.slot_freed.notified();
             let deadline = {
                 let mut state = self.state();
                 let window = state.window(&key);
                 let size = (MIN_WINDOW + window.stored / STORED_PER_SLOT).min(MAX_WINDOW);
-                let deadline = start.min(window.active_at) + PATIENCE;
-                let is_late = deadline <= Instant::now();
-                // A slow ledger is not the owner's fault: the failure mode decides then.
-                if window.unconfirmed + if is_late { 0 } else { window.reserving } < size {
+                let count = window.unconfirmed + window.reserving;
+                if count < size {
                     window.reserving += 1;
                     window.active_at = Instant::now();
                     return Ok(Slot { pending: self, owner: Some(key) });
                 }
-                if is_late {
-                    let (count, kind) = (window.unconfirmed, object.kind.name());
+                let deadline = latest.min(window.active_at + PATIENCE);
+                if deadline <= Instant::now() {
+                    let kind = object.kind.name();
                     return Err(Error::Throttled(format!("{count} {kind} of {} {}", owner.kind, owner.name)));
                 }
                 deadline
@@ -149,21 +154,21 @@ impl Pending {
             .collect()
     }
 
-    pub(super) fn note_renewed(&self, uid: &str) {
-        if let Some((_, grant)) = self.state().unconfirmed.get_mut(uid) {
+    pub(super) fn note_renewed(&self, id: &str) {
+        if let Some((_, grant)) = self.state().unconfirmed.get_mut(id) {
             grant.at = Instant::now();
         }
     }
 
-    pub(super) fn forget(&self, uid: &str) {
-        self.state().remove(uid, false);
+    pub(super) fn forget(&self, id: &str) {
+        self.state().remove(id, false);
         self.slot_freed.notify_waiters();
     }
 
     /// Forgets expired admissions and idle windows.
     pub(super) fn expire(&self) {
         for grant in self.unconfirmed(|grant| grant.at.elapsed() > Duration::from_millis(grant.ttl_ms)) {
-            self.forget(&grant.object.uid);
+            self.forget(&grant.id);
         }
         self.state().windows.retain(|_, window| {
             if window.active_at.elapsed() > PATIENCE {
@@ -178,13 +183,13 @@ impl Slot<'_> {
     /// Keeps the place until the object is stored or its hold expires.
     pub(super) fn fill(self, grant: Grant) {
         let mut state = self.pending.state();
-        state.remove(&grant.object.uid, false);
+        state.remove(&grant.id, false);
         if let Some(owner) = &self.owner {
             let window = state.window(owner);
             window.unconfirmed += 1;
             window.active_at = grant.at;
         }
-        state.unconfirmed.insert(grant.object.uid.clone(), (self.owner.clone(), grant));
+        state.unconfirmed.insert(grant.id.clone(), (self.owner.clone(), grant));
     }
 }
 

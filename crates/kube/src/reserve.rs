@@ -23,6 +23,8 @@ pub(super) struct Demand<'a> {
     pub review_uid: &'a str,
     pub object: Reference,
     pub owner: Option<&'a Owner>,
+    /// The end of a wait for the owner's window.
+    pub waits_until: Instant,
     pub scope: String,
     /// `None` for a create.
     pub old: Option<Footprint>,
@@ -74,7 +76,7 @@ impl Kube {
             return Ok(None);
         }
         let owner = match self.check_watches(&object.kind) {
-            Ok(()) => demand.owner,
+            Ok(()) => demand.owner.filter(|_| demand.old.is_none()),
             // Without a watch no window would ever open.
             Err(_) if self.settings.fails_open => None,
             Err(error) => return Err(error),
@@ -95,13 +97,17 @@ impl Kube {
                 return Ok(Some(Vec::new()));
             }
             request.labels.insert(BASE.to_owned(), base);
-            return self.reserve_lasting(client, request, ttl_ms).await.map(|grant| Some(grant.warnings));
         }
-        let slot = self.pending.slot(object, owner).await?;
+        let id = if demand.old.is_some() { request.key.clone() } else { object.uid.clone() };
+        let slot = match self.pending.slot(object, owner, demand.waits_until).await {
+            Ok(slot) => slot,
+            // An outage of the ledger fills the window too, and the failure mode decides then.
+            Err(throttled) => return check_as_committed(client, request).await.and(Err(throttled)),
+        };
         let v1::ReserveResponse { hold_id, warnings, .. } =
             self.reserve_lasting(client, request, ttl_ms).await?;
         let at = Instant::now();
-        slot.fill(Grant { object: object.clone(), hold_id, held, ttl_ms, admitted_at: at, at });
+        slot.fill(Grant { id, object: object.clone(), hold_id, held, ttl_ms, admitted_at: at, at });
         Ok(Some(warnings))
     }
 

@@ -82,6 +82,8 @@ async fn route(kube: &Kube, tls: &Tls, origin: &Origin, request: Request<Incomin
     match (head.method.as_str(), head.uri.path()) {
         _ if origin.lacks_tls => text(400, "this port speaks HTTPS"),
         ("GET" | "HEAD", "/healthz") => text(200, "ok"),
+        // Without a ready replica, `failurePolicy: Ignore` would admit even what the ledger denies.
+        ("GET" | "HEAD", "/readyz") if kube.settings.fails_open && *kube.ready.borrow() => text(200, "ok"),
         ("GET" | "HEAD", "/readyz") => match kube.check_ready() {
             Ok(()) => text(200, "ok"),
             Err(error) => text(503, &error.to_string()),
