@@ -281,12 +281,14 @@ impl<'a> Search<'a> {
     fn is_independent(&mut self) -> bool {
         let state = self.cx.state;
         let completed = |waiter: &Waiter, victims: &[&Hold]| {
-            let loads = Loads::new(state, View::Current).with(&state.demand(&waiter.lines), 1);
-            victims.iter().fold(loads, |loads, hold| loads.with(&state.demand(&hold.lines), -1))
+            let freed = victims.iter().flat_map(|hold| state.demand(&hold.lines)).collect();
+            state.worst_growth(&state.demand(&waiter.lines), &freed, waiter.is_claimant())
         };
         let own = completed(self.waiter, &self.victims.iter().map(|(_, hold)| *hold).collect::<Vec<_>>());
-        let growing = self.ceilings.iter().filter(|(place, _)| own.change(*place) > 0);
-        let mut rooms: Vec<_> = growing.map(|(place, ceiling)| (*place, ceiling - own.at(*place))).collect();
+        let growing = self.ceilings.iter().filter(|(place, _)| own[place] > 0);
+        let mut rooms: Vec<_> = growing
+            .map(|(place, ceiling)| (*place, ceiling - state.load_at(*place, View::Current) - own[place]))
+            .collect();
         let mut others = state.pool.claimants(state.root_of(self.waiter.home()));
         if !self.steps.is_empty() && others.next().is_some() {
             return false;
@@ -296,8 +298,10 @@ impl<'a> Search<'a> {
             let Some(other) = others.next().filter(|_| !rooms.is_empty()) else { return true };
             let victims: Vec<_> = state.victims_of(other.id).filter_map(|id| state.hold(id)).collect();
             self.examined += 1 + victims.len();
-            let loads = completed(other, &victims);
-            rooms.iter_mut().for_each(|(place, room)| *room -= loads.change(*place).max(0));
+            let growth = completed(other, &victims);
+            rooms
+                .iter_mut()
+                .for_each(|(place, room)| *room -= growth.get(place).map_or(0, |units| 0.max(*units)));
         }
         false
     }

@@ -412,11 +412,13 @@ impl State {
     /// Notes the trees in which an event may let a waiter proceed.
     fn wake(&mut self, event: &Event) {
         let scope = match event.body.plain() {
-            // A new hold can make its scope a borrower, or move the bottleneck of the head.
+            // A new hold can be a victim, make its scope a borrower, or move the bottleneck of the head.
             Body::Reserved(reserved) => reserved
                 .lines
                 .iter()
-                .find(|line| self.is_pooled((line.scope, line.resource)))
+                .find(|line| {
+                    self.is_pooled((line.scope, line.resource)) || self.preemptible(reserved.hold).is_some()
+                })
                 .map(|line| line.scope),
             Body::Accrued { .. } | Body::DenialsCounted { .. } => return,
             Body::Consumed(spend) if spend.hold.is_none() => return,

@@ -339,10 +339,11 @@ fn the_laws_hold_in_random_trees() {
     check_trees(3_000);
 }
 
-/// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines.
+/// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines;
+/// two claims on one unlent guarantee; a first preemptible hold behind a waiter that outranks it.
 #[test]
 fn the_laws_hold_in_rare_trees() {
-    search([9376, 8390, 3056].into_iter());
+    search([9376, 8390, 3056, 29629, 71253, 127_931, 62197].into_iter());
 }
 
 #[test]
