@@ -420,7 +420,13 @@ impl State {
                     self.is_pooled((line.scope, line.resource)) || self.preemptible(reserved.hold).is_some()
                 })
                 .map(|line| line.scope),
-            Body::Accrued { .. } | Body::DenialsCounted { .. } => return,
+            // A lower price shrinks the estimate of a hold.
+            Body::Accrued { .. }
+                if event.touched.iter().all(|touched| touched.used_change >= -touched.held_change) =>
+            {
+                return;
+            }
+            Body::DenialsCounted { .. } => return,
             Body::Consumed(spend) if spend.hold.is_none() => return,
             Body::PriceSet { .. }
             | Body::PriceListed(_)
