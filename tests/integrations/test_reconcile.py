@@ -116,7 +116,8 @@ def test_holds_that_an_inventory_cannot_judge_are_counted_and_stay(acme: Nodes) 
     before = holds(acme)
     acme.run("reserve", "acme/ml:api_calls=5", "acme/ml:vcpus=1", "--commit", "--key", "vm-leaked")
     skipped = reconcile(acme, inventory(acme), "--key-prefix", "vm-", *ANYWAY)["skipped"]
-    assert skipped == {"newer": 0, "expiring": 1, "partly_outside": 1, "budgets": 1, "unkeyed": 1, "other_prefix": 1}
+    counted = {name: count for name, count in skipped.items() if count}
+    assert counted == {"expiring": 1, "partly_outside": 1, "budgets": 1, "unkeyed": 1, "other_prefix": 1}
     assert holds(acme) == before
     acme.run("consume", "acme:api_calls=92", code=3)
 
