@@ -54,6 +54,12 @@ def marks(job: Job) -> Object:
     return {"labels": {"quorate.io/job-uid": uid}, "annotations": {"quorate.io/job-name": job.name}}
 
 
+def record(namespace: Namespace) -> Object:
+    (name,) = records(namespace)
+    lease = namespace.server.call("GET", f"{LEASES}/{name}").json()
+    return json.loads(lease["metadata"]["annotations"]["quorate.io/record"])
+
+
 def uids(job: Job) -> set[str]:
     return {pod["metadata"]["uid"] for pod in job.pods()}
 
@@ -191,8 +197,7 @@ def test_replicas_hand_out_each_slot_once(pool: Pool, vision: Namespace, speech:
     with prepare_kube(live_kube.server, pool.nodes) as second, ThreadPoolExecutor(12) as threads:
         second.start(*pool.flags)
         assert Counter(threads.map(review, [live_kube, second] * 6)) == {201: 4, 403: 8}
-        lease = vision.server.call("GET", f"{LEASES}/{records(vision)[0]}").json()
-        deadlines = json.loads(lease["metadata"]["annotations"]["quorate.io/record"])["members"].values()
+        deadlines = record(vision)["members"].values()
         job.delete()
         pool.uses(0)
     (release,) = events(pool.nodes, "--kind", "released")
@@ -241,6 +246,33 @@ def test_a_job_queues_again_with_the_real_size_of_its_pods(pool: Pool, vision: N
     job.runs(2)
     settles(node, "pool", vcpus=6, **{GPUS: 2})
     assert (len(pool.holds()), pool.forced()) == (1, [])
+
+
+@pytest.mark.full
+def test_a_new_quota_stops_the_next_pod_of_an_admitted_job(pool: Pool, vision: Namespace, node: Nodes) -> None:
+    template = {"spec": pod_spec(1)}
+    template["spec"]["containers"][0]["resources"]["requests"] = {"cpu": "3"}
+    job = Job(vision, gang(2, 1, {"completions": 9, "template": template}))
+    job.runs(2)
+    node.run("quota", "set", "pool", "vcpus", "4")
+
+    def is_overdrawn() -> bool:
+        job.patch(metadata={"annotations": {"resync": str(uuid.uuid4())}})
+        return record(vision)["is_overdrawn"]
+
+    becomes(is_overdrawn, True)
+    settles(node, "pool", vcpus=6)
+    job.server.kubelet.finish(job.pods()[0])
+    job.shows("Blocked: .*vcpus.*requested 6")
+    becomes(pool.holds, [])
+
+
+@pytest.mark.full
+def test_a_wrong_setup_fails_at_the_start(live_kube: Kube, node: Nodes) -> None:
+    for namespace, message in [("absent", "there is no such namespace"), ("default", "jobs-rbac.yaml")]:
+        result = node.run(*live_kube.arguments(), f"--queue-jobs={namespace}", code=None)
+        assert result.returncode != 0
+        assert message in result.stderr
 
 
 @pytest.mark.full

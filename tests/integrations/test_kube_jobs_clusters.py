@@ -6,12 +6,13 @@ import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import pytest
 from control_plane import ControlPlane, start_control_plane
 from kube_setup import Kube, Namespace, prepare_kube
 from kubelet import path_of
-from nodes import Nodes
+from nodes import start_nodes
 from queued_jobs import LIMIT, Job, Pool, becomes, gang, records
 
 pytestmark = pytest.mark.full
@@ -24,8 +25,11 @@ def second_plane(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ControlPl
 
 
 @pytest.fixture
-def pool(cluster: Nodes) -> Pool:
-    return Pool(cluster)
+def pool(tmp_path: Path) -> Iterator[Pool]:
+    # Two control planes on a small machine starve the default heartbeats.
+    config = "[raft]\nheartbeat_ms = 700\nelection_timeout_min_ms = 1400\nelection_timeout_max_ms = 2100"
+    with start_nodes(tmp_path / "cluster", 3, config) as nodes:
+        yield Pool(nodes)
 
 
 @pytest.fixture

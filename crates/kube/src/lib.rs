@@ -184,6 +184,7 @@ impl Kube {
         self.api.discover(&self.kinds).await?;
         self.refresh_catalog().await?;
         self.refresh_version().await?;
+        Box::pin(jobs::check_setup(self)).await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
         // Shows a missing permission at once.
         self.revision().await?;

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use super::Gang;
 use super::job::{Job, STATUS, SUSPENDED};
 use super::member::{self, JOB_NAME, JOB_UID};
-use crate::object::Object;
+use crate::object::{Kind, Object};
+use crate::raw::Raw;
 use crate::{Error, Kube};
 
 pub(super) const JOBS: Type = Type { group: "batch", kind: "Job" };
@@ -47,8 +48,30 @@ pub(super) enum State {
     Stopping,
 }
 
-fn parse<T: DeserializeOwned>(object: &DynamicObject) -> Result<T, Error> {
-    let parsed = serde_json::to_vec(object).and_then(|json| serde_json::from_slice(&json));
+/// Fails at the start, rather than suspend Jobs that nothing could resume.
+pub(crate) async fn check_setup(kube: &Kube) -> Result<(), Error> {
+    let Some(jobs) = &kube.jobs else { return Ok(()) };
+    let invalid = |problem: &str| Err(Error::Invalid(format!("--queue-jobs {}: {problem}", jobs.namespace)));
+    if !kube.has_version_14() {
+        return invalid("it needs cluster version 14");
+    }
+    if kube.api.get(&Kind::Namespace, "", &jobs.namespace).await?.is_none() {
+        return invalid("there is no such namespace");
+    }
+    for of in [LEASES, JOBS] {
+        match of.api(kube, &jobs.namespace).list(&ListParams::default().limit(1)).await {
+            Ok(_) => {}
+            Err(kube::Error::Api(status)) if status.is_forbidden() => {
+                return invalid(&format!("it needs the permissions of jobs-rbac.yaml: {}", status.message));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+fn parse<T: DeserializeOwned>(object: &Raw<false>) -> Result<T, Error> {
+    let parsed = serde_json::from_str(object.json.get());
     parsed.map_err(|error| Error::Api(format!("an object cannot be read: {error}")))
 }
 
@@ -70,22 +93,34 @@ pub(super) fn took_effect<T>(written: kube::Result<T>) -> Result<bool, Error> {
 }
 
 impl Gang<'_> {
-    fn api(&self, of: &Type) -> Api<DynamicObject> {
-        of.api(self.kube, &self.id.namespace)
+    /// Unparsed, so that no field that a tenant writes can make an object unreadable.
+    fn api(&self, of: &Type) -> Api<Raw<false>> {
+        Api::namespaced_with(self.kube.api.client(), &self.id.namespace, &of.resource())
     }
 
     pub(super) async fn job(&self) -> Result<Option<Box<Job>>, Error> {
         let job = found(self.api(&JOBS).get(&self.id.name).await)?;
-        job.as_ref().filter(|job| job.metadata.uid.as_ref() == Some(&self.id.uid)).map(parse).transpose()
+        Ok(job.as_ref().map(parse::<Box<Job>>).transpose()?.filter(|job| job.metadata.uid == self.id.uid))
     }
 
-    /// Finished ones too.
+    /// The pods that have not finished.
     pub(super) async fn pods(&self) -> Result<Vec<Object>, Error> {
-        let selector = ListParams::default().labels(&format!("{JOB_UID}={}", self.id.uid));
-        let listed = self.api(&PODS).list(&selector).await?;
-        let mut pods = listed.iter().map(parse).collect::<Result<Vec<Object>, _>>()?;
-        pods.retain(|pod| member::gang_of(&self.id.namespace, pod).as_ref() == Some(self.id));
-        Ok(pods)
+        let mut options = ListParams::default()
+            .labels(&format!("{JOB_UID}={}", self.id.uid))
+            .fields("status.phase!=Succeeded,status.phase!=Failed")
+            .limit(250);
+        let mut pods = Vec::new();
+        loop {
+            let page = self.api(&PODS).list(&options).await?;
+            for pod in &page.items {
+                pods.push(parse::<Object>(pod)?);
+            }
+            options.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+            if options.continue_token.is_none() {
+                pods.retain(|pod| member::gang_of(&self.id.namespace, pod).as_ref() == Some(self.id));
+                return Ok(pods);
+            }
+        }
     }
 
     /// Deletes rather than evicts: a tenant's disruption budget could refuse an eviction for ever.
@@ -159,7 +194,7 @@ impl Gang<'_> {
             "lastTimestamp": now,
             "count": 1,
         }));
-        self.api(&EVENTS).create(&PostParams::default(), &event).await?;
+        EVENTS.api(self.kube, &id.namespace).create(&PostParams::default(), &event).await?;
         Ok(())
     }
 }

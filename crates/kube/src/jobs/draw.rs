@@ -68,19 +68,21 @@ impl Gang<'_> {
             record.members.remove(&pod.metadata.uid);
             if record.members.len() >= grant.slots {
                 // A replacement can come before the controller has seen its predecessor end.
-                record.refresh_members(&self.pods().await?);
+                record.refresh_members(&self.pods().await?, &self.jobs.ended);
             }
             if record.members.len() >= grant.slots {
                 return Ok(Some(format!("uses all {} slots of its grant", grant.slots)));
             }
             let excess = Box::pin(self.excess(&grant, &size)).await?.into_keys().next();
             let denial = excess.map(|resource| format!("was granted less {resource} than this pod needs"));
+            let denial =
+                denial.or_else(|| record.is_overdrawn.then(|| "takes more than its grant".to_owned()));
             if denial.is_none() {
                 let deadline_ms = SystemClock.now_ms().saturating_add(self.kube.settings.admission_ttl_ms);
                 record.members.insert(pod.metadata.uid.clone(), deadline_ms);
             } else if pod.controller().is_some_and(|owner| owner.uid == self.id.uid) {
                 record.real_size = covering(&grant.size, &size);
-                record.revoke("its pods need more than its template says");
+                record.revoke("its pods need more than it was granted");
             } else {
                 return Ok(denial);
             }

@@ -98,6 +98,10 @@ impl Gang<'_> {
         format!("{}#{}", self.key(), record.attempt_id())
     }
 
+    pub(super) fn is_forced(&self, hold: &v1::Hold) -> bool {
+        hold.key.starts_with(&format!("{}#r", self.key()))
+    }
+
     pub(super) async fn holds(&self) -> Result<v1::ListHoldsResponse, Error> {
         let mut listed = list(self.kube, &self.id.job()).await?;
         listed.holds.retain(|hold| self.kube.owner(hold).as_ref() == Some(self.id));

@@ -7,13 +7,14 @@
 //! | file | subject |
 //! |---|---|
 //! | `job`, `member` | the fields, labels and annotations of a Job; those of its pods |
-//! | `record` | a gang's grant and slots |
+//! | `record`, `ended` | a gang's grant and slots; pods whose slots are free |
 //! | `api`, `ledger` | calls to the API server; calls to the ledger |
 //! | `mutate`, `draw` | admission of Jobs; admission of their pods |
 //! | `watch`, `sync` | when a gang is examined; its next step |
 
 mod api;
 mod draw;
+mod ended;
 mod job;
 mod ledger;
 mod member;
@@ -26,7 +27,9 @@ use prometheus::{IntCounterVec, Opts, Registry};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+pub(super) use self::api::check_setup;
 pub(super) use self::draw::admit_pod;
+use self::ended::EndedPods;
 pub(super) use self::job::booking;
 pub(super) use self::member::is_member;
 pub(super) use self::mutate::mutate;
@@ -39,6 +42,7 @@ pub(super) struct Jobs {
     /// The namespace of the records.
     namespace: String,
     queue: WorkQueue,
+    ended: EndedPods,
     /// Striped by gang, so that one replica's admissions do not conflict with each other.
     draws: [Mutex<()>; 32],
     actions: IntCounterVec,
@@ -52,7 +56,13 @@ impl Jobs {
         for action in ["queue", "resume", "suspend", "shrink", "release", "force"] {
             actions.with_label_values(&[action]).reset();
         }
-        Self { namespace, queue: WorkQueue::new(), draws: Default::default(), actions }
+        Self {
+            namespace,
+            queue: WorkQueue::new(),
+            ended: EndedPods::default(),
+            draws: Default::default(),
+            actions,
+        }
     }
 }
 

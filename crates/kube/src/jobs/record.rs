@@ -8,6 +8,7 @@ use quorate_base::clock::{Clock as _, SystemClock};
 use serde::{Deserialize, Serialize};
 
 use super::api::{self, LEASES};
+use super::ended::EndedPods;
 use super::job::MAX_SLOTS;
 use super::member::{JOB_NAME, JOB_UID};
 use super::{Gang, gang_id};
@@ -25,6 +26,8 @@ pub(super) struct Record {
     pub attempt: u64,
     pub grant: Option<Grant>,
     revoked_at_ms: u64,
+    /// Whether the pods need a forced hold beside the grant, as after a new quota. No more may start then.
+    pub is_overdrawn: bool,
     /// The size of the real pods if it exceeds that of the template, else empty.
     #[serde(with = "decimals")]
     pub real_size: Amounts,
@@ -68,14 +71,13 @@ impl Record {
     }
 
     /// Updates the members from pods that were listed after the record was read. Returns whether they changed.
-    pub(super) fn refresh_members(&mut self, pods: &[Object]) -> bool {
+    pub(super) fn refresh_members(&mut self, pods: &[Object], ended: &EndedPods) -> bool {
         let (before, now_ms) = (self.members.clone(), SystemClock.now_ms());
-        self.members.retain(|_, deadline_ms| *deadline_ms > now_ms);
+        self.members.retain(|uid, deadline_ms| *deadline_ms > now_ms && !ended.contains(uid));
         for pod in pods {
             self.members.remove(&pod.metadata.uid);
         }
-        let live = pods.iter().filter(|pod| !pod.has_finished());
-        let live = live.take(MAX_SLOTS.saturating_sub(self.members.len()));
+        let live = pods.iter().take(MAX_SLOTS.saturating_sub(self.members.len()));
         self.members.extend(live.map(|pod| (pod.metadata.uid.clone(), 0)));
         self.members != before
     }

@@ -44,17 +44,6 @@ impl Snapshot {
         self.job.as_deref().filter(|job| job.wants_room())
     }
 
-    fn live_pods(&self) -> impl Iterator<Item = &Object> {
-        self.pods.iter().filter(|pod| !pod.has_finished())
-    }
-
-    /// Of the finished pods only members count: the others may be of an earlier attempt.
-    fn has_scheduled_pod(&self) -> bool {
-        let is_member = |uid| self.record.as_ref().is_some_and(|record| record.members.contains_key(uid));
-        let mut scheduled = self.pods.iter().filter(|pod| !pod.spec.node_name.is_empty());
-        scheduled.any(|pod| !pod.has_finished() || is_member(&pod.metadata.uid))
-    }
-
     /// Until the Job is suspended, a deleted pod counts against `backoffLimit`. But its owner can obstruct that patch.
     fn must_delete_pods(&self) -> bool {
         self.listed.holds.iter().any(|hold| hold.overdue)
@@ -82,20 +71,29 @@ impl Snapshot {
 impl Gang<'_> {
     pub(super) async fn step(&self) -> Result<Next, Error> {
         let Some(now) = Box::pin(self.snapshot()).await? else { return Ok(AGAIN) };
-        if now.has_scheduled_pod() {
+        // No failure may hold up the rest: a tenant's Job can refuse patches, and a locked quota refuses force.
+        let mut outcome = Box::pin(self.bill(&now)).await;
+        outcome = outcome.and(Box::pin(self.settle_other_holds(&now)).await);
+        let next = Box::pin(self.advance(&now)).await;
+        if now.must_delete_pods() {
+            for pod in &now.pods {
+                outcome = outcome.and(Box::pin(self.kill(pod)).await);
+            }
+        }
+        outcome.and(next)
+    }
+
+    /// Starts the cost once a pod has had a node.
+    async fn bill(&self, now: &Snapshot) -> Result<(), Error> {
+        let has_run = |record: &Record| record.members.keys().any(|uid| self.jobs.ended.was_scheduled(uid));
+        if now.pods.iter().any(|pod| !pod.spec.node_name.is_empty())
+            || now.record.as_ref().is_some_and(has_run)
+        {
             for hold in now.listed.holds.iter().filter(|hold| hold.defer_cost && !is_waiting(hold)) {
                 self.start_cost(hold.hold_id).await?;
             }
         }
-        // No failure may hold up the rest: a tenant's Job can refuse patches, and a locked quota refuses force.
-        let settled = Box::pin(self.settle_other_holds(&now)).await;
-        let next = Box::pin(self.advance(&now)).await;
-        if now.must_delete_pods() {
-            for pod in now.live_pods() {
-                Box::pin(self.kill(pod)).await?;
-            }
-        }
-        settled.and(next)
+        Ok(())
     }
 
     async fn snapshot(&self) -> Result<Option<Snapshot>, Error> {
@@ -122,7 +120,7 @@ impl Gang<'_> {
     /// Normally that is nothing, so this releases the holds of ended attempts.
     async fn settle_other_holds(&self, now: &Snapshot) -> Result<(), Error> {
         let mut uncovered = Amounts::new();
-        for pod in now.live_pods() {
+        for pod in &now.pods {
             for (resource, amount) in member::share(self.kube, &Usage::of(&Kind::Pod, pod).amounts, 1)? {
                 *uncovered.entry(resource).or_default() += amount;
             }
@@ -174,7 +172,7 @@ impl Gang<'_> {
                 if let Some(job) = now.job.as_ref().filter(|job| !job.has_ended()) {
                     self.clear_state(job).await?;
                 }
-                return Ok(now.live_pods().next().map(|_| RESYNC));
+                return Ok(now.pods.first().map(|_| RESYNC));
             }
         };
         Ok(AGAIN)
@@ -198,7 +196,7 @@ impl Gang<'_> {
                 ));
             }
             None if !demand.amounts.is_empty() => {
-                if now.live_pods().next().is_some() {
+                if !now.pods.is_empty() {
                     self.set_state(job, State::Stopping, "it has pods but no grant").await?;
                     return Ok(Some(RESYNC));
                 }
@@ -218,7 +216,7 @@ impl Gang<'_> {
                     slots: job.slots(),
                     revoked: None,
                 });
-                record.refresh_members(&now.pods);
+                record.refresh_members(&now.pods, &self.jobs.ended);
                 self.store(&record).await?;
             }
         }
@@ -240,7 +238,10 @@ impl Gang<'_> {
     }
 
     async fn follow_grant(&self, now: &Snapshot, mut record: Record, grant: &Grant) -> Result<Next, Error> {
-        let has_changed = record.refresh_members(&now.pods);
+        let is_overdrawn = record.is_overdrawn || now.listed.holds.iter().any(|hold| self.is_forced(hold));
+        let has_changed =
+            record.refresh_members(&now.pods, &self.jobs.ended) || record.is_overdrawn != is_overdrawn;
+        record.is_overdrawn = is_overdrawn;
         if let Some(reason) = &grant.revoked {
             if let Some(job) = now.active_job()
                 && let Err(error) = self.set_state(job, State::Stopping, reason).await
@@ -297,6 +298,7 @@ impl Gang<'_> {
         let mut record = record.clone();
         record.attempt += 1;
         record.grant = None;
+        record.is_overdrawn = false;
         self.store(&record).await
     }
 }

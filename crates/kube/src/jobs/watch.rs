@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::api::{JOBS, LEASES, PODS};
+use super::ended::EndedPods;
 use super::job::{Job, QUEUE};
 use super::member::{self, JOB_UID};
 use super::sync::RECHECK;
@@ -53,13 +54,13 @@ impl WorkQueue {
 pub(crate) async fn run(kube: Arc<Kube>) {
     // Until then the ledger may show room that existing objects take.
     kube.until_ready().await;
-    let Jobs { namespace, queue, .. } = jobs(&kube);
+    let Jobs { namespace, queue, ended, .. } = jobs(&kube);
     let wake = |id: Option<Reference>| id.into_iter().for_each(|id| queue.wake(id));
     tokio::join!(
         Box::pin(work(&kube)),
         Box::pin(poll_ledger(&kube)),
         Box::pin(watch(&kube, JOBS.resource(), None, QUEUE, |event| wake(on_job(event)))),
-        Box::pin(watch(&kube, PODS.resource(), None, JOB_UID, |event| wake(on_pod(event)))),
+        Box::pin(watch(&kube, PODS.resource(), None, JOB_UID, |event| wake(on_pod(event, ended)))),
         Box::pin(watch(&kube, LEASES.resource(), Some(namespace), JOB_UID, |event| wake(on_record(event)))),
     );
 }
@@ -128,14 +129,15 @@ fn on_job(event: Event<Job>) -> Option<Reference> {
     }
 }
 
-fn on_pod(event: Event<Object>) -> Option<Reference> {
-    match event {
-        Event::InitApply(pod) if pod.has_finished() => None,
-        Event::InitApply(pod) | Event::Apply(pod) | Event::Delete(pod) => {
-            member::gang_of(&pod.metadata.namespace, &pod)
+fn on_pod(event: Event<Object>, ended: &EndedPods) -> Option<Reference> {
+    let (Event::InitApply(pod) | Event::Apply(pod) | Event::Delete(pod)) = &event else { return None };
+    if pod.has_finished() || matches!(event, Event::Delete(_)) {
+        ended.insert(pod);
+        if matches!(event, Event::InitApply(_)) {
+            return None;
         }
-        Event::Init | Event::InitDone => None,
     }
+    member::gang_of(&pod.metadata.namespace, pod)
 }
 
 /// Ignores updates, or a rejected reservation would trigger its own retry.
