@@ -35,13 +35,21 @@ def test_limits_that_are_not_counted_are_named(node: Nodes) -> None:
             "nothing will count count/jobs, count/nodes, requests.gpu, count/secrets@BestEffort: "
             "no object has usage under such a name"
         ),
-        'Kubernetes ignores amd.com/gpu: write "requests." before an extended resource',
-        "quorate kube counts secrets, count/jobs.batch only with --count jobs.batch,secrets",
+        'Kubernetes ignores amd.com/gpu without "requests.", but quorate kube enforces it',
+        (
+            "quorate kube counts secrets, count/jobs.batch only with --count jobs.batch,secrets "
+            "(for the names see: kubectl api-resources)"
+        ),
         'skipped pods: the quota scope "Spot" is unknown',
         'skipped cpu: no class can be named "a+b"',
         "skipped cpu: its quota scopes are too long for a resource's name",
         "nothing will count services: in the ledger it is not a capacity",
     ]
+
+
+def test_a_bare_gpu_limit_does_not_displace_the_built_in_resource(node: Nodes) -> None:
+    apply(node, {"hard": {"nvidia.com/gpu": 2}})
+    assert [quota["resource"] for quota in node.json("quota", "list", "acme/shop")["quotas"]] == ["concurrent_gpus"]
 
 
 def test_equal_selectors_limit_one_resource_and_malformed_ones_are_refused(node: Nodes) -> None:

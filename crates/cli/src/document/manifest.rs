@@ -61,6 +61,8 @@ pub(super) struct HardLimit {
     pub(super) namespace: Option<String>,
     /// `cpu` is `requests.cpu`, and so on. The quota's scopes follow.
     name: String,
+    /// `requests.NAME`, if the name is a bare extended resource.
+    as_request: Option<String>,
     /// In bytes, CPUs or objects.
     pub(super) amount: Decimal,
 }
@@ -172,7 +174,9 @@ impl Manifests {
             if self.limits.len() == limits::PLAN_ITEMS {
                 return Err(limits::too_many_items(key.at));
             }
-            self.limits.push(HardLimit { at: key.at, namespace: namespace.map(str::to_owned), name, amount });
+            let as_request = is_extended_resource(&name).then(|| format!("requests.{name}"));
+            let namespace = namespace.map(str::to_owned);
+            self.limits.push(HardLimit { at: key.at, namespace, name, as_request, amount });
         }
         Ok(())
     }
@@ -199,7 +203,7 @@ fn uncounted(limits: &[HardLimit]) -> Vec<Problem> {
                 kinds.insert(kind);
                 optional.push(limit);
             }
-            None if is_extended_resource(&limit.name) => bare.push(limit),
+            None if limit.as_request.is_some() => bare.push(limit),
             None => never.push(limit),
         }
     }
@@ -207,10 +211,13 @@ fn uncounted(limits: &[HardLimit]) -> Vec<Problem> {
         let names: Vec<_> = limits.iter().map(|limit| format!("{:.MAX_NAME_BYTES$}", limit.name)).collect();
         limits.first().map(|first| first.at.problem(format!("{before} {}{after}", names.join(", "))))
     };
-    let flag = format!(" only with --count {}", Vec::from_iter(kinds).join(","));
+    let flag = format!(
+        " only with --count {} (for the names see: kubectl api-resources)",
+        Vec::from_iter(kinds).join(",")
+    );
     let notes = [
         note(&never, "nothing will count", ": no object has usage under such a name"),
-        note(&bare, "Kubernetes ignores", ": write \"requests.\" before an extended resource"),
+        note(&bare, "Kubernetes ignores", " without \"requests.\", but quorate kube enforces it"),
         note(&optional, "quorate kube counts", &flag),
     ];
     notes.into_iter().flatten().collect()
@@ -273,7 +280,9 @@ fn amount(name: &str, node: &Node, notes: &mut Vec<Problem>) -> Result<Decimal, 
 impl HardLimit {
     /// Its resource: one of the ledger by its own name, else the built-in one, else a new one by its own name.
     pub(super) fn resource(&self, is_known: impl Fn(&str) -> bool) -> &str {
-        kubernetes::resources(&self.name).find(|name| is_known(name)).unwrap_or(&self.name)
+        // A new `nvidia.com/gpu` would outrank `concurrent_gpus`, and so switch off its quotas in every scope.
+        let counted = self.as_request.as_ref().unwrap_or(&self.name);
+        kubernetes::resources(counted).find(|name| is_known(name)).unwrap_or(&self.name)
     }
 
     /// The resource to register where the ledger has none for it.
