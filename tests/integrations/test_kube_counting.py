@@ -269,3 +269,15 @@ def test_many_quota_scopes_of_other_namespaces_refuse_no_pod(kube: Kube, node: N
     kube.enforce()
     kube.namespace("other").create(pod("1"))
     settles(node, "other", vcpus=1)
+
+
+def test_a_hold_shrinks_while_the_tenant_is_at_its_hold_limit(kube: Kube, node: Nodes) -> None:
+    set_quotas(node, "acme", vcpus=9)
+    node.run("cluster", "settings", "--hold-limit", "1")
+    node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
+    node.run("auth", "role", "put", "kube", "check,reserve,settle,force,view")
+    kube.enforce("--token", node.json("auth", "key", "create", "kube", "--role", "kube", "--scope", "acme")["token"])
+    path = kube.namespace().create(pod("3"))
+    settles(node, vcpus=3)
+    kube.server.call("PATCH", f"{path}/resize", {"spec": pod("1")["spec"]})
+    settles(node, vcpus=1)

@@ -248,6 +248,9 @@ def test_a_resize_agrees_in_every_state(both: Both, is_sidecar: bool) -> None:
     # The verdict on 9 CPUs says nothing about 5.
     both.limit("vcpus", 4)
     assert "no room for 4 vcpus" in refusal(resize(5))
+    # Older kubelets report no generation.
+    both.patch(f"{path}/status", status={"conditions": [condition | {"observedGeneration": None}]})
+    assert "no room for 4 vcpus" in refusal(resize(5))
 
 
 @pytest.mark.full

@@ -198,16 +198,19 @@ async fn ungoverned(client: &Client, mut lines: Vec<v1::Line>) -> Result<Vec<Str
     let mut absent = Vec::new();
     loop {
         let request = v1::ReserveRequest { lines: lines.clone(), commit: true, ..Default::default() };
-        let Err(error) = Box::pin(client.check(request)).await else { return Ok(absent) };
-        let ClientError::Rejected { rejection: Some(rejection), .. } = &error else {
-            return Err(error.into());
+        let Err(error) = Box::pin(client.check(request)).await.map_err(Error::from) else {
+            return Ok(absent);
+        };
+        let Error::Ledger(ClientError::Rejected { rejection: Some(rejection), .. }) = &error else {
+            return Err(error);
         };
         match &rejection.reason {
             Some(Reason::UnknownQuotas(unknown)) if !unknown.quotas.is_empty() => {
                 absent.extend(unknown.quotas.iter().map(|quota| quota.resource.clone()));
             }
             Some(Reason::Denied(_) | Reason::Locked(_)) => return Ok(absent),
-            _ => return Err(error.into()),
+            _ if error.precondition() == "TOO_MANY_HOLDS" => return Ok(absent),
+            _ => return Err(error),
         }
         if rejection.omitted == 0 {
             return Ok(absent);

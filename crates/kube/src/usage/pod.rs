@@ -66,7 +66,7 @@ impl Usage {
     }
 }
 
-/// A verdict on an earlier generation is ignored, or the resize after an infeasible one would be admitted unchecked.
+/// A verdict on an earlier generation is ignored: the resize since then may be feasible.
 fn is_resize_infeasible(pod: &Object) -> bool {
     pod.status.conditions.iter().any(|condition| {
         condition.kind == "PodResizePending"
