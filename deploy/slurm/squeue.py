@@ -9,13 +9,16 @@ from dataclasses import dataclass
 from decimal import Decimal
 from itertools import islice
 
+from allocation import NODE_FORMAT, SIZE_FIELDS, NodeType, reported_size, upper_bound
+
 # A held job has this much added to its begin time, as in job_submit.lua.
 CENTURY = 36525 * 24 * 3600
 SHAPE = ["Account", "Partition", "tres-alloc", "tres-per-job", "tres-per-node", "tres-per-task"]
 FIELDS = [
     *SHAPE,
-    *["JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency", "NumTasks", "OverSubscribe"],
-    *["MaxNodes", "Requeue", "BatchFlag", "admin_comment"],
+    *SIZE_FIELDS,
+    *["JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency"],
+    *["Requeue", "BatchFlag", "admin_comment"],
 ]
 # Slurm calls a job that is requeued and held by these names.
 PENDING = {"PENDING", "REQUEUED", "REQUEUE_HOLD", "SPECIAL_EXIT", "RESV_DEL_HOLD"}
@@ -91,44 +94,15 @@ class Job:
             run(*(["scontrol", "requeue"] if can_requeue else ["scancel"]), self.id.split("+")[0])
 
 
+def read_config() -> dict[str, str]:
+    return dict(re.findall(r"(?m)^(\w+) += (.*)$", run("scontrol", "show", "config")))
+
+
 def cluster_name() -> str:
-    config = dict(re.findall(r"(?m)^(\w+) += (.*)$", run("scontrol", "show", "config")))
+    config = read_config()
     if os.geteuid() != 0 and not config["SlurmUser"].endswith(f"({os.geteuid()})"):
         raise SlurmError(f"run as root or as {config['SlurmUser']}: other users cannot see and change every job")
-    return str(config["ClusterName"])
-
-
-def count_gpus(gres: str) -> int:
-    """Sums a list such as gres:gpu:2,gres/gpu:a100=1 or gpu:a100:4(S:0-1)."""
-    total = 0
-    for entry in re.sub(r"\(.*?\)|gres[:/]", "", gres).split(","):
-        parts = re.split("[:=]", entry)
-        if parts[0] == "gpu":
-            total += int(parts[-1]) if parts[-1].isdigit() else 1
-    return total
-
-
-def amounts_of(fields: dict[str, str], node_types: list[list[str]]) -> dict[str, Decimal]:
-    """The allocation of a job that has started, and the request of any other."""
-    tres = dict(re.findall(r"([^,=]+)=([^,]+)", fields["tres-alloc"]))
-    nodes, cpus, memory = int(tres.get("node", 1)), int(tres.get("cpu", 1)), tres.get("mem", "0M")
-    memory_bytes = int(Decimal(memory[:-1]) * 1024 ** " KMGTP".index(memory[-1]))
-    # GPUs are among the TRES only if AccountingStorageTRES names them.
-    gpus = int(tres.get("gres/gpu", 0)) or max(
-        count_gpus(fields["tres-per-job"]),
-        count_gpus(fields["tres-per-node"]) * nodes,
-        count_gpus(fields["tres-per-task"]) * int(fields["NumTasks"] or 1),
-    )
-    if fields["State"] in PENDING and (most := int(fields["MaxNodes"] or 0)) > nodes:
-        # The request is for the low end of a range of nodes, and Slurm allocates as many as it can.
-        nodes, cpus, gpus, memory_bytes = (-(-amount * most // nodes) for amount in (nodes, cpus, gpus, memory_bytes))
-    if fields["State"] in PENDING and fields["OverSubscribe"] == "NO":
-        # An exclusive job gets whole nodes, whatever it asks for.
-        for partition, node_cpus, gres in node_types:
-            if partition in fields["Partition"].split(","):
-                cpus, gpus = max(cpus, nodes * int(node_cpus)), max(gpus, nodes * count_gpus(gres))
-    counts = {"instances": nodes, "vcpus": cpus, "concurrent_gpus": gpus}
-    return {name: Decimal(count) for name, count in counts.items()} | {"memory_gb": Decimal(memory_bytes) / 10**9}
+    return config["ClusterName"]
 
 
 def task_ids(ranges: str) -> Iterator[int]:
@@ -139,7 +113,9 @@ def task_ids(ranges: str) -> Iterator[int]:
 
 def list_jobs(array_depth: int | None) -> list[Job]:
     """Unfinished jobs, oldest first. Of the tasks that still share their array's record, the first `array_depth`."""
-    node_types = [line.split() for line in run("sinfo", "--all", "-he", "--format=%R %c %G").splitlines()]
+    select_parameters = read_config().get("SelectTypeParameters", "")
+    sinfo = run("sinfo", "--all", "-he", f"--format={NODE_FORMAT}")
+    node_types = [NodeType(line, select_parameters) for line in sinfo.splitlines()]
     # Users choose some of the fields, so they must not be able to guess the separator.
     separator = f"@{os.urandom(8).hex()}@"
     layout = ",".join(f"{name}:0{separator}" for name in FIELDS)
@@ -156,6 +132,6 @@ def list_jobs(array_depth: int | None) -> list[Job]:
                 [f"{array[1]}_{task}" for task in islice(task_ids(array[2]), array_depth)],
                 int(array[3] or 0),
             )
-        amounts = amounts_of(fields, node_types)
-        jobs += [Job(job_id, fields, amounts, throttle) for job_id in ids]
+        size = upper_bound(fields, node_types) if fields["State"] in PENDING else reported_size(fields)
+        jobs += [Job(job_id, fields, size.amounts(), throttle) for job_id in ids]
     return sorted(jobs, key=lambda job: [int(number) for number in re.findall(r"\d+", job.id)])

@@ -83,8 +83,8 @@ class Controller:
 
 
 class Slurm:
-    def __init__(self, home: Path, node: Nodes, stack: ExitStack) -> None:
-        self.home, self.node, self.stack = home, node, stack
+    def __init__(self, home: Path, node: Nodes, stack: ExitStack, base: str) -> None:
+        self.home, self.node, self.stack, self.base = home, node, stack, base
         # A copy, since the user who submits jobs may not be able to read the tools.
         home.chmod(0o755)
         shutil.copytree(PACKAGES, home, symlinks=True, dirs_exist_ok=True)
@@ -113,7 +113,7 @@ class Slurm:
     def start(self, config: str | None = None) -> None:
         """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
         config = blocks("docs/slurm.md", "slurm.conf")[0] if config is None else config
-        (self.home / "slurm.conf").write_text(CONFIG.format(home=self.home, plugins=self.plugins) + config)
+        (self.home / "slurm.conf").write_text(self.base.format(home=self.home, plugins=self.plugins) + config)
         self.slurmctld = self.daemon("slurmctld", "slurmctld", "-D")
         eventually(self.admin, "squeue")
 
@@ -167,8 +167,8 @@ def private_network() -> Iterator[None]:
 
 
 @contextmanager
-def start_slurm(directory: Path) -> Iterator[Slurm]:
+def start_slurm(directory: Path, base: str = CONFIG) -> Iterator[Slurm]:
     if not PACKAGES.exists():
         pytest.skip("Slurm is unpacked on Debian 12 only")
     with private_network(), start_nodes(directory) as node, TemporaryDirectory() as home, ExitStack() as stack:
-        yield Slurm(Path(home), node, stack)
+        yield Slurm(Path(home), node, stack, base)

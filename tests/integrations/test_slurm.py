@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from guide import run_guide
 from harness import ROOT, eventually
-from slurm import Slurm, start_slurm
+from slurm import CONFIG, Slurm, start_slurm
 
 pytestmark = pytest.mark.full
 
@@ -148,6 +148,51 @@ def test_a_range_of_nodes_asks_for_its_top_and_shrinks_at_the_start(slurm: Slurm
     slurm.controller.run()
     has_holds(slurm, {"1": "4"})
     slurm.settles({"1": "2"})
+
+
+# By the flags of a job: the CPUs and MiB of its grant.
+BOUNDS = {
+    "CR_Core_Memory": {
+        "-n3": (4, 400),
+        "-c3 --mem=2G": (4, 2048),
+        "-c2 --mem=0": (2, 8000),
+        "--exclusive": (8, 800),
+        "--mincpus=5": (6, 600),
+        "--gpus=1 --cpus-per-gpu=4": (4, 400),
+        "-n3 --hint=nomultithread --mem=500": (6, 500),
+        "-n2 -c3 --ntasks-per-core=1": (8, 800),
+        "-pwide -n16 --mem=500": (16, 1000),
+        "-pwide -N1-2 -n8": (10, 1000),
+        "-pwide -N1-2 --ntasks-per-node=2 -c2": (8, 800),
+    },
+    "CR_Socket_Memory": {"-c1": (4, 400)},
+    "CR_CPU_Memory": {"-n3 --hint=nomultithread": (3, 300)},
+}
+
+
+@pytest.mark.parametrize("consumable", BOUNDS)
+def test_a_grant_covers_all_that_slurm_allocates(tmp_path: Path, consumable: str) -> None:
+    layout = "Sockets=2 CoresPerSocket=2 ThreadsPerCore=2"
+    # These nodes have no slurmd, so their jobs never start. Slurm accepts them only before localhost.
+    wide = f"NodeName=n[1-8] NodeAddr=127.0.0.[11-18] Port=7001 {layout} RealMemory=8000 State=DOWN"
+    config = CONFIG.replace("CR_CPU_Memory", consumable).replace("CPUs=8", layout).replace("=ALL", "=localhost")
+    with start_slurm(tmp_path / "node", f"{wide}{config}PartitionName=wide Nodes=n[1-8]\n") as slurm:
+        controller = slurm.controller
+        controller.count_everything()
+        for scope in "acme", "acme/ml":
+            slurm.node.run("quota", "set", scope, "vcpus", "100")
+
+        def held(job: str) -> tuple[int, Decimal]:
+            assert "by force" not in controller.run()
+            return int(controller.holds()[job]), Decimal(controller.holds("memory_gb")[job]) * 10**9 / 2**20
+
+        for flags, bound in BOUNDS[consumable].items():
+            job = slurm.submit(flags)
+            assert held(job) == bound, flags
+            if "-pwide" not in flags:
+                slurm.shows(job, "State", "RUNNING")
+                assert held(job) == bound, flags
+            slurm.user(f"scancel {job}")
 
 
 def test_a_malformed_account_stops_only_its_own_job(slurm: Slurm) -> None:

@@ -24,7 +24,7 @@ class Stubs:
         config = f"ClusterName = hpc\nSlurmUser = slurm({os.geteuid()})"
         for name, script in {
             "squeue": f"#!{sys.executable} -S{SQUEUE}",
-            "sinfo": "#!/bin/sh",
+            "sinfo": "#!/bin/sh\necho batch 2 1 2 8000 gpu:2\necho empty 0 0 0 0 '(null)'",
             "scontrol": f'#!/bin/sh\necho "$@" >>"$0.log"\necho "{config}"',
         }.items():
             (directory / name).write_text(script)
@@ -55,6 +55,11 @@ def test_only_granted_jobs_are_released_and_a_job_that_is_gone_leaks_nothing(stu
     assert stubs.controller.holds() == {"2_0": "3", "2_1": "waiting"}
     stubs.released(job("2_1", 3))
     assert stubs.controller.holds() == {"2_1": "3"}
+
+
+def test_a_job_reserves_its_minimum_of_cpus_and_its_tasks_only_once(stubs: Stubs) -> None:
+    stubs.released(job("1", 1, MinCpus="2", Account="web"), job("2", 4, NumTasks="4", MaxNodes="2"))
+    assert stubs.controller.holds() == {"1": "2", "2": "4"}
 
 
 @pytest.mark.full
