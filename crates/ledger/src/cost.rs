@@ -1,7 +1,9 @@
 //! How much work a command is, before it is decided: so that a few which are about much do not keep all others
 //! waiting. An estimate; nothing that is decided depends on it.
 
+use super::Revision;
 use super::command::{ApplyTemplate, Command, Plan, PlannedScope, TransferQuota};
+use super::decide::conditional::MAX_NEWER_KEYS;
 use super::name::{Name, Path};
 use super::scope::Scope;
 use super::state::State;
@@ -33,6 +35,8 @@ pub(super) enum Cost<'a> {
     /// A plan, and everything below its scopes.
     Prune(&'a Plan),
     Each(&'a [Command]),
+    /// The keys of the holds that are newer than a revision.
+    KeysSince(Revision),
     /// Every scope and every hold.
     Ledger,
 }
@@ -47,7 +51,7 @@ impl Command {
     #[doc(hidden)]
     pub fn may_take_long(&self) -> bool {
         match self.cost() {
-            Cost::Small | Cost::Limits(..) | Cost::Transfer(_) => false,
+            Cost::Small | Cost::Limits(..) | Cost::Transfer(_) | Cost::KeysSince(_) => false,
             Cost::Subtree(_)
             | Cost::Template(_)
             | Cost::Plan(_)
@@ -82,6 +86,10 @@ impl State {
                 plan.size() + sum(plan.scopes.iter(), most, each)
             }
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
+            Cost::KeysSince(revision) => {
+                let newer = usize::try_from(self.revision().saturating_sub(revision)).unwrap_or(usize::MAX);
+                1 + newer.min(MAX_NEWER_KEYS) / LOOKED_AT
+            }
             Cost::Ledger => scan,
         };
         let prices = match command {

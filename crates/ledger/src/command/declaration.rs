@@ -354,7 +354,7 @@ commands! {
         since: 14,
         subject: conditional.command.subject(),
         permit: |may| may.conditional(conditional),
-        cost: conditional.command.cost(),
+        cost: if conditional.key.is_some() { Cost::KeysSince(conditional.revision) } else { conditional.command.cost() },
         grows: conditional.command.grows(),
         decide: decide::conditional::decide,
     }

@@ -7,7 +7,7 @@ use crate::command::{Conditional, Subject};
 use crate::{HoldId, Malformed, Revision, ScopeId};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
-const MAX_NEWER_KEYS: usize = 8_192;
+pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
 
 pub(crate) fn decide(cx: Context<'_>, conditional: &Conditional) -> Decided {
     let (state, &Conditional { ref command, revision, ref holds, ref key }) = (cx.state, conditional);

@@ -148,10 +148,11 @@ pub(super) fn check_step(
                 .iter()
                 .all(|flow| u64::try_from(flow.units).is_ok())
     };
+    // A deferred cost is in no billing, and its start must be countable.
+    let is_deferred = step.flags(cx.state).defer_cost;
     if cx.state.width() == Width::Narrow
         || billing.is_none_or(is_cheap)
-// A deferred cost is in no billing, and its start must be countable.
-&& !step.flags(cx.state).defer_cost
+            && !is_deferred
             && step
                 .after
                 .iter()

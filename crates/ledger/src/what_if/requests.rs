@@ -152,6 +152,7 @@ impl Replay {
 
     fn names_what_exists(&self, command: &Command) -> bool {
         match (command, command.subject()) {
+            (Command::Conditional(conditional), _) => self.names_what_exists(&conditional.command),
             (Command::ReserveBooked(booked), _) => self.actual.booking(booked.booking).is_ok(),
             (_, Subject::Booking(id)) => self.actual.booking(id).is_ok(),
             (_, Subject::Hold(id)) => self.actual.hold(id).is_some(),

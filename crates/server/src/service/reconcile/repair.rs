@@ -7,6 +7,7 @@ use std::sync::Arc;
 use quorate_codec::batch::Prepared;
 use quorate_codec::command::{Message, condition_mut};
 use quorate_codec::idempotency;
+use quorate_ledger::access::Permission;
 use quorate_ledger::command::{Conditional, Release};
 use quorate_ledger::key::KEY_REUSED;
 use quorate_ledger::{Command, HoldId, Malformed, Rejection, Revision, State};
@@ -200,6 +201,9 @@ fn plan(
         let key = step_key(hold_id, since, verb);
         Message::Resize(v1::ResizeRequest { hold_id, lines: lines(amounts), key, ..Default::default() })
     };
+    // An item that moved then stays counted. A caller that cannot force every limit needs the released room first.
+    let mut trees = drift.entry.wanted.0.iter().map(|((scope, _), _)| scope.tree());
+    let reserves_first = trees.all(|tree| caller.session.rights.at(tree).has(Permission::Force));
     let mut proposals = VecDeque::new();
     for step in drift.entry.steps() {
         let (message, after_denial) = match step {
@@ -217,12 +221,8 @@ fn plan(
             }
             Step::Reserve(amounts) => (reserve(state, caller, drift, &amounts)?, None),
         };
-        // An item that moved stays counted throughout. A tenant cannot force the limits above it, and needs the room first.
-        let position = if matches!(message, Message::Reserve(_)) && caller.sight.confined().is_none() {
-            0
-        } else {
-            proposals.len()
-        };
+        let position =
+            if matches!(message, Message::Reserve(_)) && reserves_first { 0 } else { proposals.len() };
         proposals.insert(position, Proposal { message, after_denial });
     }
     Ok(proposals)
