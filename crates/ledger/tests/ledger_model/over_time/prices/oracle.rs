@@ -160,6 +160,14 @@ impl Oracle {
                 held += if place.1 == COST { cost } else { *hours };
             }
             let mut accrued = hold.accrued.clone();
+            let mut coming = self.now..hold.expires.unwrap_or(self.now + 1);
+            if !coming.any(|at| {
+                (if hold.expires.is_some() { &then } else { self })
+                    .hourly(hold, at)
+                    .contains_key(&(GPU_HOURS, COST))
+            }) {
+                accrued.remove(&(GPU_HOURS, COST));
+            }
             for (charge, hourly) in (self.now..hold.expires.unwrap_or(0)).flat_map(|at| then.hourly(hold, at))
             {
                 *accrued.entry(charge).or_default() += hourly;
@@ -211,11 +219,16 @@ impl Oracle {
         let Some(hold) = self.holds.get(&id) else { return };
         let ahead = (self.now..hold.expires.unwrap_or(self.now + 1)).flat_map(|at| self.hourly(hold, at));
         let goes_on = BTreeMap::from_iter(ahead);
+        // Held GPU hours share a billing line with accrued ones, and keep its remainder while nothing accrues.
+        let held_hours = hold.lines.get(GPU_HOURS).filter(|_| !hold.committed);
+        let keeps_line = held_hours
+            .is_some_and(|hours| self.tariff.cost((GPU_HOURS, COST), hold.scope, *hours, self.now) > 0);
         let hold = self.holds.get_mut(&id).unwrap();
         let (scope, accrued) = (hold.scope, hold.accrued.clone());
         (hold.since, hold.prices) = (self.now, self.tariff.0.len());
         hold.accrued.values_mut().for_each(|sum| *sum %= TICKS_AN_HOUR);
-        hold.accrued.retain(|charge, _| goes_on.contains_key(charge));
+        hold.accrued
+            .retain(|charge, _| goes_on.contains_key(charge) || keeps_line && *charge == (GPU_HOURS, COST));
         for (charge, sum) in accrued {
             self.charge((scope, charge.1), sum / TICKS_AN_HOUR);
         }
@@ -338,7 +351,9 @@ impl Oracle {
     }
 
     fn commit(&mut self, id: u64, lines: Lines) {
+        let hourly = self.hourly(&self.holds[&id], self.now);
         let hold = self.holds.get_mut(&id).unwrap();
+        hold.accrued.retain(|charge, _| hourly.contains_key(charge));
         (hold.committed, hold.expires) = (true, None);
         if !lines.is_empty() {
             hold.accrued.retain(|charge, _| {
