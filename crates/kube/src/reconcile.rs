@@ -129,7 +129,7 @@ impl Kube {
                     // Released meanwhile, which makes its key newer than the inventory.
                     Err(error) if error.is_lost_race() => {}
                     found => {
-                        namespaces.extend(found?.hold.and_then(|mut hold| hold.labels.remove("namespace")))
+                        namespaces.extend(found?.hold.and_then(|mut hold| hold.labels.remove("namespace")));
                     }
                 }
             }
@@ -148,7 +148,7 @@ impl Kube {
                 };
                 match (kind, namespace.as_deref()) {
                     (Kind::Namespace, Some(name)) => {
-                        self.api.get(kind, "", name).await?.iter().for_each(&mut add)
+                        self.api.get(kind, "", name).await?.iter().for_each(&mut add);
                     }
                     (_, namespace) => self.api.list(kind, namespace, add).await?,
                 }
