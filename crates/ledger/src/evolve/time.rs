@@ -198,13 +198,23 @@ impl State {
         let is_told = matches!(event.body, Body::BudgetExhausted { .. });
         for touched in &event.touched {
             let (scope, budget) = (touched.scope, touched.resource);
+            // An accrual through a boundary belongs to the period that ends; the estimate that it frees, to the next.
+            let frees = || {
+                self.is_exact()
+                    && matches!(event.body.plain(), Body::Accrued { .. })
+                    && touched.used_change < -touched.held_change
+            };
+            let dry = self.scope(scope).quota(budget).map(Quota::meter).filter(|meter| meter.exhausted);
+            let period = dry.and_then(|meter| meter.period);
+            let boundary = period
+                .map(|period| period.start)
+                .filter(|start| frees() && *start == metering.at.saturating_add(1));
+            let at = boundary.unwrap_or(metering.at);
             // What is settled late, for an earlier period, says nothing of the one that ran dry.
-            let was_dry = self.scope(scope).quota(budget).map(Quota::meter).is_some_and(|meter| {
-                meter.exhausted && meter.period.is_none_or(|period| metering.at >= period.start)
-            });
+            let was_dry = dry.is_some() && period.is_none_or(|period| at >= period.start);
             let has_room = || {
-                self.room_for_accrual(scope, budget, metering.at)
-                    .is_none_or(|room| room > self.accruing(scope, budget, metering.at.saturating_add(1)))
+                self.room_for_accrual(scope, budget, at)
+                    .is_none_or(|room| room > self.accruing(scope, budget, at.saturating_add(1)))
             };
             if is_told || was_dry && has_room() {
                 self.change_account(scope, budget, |account| {
