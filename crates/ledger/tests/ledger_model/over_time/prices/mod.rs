@@ -107,6 +107,8 @@ fn pass(run: &mut Run, oracle: &mut Oracle, ticks: u64, tally: &mut Tally, conte
         _ => None,
     }));
     let has_expiries = events.iter().any(|event| matches!(event.body.plain(), Body::Expired { .. }));
+    let dry = oracle.quotas.iter().filter(|(place, quota)| oracle.figures(**place).taken() >= quota.limit);
+    let (began, dry) = (oracle.now, BTreeSet::from_iter(dry.map(|(place, _)| *place)));
     for _ in 0..ticks {
         for quota in oracle.quotas.keys().filter(|quota| oracle.runs_dry(**quota)) {
             // A hold counts until its expiry is recorded, which is last in an entry: then only the period is right.
@@ -114,7 +116,8 @@ fn pass(run: &mut Run, oracle: &mut Oracle, ticks: u64, tally: &mut Tally, conte
             let start = oracle.now / length * length;
             let mut told =
                 if has_expiries { start..=start + length } else { oracle.now + 1..=oracle.now + 1 };
-            let is_told = told.any(|tick| exhausted.contains(&(*quota, tick)));
+            let stayed_dry = has_expiries && start <= began && dry.contains(quota);
+            let is_told = stayed_dry || told.any(|tick| exhausted.contains(&(*quota, tick)));
             assert!(is_told, "{quota:?} runs dry in silence, {context}: {exhausted:?}\n{oracle:?}");
             tally.count("ran dry");
         }
