@@ -209,7 +209,7 @@ fn furnished(run: &mut Run) -> Oracle {
 #[test]
 fn cost_is_decided_and_charged_as_a_clock_that_ticks_would() {
     let mut tally = Tally::default();
-    for seed in 0..250 {
+    for seed in 0..400 {
         let mut run = Run::new(seed);
         let mut oracle = furnished(&mut run);
         for step in 0..250 {
