@@ -415,3 +415,21 @@ def test_without_the_queue_pods_count_one_by_one(pool: Pool, vision: Namespace, 
     running.finish()
     waiting.runs(1)
     pool.uses(4)
+
+
+@pytest.mark.full
+def test_a_job_outlasts_a_rename_and_a_mistyped_scope(pool: Pool, vision: Namespace, node: Nodes) -> None:
+    job = Job(vision, gang(3, 1))
+    job.runs(3)
+    first = record(vision)["grant"]["hold_id"]
+    node.run("scope", "move", "pool/vision", "pool/sight")
+    for scope, left in [("pool/sight", 2), ("pool/typo", 1)]:
+        vision.map_to(scope)
+        # The step that shrinks the hold has read the new mapping.
+        vision.server.kubelet.finish(job.pods()[0])
+        pool.uses(left)
+        grant = record(vision)["grant"]
+        assert (grant["hold_id"], grant["scope"], grant["revoked"]) == (first, "pool/sight", None)
+    vision.map_to("pool/speech")
+    job.patch(metadata={"annotations": {"resync": "now"}})
+    settles(node, "pool/speech", **{GPUS: 1})

@@ -208,6 +208,9 @@ pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -
                     let reasons = describe::reasons(rejection).join("; ").replace("  ", " ");
                     format!("{}: {reasons} ({EXCEEDED})", describe::denial_headline(denied))
                 }
+                Some(Reason::UnknownScopes(_)) => {
+                    format!("{}; check quorate.io/scope of the namespace", describe::sentence(rejection))
+                }
                 Some(Reason::Malformed(malformed)) if malformed.field.ends_with(".scope") => {
                     format!("the quorate.io/scope of the namespace {}", malformed.problem)
                 }

@@ -102,6 +102,13 @@ impl Gang<'_> {
         hold.key.starts_with(&format!("{}#r", self.key()))
     }
 
+    pub(super) async fn has_scope(&self, path: &str) -> Result<bool, Error> {
+        match Box::pin(self.kube.client.get_scope(path)).await.map_err(Error::from) {
+            Err(error) if error.is_transient() => Err(error),
+            found => Ok(found.is_ok()),
+        }
+    }
+
     pub(super) async fn holds(&self) -> Result<v1::ListHoldsResponse, Error> {
         let mut listed = list(self.kube, &self.id.job()).await?;
         listed.holds.retain(|hold| self.kube.owner(hold).as_ref() == Some(self.id));

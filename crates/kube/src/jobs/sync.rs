@@ -51,6 +51,12 @@ impl Snapshot {
                 || self.record.as_ref().is_some_and(|record| record.has_been_revoked_for(SUSPENSION_MS)))
     }
 
+    /// A hold follows the moves of its scope, and the record does not.
+    fn granted_scope(&self, grant: &Grant) -> Option<String> {
+        let line = self.hold.as_ref().and_then(|hold| hold.lines.first());
+        line.map(|line| &line.scope).or(grant.scope.as_ref()).cloned()
+    }
+
     fn reason_to_revoke(&self, grant: &Grant) -> Option<&'static str> {
         let Some(job) = self.active_job() else { return Some("its owner suspended it") };
         let is_held = self.hold.as_ref().is_some_and(|hold| !is_waiting(hold));
@@ -60,7 +66,7 @@ impl Snapshot {
             Some("it wants more pods than it was granted")
         } else if grant.hold_id.is_some() && grant.slots > 0 && !is_held {
             Some("its hold was released")
-        } else if self.scope.is_some() && self.scope != grant.scope {
+        } else if self.scope.is_some() && self.scope != self.granted_scope(grant) {
             Some("its namespace has another scope")
         } else {
             None
@@ -113,7 +119,16 @@ impl Gang<'_> {
                 None => hold.key == self.attempt_key(record),
             })
         });
-        Ok(Some(Snapshot { hold: hold.cloned(), record, listed, job, pods, scope }))
+        let mut now = Snapshot { hold: hold.cloned(), record, listed, job, pods, scope };
+        let granted = now.record.as_ref().and_then(Record::open_grant).map(|grant| now.granted_scope(grant));
+        // A mistyped or outdated mapping must not stop a Job, which could not queue there.
+        if let (Some(mapped), Some(granted)) = (&now.scope, granted)
+            && granted != now.scope
+            && !self.has_scope(mapped).await?
+        {
+            now.scope = granted;
+        }
+        Ok(Some(now))
     }
 
     /// Makes the holds outside the current attempt equal the usage of the pods that its hold does not cover.
@@ -265,8 +280,8 @@ impl Gang<'_> {
             return self.adopt(job).await.map(|_| AGAIN);
         }
         let slots = job.slots().max(record.members.len()).min(grant.slots);
-        record.grant = Some(Grant { slots, ..grant.clone() });
-        if (has_changed || slots < grant.slots) && !self.store(&record).await? {
+        record.grant = Some(Grant { slots, scope: now.granted_scope(grant), ..grant.clone() });
+        if (has_changed || record.grant.as_ref() != Some(grant)) && !self.store(&record).await? {
             return Ok(AGAIN);
         }
         if let Some(hold) = &now.hold {
