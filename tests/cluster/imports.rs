@@ -65,7 +65,7 @@ async fn a_folder_of_any_kubernetes_objects_is_imported() {
     let notes = apply(&shell, &format!("{} --under eu", folder.display())).await;
     assert_says(
         &notes,
-        &["StorageClass and 4 more", "rounded up to 2899102925 B", "not count secrets", "subfolder"],
+        &["StorageClass and 4 more", "rounded up to 2899102925 B", "--count secrets", "subfolder"],
     );
     apply(&shell, &format!("{} --under eu -R", folder.display())).await;
     for (resource, limit) in

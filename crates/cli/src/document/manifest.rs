@@ -226,6 +226,8 @@ fn uncounted(limits: &[HardLimit]) -> Vec<Problem> {
 /// Whether a name is like `nvidia.com/gpu`.
 fn is_extended_resource(name: &str) -> bool {
     !name.contains('@')
+        && !name.starts_with("requests.")
+        && !name.starts_with("limits.")
         && name.split_once('/').is_some_and(|(domain, _)| domain.contains('.') && !domain.ends_with("k8s.io"))
 }
 
