@@ -47,7 +47,7 @@ kinds! { d;
     UpdateScope, 2 => command::UpdateScope::new(d.path(), Some(d.labels()), d.schema(), d.child_policy()).ok()?;
     MoveScope, 8 => command::MoveScope::new(d.path(), d.path(), d.chance(50)).ok()?;
     DeleteScope, 1 => command::DeleteScope { path: d.path(), recursive: d.chance(10) };
-    DeleteIdleScope, 2 => {
+    DeleteIdleScope, 12 => {
         let mut scopes = d.state.trees().flat_map(|root| d.state.subtree(root.id));
         scopes.find(|scope| d.state.is_idle(&scope.path, d.now))?.path.clone()
     };
