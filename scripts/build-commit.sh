@@ -2,16 +2,23 @@
 # Builds the program of another commit with this checkout's release profile, and prints its path. The result is
 # cached by commit and profile.
 #
-#   scripts/build-commit.sh COMMIT
+#   scripts/build-commit.sh [--dev] COMMIT
+#
+#   --dev   with the tests' profile instead: several times faster to build, and not for measurements
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
-(($# == 1)) || die "usage: scripts/build-commit.sh COMMIT"
+name=release folder=release tables=release
+if [[ ${1:-} == --dev ]]; then
+    name=dev folder=debug tables='dev[a-z.-]*'
+    shift
+fi
+(($# == 1)) || die "usage: scripts/build-commit.sh [--dev] COMMIT"
 commit=$(git rev-parse --verify --quiet "$1^{commit}") ||
     die "there is no commit $1 here; a shallow clone needs: git fetch --unshallow"
-profile=$(sed -n '/^\[profile\.release\]/,/^$/p' Cargo.toml)
+profile=$(sed -n "/^\[profile\.$tables\]/,/^$/p" Cargo.toml)
 cache=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}
 made_with=$({ echo "$profile ${RUSTFLAGS:-}" && rustc -V; } | cksum | cut -d ' ' -f 1)
 program=$cache/commits/$commit-$made_with/quorate
@@ -29,9 +36,10 @@ if [[ ! -x $program ]]; then
     sed -i "0,/^version = /s/^\(version = \"[^\"]*\)\"/\1+${commit:0:7}\"/" Cargo.toml
     cargo update --workspace --quiet
     echo "Building ${commit:0:7}." >&2
-    CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target cargo build --release --locked --quiet --bin quorate >&2
+    CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target \
+        cargo build --profile "$name" --locked --quiet --bin quorate >&2
     mkdir -p "${program%/*}"
-    cp target/release/quorate "$program.new"
+    cp "target/$folder/quorate" "$program.new"
     mv "$program.new" "$program"
 fi
 echo "$program"

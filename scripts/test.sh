@@ -88,7 +88,7 @@ suites() {
 
 rolling_upgrade() { # COMMIT
     local released
-    released=$(scripts/build-commit.sh "$1")
+    released=$(scripts/build-commit.sh --dev "$1")
     QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
 }
 
@@ -115,9 +115,17 @@ model_and_simulation() {
     nice -n 19 scripts/sim.sh --seeds 4 --twice 2
 }
 
+# Not at nice 19: beside a build, a seed would miss its deadline.
+long_runs() {
+    nice -n 10 scripts/test-install.sh
+    QUORATE_EXTREME_SEED=$seed QUORATE_EXTREME_COMMANDS=10000000 \
+        nice -n 10 cargo test --locked --workspace --test ledger_model -- extremes::
+    # With those of the suites: 200 seeds, 20 of them twice.
+    nice -n 10 scripts/sim.sh --first "$seed" --seeds 192 --twice 18
+}
+
 step "set-up" prepare
-# Its two release builds use one core each, for a long time, so it runs beside the other steps.
-if [[ -n $full ]]; then start_background scripts/test-install.sh; fi
+if [[ -n $full ]]; then start_background long_runs; fi
 step "shell scripts" lint_scripts
 step "python" lint_python
 step "dashboard: lints and build" scripts/web.sh check
@@ -138,15 +146,11 @@ if [[ -z $full ]]; then
 else
     step "dependencies: cargo-deny" scripts/deny.sh
     step "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
-    # With those of the suites: 200 seeds, 20 of them twice.
-    step "simulation: 192 more seeds" scripts/sim.sh --first "$seed" --seeds 192 --twice 18
-    step "extreme values: ten million commands" \
-        env QUORATE_EXTREME_SEED="$seed" QUORATE_EXTREME_COMMANDS=10000000 \
-        cargo test --locked --workspace --test ledger_model -- extremes::
-    step "planted bugs" scripts/planted.sh --quick
     # Only that they work: speed is measured by scripts/bench.sh.
     step "benches" cargo test --workspace --bench ledger --bench events --bench steps
     for commit in "${RELEASED[@]}"; do step "rolling upgrade from $commit" rolling_upgrade "$commit"; done
-    step "installation" await_background
+    step "installation, ten million extreme commands, and 192 more seeds" await_background
+    # Last, because its build takes the program's place for a while.
+    step "planted bugs" scripts/planted.sh --quick
 fi
 running=""
