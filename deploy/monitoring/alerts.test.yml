@@ -406,7 +406,7 @@ tests:
           - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
             exp_annotations:
               summary: "acme has taken 95% of its vcpus."
-              runbook: docs/rules.md#limits
+              runbook: docs/quotas.md#limits
 
   - name: a quota denies on two nodes in turn, and another denied once
     interval: 1m
@@ -425,7 +425,7 @@ tests:
           - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
             exp_annotations:
               summary: "The vcpus quota of acme keeps denying requests."
-              runbook: docs/rules.md#reading-a-denial
+              runbook: docs/quotas.md#reading-a-denial
 
   - name: a channel is stuck, and another only on a node that lags
     interval: 1m

@@ -225,7 +225,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.entity_id }} has taken {{ $value }}% of its {{ $labels.resource_type }}."
-          runbook: docs/rules.md#limits
+          runbook: docs/quotas.md#limits
 
       - alert: QuotaDenying
         expr: sum by (cluster, entity_id, resource_type, level) (rate(quota_violations_total[5m])) > 0
@@ -234,7 +234,7 @@ groups:
           severity: info
         annotations:
           summary: "The {{ $labels.resource_type }} quota of {{ $labels.entity_id }} keeps denying requests."
-          runbook: docs/rules.md#reading-a-denial
+          runbook: docs/quotas.md#reading-a-denial
 
       - alert: QuotaPreemptionOverdue
         expr: max by (cluster) (quorate_overdue_holds) > 0
