@@ -1,0 +1,96 @@
+"""The tutorial and the guides that need only one node: their commands run, and print what the pages show."""
+
+import re
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+from guide import blocks, run_script
+from harness import ROOT, eventually
+from nodes import Nodes
+
+BLOCK = r"^```[^\n]*\n((?:(?!```).*\n)*)```\n"
+STEP = re.compile(rf"(?m)^<!-- tested -->\n{BLOCK}(?:\s*<!-- output -->\n{BLOCK})?")
+END_OF_STEP = "-- end of step --"
+TIMES = r"\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=retry-after: )\d+|(?<=;t=)\d+"
+DAY_SECONDS = 86_400
+
+
+def seconds_to_midnight() -> float:
+    return -time.time() % DAY_SECONDS
+
+
+@pytest.fixture(autouse=True)
+def _within_one_day() -> None:
+    """The pages' budgets reset at midnight UTC."""
+    if (left := seconds_to_midnight()) < 120:
+        time.sleep(left + 1)
+
+
+def pattern(line: str) -> str:
+    """A line of shown output, in which "…" is any text, and times and the width of columns may differ."""
+    text = re.sub(TIMES, "…", " ".join(line.split()))
+    return ".*".join(map(re.escape, text.split("…")))
+
+
+def follow(page: str, node: Nodes, cwd: Path) -> str:
+    """Runs the page in one shell. The lines of each output block must come, in order, from the commands above it."""
+    steps = STEP.findall((ROOT / page).read_text())
+    assert [commands for commands, _ in steps] == blocks(page)
+    assert [shown for _, shown in steps if shown] == blocks(page, "output")
+    script = "".join(f"{commands}echo; echo '{END_OF_STEP}'\n" for commands, _ in steps)
+    output = run_script(script.replace("127.0.0.1:7301", node.http[1]), node.env | {"USER": "ada"}, cwd)
+    for (_, shown), printed in zip(steps, output.split(END_OF_STEP)[:-1], strict=True):
+        lines = (" ".join(line.split()) for line in printed.splitlines())
+        for promised in shown.splitlines():
+            assert any(re.fullmatch(pattern(promised), line) for line in lines), f"{page}: {promised}\n{printed}"
+    return output
+
+
+def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Nodes, tmp_path: Path) -> None:
+    output = follow("docs/tutorial.md", node, tmp_path)
+    (expiry,) = re.findall(r"until (\S+)", output)
+    assert f"short by 8; fits at {expiry}," in output
+    assert node.json("quota", "get", "acme/web", "api_calls")["quota"]["counters"]["used"] == "3000"
+
+
+def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(node: Nodes, tmp_path: Path) -> None:
+    follow("docs/saas-tiers.md", node, tmp_path)
+    assert "alert_resolved" in node.run("events", "list", "--kind", "alert_resolved", "--output", "json").stdout
+
+    def limits() -> dict[str, str]:
+        quotas = node.json("quota", "list", "customers/initech")["quotas"]
+        return {quota["resource"]: quota["policy"]["limit"]["amount"] for quota in quotas}
+
+    def follows_the_plan() -> None:
+        assert limits() == {"seats": "5", "api_calls": "1000"}
+
+    node.run("apply", "-f", "-", stdin=(tmp_path / "tiers.yaml").read_text().replace("limit: 3}", "limit: 5}"))
+    eventually(follows_the_plan)
+    node.run("quota", "set", "customers/initech", "seats", "4")
+    node.run("scope", "update", "customers/initech", "--label", "tier=pro")
+    assert limits() == {"seats": "4", "api_calls": "100000"}
+
+
+def test_an_api_is_limited_by_the_minute_and_by_the_day(node: Nodes, tmp_path: Path) -> None:
+    longest = seconds_to_midnight()
+    output = follow("docs/rate-limits.md", node, tmp_path)
+    for_a_token, for_the_budget = map(int, re.findall(r"retry-after: (\d+)", output))
+    assert 0 < for_a_token <= 60
+    assert seconds_to_midnight() - 1 <= for_the_budget <= longest + 1
+    assert re.search(r"(?m)^ *20 429$", output), output
+    assert output.count("denied Consume") == 3, output
+
+
+def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_path: Path) -> None:
+    manifests = Path(shutil.copy(ROOT / "examples/kubernetes/quotas.yaml", tmp_path))
+    output = follow("docs/from-resourcequota.md", node, tmp_path)
+    assert "only with --count deployments.apps" in output
+    assert output.count("applied: 8 changes") == 2, output
+    node.run("diff", "-f", tmp_path / "plan.yaml")
+
+    node.run("quota", "set", "clusters/eu/web", "vcpus", "--patch", "--enforcement", "shadow")
+    node.run("apply", "-f", "-", "--under", "clusters/eu", stdin=manifests.read_text().replace("7500m", "9"))
+    policy = node.json("quota", "get", "clusters/eu/web", "vcpus")["quota"]["policy"]
+    assert (policy["limit"]["amount"], policy["enforcement"]) == ("9", "ENFORCEMENT_SHADOW")
