@@ -61,8 +61,16 @@ fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)], further: &Demand) ->
     ceilings.iter().any(|(place, _)| projected.at(*place) < claimed.at(*place))
 }
 
-fn is_outside(state: &State, place: Place, anchors: &[Place]) -> bool {
-    anchors.iter().all(|anchor| anchor.1 != place.1 || !state.is_within(place.0, anchor.0))
+/// A shared line, and the deepest scope that entitles it.
+type Anchor = (Place, ScopeId);
+
+/// Whether the holds at a place yield to a shortage at `full`. Only the lines below `full` count: the anchor of a line
+/// above must not shelter a hold that blocks an inner one.
+fn is_reclaimable(state: &State, place: Place, full: Place, anchors: &[Anchor]) -> bool {
+    let is_below = |place: Place| place.1 == full.1 && state.is_within(place.0, full.0);
+    let mut anchors = anchors.iter().filter(|(line, _)| is_below(*line));
+    is_below(place)
+        && anchors.all(|&(_, anchor)| state.is_within(anchor, full.0) && !state.is_within(place.0, anchor))
 }
 
 /// Whether the victims of others will make the room of a claimant.
@@ -145,8 +153,8 @@ impl<'a> Search<'a> {
                     self.side(place).all(|above| self.loads.at(above) > state.sharing_at(above).guaranteed())
                 }
             };
-            if !is_eligible || !short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
-            {
+            let shelters = if is_own { &[] } else { anchors.as_deref().unwrap_or_default() };
+            if !is_eligible || !short.iter().any(|full| is_reclaimable(state, place, *full, shelters)) {
                 deferred.extend((is_own && is_eligible).then_some(candidate));
                 continue;
             }
@@ -177,14 +185,14 @@ impl<'a> Search<'a> {
     }
 
     /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
-    fn is_rest_borrowed(&self, anchors: &[Place], short: &[Place]) -> bool {
+    fn is_rest_borrowed(&self, anchors: &[Anchor], short: &[Place]) -> bool {
         let state = self.cx.state;
         self.steps.is_empty()
             && self.victims.last().is_some_and(|(candidate, _)| !candidate.is_own)
             && self.ceilings.iter().filter(|(place, _)| short.contains(place)).all(|&(place, ceiling)| {
                 state.is_shared(place)
                     && state.load_at(place, View::Firm) <= ceiling
-                    && is_outside(state, place, anchors)
+                    && is_reclaimable(state, place, place, anchors)
             })
     }
 
@@ -249,19 +257,13 @@ impl<'a> Search<'a> {
     }
 
     /// The first candidate of each borrowing scope outside the anchors.
-    fn borrowers(&mut self, anchors: &[Place], short: &[Place]) -> BTreeSet<Candidate> {
+    fn borrowers(&mut self, anchors: &[Anchor], short: &[Place]) -> BTreeSet<Candidate> {
         let state = self.cx.state;
         let own = state.spread(&self.demand);
         let is_contested = |place: &Place| {
-            state.is_shared(*place)
-                && short.iter().any(|full| full.1 == place.1 && state.is_within(place.0, full.0))
+            state.is_shared(*place) && short.iter().any(|full| is_reclaimable(state, *place, *full, anchors))
         };
-        let mut places: Vec<Place> = own
-            .keys()
-            .copied()
-            .filter(is_contested)
-            .filter(|place| is_outside(state, *place, anchors))
-            .collect();
+        let mut places: Vec<Place> = own.keys().copied().filter(is_contested).collect();
         let mut found = BTreeSet::new();
         // Depth first, so that a search that meets its bound has reached some holds.
         while let Some(place) = places.pop().filter(|_| self.examined < MAX_BORROWERS) {

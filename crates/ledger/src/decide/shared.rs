@@ -200,8 +200,12 @@ fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_fir
     })
 }
 
-/// For each shared line, the deepest scope that stays within its guarantees; `None` if the demand borrows.
-pub(super) fn anchors(state: &State, demand: &Demand, waiter: Option<&Waiter>) -> Option<Vec<Place>> {
+/// Each shared line with the deepest scope that stays within its guarantees; `None` if the demand borrows.
+pub(super) fn anchors(
+    state: &State,
+    demand: &Demand,
+    waiter: Option<&Waiter>,
+) -> Option<Vec<(Place, ScopeId)>> {
     let shared: Demand = demand.iter().copied().filter(|(place, _)| state.is_shared(*place)).collect();
     shared.first()?;
     let loads = Loads::new(state, View::Projected)
@@ -222,7 +226,7 @@ pub(super) fn anchors(state: &State, demand: &Demand, waiter: Option<&Waiter>) -
         .iter()
         .map(|(place, _)| {
             let below_root = state.path_up(place.0).filter(|above| above.parent.is_some());
-            Some((below_root.map(|above| above.id).find(covers)?, place.1))
+            Some((*place, below_root.map(|above| above.id).find(covers)?))
         })
         .collect()
 }

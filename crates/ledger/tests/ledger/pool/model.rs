@@ -236,7 +236,14 @@ impl Model {
             let rank = |hold: &Job, place: Place| {
                 let mut side = self.path(place).take_while(|above| !own.contains(above));
                 let is_reclaimable = anchors.as_ref().is_some_and(|anchors| {
-                    self.path(place).all(|above| !anchors.contains(&above))
+                    let is_below = |place: Place, top: Place| self.path(place).any(|above| above == top);
+                    let lines =
+                        || waiter.lines.iter().map(|line| line.0).filter(|line| self.is_shared(*line));
+                    let yields_to = |full: Place| {
+                        let mut inner = lines().zip(anchors).filter(|(line, _)| is_below(*line, full));
+                        inner.all(|(_, anchor)| is_below(*anchor, full) && !is_below(place, *anchor))
+                    };
+                    self.path(place).filter(|above| short.contains(above)).any(yields_to)
                         && side.all(|above| loads[above] > self.nodes[above].guarantee)
                         && self.is_shared(place)
                 });

@@ -341,10 +341,11 @@ fn the_laws_hold_in_random_trees() {
 }
 
 /// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines;
-/// two claims on one unlent guarantee; a first preemptible hold behind a waiter that outranks it; a price cut.
+/// two claims on one unlent guarantee; a first preemptible hold behind a waiter that outranks it; a price cut;
+/// a hold that blocks an inner line from within the guarantee of an outer one.
 #[test]
 fn the_laws_hold_in_rare_trees() {
-    search([9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927].into_iter());
+    search([9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927, 743_278_840].into_iter());
 }
 
 #[test]
