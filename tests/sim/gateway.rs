@@ -1,4 +1,4 @@
-//! The keeper's commands of cluster version 14: a prepaid account with a cap, a refunding rate and prices by label.
+//! The keeper's commands of cluster version 14: a prepaid account with a cap, a refunding rate, prices by label and leases.
 
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::*;
@@ -53,6 +53,30 @@ pub fn opening() -> Vec<Command> {
         Command::SetPrice(of_model(MODELS[1])),
         Command::SetPrice(price("required")),
     ]
+}
+
+/// Opens a lease, or reports on a recent one. Many expire.
+pub fn lease(random: &mut SmallRng, leases: &[u64]) -> Command {
+    let (ttl_ms, close) = (Some(random.random_range(200..2_000)), random.random_ratio(1, 4));
+    if let Some(&hold_id) = leases.last().filter(|_| random.random()) {
+        return Command::ReportLease(ReportLeaseRequest {
+            hold_id,
+            used: random.random_range(0..4u64).to_string(),
+            top_up: if close { "" } else { "2" }.into(),
+            ttl_ms: ttl_ms.filter(|_| !close),
+            close,
+            ..Default::default()
+        });
+    }
+    let (scope, resource) = (GATEWAY.into(), TOKENS.into());
+    Command::Reserve(ReserveRequest {
+        lines: vec![Line { scope, resource, amount: "3".into(), minimum: "1".into(), ..Default::default() }],
+        mode: Mode::Partial.into(),
+        labels: [("model".into(), MODELS[0].into())].into(),
+        ttl_ms,
+        lease: true,
+        ..Default::default()
+    })
 }
 
 /// `calls` are its holds so far; `now` is in milliseconds since the Unix epoch.

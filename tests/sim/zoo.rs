@@ -82,6 +82,7 @@ pub struct Keeper {
     has_garden: bool,
     /// The holds of the gateway; most are closed.
     calls: Vec<u64>,
+    leases: Vec<u64>,
     /// The holds and waiters of the pool; most are closed.
     jobs: Vec<u64>,
 }
@@ -111,6 +112,7 @@ impl Keeper {
             fair: None,
             has_garden,
             calls: Vec::new(),
+            leases: Vec::new(),
             jobs: Vec::new(),
         }
     }
@@ -134,6 +136,7 @@ impl Keeper {
                 commands.extend((0..count).map(|_| garden::next(&mut self.random)));
                 if self.rounds_at_13 == 0 {
                     commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
+                    commands.push(gateway::lease(&mut self.random, &self.leases));
                     commands.extend((0..count).map(|_| pool::next(&mut self.random, &self.jobs)));
                     commands.extend(fair.extension(&mut self.random, now_ms()));
                     commands.iter_mut().for_each(|command| Fair::add_flags(&mut self.random, command));
@@ -262,6 +265,7 @@ impl Keeper {
             fair.note(command, made.then_some(result.revision));
         }
         match command.command {
+            Some(Command::Reserve(reserve)) if made && reserve.lease => self.leases.push(result.revision),
             Some(Command::Reserve(reserve)) if made && reserve.lines[0].scope == gateway::GATEWAY => {
                 self.calls.push(result.revision);
             }

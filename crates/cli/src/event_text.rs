@@ -220,6 +220,13 @@ fn hold_event(event: &v1::Event, body: &Body) -> Option<String> {
         Body::CostStarted(started) => {
             format!("started the cost of {}", changed(event, started.hold_id, &started.origin))
         }
+        Body::LeaseReported(report) => format!(
+            "reported the use of {}, a lease until {}{}{}",
+            changed(event, report.hold_id, &report.origin),
+            utc(report.after.as_ref().map_or(0, |after| after.expires_at_ms)),
+            changes(event),
+            overruns(&report.overruns)
+        ),
         Body::Resized(resized) => format!(
             "resized {}{}{}{}",
             changed(event, resized.hold_id, &resized.origin),
@@ -578,6 +585,7 @@ mod tests {
             Body::Expired(v1::Expired::default()),
             Body::Renewed(v1::Renewed::default()),
             Body::CostStarted(v1::CostStarted::default()),
+            Body::LeaseReported(Default::default()),
             Body::Resized(v1::Resized::default()),
             Body::TimeRefused(v1::TimeRefused::default()),
             Body::Rejected(v1::Rejected::default()),

@@ -70,6 +70,7 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
 pub(super) fn of_grant(event: &v1::Event, reserved: &v1::Reserved) -> String {
     let mut words = scheduling_words(reserved.priority, reserved.preemptible, reserved.confirm_release);
     words.extend(flag_words(reserved.lasting, reserved.defer_cost));
+    words.extend(reserved.lease.then(|| "lease".to_owned()));
     if let Some(queued_at_ms) = reserved.queued_at_ms {
         let waited = span_text(event.log_time_ms.saturating_sub(queued_at_ms));
         words.push(format!("{} waited {waited}", reserved.actor).trim_start().to_owned());

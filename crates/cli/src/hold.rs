@@ -330,6 +330,7 @@ fn holds(holds: &[v1::Hold], now_ms: u64) -> String {
 fn notes(hold: &v1::Hold, now_ms: u64) -> String {
     let mut words = scheduling_words(hold.priority, hold.preemptible, hold.confirm_release);
     words.extend(flag_words(hold.lasting, hold.defer_cost));
+    words.extend(hold.lease.then(|| "lease".to_owned()));
     let notice = if hold.overdue { "overdue since" } else { "preempted with notice until" };
     for (label, ms) in [("queued until", hold.deadline_ms), (notice, hold.notice_ends_at_ms)] {
         words.extend((ms > 0).then(|| format!("{label} {}", utc_and_distance(ms, now_ms))));

@@ -34,6 +34,7 @@ mod hold;
 mod insight;
 mod key;
 mod kube;
+mod lease;
 mod man;
 mod output;
 mod pages;
@@ -217,6 +218,9 @@ pub enum Command {
     Reconcile(reconcile::ReconcileArgs),
     /// Spend budgets in one step, without a hold
     Consume(Box<spend::ConsumeArgs>),
+    /// Report the use of a lease, a slice of a budget that a client spends locally
+    #[command(subcommand, after_help = lease::EXAMPLES)]
+    Lease(lease::LeaseCommand),
     /// Take a spend back
     Refund(Box<spend::RefundArgs>),
     /// Issue, show and void credits: prepaid amounts of a budget

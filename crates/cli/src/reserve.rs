@@ -78,6 +78,10 @@ pub struct ReserveArgs {
     /// Capacities cost nothing until `quorate hold start-cost`; needs the permission force
     #[arg(long)]
     defer_cost: bool,
+    /// A slice of one budget to spend locally; it counts as spent if it expires. See: quorate lease --help
+    #[arg(long, requires = "ttl",
+        conflicts_with_all = ["force", "booking", "wait", "priority", "preemptible", "lasting", "defer_cost"])]
+    lease: bool,
     /// What it is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
@@ -149,6 +153,7 @@ impl ReserveArgs {
             confirm_release: self.confirm_release,
             lasting: self.lasting,
             defer_cost: self.defer_cost,
+            lease: self.lease,
             job: self.job,
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,
@@ -211,7 +216,8 @@ pub(super) fn granted(
         ms => format!(", until {}", utc_and_distance(ms, now_ms)),
     };
     let v1::ReserveResponse { hold_id, revision, replayed: again, .. } = response;
-    let mut text = format!("{how}: hold {hold_id} at revision {revision}{until}{}", replayed(*again));
+    let what = if response.ttl_ms > 0 { "lease" } else { "hold" };
+    let mut text = format!("{how}: {what} {hold_id} at revision {revision}{until}{}", replayed(*again));
     for (line, got) in asked.iter().zip(&response.granted) {
         text.push_str(&format!("\n  {}:{}={got} of {}", line.scope, line.resource, line.amount));
     }

@@ -160,6 +160,7 @@ pub(super) fn encode_itemization(itemization: &Itemization) -> v1::Itemization {
         items: itemization.items.iter().map(item).collect(),
         payments: itemization.payments.iter().map(payment).collect(),
         hold_id: itemization.actual_of.unwrap_or_default(),
+        spent_at_ms: itemization.spent_at.unwrap_or_default(),
     }
 }
 
@@ -184,5 +185,6 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemizatio
         payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
         actual_of: Some(message.hold_id).filter(|id| *id > 0),
         scheduled: None,
+        spent_at: Some(message.spent_at_ms).filter(|ms| *ms > 0),
     })
 }

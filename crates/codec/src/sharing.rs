@@ -36,7 +36,7 @@ pub(super) fn decode_terms(message: &v1::Queued) -> Result<WaitTerms, Corrupt> {
     Ok(WaitTerms {
         deadline: deadline_ms,
         scheduling: Scheduling { priority, preemptible, confirm_release },
-        flags: HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost },
+        flags: HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false },
         commit,
         ttl_ms,
         tags: decode_tags(WHAT, &origin.job, &origin.consumer, message.labels.clone())?,

@@ -503,6 +503,7 @@ fn verdicts_come_back_as_they_were() {
         Ok(Grant::plain(Granted::Version(0))),
         Ok(Grant::plain(Granted::Booking(7))),
         Ok(Grant::plain(Granted::Waiting { hold: 3, deadline: 9 })),
+        Ok(Grant::plain(Granted::Lease { hold: 3, expires_at: 9, ttl_ms: 5 })),
         Ok(Grant::plain(Granted::Done)),
     ] {
         assert_eq!(verdict::decode(verdict::encode(&verdict)), Ok(verdict));
@@ -702,6 +703,7 @@ fn hold_bodies() -> Vec<Body> {
         Body::Expired { hold: 3, origin: origin(), after: None },
         Body::Renewed { hold: 3, origin: origin(), expires_at: NonZeroU64::MIN },
         Body::CostStarted { hold: 3, origin: origin() },
+        Body::LeaseReported { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::Resized { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::TimeRefused { clock: 0, node: 2 },
         Body::EpochStarted { epoch: 2, id: 77, cause: quorate_ledger::epoch::EpochCause::Recovery },

@@ -55,6 +55,9 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
     let (what, expires_at_ms) = match grant.what {
         Granted::Hold { hold, expires_at } => (Message::HoldId(hold), expires_at.map_or(0, NonZeroU64::get)),
         Granted::Waiting { hold, deadline } => (Message::WaiterId(hold), deadline),
+        Granted::Lease { hold, expires_at, ttl_ms } => {
+            (Message::Lease(storage::verdict::Lease { hold_id: hold, ttl_ms }), expires_at)
+        }
         Granted::Version(version) => (Message::Version(version), 0),
         Granted::Booking(id) => (Message::BookingId(id), 0),
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
@@ -79,6 +82,9 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
     let what = match required(message.verdict, WHAT, "the verdict")? {
         Message::HoldId(hold) => Granted::Hold { hold, expires_at: NonZeroU64::new(message.expires_at_ms) },
         Message::WaiterId(hold) => Granted::Waiting { hold, deadline: message.expires_at_ms },
+        Message::Lease(lease) => {
+            Granted::Lease { hold: lease.hold_id, expires_at: message.expires_at_ms, ttl_ms: lease.ttl_ms }
+        }
         Message::Version(version) => Granted::Version(version),
         Message::BookingId(id) => Granted::Booking(id),
         Message::Done(_) => Granted::Done,

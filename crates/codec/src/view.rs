@@ -214,6 +214,7 @@ pub fn hold(state: &State, live: &Hold) -> v1::Hold {
         deadline_ms: 0,
         lasting: flags.lasting,
         defer_cost: flags.defer_cost,
+        lease: flags.lease,
     }
 }
 

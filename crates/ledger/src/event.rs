@@ -564,6 +564,9 @@ pub enum Body {
     /// The first window of a booking ends later. The renewals of its holds follow as further parts.
     #[doc(hidden)]
     BookingExtended { id: BookingId, lines: Vec<EventLine>, window: Window, previous_end: LogTime },
+    /// A lease goes on after a report. Its close is a `Consumed`, and so is its forfeit, which no request causes.
+    #[doc(hidden)]
+    LeaseReported { hold: HoldId, origin: Origin, after: HoldAfter, overruns: Vec<Overrun> },
 }
 
 /// A body with what prices and bookings add to it: at least one of these.

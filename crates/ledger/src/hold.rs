@@ -57,12 +57,14 @@ pub struct HoldFlags {
     pub lasting: bool,
     /// Its capacities cost nothing yet.
     pub defer_cost: bool,
+    /// It counts as spent if it expires.
+    pub lease: bool,
 }
 
 impl HoldFlags {
     #[inline]
     pub fn any(self) -> bool {
-        self.lasting || self.defer_cost
+        self.lasting || self.defer_cost || self.lease
     }
 }
 

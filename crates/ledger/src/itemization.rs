@@ -5,7 +5,7 @@ use rust_decimal::Decimal;
 use crate::billing::{CostKey, Costing};
 use crate::event::Annotated;
 use crate::sharing::Scheduled;
-use crate::{Body, HoldId, ResourceId, ScopeId};
+use crate::{Body, HoldId, LogTime, ResourceId, ScopeId};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Itemization {
@@ -14,6 +14,8 @@ pub struct Itemization {
     /// The hold whose actual use the event records. It may have expired.
     pub actual_of: Option<HoldId>,
     pub scheduled: Option<Scheduled>,
+    /// Of a forfeited lease, whose event may come after the day or the period in which it counts.
+    pub spent_at: Option<LogTime>,
 }
 
 pub(crate) type ItemizedCost = (Costing, Vec<LineItem>);
@@ -65,6 +67,13 @@ impl Body {
 
     fn wrap(&mut self, wrapper: impl FnOnce(Self) -> Self) {
         *self = wrapper(std::mem::replace(self, Self::DenialsCounted { counts: Vec::new() }));
+    }
+
+    #[inline]
+    pub(crate) fn opens_lease(&self) -> bool {
+        self.itemization()
+            .and_then(|itemization| itemization.scheduled.as_ref())
+            .is_some_and(|it| it.flags.lease)
     }
 
     #[inline]

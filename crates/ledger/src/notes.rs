@@ -41,7 +41,7 @@ impl State {
                 self.note_actual(command, event, spend);
                 grant.with_charged(event.charged())
             }
-            Body::Committed { .. } => grant.with_charged(event.charged()),
+            Body::Committed { .. } | Body::LeaseReported { .. } => grant.with_charged(event.charged()),
             _ => grant,
         };
         // The answer of a single command has a field for them.

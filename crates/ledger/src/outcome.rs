@@ -67,6 +67,15 @@ pub enum Granted {
         /// When it leaves the queue, in log time.
         deadline: super::LogTime,
     },
+    /// A lease was made or goes on. After a report, [`Details::granted`] has all that it was granted so far.
+    Lease {
+        /// Which.
+        hold: HoldId,
+        /// When it is forfeited, in log time.
+        expires_at: super::LogTime,
+        /// From the decision until then: a client has no log time to compare with.
+        ttl_ms: u32,
+    },
 }
 
 /// What most answers have nothing of.

@@ -1,5 +1,7 @@
 //! What an event tells the client.
 
+use std::num::NonZeroU64;
+
 use super::event::{Body, Event, OverrunReason, Reserved};
 use super::hold::{HoldId, HoldState};
 use super::outcome::{Details, Grant, Granted, Verdict};
@@ -18,6 +20,10 @@ impl Event {
             },
             Body::QuotaReset { version, .. } => Granted::Version(*version),
             Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
+            Body::Reserved(Reserved { hold, expires_at, .. }) if self.body.opens_lease() => {
+                self.lease(*hold, *expires_at)
+            }
+            Body::LeaseReported { hold, after, .. } => self.lease(*hold, after.expires_at),
             Body::Reserved(Reserved { hold, expires_at, .. }) => {
                 Granted::Hold { hold: *hold, expires_at: *expires_at }
             }
@@ -82,6 +88,12 @@ impl Event {
         })
     }
 
+    fn lease(&self, hold: HoldId, expires_at: Option<NonZeroU64>) -> Granted {
+        let expires_at = expires_at.map_or(0, NonZeroU64::get);
+        let ttl_ms = expires_at.saturating_sub(self.time).try_into().unwrap_or(u32::MAX);
+        Granted::Lease { hold, expires_at, ttl_ms }
+    }
+
     /// The `cost_usd` that it spent, if any.
     #[doc(hidden)]
     pub fn charged(&self) -> Option<rust_decimal::Decimal> {
@@ -104,6 +116,9 @@ impl Event {
                 return Some(Details { warnings, ..Details::default() });
             }
             Body::Reserved(reserved) => (&reserved.overruns, reserved.granted.clone()),
+            Body::LeaseReported { after, overruns, .. } => {
+                (overruns, Some(after.lines.iter().map(|line| line.held.plus(line.used).number()).collect()))
+            }
             Body::Committed { overruns, .. }
             | Body::Resized { overruns, .. }
             | Body::ScopeMoved { overruns, .. } => (overruns, None),

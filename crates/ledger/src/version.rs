@@ -171,6 +171,7 @@ impl Command {
             Self::CommitAndClose(_) => ("closing a hold by a commit".to_owned(), self.since()),
             Self::DeleteIdleScope(_) => ("deleting a scope if it is idle".to_owned(), self.since()),
             Self::ReserveShared(_) => ("waiting, a priority or a preemptible hold".to_owned(), self.since()),
+            Self::Reserve(reserve) if reserve.flags.lease => ("a lease".to_owned(), self.since()),
             Self::Reserve(_) | Self::ReserveBooked(_) if self.since() > 13 => {
                 ("a lasting hold or a deferred cost".to_owned(), self.since())
             }

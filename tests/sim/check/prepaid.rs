@@ -1,5 +1,5 @@
-//! S4, of money: a payment and a call each count once, no hold is granted beyond the credits or the cap, and the
-//! invoice sums to the counter.
+//! S4, of money: a payment and a call each count once, no hold is granted beyond the credits or the cap, a lease lies
+//! in one window and is spent in full if it expires, and the invoice sums to the counter.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,7 @@ pub fn check(events: &[Event]) -> Verdict {
     let number = |text: &str| text.parse::<u64>().expect("the gateway has whole amounts and no refunds");
     let (mut payments, mut calls, mut windows) =
         (BTreeSet::new(), BTreeSet::new(), BTreeMap::<u64, u64>::new());
+    let mut leases = BTreeMap::new();
     let (mut issued, mut paid, mut invoiced) = (0, 0, 0);
     for event in events {
         let Some(cost) = event.touched.iter().find(|it| it.scope == GATEWAY && it.resource == COST) else {
@@ -20,7 +21,33 @@ pub fn check(events: &[Event]) -> Verdict {
         };
         let wrong = |problem: &str| Err(format!("revision {}: {problem}", event.revision));
         let (used, held) = (number(&cost.used), number(&cost.held));
-        let in_window = windows.entry(event.log_time_ms / WINDOW_MS).or_default();
+        let mut time = event.log_time_ms;
+        let lease = match &event.body {
+            Some(Body::Reserved(it)) if it.lease => Some((it.hold_id, it.expires_at_ms, &it.lines[0])),
+            Some(Body::LeaseReported(it)) => {
+                it.after.as_ref().map(|to| (it.hold_id, to.expires_at_ms, &to.lines[0]))
+            }
+            Some(Body::Consumed(spend)) => {
+                if let Some((end, rest)) = leases.remove(&spend.hold_id).filter(|(end, _)| time >= *end) {
+                    if spend.lines.iter().map(|line| number(&line.used)).sum::<u64>() != rest {
+                        return wrong("an expired lease is not spent in full");
+                    }
+                    time = end - 1;
+                }
+                None
+            }
+            Some(Body::Expired(it)) if leases.contains_key(&it.hold_id) => {
+                return wrong("a lease is given back");
+            }
+            _ => None,
+        };
+        if let Some((id, end, line)) = lease {
+            if (end - 1) / WINDOW_MS != time / WINDOW_MS {
+                return wrong("a lease outlasts its window");
+            }
+            leases.insert(id, (end, number(&line.held)));
+        }
+        let in_window = windows.entry(time / WINDOW_MS).or_default();
         if let Some(itemization) = &event.itemization {
             if itemization.hold_id != 0 && !calls.insert(itemization.hold_id) {
                 return wrong("a call is charged twice");

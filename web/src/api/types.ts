@@ -372,6 +372,7 @@ export interface Hold {
   preemptible: boolean;
   lasting: boolean;
   defer_cost: boolean;
+  lease: boolean;
   notice_ends_at?: Time;
   overdue: boolean;
   deadline?: Time;
@@ -497,6 +498,7 @@ export interface Event {
     preemptible: boolean;
     lasting: boolean;
     defer_cost: boolean;
+    lease: boolean;
     queued_at?: Time;
   };
   queued?: { hold_id: number; origin?: HoldOrigin; lines: HoldLine[] };
@@ -516,6 +518,7 @@ export interface Event {
   expired?: { hold_id: number; origin?: HoldOrigin };
   renewed?: { hold_id: number; origin?: HoldOrigin };
   cost_started?: { hold_id: number; origin?: HoldOrigin };
+  lease_reported?: { hold_id: number; origin?: HoldOrigin };
   resized?: { hold_id: number; origin?: HoldOrigin };
   rejected?: { command: string; rejection?: Rejection };
   unchanged?: { command: string };

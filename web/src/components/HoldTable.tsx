@@ -20,6 +20,7 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
         <tr key={hold.hold_id}>
           <td>
             <HoldLink id={hold.hold_id} /> <Preemption hold={hold} /> {hold.defer_cost && <Badge>Cost deferred</Badge>}
+            {hold.lease && <Badge>Lease</Badge>}
           </td>
           <td class="name">
             {hold.job && <JobLink job={hold.job} />}

@@ -22,7 +22,7 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   if (event.reserved) {
-    const { hold_id, job, lines, forced, preemptible, lasting, defer_cost, queued_at } = event.reserved;
+    const { hold_id, job, lines, forced, preemptible, lasting, defer_cost, lease, queued_at } = event.reserved;
     const scopes = [...new Set(lines.map(({ scope }) => scope))].join(", ");
     return (
       <>
@@ -31,6 +31,7 @@ export function Summary({ event }: { event: Event }) {
           at {scopes}
           {forced && ", forced"}
           {preemptible && ", preemptible"}
+          {lease && ", a lease"}
           {lasting && ", lasting"}
           {defer_cost && ", cost deferred"}
           {queued_at && ", from the queue"}
@@ -48,7 +49,13 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   const hold =
-    event.committed ?? event.released ?? event.expired ?? event.renewed ?? event.resized ?? event.cost_started;
+    event.committed ??
+    event.released ??
+    event.expired ??
+    event.renewed ??
+    event.resized ??
+    event.cost_started ??
+    event.lease_reported;
   if (hold) {
     const back = (event.released ?? event.expired) ? describeReturn(event) : "";
     return (

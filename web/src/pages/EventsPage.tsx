@@ -15,7 +15,10 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
   ["rejected", { title: "All rejections", kinds: ["rejected"] }],
   [
     "holds",
-    { title: "Holds", kinds: ["reserved", "committed", "released", "expired", "renewed", "resized", "cost_started"] },
+    {
+      title: "Holds",
+      kinds: ["reserved", "committed", "released", "expired", "renewed", "resized", "cost_started", "lease_reported"],
+    },
   ],
   [
     "queue",

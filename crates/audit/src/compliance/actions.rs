@@ -31,6 +31,7 @@ fn overruns(event: &v1::Event) -> &[v1::Overrun] {
         Some(Body::Committed(body)) => &body.overruns,
         Some(Body::Consumed(body)) => &body.overruns,
         Some(Body::Resized(body)) => &body.overruns,
+        Some(Body::LeaseReported(body)) => &body.overruns,
         Some(Body::ScopeMoved(body)) => &body.overruns,
         _ => &[],
     }

@@ -21,6 +21,7 @@ const PACING: NewerField = (14, "a cap or a rate refund");
 const SHARING: NewerField = (14, "a guarantee, a lending limit, a weight or a notice");
 const SCHEDULING: NewerField = (14, "a reservation that waits, has a priority or is preemptible");
 const FLAGS: NewerField = (14, "a lasting hold or a deferred cost");
+const LEASE: NewerField = (14, "a lease");
 const CONDITION: NewerField = (14, "a condition on holds");
 
 pub(super) fn supplement_items(plan: &v1::Plan) -> usize {
@@ -38,6 +39,7 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
         is_scheduled
             .then_some(SCHEDULING)
             .or((reserve.lasting || reserve.defer_cost).then_some(FLAGS))
+            .or(reserve.lease.then_some(LEASE))
             .or(reserve.if_unchanged.is_some().then_some(CONDITION))
             .or((reserve.booking_id != 0).then_some((13, "drawing on a booking")))
     } else if let Some(release) = request.downcast_ref::<v1::ReleaseRequest>() {
@@ -46,6 +48,8 @@ pub(super) fn newer_field(request: &dyn Any) -> Option<NewerField> {
         resize.if_unchanged.is_some().then_some(CONDITION)
     } else if request.is::<v1::StartCostRequest>() {
         Some(FLAGS)
+    } else if request.is::<v1::ReportLeaseRequest>() {
+        Some(LEASE)
     } else if let Some(reconcile) = request.downcast_ref::<v1::ReconcileRequest>() {
         (reconcile.subkeys || reconcile.skip_invalid || !reconcile.owner_labels.is_empty())
             .then_some((14, "an inventory with subkeys, owner_labels or skip_invalid"))
@@ -108,6 +112,7 @@ pub(super) fn newer_field_in_batch(command: &mut Command) -> Option<NewerField> 
         Command::Release(request) => newer_field(request),
         Command::Resize(request) => newer_field(request),
         Command::StartCost(request) => newer_field(request),
+        Command::ReportLease(request) => newer_field(request),
         Command::SetQuota(request) => newer_field(&**request),
         Command::PutTemplate(request) => newer_field(request),
         Command::DeleteScope(request) => newer_field(request),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use quorate_ledger::command::{
-    Commit, CommitActual, Conditional, HoldAmount, Line, Mode, Release, Renew, Reserve, ReserveBooked,
-    ReserveShared, Resize,
+    Commit, CommitActual, Conditional, HoldAmount, Line, Mode, Release, Renew, ReportLease, Reserve,
+    ReserveBooked, ReserveShared, Resize,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::sharing::Scheduling;
@@ -41,7 +41,7 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
     let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?
-        .with_flags(HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost });
+        .with_flags(HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false });
     let scheduling = Scheduling {
         priority: message.priority,
         preemptible: message.preemptible,
@@ -49,6 +49,10 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     };
     let is_shared = message.wait_ms.is_some() || scheduling != Scheduling::default();
     match (message.booking_id, is_shared) {
+        (0, false) if message.lease => reserve.into_lease().map(Command::Reserve),
+        _ if message.lease => {
+            Err(Malformed::new("lease", "does not go with a booking, waiting, a priority or preemption"))
+        }
         (0, false) => Ok(Command::Reserve(reserve)),
         (0, true) => {
             ReserveShared::new(reserve, scheduling, message.wait_ms).map(Box::new).map(Command::ReserveShared)
@@ -89,6 +93,7 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
         ttl_ms: command.ttl_ms,
         lasting: command.flags.lasting,
         defer_cost: command.flags.defer_cost,
+        lease: command.flags.lease,
         job: text(tags.and_then(|tags| tags.job.as_ref())),
         consumer: text(tags.and_then(|tags| tags.consumer.as_ref())),
         labels: tags.map(|tags| encode_labels(&tags.labels)).unwrap_or_default(),
@@ -189,6 +194,27 @@ pub(super) fn resize(message: &v1::ResizeRequest) -> Result<Command, Malformed> 
 
 pub(super) fn encode_resize(command: &Resize) -> v1::ResizeRequest {
     v1::ResizeRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
+}
+
+pub(super) fn report_lease(message: &v1::ReportLeaseRequest) -> Result<Command, Malformed> {
+    let amount = |field: &str, text: &str| match text {
+        "" => Ok(Default::default()),
+        text => number::parse_of(|| field.to_owned(), text),
+    };
+    let (used, top_up) = (amount("used", &message.used)?, amount("top_up", &message.top_up)?);
+    let command = ReportLease::new(message.hold_id, used, top_up, message.ttl_ms, message.close)?;
+    Ok(Command::ReportLease(Box::new(command)))
+}
+
+pub(super) fn encode_report_lease(command: &ReportLease) -> v1::ReportLeaseRequest {
+    v1::ReportLeaseRequest {
+        hold_id: command.hold,
+        used: number::write(command.used),
+        top_up: if command.top_up.is_zero() { String::new() } else { number::write(command.top_up) },
+        ttl_ms: command.ttl_ms,
+        close: command.close,
+        ..Default::default()
+    }
 }
 
 /// Of the commands that [`Conditional`] wraps.

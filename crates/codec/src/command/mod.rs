@@ -175,6 +175,7 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Renew(message) => hold::renew(&message),
         Message::Resize(message) => hold::resize(&message),
         Message::StartCost(message) => Ok(Command::StartCost(message.hold_id)),
+        Message::ReportLease(message) => hold::report_lease(&message),
         Message::Consume(message) => timed::consume(message),
         Message::Refund(message) => timed::refund(message),
         Message::ResetQuota(message) => timed::reset_quota(&message),
@@ -264,6 +265,7 @@ pub fn encode(command: &Command) -> Message {
         Command::Release(command) => Message::Release(hold::encode_release(command)),
         Command::Renew(command) => Message::Renew(hold::encode_renew(command)),
         Command::Resize(command) => Message::Resize(hold::encode_resize(command)),
+        Command::ReportLease(command) => Message::ReportLease(hold::encode_report_lease(command)),
         &Command::StartCost(hold_id) => {
             Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() })
         }

@@ -46,6 +46,7 @@ pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
         write_tags(message, 6, reserve.tags.as_deref());
         message.number(16, reserve.flags.lasting);
         message.number(17, reserve.flags.defer_cost);
+        message.number(18, reserve.flags.lease);
     });
 }
 

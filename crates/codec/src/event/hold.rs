@@ -49,6 +49,12 @@ pub(super) fn encode(body: &Body) -> Message {
             overruns: encode_overruns(overruns),
             origin: Some(encode_origin(origin)),
         }),
+        Body::LeaseReported { hold, origin, after, overruns } => Message::LeaseReported(v1::LeaseReported {
+            hold_id: *hold,
+            after: Some(encode_after(after)),
+            overruns: encode_overruns(overruns),
+            origin: Some(encode_origin(origin)),
+        }),
         _ => unreachable!("the body is of another family"),
     }
 }
@@ -87,6 +93,12 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
             after: decode_after(required(body.after, WHAT, "after")?, decimals)?,
             overruns: decode_overruns(body.overruns)?,
         },
+        Message::LeaseReported(body) => Body::LeaseReported {
+            hold: body.hold_id,
+            origin: decode_origin(body.origin)?,
+            after: decode_after(required(body.after, WHAT, "after")?, decimals)?,
+            overruns: decode_overruns(body.overruns)?,
+        },
         _ => unreachable!("the body is of another family"),
     })
 }
@@ -94,7 +106,8 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
 fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Reserved {
     let Scheduling { priority, preemptible, confirm_release } =
         scheduled.map(|scheduled| scheduled.scheduling).unwrap_or_default();
-    let HoldFlags { lasting, defer_cost } = scheduled.map(|scheduled| scheduled.flags).unwrap_or_default();
+    let HoldFlags { lasting, defer_cost, lease } =
+        scheduled.map(|scheduled| scheduled.flags).unwrap_or_default();
     let queued = scheduled.and_then(|scheduled| scheduled.queued.as_ref());
     let (job, consumer, labels) = encode_tags(reserved.tags.as_deref());
     let granted = reserved.granted.iter().flatten().map(|amount| number::write(*amount));
@@ -114,6 +127,7 @@ fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Re
         confirm_release,
         lasting,
         defer_cost,
+        lease,
         queued_at_ms: queued.map(|(time, _)| *time),
         actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
@@ -122,7 +136,7 @@ fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Re
 /// `None` for a firm hold without flags that did not wait.
 pub(super) fn decode_scheduled(message: &v1::Reserved) -> Option<Scheduled> {
     let &v1::Reserved { priority, preemptible, confirm_release, queued_at_ms, .. } = message;
-    let flags = HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost };
+    let flags = HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: message.lease };
     (preemptible || flags.any() || queued_at_ms.is_some()).then(|| Scheduled {
         flags,
         scheduling: Scheduling { priority, preemptible, confirm_release },

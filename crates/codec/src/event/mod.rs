@@ -219,6 +219,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::CostStarted { .. }
+        | Body::LeaseReported { .. }
         | Body::Resized { .. } => hold::encode(&event.body),
         Body::Automation(event) => automation::encode_event(event),
         Body::AccessChanged(change) => {
@@ -290,6 +291,7 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Expired(_)
         | Message::Renewed(_)
         | Message::CostStarted(_)
+        | Message::LeaseReported(_)
         | Message::Resized(_) => hold::decode(message, revision, decimals),
         Message::Consumed(_)
         | Message::Refunded(_)

@@ -175,9 +175,12 @@ impl<'a> Gist<'a> {
             Body::QUEUED => Happened::Reserved(hold_and_origin(body)?.1),
             Body::DEQUEUED => hold_and_origin(body).map(|(hold, origin)| Happened::Closed(hold, origin))?,
             Body::EARMARKED | Body::PREEMPTED | Body::PREEMPTION_OVERDUE => changed(body, false)?,
-            Body::COMMITTED | Body::RENEWED | Body::RESIZED | Body::ACCRUED | Body::COST_STARTED => {
-                changed(body, false)?
-            }
+            Body::COMMITTED
+            | Body::RENEWED
+            | Body::RESIZED
+            | Body::ACCRUED
+            | Body::COST_STARTED
+            | Body::LEASE_REPORTED => changed(body, false)?,
             Body::RELEASED | Body::EXPIRED => changed(body, true)?,
             Body::CONSUMED | Body::REFUNDED => spent(body)?,
             Body::TIME_REFUSED => Happened::TimeRefused(v1::TimeRefused::decode(body).map_err(message)?),

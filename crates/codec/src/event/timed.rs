@@ -42,8 +42,12 @@ pub(super) fn has_no_annotations(body: &Body) -> bool {
 }
 
 /// The queue data is encoded in `Reserved`.
-fn is_only_scheduled(Itemization { items, payments, actual_of, scheduled }: &Itemization) -> bool {
-    scheduled.is_some() && items.is_empty() && payments.is_empty() && actual_of.is_none()
+fn is_only_scheduled(Itemization { items, payments, actual_of, scheduled, spent_at }: &Itemization) -> bool {
+    scheduled.is_some()
+        && items.is_empty()
+        && payments.is_empty()
+        && actual_of.is_none()
+        && spent_at.is_none()
 }
 
 pub(super) fn encode(body: &Body) -> Message {

@@ -30,8 +30,8 @@ pub(super) fn encode(row: &PoolRow) -> Message {
             earmark: sharing::encode_earmark(waiter.earmark),
             revision: waiter.revision,
         }),
-        &PoolRow::Flags(hold_id, HoldFlags { lasting, defer_cost }) => {
-            Message::HoldFlags(storage::HoldFlagsRow { hold_id, lasting, defer_cost })
+        &PoolRow::Flags(hold_id, HoldFlags { lasting, defer_cost, lease }) => {
+            Message::HoldFlags(storage::HoldFlagsRow { hold_id, lasting, defer_cost, lease })
         }
         PoolRow::Progress(root, progress) => {
             Message::QueueProgress(sharing::encode_progress(*root, *progress))
@@ -63,7 +63,10 @@ pub(super) fn decode_preemptible(row: storage::PreemptibleRow) -> PoolRow {
 }
 
 pub(super) fn decode_flags(row: storage::HoldFlagsRow) -> PoolRow {
-    PoolRow::Flags(row.hold_id, HoldFlags { lasting: row.lasting, defer_cost: row.defer_cost })
+    PoolRow::Flags(
+        row.hold_id,
+        HoldFlags { lasting: row.lasting, defer_cost: row.defer_cost, lease: row.lease },
+    )
 }
 
 pub(super) fn decode_waiter(row: storage::WaiterRow, decimals: Decimals<'_>) -> Result<PoolRow, Corrupt> {

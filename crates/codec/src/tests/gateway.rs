@@ -88,6 +88,7 @@ pub(super) fn bodies() -> Vec<Body> {
     let itemized = |mut body: Body| {
         let key = CostKey { scope: SCOPE, priced: RESOURCE, budget: PRICED.budget };
         *body.itemization_mut() = Itemization {
+            spent_at: Some(5),
             items: vec![LineItem {
                 key,
                 quantity: number("-3"),

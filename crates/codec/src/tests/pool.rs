@@ -15,8 +15,8 @@ const SCOPE: ScopeId = ScopeId(3);
 const RESOURCE: ResourceId = ResourceId(4);
 const LOWEST: Scheduling = Scheduling { priority: i32::MIN, preemptible: true, confirm_release: true };
 const FIRM: Scheduling = Scheduling { priority: 0, preemptible: false, confirm_release: false };
-const LASTING: HoldFlags = HoldFlags { lasting: true, defer_cost: false };
-const DEFERRED: HoldFlags = HoldFlags { lasting: false, defer_cost: true };
+const LASTING: HoldFlags = HoldFlags { lasting: true, defer_cost: false, lease: false };
+const DEFERRED: HoldFlags = HoldFlags { lasting: false, defer_cost: true, lease: false };
 const EARMARKS: [Option<Earmark>; 4] =
     [None, Some(Earmark::Claim), Some(Earmark::DependentClaim), Some(Earmark::Head)];
 const PROGRESS: [Progress; 3] = [
@@ -84,6 +84,14 @@ pub(super) fn commands() -> Vec<Command> {
     let flagged = [
         request(|message| message.lasting = true),
         request(|message| message.defer_cost = true),
+        request(|message| (message.lease, message.ttl_ms) = (true, Some(5_000))),
+        command::Message::ReportLease(v1::ReportLeaseRequest {
+            hold_id: 3,
+            used: "0".into(),
+            top_up: "1.5".into(),
+            ttl_ms: Some(5_000),
+            ..Default::default()
+        }),
         request(|message| {
             message.if_unchanged =
                 Some(Box::new(v1::HoldCondition { revision: 9, hold_ids: vec![3], key: "vm".into() }));

@@ -8,7 +8,8 @@ use super::rights::lacks;
 use super::{Permission, Permissions, PlanWithGrants, Rights, permission_denied};
 use crate::booking::BookingId;
 use crate::command::{
-    ByHoldKey, CommitActual, Conditional, Consume, HoldAmount, Mode, MoveScope, Plan, Reserve, Subject,
+    ByHoldKey, CommitActual, Conditional, Consume, HoldAmount, Mode, MoveScope, Plan, ReportLease, Reserve,
+    Subject,
 };
 use crate::event::OverrunReason;
 use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, booking};
@@ -115,6 +116,11 @@ impl<'a> Permit<'a> {
         } else {
             Ok(())
         }
+    }
+
+    pub(crate) fn report_lease(self, command: &ReportLease) -> Allowed {
+        self.hold(Permission::Settle, command.hold, &[])?;
+        if command.top_up.is_zero() { Ok(()) } else { self.hold(Permission::Reserve, command.hold, &[]) }
     }
 
     pub(crate) fn conditional(self, conditional: &Conditional) -> Allowed {

@@ -4,8 +4,9 @@ use super::{
     AddCredit, AdjustQuota, ApplyAndPrune, ApplyTemplate, AuditedOperation, Batch, ByHoldKey, CancelSchedule,
     Commit, CommitActual, Conditional, Consume, CountDenials, CreateBooking, CreateScope, CreditName,
     DeleteQuota, DeleteScope, ExtendBooking, Forced, HoldAmount, Keyed, Line, LockQuota, MoveScope,
-    OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, Reserve, ReserveBooked, ReserveShared,
-    ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource, UpdateScope,
+    OverrideQuota, Plan, PutTemplate, Refund, Release, Renew, ReportLease, Reserve, ReserveBooked,
+    ReserveShared, ResetQuota, Resize, SetPrice, SetQuota, TransferQuota, UnlockQuota, UpdateResource,
+    UpdateScope,
 };
 use crate::access::Permission::{Book, Cluster, Resources, Scopes, Settle};
 use crate::access::{AccessChange, Allowed, Permission, Permit, PlanWithGrants};
@@ -348,6 +349,15 @@ commands! {
         // A full disk or key table must not lose the cost, and each hold starts once.
         grows: Grows::Never,
         decide: decide::settle::start_cost,
+    }
+    /// Records the use of a lease, and tops it up and renews it, or closes it.
+    ReportLease(command: Box<ReportLease>) {
+        since: 14,
+        subject: Subject::Hold(command.hold),
+        permit: |may| may.report_lease(command),
+        cost: Cost::Small,
+        grows: if command.top_up.is_zero() { Grows::Never } else { Grows::Always },
+        decide: decide::lease::report,
     }
     /// A command on the condition that holds have not changed.
     Conditional(conditional: Box<Conditional>) {

@@ -302,7 +302,7 @@ fn check_lines_by(
     Ok(lines)
 }
 
-fn check_amount_or_zero(amount: Decimal) -> Result<(), &'static str> {
+pub(super) fn check_amount_or_zero(amount: Decimal) -> Result<(), &'static str> {
     if amount.is_zero() { Ok(()) } else { check_amount(amount) }
 }
 

@@ -77,6 +77,7 @@ fn hold_of(command: &mut Command) -> Option<&mut HoldId> {
         Command::Release(command) => Some(&mut command.hold),
         Command::Renew(command) => Some(&mut command.hold),
         Command::Resize(command) => Some(&mut command.hold),
+        Command::ReportLease(command) => Some(&mut command.hold),
         _ => None,
     }
 }

@@ -6,7 +6,7 @@
 //! | `declaration` | every command, with all that the rest of the program asks about it |
 //! | `tree` | scopes, their labels, and what holds for a tree |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
-//! | `hold` | reservations and what becomes of them |
+//! | `hold`, `lease` | reservations and what becomes of them |
 //! | `spend`, `credit`, `booking` | spends and prices; credits; bookings |
 //! | `keyed` | commands that carry a key of the caller |
 //! | `template` | policies by the dozen |
@@ -19,6 +19,7 @@ mod credit;
 mod declaration;
 pub mod hold;
 mod keyed;
+mod lease;
 pub mod plan;
 pub mod policy;
 mod queue;
@@ -35,6 +36,7 @@ pub use credit::{AddCredit, CreditName};
 pub use declaration::{Command, Subject};
 pub use hold::{Commit, CommitActual, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
 pub use keyed::{ByHoldKey, Keyed};
+pub use lease::ReportLease;
 pub use plan::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
 pub use policy::{
     AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, NewLimit, NewPolicy, OverrideQuota, SetQuota,

@@ -7,13 +7,14 @@ use super::joint::Step;
 use super::overflow::uncountable;
 use super::settle::{Named, closed};
 use super::spend::{changes, find_lines_of_kind, spend};
-use super::{Context, Decided, Decision, Rejection, joint, precondition_failed};
+use super::{Context, Decided, Decision, Rejection, joint, lease, precondition_failed};
 use crate::command::{CommitActual, HoldAmount};
 use crate::hold::{HoldLine, Tags};
 use crate::{Body, HoldState, ResourceKind, State};
 
 pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
     let (state, id) = (cx.state, command.hold);
+    lease::refuse(state, id)?;
     let live = state.hold(id);
     let call = match (state.unsettled.get(id), live) {
         (Some(expired), _) => expired.clone(),

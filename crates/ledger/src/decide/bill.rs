@@ -7,7 +7,7 @@ use super::charge::{Admission, Change};
 use super::joint::{LineChange, Step};
 use super::overflow::uncountable;
 use super::spend::own_spend;
-use super::{Context, Decided, Decision, Rejection, State, charge, settle};
+use super::{Context, Decided, Decision, Rejection, State, charge, lease, settle};
 use crate::amount::Amount;
 use crate::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use crate::bounds::{MAX_HOURLY, MAX_UNITS, Width};
@@ -102,11 +102,11 @@ fn through(
     for (key, units) in step.reversal.iter().flat_map(|reversal| &reversal.costs) {
         items.entry(*key).or_default().spent -= units;
     }
+    let flags = step.flags(state);
     let spends = add_spends(state, &mut items, step, &labels, admission.metering.spent_at.unwrap_or(time));
     let mut invoice = itemize(state, &items, before, step.reversal, spends);
-    let defers = step.flags(state).defer_cost;
     let is_deferred =
-        |line: &HoldLine| defers && state.resource(line.resource).kind == ResourceKind::Capacity;
+        |line: &HoldLine| flags.defer_cost && state.resource(line.resource).kind == ResourceKind::Capacity;
     let billable = || step.after.iter().filter(|line| state.is_billable(line) && !is_deferred(line));
     billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step.expires_at));
     let price_change = billable()
@@ -166,7 +166,7 @@ fn through(
     let due = due
         .filter(|due| step.expires_at.is_none_or(|end| *due <= end.get()))
         .or(boundary.filter(|_| state.is_exact()));
-    let due = due.filter(|due| *due > time);
+    let due = if flags.lease { step.expires_at.map(NonZeroU64::get) } else { due }.filter(|due| *due > time);
     let billing =
         (due.is_some() || !lines.is_empty()).then_some(Billing { since: time, due, prepaid, lines });
     if before.is_none() && billing.is_none() && charges.is_empty() {
@@ -241,7 +241,7 @@ impl Countable {
 fn add_spends(
     state: &State,
     items: &mut Items,
-    Step { changes, fallback_labels, .. }: &Step<'_>,
+    Step { changes, fallback_labels, before, .. }: &Step<'_>,
     labels: &Labels,
     time: LogTime,
 ) -> Vec<LineItem> {
@@ -255,7 +255,11 @@ fn add_spends(
         let quantity = Amount::zero(counted.decimals).clamped(used.abs());
         let labels =
             fallback_labels.filter(|_| state.lacks_price(scope, resource, labels, time)).unwrap_or(labels);
-        for flow in state.tariff_for(labels).flows(scope, resource, quantity, time) {
+        let flows = match before.filter(|hold| state.hold_flags(hold.id).lease) {
+            Some(lease) => lease::flows(state, lease, labels, quantity),
+            None => state.tariff_for(labels).flows(scope, resource, quantity, time),
+        };
+        for flow in flows {
             let mut units = flow.units;
             if used < 0 {
                 let left = refundable.entry((scope, flow.budget)).or_insert_with(|| {
@@ -330,7 +334,8 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
 pub(super) fn due(cx: Context<'_>, id: HoldId) -> Decided {
     let hold = cx.state.hold(id).expect("what is billed is live");
     let due = cx.state.billing(id).and_then(|billing| billing.due).expect("it is due");
-    if hold.is_expired(due.saturating_sub(1)) { settle::expire(cx, id) } else { accrue(cx, hold, due) }
+    let is_over = hold.is_expired(due.saturating_sub(1)) || cx.state.hold_flags(id).lease;
+    if is_over { settle::expire(cx, id) } else { accrue(cx, hold, due) }
 }
 
 /// Charges the cost that a hold has accrued by a time.

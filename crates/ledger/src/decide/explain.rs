@@ -269,7 +269,9 @@ impl Expiries {
         let mut lines_left = LINES;
         for (time, id) in deadlines.take(DEADLINES).filter(|(_, id)| Some(*id) != hold) {
             let expiring = cx.state.hold(id).expect("a deadline is that of a live hold");
-            if cx.state.hold_flags(id).lasting
+            let flags = cx.state.hold_flags(id);
+            if flags.lasting
+                || flags.lease
                 || expiring.lines.first().and_then(|line| tree_of(line.scope)) != tree
             {
                 continue;

@@ -72,7 +72,8 @@ impl State {
     #[inline]
     #[doc(hidden)]
     pub fn has_prices_or_bookings(&self) -> bool {
-        !(self.prices.is_empty() && self.billings.is_empty() && self.timelines.is_empty())
+        // Every lease has a billing, priced or not.
+        !self.prices.is_empty() || self.billings.len() > self.pool.all_leases || !self.timelines.is_empty()
     }
 }
 
@@ -85,7 +86,7 @@ pub(super) fn admit(
 ) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
     let state = cx.state;
     let is_pooled = step.after.iter().any(|line| state.is_pooled((line.scope, line.resource)));
-    let may_cost = state.has_prices_or_bookings() || step.reversal.is_some();
+    let may_cost = state.has_prices_or_bookings() || step.reversal.is_some() || step.flags(state).lease;
     if !may_cost && !is_pooled {
         let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
         return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));

@@ -21,6 +21,7 @@
 //! | `overflow` | commands whose later cost or limit could not be counted |
 //! | `joint` | limits, rates, cost and bookings in one step |
 //! | `reserve`, `settle`, `actual` | holds, and what becomes of them |
+//! | `lease` | holds that are spent locally, and forfeited if they expire |
 //! | `conditional` | the precondition that holds have not changed |
 //! | `credit` | credits |
 //! | `shared`, `firm`, `guarantee` | admission to a pool; of firm holds and bookings; of changes to its policies |
@@ -42,6 +43,7 @@ mod firm;
 pub(super) mod guarantee;
 mod joint;
 mod lasting;
+pub(super) mod lease;
 mod leeway;
 mod overflow;
 pub(super) mod pending;

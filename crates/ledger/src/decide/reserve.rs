@@ -6,7 +6,7 @@ use std::num::NonZeroU64;
 use super::charge::{Admission, Change, Charge, admit, charges, check_locks};
 use super::joint::Step;
 use super::transfer::most;
-use super::{Context, Decided, Decision, Rejection, State, booking, joint, quota_name};
+use super::{Context, Decided, Decision, Rejection, State, booking, joint, lease, quota_name};
 use crate::amount::{Amount, MAX_AMOUNT};
 use crate::booking::Booking;
 use crate::command::{Line, Mode, Reserve, ReserveBooked};
@@ -124,7 +124,15 @@ fn reserve_jointly(
     let window_end = booking
         .filter(|_| !command.commit && !command.flags.lasting)
         .and_then(|booking| NonZeroU64::new(booking.windows[0].end));
-    let expires_at = expires_at.into_iter().chain(window_end).min();
+    let mut expires_at = expires_at.into_iter().chain(window_end).min();
+    let mut is_cut = false;
+    if command.flags.lease {
+        let Found { scope, resource, amount, minimum, .. } = lines[0];
+        let budget = lease::Budget::of(cx, (scope.id, resource), command.tags.as_ref())?;
+        expires_at = expires_at.map(|asked| budget.first_end(asked)).transpose()?;
+        lines[0].amount = amount.clamped(budget.share(amount.units(), 1)).max(minimum);
+        is_cut = lines[0].amount != amount;
+    }
     let forced = command.mode == Mode::Force;
     let attempt = |lines: &[Found<'_>], explains: bool| {
         let after = hold_lines(lines, command.commit);
@@ -143,7 +151,6 @@ fn reserve_jointly(
         };
         joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })
     };
-    let mut granted = None;
     if command.mode == Mode::Partial && attempt(&lines, false).is_err() {
         // Cost and bookings have no closed form for what fits.
         for position in 0..lines.len() {
@@ -156,8 +163,9 @@ fn reserve_jointly(
             let more = most(amount.units() - minimum.units(), 1, fits);
             lines[position].amount = minimum.clamped(minimum.units() + more);
         }
-        granted = Some(lines.iter().map(|found| found.amount.number()).collect());
+        is_cut = true;
     }
+    let granted = is_cut.then(|| lines.iter().map(|found| found.amount.number()).collect());
     let (admitted, cost) = attempt(&lines, request.explains)?;
     let reserved = Reserved {
         hold: request.hold(cx.state),
@@ -229,17 +237,8 @@ fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
     let mut given: BTreeMap<(ScopeId, ResourceId), i128> = BTreeMap::new();
     let mut any = false;
     for found in lines {
-        let room = cx.state.path_up(found.scope.id).filter_map(|scope| {
-            let account = scope.account(found.resource)?;
-            let quota = account.quota.as_ref().filter(|quota| quota.is_enforced())?;
-            let taken = cx.state.standing(scope.id, account, cx.now).taken();
-            let room =
-                quota.ceiling_in(cx.state, cx.now).map(|ceiling| ceiling.amount.units() - taken.units());
-            let tokens = quota.tokens_at(cx.now).map(|tokens| tokens.available().units());
-            let given = given.get(&(scope.id, found.resource)).copied().unwrap_or_default();
-            let caps = cx.state.cap_rooms(scope.id, account, cx.now).map(|(.., room)| room);
-            Some(room.into_iter().chain(tokens).chain(caps).min()? - given)
-        });
+        let room = rooms(cx, found.scope.id, found.resource)
+            .map(|(scope, room)| room - given.get(&(scope, found.resource)).copied().unwrap_or_default());
         let room = room.min().unwrap_or(i128::MAX);
         if room < found.amount.units() {
             let fitting = found.amount.of_units(room).filter(|fitting| *fitting >= found.minimum);
@@ -252,6 +251,23 @@ fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
         }
     }
     any
+}
+
+/// The units that each enforced quota on a path has left under its ceiling, caps and rate.
+pub(super) fn rooms(
+    cx: Context<'_>,
+    scope: ScopeId,
+    resource: ResourceId,
+) -> impl Iterator<Item = (ScopeId, i128)> {
+    cx.state.path_up(scope).filter_map(move |scope| {
+        let account = scope.account(resource)?;
+        let quota = account.quota.as_ref().filter(|quota| quota.is_enforced())?;
+        let taken = cx.state.standing(scope.id, account, cx.now).taken();
+        let room = quota.ceiling_in(cx.state, cx.now).map(|ceiling| ceiling.amount.units() - taken.units());
+        let tokens = quota.tokens_at(cx.now).map(|tokens| tokens.available().units());
+        let caps = cx.state.cap_rooms(scope.id, account, cx.now).map(|(.., room)| room);
+        Some((scope.id, room.into_iter().chain(tokens).chain(caps).min()?))
+    })
 }
 
 /// What a hold takes: lines of the same (scope, resource) are one.

@@ -11,7 +11,8 @@ use super::overflow::uncountable;
 use super::reserve::{check_governed, check_known, expiry, push_once, resource_at};
 use super::spend::own_spend;
 use super::{
-    Context, Decided, Decision, Rejection, State, joint, precondition_failed, queue, quota_name, unchanged,
+    Context, Decided, Decision, Rejection, State, joint, lease, precondition_failed, queue, quota_name,
+    unchanged,
 };
 use crate::amount::Amount;
 use crate::billing::Costing;
@@ -236,6 +237,9 @@ pub(crate) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
 
 /// What is held goes back, since its time is up.
 pub(crate) fn expire(cx: Context<'_>, id: HoldId) -> Decided {
+    if cx.state.hold_flags(id).lease {
+        return lease::forfeit(cx, id);
+    }
     expire_to(cx, id, |line| line.used.units())
 }
 
@@ -256,6 +260,7 @@ fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decide
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
 /// time is up, though the expiry may be recorded only with a later entry.
 fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a Hold, Vec<Part>), Rejection> {
+    lease::refuse(cx.state, id)?;
     let hold = cx.state.hold(id).ok_or_else(|| closed(cx.state, id))?;
     let mut parts: Vec<Part> = hold.lines.iter().map(Part::of).collect();
     if is_over(cx, hold) {
@@ -285,7 +290,7 @@ fn is_over(cx: Context<'_>, hold: &Hold) -> bool {
     hold.is_expired(cx.now.saturating_sub(late))
 }
 
-fn expired(hold: &Hold) -> Rejection {
+pub(super) fn expired(hold: &Hold) -> Rejection {
     Rejection::HoldClosed { hold: hold.id, state: HoldState::Expired, revision: hold.revision }
 }
 

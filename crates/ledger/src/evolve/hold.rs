@@ -123,6 +123,7 @@ impl State {
         self.count_holds(home_of(&hold), 1);
         let id = hold.id;
         self.holds.insert(id, Box::new(hold));
+        self.count_lease(id, 1);
         self.add_to_timelines(id, 1);
         self.index_preemptible(id, true);
     }
@@ -130,6 +131,7 @@ impl State {
     pub(crate) fn drop_hold(&mut self, id: HoldId) {
         self.add_to_timelines(id, -1);
         self.index_preemptible(id, false);
+        self.count_lease(id, -1);
         let hold = self.holds.remove(id).expect("a closed hold was live");
         self.hold_index.set(&self.scopes, &hold, false);
         self.count_holds(home_of(&hold), -1);

@@ -307,7 +307,8 @@ impl State {
                 self.set_hold_flags(*hold, HoldFlags { defer_cost: false, ..self.hold_flags(*hold) });
                 self.change_hold(*hold, event.revision, |_| {});
             }
-            Body::Resized { hold, after, overruns, .. } => {
+            Body::Resized { hold, after, overruns, .. }
+            | Body::LeaseReported { hold, after, overruns, .. } => {
                 self.settle(event, *hold, Some(after), HoldState::Held);
                 self.count_overruns(overruns);
             }

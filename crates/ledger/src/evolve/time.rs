@@ -36,6 +36,7 @@ pub(crate) fn hold_of(body: &Body) -> Option<HoldId> {
         | Body::Renewed { hold, .. }
         | Body::CostStarted { hold, .. }
         | Body::Resized { hold, .. }
+        | Body::LeaseReported { hold, .. }
         | Body::Accrued { hold, .. } => Some(*hold),
         _ => None,
     }
@@ -144,7 +145,14 @@ impl State {
     pub(crate) fn metering(&self, event: &Event) -> Metering {
         let now = event.time;
         let metering = match event.body.plain() {
+            Body::Consumed(spend)
+                if let Some(lease) = spend.hold.filter(|id| self.hold_flags(*id).lease)
+                    && let Some(lease) = self.hold(lease).filter(|lease| lease.is_expired(now)) =>
+            {
+                return Metering::expired(self, now, lease);
+            }
             Body::Reserved(_)
+            | Body::LeaseReported { .. }
             | Body::Consumed(_)
             | Body::Committed { .. }
             | Body::Resized { .. }
@@ -247,7 +255,8 @@ impl State {
                 |id| resources.is_none_or(|resources| resources.contains(&id)),
                 |line| self.is_billable(line) && is_affected(self, line),
             )
-            .filter(|hold| !hold.is_expired(time));
+            // A lease keeps its price until its next report.
+            .filter(|hold| !hold.is_expired(time) && !self.hold_flags(hold.id).lease);
         for (id, prepaid) in holds.map(|hold| (hold.id, hold.expires_at.is_some())).collect::<Vec<_>>() {
             let unpriced = || Billing { since: self.time, due: None, prepaid, lines: Vec::new() };
             let mut billing = self.billing(id).cloned().unwrap_or_else(unpriced);

@@ -192,7 +192,9 @@ impl State {
     pub fn hold_with_key(&self, key: &Key, now: LogTime) -> Result<HoldId, Rejection> {
         let first = self.first_outcome(key, now).filter(|first| first.made_hold);
         match first.and_then(|first| first.verdict.ok()).map(|grant| grant.what) {
-            Some(Granted::Hold { hold, .. } | Granted::Waiting { hold, .. }) => Ok(hold),
+            Some(
+                Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } | Granted::Lease { hold, .. },
+            ) => Ok(hold),
             _ => Err(failed(
                 UNKNOWN_HOLD_KEY,
                 format!("no live hold was reserved with the key \"{}\"", key.text),

@@ -34,6 +34,9 @@ pub(crate) struct Pool {
     pub(crate) waiters: BTreeMap<HoldId, Arc<Waiter>>,
     pub(super) progress: BTreeMap<ScopeId, Progress>,
     flags: BTreeMap<HoldId, HoldFlags>,
+    /// The number of live leases, by their line and in all.
+    leases: BTreeMap<Place, usize>,
+    pub(crate) all_leases: usize,
     pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
     pub(crate) loads: BTreeMap<Place, LoadNode>,
     /// The children of a place that are over their guarantee, with a candidate below them.
@@ -181,12 +184,33 @@ impl State {
         let is_live = self.hold(id).is_some();
         if is_live {
             self.add_to_timelines(id, -1);
+            self.count_lease(id, -1);
         }
         self.pool.flags.remove(&id);
         self.pool.flags.extend(flags.map(|flags| (id, flags)));
         if is_live {
             self.add_to_timelines(id, 1);
+            self.count_lease(id, 1);
         }
+    }
+
+    pub(crate) fn lease_count(&self, place: Place) -> usize {
+        self.pool.leases.get(&place).copied().unwrap_or(0)
+    }
+
+    /// Of a live hold.
+    #[inline]
+    pub(crate) fn count_lease(&mut self, id: HoldId, more: isize) {
+        let lease = self.hold_flags(id).lease.then(|| self.hold(id)).flatten();
+        let Some(place) = lease.and_then(|hold| hold.lines.first()).map(|line| (line.scope, line.resource))
+        else {
+            return;
+        };
+        self.pool.all_leases = self.pool.all_leases.strict_add_signed(more);
+        match self.lease_count(place).strict_add_signed(more) {
+            0 => self.pool.leases.remove(&place),
+            count => self.pool.leases.insert(place, count),
+        };
     }
 
     fn put_pool_row(&mut self, row: PoolRow) {

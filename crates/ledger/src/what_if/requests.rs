@@ -63,7 +63,10 @@ impl Replay {
         for ((command, event), grant) in commands.iter().zip(events).zip(parts_of(request, grant)) {
             if let (
                 Some(made),
-                Granted::Hold { hold: id, .. } | Granted::Waiting { hold: id, .. } | Granted::Booking(id),
+                Granted::Hold { hold: id, .. }
+                | Granted::Waiting { hold: id, .. }
+                | Granted::Lease { hold: id, .. }
+                | Granted::Booking(id),
             ) = (made_by(event), grant.what)
             {
                 self.ids.insert(made, Some(id));
@@ -188,6 +191,12 @@ impl Replay {
             Command::Release(release) => release.hold = self.id_in_fork(release.hold)?,
             Command::Renew(renew) => renew.hold = self.id_in_fork(renew.hold)?,
             Command::Resize(resize) => resize.hold = self.id_in_fork(resize.hold)?,
+            Command::ReportLease(report) => {
+                report.hold = self.id_in_fork(report.hold)?;
+                // Its client would have spent no more than the lease that the plan gives it.
+                let line = self.fork.state.hold(report.hold).and_then(|lease| lease.lines.first());
+                report.used = line.map_or(report.used, |line| report.used.min(line.live().number()));
+            }
             Command::CancelBooking(id) | Command::StartCost(id) => *id = self.id_in_fork(*id)?,
             Command::ExtendBooking(extend) => extend.booking = self.id_in_fork(extend.booking)?,
             _ => {}
@@ -254,6 +263,7 @@ fn hold_of(event: &Event) -> Option<HoldId> {
         | Body::Released { hold, .. }
         | Body::Renewed { hold, .. }
         | Body::CostStarted { hold, .. }
+        | Body::LeaseReported { hold, .. }
         | Body::Resized { hold, .. } => Some(*hold),
         Body::Queue(queue) => Some(queue.hold),
         Body::Consumed(spend) => spend.hold.or(event.body.actual_of()),

@@ -103,6 +103,10 @@ fn used(scope: &Scope, resource: ResourceId) -> Decimal {
 fn check_counters(state: &State, refunded: &BTreeSet<ResourceId>) {
     let mut taken: BTreeMap<(ScopeId, ResourceId), (Decimal, Decimal)> = BTreeMap::new();
     for hold in state.holds_from(0) {
+        if state.hold_flags(hold.id).lease {
+            let due = state.billing(hold.id).and_then(|billing| billing.due);
+            assert!(due.is_some() && due == hold.expires_at.map(Into::into), "lease {} is not due", hold.id);
+        }
         let accrues = state
             .billing(hold.id)
             .is_some_and(|billing| billing.lines.iter().any(|line| !line.hourly.is_zero()));

@@ -61,7 +61,7 @@ kinds! {
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
         Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking
-        StartCost Conditional;
+        StartCost Conditional ReportLease;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -80,7 +80,7 @@ kinds! {
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
         BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
-        Queue QueueScanned BookingExtended CostStarted;
+        Queue QueueScanned BookingExtended CostStarted LeaseReported;
     QueueChange: Queued Earmarked Dequeued Preempted Overdue;
     Earmark: Claim DependentClaim Head;
     WaitEnd: Cancelled TimedOut Rejected;

@@ -38,12 +38,13 @@
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N] [force]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
-//!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]] [lasting] [defer_cost]
+//!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]] [lasting] [defer_cost] [lease]
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
 //! commit HOLD PATH@RESOURCE=AMOUNT … actual [label.KEY=VALUE …]
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
 //! renew HOLD DURATION
 //! resize HOLD PATH@RESOURCE=AMOUNT …
+//! report HOLD used=AMOUNT [top_up=AMOUNT] [ttl=DURATION] [close]
 //! start_cost HOLD
 //!   reserve, release, resize and start_cost take [if_unchanged=REVISION [if_hold=HOLD] [if_key=TEXT]]
 //! consume PATH@RESOURCE=AMOUNT … [force] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
@@ -246,6 +247,7 @@ scripts! {
     a_booking_is_accepted_only_if_it_always_fits: "bookings",
     a_hold_draws_on_a_booking: "booking_draws",
     a_lasting_hold_expires_but_counts_as_committed_for_bookings_and_guarantees: "lasting_holds",
+    a_lease_is_spent_locally_and_forfeited_if_it_expires: "leases",
     a_deferred_cost_accrues_from_its_start: "deferred_cost",
     a_conditional_command_needs_unchanged_holds: "if_unchanged",
     a_booking_is_extended_with_its_holds_or_not_at_all: "booking_extension",

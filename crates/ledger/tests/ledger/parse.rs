@@ -52,7 +52,7 @@ const TERMS: [(&str, PolicyField); 25] = [
 pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
     match name {
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
-        "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" => {
+        "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" | "report" => {
             let (revision, other) = (arguments.number("if_unchanged")?, arguments.number("if_hold")?);
             Ok(hold(name, arguments)?.and_then(|mut command| {
                 if let Some(revision) = revision {
@@ -396,6 +396,14 @@ fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
     if name == "reserve" {
         return reserve(arguments);
     }
+    if name == "report" {
+        arguments.check_keys(&["used", "top_up", "ttl"])?;
+        let amount = |key| arguments.key(key).unwrap_or("0").parse();
+        let (hold, ttl, close) =
+            (arguments.word(0)?.parse()?, arguments.duration("ttl")?, arguments.has_word("close"));
+        let report = command::ReportLease::new(hold, amount("used")?, amount("top_up")?, ttl, close);
+        return Ok(report.map(Box::new).map(Command::ReportLease));
+    }
     arguments.check_keys(if arguments.has_word("actual") { &["@", "label."] } else { &["@"] })?;
     let hold: HoldId = arguments.word(0)?.parse()?;
     let lines = arguments.hold_amounts()?;
@@ -457,13 +465,17 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
     }
     let reserve =
         command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags)));
-    let flags =
-        HoldFlags { lasting: arguments.has_word("lasting"), defer_cost: arguments.has_word("defer_cost") };
+    let flags = HoldFlags {
+        lasting: arguments.has_word("lasting"),
+        defer_cost: arguments.has_word("defer_cost"),
+        lease: false,
+    };
     Ok(reserve.map(|reserve| reserve.with_flags(flags)).and_then(|reserve| match booking {
         Some(booking) => Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking }))),
         None if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
             .map(Box::new)
             .map(Command::ReserveShared),
+        None if arguments.has_word("lease") => reserve.into_lease().map(Command::Reserve),
         None => Ok(Command::Reserve(reserve)),
     }))
 }

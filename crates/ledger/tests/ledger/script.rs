@@ -82,7 +82,7 @@ impl goldenscript::Runner for Script {
         let preview = command.name == "preview";
         let name = if preview { arguments.shift()? } else { command.name.clone() };
         let place = match name.as_str() {
-            "commit" | "release" | "renew" | "resize" | "start_cost" | "cancel_booking"
+            "commit" | "release" | "renew" | "resize" | "start_cost" | "report" | "cancel_booking"
             | "extend_booking" => Some(0),
             "advance" => Some(1),
             "cancel" => Some(2),

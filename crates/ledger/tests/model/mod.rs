@@ -235,6 +235,7 @@ impl World {
             | Command::ReserveShared(_)
             | Command::ExtendBooking(_)
             | Command::StartCost(_)
+            | Command::ReportLease(_)
             | Command::Conditional(_)
             | Command::ResetQuota(_)
             | Command::CountDenials(_)

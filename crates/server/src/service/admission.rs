@@ -25,6 +25,7 @@ impl Operation {
                 | Self::Renew
                 | Self::Resize
                 | Self::StartCost
+                | Self::ReportLease
                 | Self::Batch
                 | Self::ShouldRateLimit
         )

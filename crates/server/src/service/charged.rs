@@ -27,6 +27,7 @@ pub(super) fn has_charge(command: &Command) -> bool {
         Command::Consume(_) | Command::Commit(_) | Command::CommitAndClose(_) | Command::CommitActual(_) => {
             true
         }
+        Command::ReportLease(_) => true,
         Command::Keyed(keyed) => has_charge(keyed.command()),
         Command::ByHoldKey(by_key) => has_charge(by_key.command()),
         Command::Forced(forced) => has_charge(forced.command()),

@@ -27,7 +27,11 @@ impl CommandResult {
     fn version(&self) -> u64 {
         match self.grant.what {
             Granted::Version(version) => version,
-            Granted::Hold { .. } | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
+            Granted::Hold { .. }
+            | Granted::Waiting { .. }
+            | Granted::Lease { .. }
+            | Granted::Booking(_)
+            | Granted::Done => 0,
         }
     }
 
@@ -43,8 +47,13 @@ impl CommandResult {
     fn expires_at_ms(&self) -> u64 {
         match self.grant.what {
             Granted::Hold { expires_at, .. } => expires_at.map_or(0, NonZeroU64::get),
+            Granted::Lease { expires_at, .. } => expires_at,
             Granted::Version(_) | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
         }
+    }
+
+    fn lease_ttl_ms(&self) -> u64 {
+        if let Granted::Lease { ttl_ms, .. } = self.grant.what { ttl_ms.into() } else { 0 }
     }
 
     /// Its warnings, as many as there is room for, and how many more there are.
@@ -85,7 +94,11 @@ impl From<CommandResult> for v1::ReserveResponse {
             _ => (v1::Outcome::Partial, 0),
         };
         let hold_id = match done.grant.what {
-            Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } if done.preview.is_none() => hold,
+            Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } | Granted::Lease { hold, .. }
+                if done.preview.is_none() =>
+            {
+                hold
+            }
             _ => 0,
         };
         let (warnings, warnings_omitted) = done.warnings();
@@ -97,6 +110,7 @@ impl From<CommandResult> for v1::ReserveResponse {
             outcome: outcome.into(),
             granted: granted.iter().map(|amount| number::write(*amount)).collect(),
             expires_at_ms: done.expires_at_ms(),
+            ttl_ms: done.lease_ttl_ms(),
             warnings,
             warnings_omitted,
             deadline_ms,
@@ -115,6 +129,27 @@ impl From<CommandResult> for v1::CommitResponse {
             notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
+            warnings,
+            warnings_omitted,
+            would_write,
+            would_write_omitted,
+        }
+    }
+}
+
+impl From<CommandResult> for v1::ReportLeaseResponse {
+    fn from(mut done: CommandResult) -> Self {
+        let (warnings, warnings_omitted) = done.warnings();
+        let (would_write, would_write_omitted) = done.would_write();
+        let total = done.grant.details().granted.iter().flatten().next();
+        Self {
+            revision: done.revision,
+            replayed: done.replayed,
+            closed: done.grant.what == Granted::Done,
+            total: total.copied().map(number::write).unwrap_or_default(),
+            expires_at_ms: done.expires_at_ms(),
+            ttl_ms: done.lease_ttl_ms(),
+            charged: done.grant.charged().map(number::write).unwrap_or_default(),
             warnings,
             warnings_omitted,
             would_write,

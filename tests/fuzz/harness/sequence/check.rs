@@ -307,6 +307,7 @@ fn hold_of(event: &Event) -> Option<u64> {
         | Body::Released { hold, .. }
         | Body::Expired { hold, .. }
         | Body::Renewed { hold, .. }
+        | Body::LeaseReported { hold, .. }
         | Body::Resized { hold, .. } => Some(*hold),
         _ => None,
     }

@@ -203,6 +203,7 @@ fn is_usual(body: &Body) -> bool {
                 | Body::Consumed(_)
                 | Body::Queue(_)
                 | Body::CostStarted { .. }
+                | Body::LeaseReported { .. }
                 | Rejected { .. }
         )
 }

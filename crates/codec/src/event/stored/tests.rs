@@ -84,6 +84,9 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
         (Happened::Changed(hold, seen), Body::CostStarted(body)) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
+        (Happened::Changed(hold, seen), Body::LeaseReported(body)) => {
+            changed(hold, seen, body.hold_id, &body.origin);
+        }
         (Happened::Changed(hold, seen), Body::Resized(body)) => {
             changed(hold, seen, body.hold_id, &body.origin);
         }
@@ -110,6 +113,7 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
             | Body::Rejected(_)
             | Body::Renewed(_)
             | Body::CostStarted(_)
+            | Body::LeaseReported(_)
             | Body::Reserved(_)
             | Body::Committed(_)
             | Body::Released(_)

@@ -197,7 +197,12 @@ fn spent_at(event: &v1::Event) -> LogTime {
     match &event.body {
         Some(Body::Accrued(accrued)) => accrued.through_ms.saturating_sub(1),
         Some(Body::Refunded(refund)) if refund.spent_at_ms > 0 => refund.spent_at_ms.min(event.log_time_ms),
-        _ => event.log_time_ms,
+        _ => event
+            .itemization
+            .as_ref()
+            .map(|it| it.spent_at_ms)
+            .filter(|ms| *ms > 0)
+            .unwrap_or(event.log_time_ms),
     }
 }
 

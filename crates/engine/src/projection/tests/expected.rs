@@ -44,6 +44,7 @@ pub(super) fn check_history(source: &Source) {
             Body::Expired(body) => body.hold_id,
             Body::Renewed(body) => body.hold_id,
             Body::Resized(body) => body.hold_id,
+            Body::LeaseReported(body) => body.hold_id,
             _ => continue,
         };
         holds.entry(hold).or_default().push(event.revision);

@@ -168,6 +168,7 @@ fn body(state: &State, event: &Event) -> String {
         | Body::Expired { .. }
         | Body::Renewed { .. }
         | Body::CostStarted { .. }
+        | Body::LeaseReported { .. }
         | Body::Resized { .. } => hold_body(event),
         body => over_time::body(state, body).unwrap_or_else(|| policy_body(state, event)),
     }
@@ -268,6 +269,7 @@ fn hold_body(event: &Event) -> String {
         Body::Renewed { hold, expires_at, .. } => {
             format!("hold {hold} renewed until {}", time(expires_at.get()))
         }
+        Body::LeaseReported { hold, after, .. } => format!("lease {hold} reported{}", left(Some(after))),
         Body::CostStarted { hold, .. } => format!("hold {hold} starts to cost"),
         Body::Resized { hold, after, .. } => format!("hold {hold} resized{}", left(Some(after))),
         body => unreachable!("{body:?} is not about a hold"),

@@ -48,12 +48,20 @@ fn granted(grant: &Grant) -> String {
         Granted::Hold { hold, expires_at: Some(end) } => {
             format!("{word}: hold {hold} until {}", time(end.get()))
         }
+        Granted::Lease { hold, expires_at, ttl_ms } => {
+            let total = details.granted.iter().flatten().map(|total| format!(" of {total}"));
+            format!(
+                "granted: lease {hold}{} until {}, for {ttl_ms} ms",
+                String::from_iter(total),
+                time(expires_at)
+            )
+        }
         Granted::Version(version) => format!("{word}: version {version}"),
         Granted::Booking(id) => format!("{word}: booking {id}"),
         Granted::Waiting { hold, deadline } => format!("waiting: hold {hold} until {}", time(deadline)),
         Granted::Done => format!("{word}: done"),
     };
-    if let Some(lines) = &details.granted {
+    if let Some(lines) = details.granted.as_ref().filter(|_| !matches!(grant.what, Granted::Lease { .. })) {
         let _ = write!(text, "; the lines got {}", joined(lines.iter(), ToString::to_string));
     }
     if !details.parts.is_empty() {

@@ -28,6 +28,7 @@ fn scheduling(
         (priority != 0, &format!(", priority {priority}")),
         (confirm_release, ", confirms its release"),
         (flags.lasting, ", lasting"),
+        (flags.lease, ", a lease"),
         (flags.defer_cost, ", cost deferred"),
     ];
     terms.into_iter().filter(|(is_set, _)| *is_set).map(|(_, text)| text).collect()

@@ -78,7 +78,7 @@ kinds! { d;
     };
     ApplyPlan, 3 => d.plan()?;
     ApplyAndPrune, 1 => command::ApplyAndPrune { plan: d.plan()?, keep_unnamed: Default::default() }.into();
-    Reserve, 24 => d.reserve()?;
+    Reserve, 30 => if d.chance(20) { d.lease()? } else { d.reserve()? };
     Commit, 6 => d.commit()?;
     Release, 4 => {
         let (hold, lines) = d.hold();
@@ -104,6 +104,7 @@ kinds! { d;
     ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
     ReserveShared, 30 => d.reserve_shared()?.into();
     StartCost, 6 => d.hold().0;
+    ReportLease, 12 => d.report_lease()?.into();
     Conditional, 12 => {
         let (revision, key) = (d.pick(&[1, d.state.revision(), u64::MAX]), idempotency::key("key", &d.key()).ok());
         let holds = Vec::from_iter(d.maybe(30, |d| d.hold().0));
@@ -259,12 +260,36 @@ impl Draw<'_> {
         let commit = self.chance(35);
         let ttl_ms = self.maybe(if commit { 0 } else { 50 }, Self::duration);
         let percent = if self.state.version() < 14 { 1 } else { 15 };
-        let flags = HoldFlags { lasting: self.chance(percent), defer_cost: self.chance(percent) };
+        let flags =
+            HoldFlags { lasting: self.chance(percent), defer_cost: self.chance(percent), lease: false };
         Some(
             command::Reserve::with(lines, mode, commit, ttl_ms, Some(self.tags().into()))
                 .ok()?
                 .with_flags(flags),
         )
+    }
+
+    fn lease(&mut self) -> Option<command::Reserve> {
+        let HoldAmount { scope, resource, amount } = self.lines(ResourceKind::Budget).pop()?;
+        let minimum = self.maybe(50, |draw| draw.amount(&resource).min(amount));
+        let mode = if minimum.is_some() { Mode::Partial } else { Mode::Strict };
+        let lines = vec![command::Line { scope, resource, amount, minimum, if_sequence: None }];
+        let ttl_ms = Some(self.duration().min(86_400_000));
+        command::Reserve::with(lines, mode, false, ttl_ms, Some(self.tags().into())).ok()?.into_lease().ok()
+    }
+
+    fn report_lease(&mut self) -> Option<command::ReportLease> {
+        let state = self.state;
+        let leases = state.holds_from(0).filter(|hold| state.hold_flags(hold.id).lease);
+        let Some(lease) = self.any(leases).filter(|_| self.chance(95)) else {
+            return command::ReportLease::new(self.hold().0, 1.into(), 0.into(), None, true).ok();
+        };
+        let (line, close) = (lease.lines[0], self.chance(20));
+        let resource = &state.resource(line.resource).name;
+        let used = [self.amount(resource), self.amount(resource).min(line.live().number()), 0.into()];
+        let (used, top_up) = (self.pick(&used), if close { 0.into() } else { self.amount(resource) });
+        let ttl_ms = self.maybe(if close { 0 } else { 80 }, |draw| draw.duration().min(86_400_000));
+        command::ReportLease::new(lease.id, used, top_up, ttl_ms, close).ok()
     }
 
     fn reserve_shared(&mut self) -> Option<command::ReserveShared> {

@@ -7,12 +7,14 @@
 //! | `periods` | periods and rates |
 //! | `prices/` | prices, accrual, refunds, and commits that close or force |
 //! | `credits` | credits, a cap and actual use |
+//! | `leases` | leases under periods, prices and locks |
 //! | `bookings/` | bookings beside holds and changing limits |
 //! | `invariants` | all of it across reloads, rollbacks and replays |
 
 mod bookings;
 mod credits;
 mod invariants;
+mod leases;
 mod periods;
 mod prices;
 pub mod run;

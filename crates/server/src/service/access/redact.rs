@@ -124,6 +124,7 @@ impl Sight {
                 self.overruns(overruns);
             }
             Body::Committed(v1::Committed { after, overruns, .. })
+            | Body::LeaseReported(v1::LeaseReported { after, overruns, .. })
             | Body::Resized(v1::Resized { after, overruns, .. }) => {
                 after.iter_mut().for_each(|after| self.lines(&mut after.lines));
                 self.overruns(overruns);

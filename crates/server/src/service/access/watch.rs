@@ -160,6 +160,7 @@ fn changed_hold(body: &Body) -> Option<HoldId> {
         | Body::Committed(v1::Committed { hold_id, .. })
         | Body::Consumed(v1::Consumed { hold_id, .. })
         | Body::Resized(v1::Resized { hold_id, .. })
+        | Body::LeaseReported(v1::LeaseReported { hold_id, .. })
         | Body::Released(v1::Released { hold_id, .. })
         | Body::Expired(v1::Expired { hold_id, .. }) => Some(*hold_id),
         _ => None,

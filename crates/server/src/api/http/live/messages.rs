@@ -81,6 +81,7 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
         | Body::Committed(v1::Committed { overruns, .. })
         | Body::Consumed(v1::Consumed { overruns, .. })
         | Body::Resized(v1::Resized { overruns, .. })
+        | Body::LeaseReported(v1::LeaseReported { overruns, .. })
         | Body::ScopeMoved(v1::ScopeMoved { overruns, .. }) => (&overruns[..], &[][..]),
         Body::Rejected(rejected) => (&[][..], rejected.rejection.as_ref().map_or(&[][..], denials)),
         _ => return messages,

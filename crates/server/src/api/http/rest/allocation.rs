@@ -43,6 +43,7 @@ pub(super) async fn create(call: Call) -> Answer {
         confirm_release: asked.confirm_release,
         lasting: asked.lasting,
         defer_cost: asked.defer_cost,
+        lease: false,
         if_unchanged: None,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;

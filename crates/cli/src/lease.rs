@@ -1,0 +1,93 @@
+//! The verbs of a lease. `reserve --lease` opens one.
+
+use clap::{Args, Subcommand};
+use quorate_client::{Client, v1};
+
+use super::hold::HoldName;
+use super::preview::{Preview, Told};
+use super::reserve::warnings;
+use super::spend::charge;
+use super::times::{span, utc_and_distance};
+use super::{Context, Failure, arguments};
+
+pub(super) const EXAMPLES: &str = "\
+A lease is a slice of a budget that a client spends locally. It counts as spent if it expires.
+
+Examples:
+  quorate reserve acme/ml:api_calls=1000 --lease --ttl 30s
+  quorate lease report 17 --used 600 --top-up 600 --ttl 30s
+  quorate lease close 17 --used 1250";
+
+#[derive(Debug, Subcommand)]
+pub enum LeaseCommand {
+    /// Record its use, and top it up and renew it
+    Report(ReportArgs),
+    /// Record its use, and return the rest
+    Close(UseArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct UseArgs {
+    #[command(flatten)]
+    name: HoldName,
+    /// All that was spent of it so far, earlier reports included
+    #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount)]
+    used: String,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Debug, Args)]
+pub struct ReportArgs {
+    #[command(flatten)]
+    usage: UseArgs,
+    /// The most to add; near the end of the budget it gets less, or nothing
+    #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount)]
+    top_up: Option<String>,
+    /// Renew it for so long from now, such as 30s
+    #[arg(long, value_name = "DURATION", value_parser = span)]
+    ttl: Option<u64>,
+}
+
+impl LeaseCommand {
+    pub(super) fn has_request_id(&self) -> bool {
+        let (Self::Report(ReportArgs { usage, .. }) | Self::Close(usage)) = self;
+        !usage.preview.is_wanted()
+    }
+
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let (UseArgs { name, used, preview }, top_up, ttl_ms, close) = match self {
+            Self::Report(ReportArgs { usage, top_up, ttl }) => {
+                (usage, top_up.unwrap_or_default(), ttl, false)
+            }
+            Self::Close(usage) => (usage, String::new(), None, true),
+        };
+        let ((hold_id, hold_key, hold), validate_only) = (name.parts(), preview.is_wanted());
+        let message = v1::ReportLeaseRequest {
+            hold_id,
+            hold_key,
+            used,
+            top_up,
+            ttl_ms,
+            close,
+            validate_only,
+            ..Default::default()
+        };
+        let response = context.send(message, Client::report_lease).await?;
+        let now_ms = context.now_ms();
+        context.output.show(&response, |response| {
+            let until = utc_and_distance(response.expires_at_ms, now_ms);
+            let done = match response.closed {
+                true => format!("closed: lease {hold}"),
+                false => format!("reported: lease {hold} has {} in all, until {until},", response.total),
+            };
+            let over = warnings(&response.warnings, response.warnings_omitted);
+            format!(
+                "{}{}{over}",
+                preview.sentence(&done, &Told::from(response)).trim_end(),
+                charge(&response.charged)
+            )
+        })?;
+        Ok(())
+    }
+}

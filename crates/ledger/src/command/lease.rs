@@ -1,0 +1,68 @@
+//! Leases: slices of a budget that a client spends locally.
+
+use rust_decimal::Decimal;
+
+use super::hold::check_amount_or_zero;
+use super::policy::check_duration;
+use super::{Mode, Reserve};
+use crate::calendar::HOUR_MS;
+use crate::{HoldId, Malformed};
+
+/// Locks and prices reach a lease only when it is renewed.
+const MAX_TTL_MS: u64 = 24 * HOUR_MS;
+
+/// Records the use of a lease, and then tops it up and renews it, or closes it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReportLease {
+    pub hold: HoldId,
+    /// Cumulative, so that a lost or repeated report does no harm.
+    pub used: Decimal,
+    /// The most to add.
+    pub top_up: Decimal,
+    /// `None` keeps the expiry.
+    pub ttl_ms: Option<u64>,
+    pub close: bool,
+}
+
+impl ReportLease {
+    pub fn new(
+        hold: HoldId,
+        used: Decimal,
+        top_up: Decimal,
+        ttl_ms: Option<u64>,
+        close: bool,
+    ) -> Result<Self, Malformed> {
+        for (field, amount) in [("used", used), ("top_up", top_up)] {
+            check_amount_or_zero(amount).map_err(|problem| Malformed::new(field, problem))?;
+        }
+        ttl_ms.map(check_ttl).transpose()?;
+        if close && (ttl_ms.is_some() || !top_up.is_zero()) {
+            return Err(Malformed::new("close", "ends the lease, so it takes no top-up and no time to live"));
+        }
+        Ok(Self { hold, used: used.normalize(), top_up: top_up.normalize(), ttl_ms, close })
+    }
+}
+
+impl Reserve {
+    #[doc(hidden)]
+    pub fn into_lease(mut self) -> Result<Self, Malformed> {
+        if self.lines().len() > 1 {
+            return Err(Malformed::new("lines", "has several; a lease is a slice of one budget"));
+        }
+        if self.commit || self.mode == Mode::Force || self.flags.any() {
+            let problem = "does not go with commit, force, lasting or a deferred cost";
+            return Err(Malformed::new("lease", problem));
+        }
+        check_ttl(self.ttl_ms.ok_or_else(|| Malformed::new("ttl_ms", "is missing; a lease needs one"))?)?;
+        self.flags.lease = true;
+        Ok(self)
+    }
+}
+
+fn check_ttl(ttl_ms: u64) -> Result<(), Malformed> {
+    if ttl_ms > MAX_TTL_MS {
+        return Err(Malformed::new("ttl_ms", "is over a day, which is the most for a lease"));
+    }
+    check_duration("ttl_ms", ttl_ms)
+}

@@ -1,0 +1,235 @@
+//! Leases: holds of one budget that count as spent if they expire.
+//!
+//! The client spends while its report is in flight, so only a close takes anything off a lease or ends it early. Each
+//! lease has a billing that is due at its expiry: the forfeit is then ordered, and caught up, as accruals are.
+
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use super::charge::{Admission, Change, charges, check_locks};
+use super::joint::{LineChange, Step};
+use super::reserve::{check_governed, expiry, rooms};
+use super::settle::{closed, expired};
+use super::transfer::most;
+use super::{Context, Decided, Decision, Rejection, joint, precondition_failed, price, quota_name};
+use crate::billing::{BillingLine, CostKey, Costing};
+use crate::bounds::MAX_UNITS;
+use crate::command::ReportLease;
+use crate::event::{EventLine, HoldAfter, Spend};
+use crate::hold::{HoldLine, Tags};
+use crate::meter::Metering;
+use crate::price::{COST, Flow};
+use crate::rejection::TooSmall;
+use crate::{Amount, Body, Hold, HoldId, Labels, Malformed, ResourceId, ResourceKind, ScopeId, State};
+
+/// A new lease lives this long, or half of its time to live.
+const MIN_TTL_MS: u64 = 1_000;
+
+/// The budget of a lease, with its present price.
+pub(super) struct Budget<'a> {
+    cx: Context<'a>,
+    scope: ScopeId,
+    resource: ResourceId,
+    labels: Labels,
+    price: Option<(ResourceId, Decimal)>,
+}
+
+impl<'a> Budget<'a> {
+    pub(super) fn of(
+        cx: Context<'a>,
+        (scope, resource): (ScopeId, ResourceId),
+        tags: Option<&Arc<Tags>>,
+    ) -> Result<Self, Rejection> {
+        let (state, labels) = (cx.state, Costing::labels_of(tags));
+        let counted = state.resource(resource);
+        if counted.kind != ResourceKind::Budget {
+            let problem = format!("is {}, a capacity: only budgets are leased", counted.name);
+            return Err(Rejection::Malformed(Malformed::new("lines[0].resource", problem)));
+        }
+        let price = state.resource_ids.get(COST).and_then(|&cost| {
+            let price = state.tariff_for(&labels).price(scope, resource, cost, cx.now)?;
+            (!price.is_zero()).then_some((cost, price))
+        });
+        Ok(Self { cx, scope, resource, labels, price })
+    }
+
+    /// The lease's own resource, and its cost.
+    fn resources(&self) -> impl Iterator<Item = ResourceId> {
+        std::iter::once(self.resource).chain(self.price.map(|(cost, _)| cost))
+    }
+
+    /// A lease ends with the period, the window of a cap and the price, so that its use counts where it was admitted.
+    fn end(&self, asked: NonZeroU64) -> NonZeroU64 {
+        let Context { state, now, .. } = self.cx;
+        let quotas = self
+            .resources()
+            .flat_map(|resource| state.path_up(self.scope).filter_map(move |scope| scope.quota(resource)));
+        let boundaries = quotas.flat_map(|quota| {
+            let period = quota.period_at(now).map(|period| period.end);
+            quota.caps_at(now).map(|(_, current)| current.window.end).chain(period)
+        });
+        let tariff = state.tariff_for(&self.labels);
+        let ends = boundaries.chain(tariff.next_change(self.scope, self.resource, now.saturating_add(1)));
+        ends.filter(|end| *end > now).filter_map(NonZeroU64::new).fold(asked, NonZeroU64::min)
+    }
+
+    /// The end of a new lease. Too close to a boundary, it would be forfeited before its client could close it.
+    pub(super) fn first_end(&self, asked: NonZeroU64) -> Result<NonZeroU64, Rejection> {
+        let (end, now) = (self.end(asked), self.cx.now);
+        let left_ms = end.get().saturating_sub(now);
+        if left_ms >= MIN_TTL_MS.min(asked.get().saturating_sub(now) / 2) {
+            return Ok(end);
+        }
+        let problem = format!("a period, a cap or a price ends in {left_ms} ms: spend singly until then");
+        Err(precondition_failed("LEASE_TOO_SHORT", vec![problem]))
+    }
+
+    /// At most room ÷ (2 × leases), so that little is stranded in idle leases when the budget runs out.
+    pub(super) fn share(&self, wanted: i128, new_leases: usize) -> i128 {
+        let state = self.cx.state;
+        let leases = state.lease_count((self.scope, self.resource)) + new_leases;
+        let share = |resource| {
+            let room = rooms(self.cx, self.scope, resource).map(|(_, room)| room).min();
+            room.map_or(i128::MAX, |room| room.max(0) / (2 * leases.max(1) as i128))
+        };
+        let units = wanted.min(share(self.resource));
+        self.price.map_or(units, |(cost, price)| {
+            let affordable = share(cost);
+            most(units, 1, |units| state.cost_of(self.resource, units, price, cost) <= affordable)
+        })
+    }
+
+    /// The checks of a new reservation, but for room: a lease that needs no top-up must still meet a lock.
+    fn check_open(&self, tags: Option<&Arc<Tags>>) -> Result<(), Rejection> {
+        let state = self.cx.state;
+        let changes: Vec<LineChange> =
+            self.resources().map(|resource| (self.scope, resource, Change::of(0, 1))).collect();
+        check_governed(state, std::iter::once((state.scope(self.scope), self.resource)))?;
+        check_locks(state, &charges(state, changes.iter().copied()))?;
+        price::check_priced(self.cx, &Step { tags, ..Step::new(changes[..1].to_vec()) }, None)
+    }
+
+    fn expiry(&self, ttl_ms: u64) -> Result<Option<NonZeroU64>, Rejection> {
+        let mut quotas: Vec<_> = (self.cx.state.path_up(self.scope))
+            .filter_map(|scope| Some((scope, self.resource, scope.quota(self.resource)?)))
+            .collect();
+        quotas.reverse();
+        Ok(expiry(self.cx, quotas.into_iter(), Some(ttl_ms))?.map(|asked| self.end(asked)))
+    }
+}
+
+pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
+    let (state, id) = (cx.state, command.hold);
+    let hold = state.hold(id).ok_or_else(|| closed(state, id))?;
+    if !state.hold_flags(id).lease {
+        return Err(precondition_failed("NOT_A_LEASE", vec![format!("hold {id} is no lease: commit it")]));
+    }
+    if hold.is_expired(cx.now) {
+        return Err(expired(hold));
+    }
+    let line = hold.lines[0];
+    let amount = |field, number| {
+        Amount::new(number, state.resource(line.resource).decimals)
+            .map_err(|error| Rejection::Malformed(Malformed::new(field, error)))
+    };
+    let (used, top_up) = (amount("used", command.used)?.max(line.used), amount("top_up", command.top_up)?);
+    if used > line.live() {
+        let quota = quota_name(state, state.scope(line.scope), line.resource);
+        let lines = vec![TooSmall { quota, asked: used.number(), live: line.live().number() }];
+        return Err(Rejection::HoldTooSmall { hold: id, lines });
+    }
+    let (spent, left) = (used.units() - line.used.units(), line.live().units() - used.units());
+    let finish = || close(cx, hold, spent, Admission::unchecked(Metering::taking(cx.now)));
+    if command.close || left == 0 && top_up.is_zero() {
+        return finish();
+    }
+
+    let budget = Budget::of(cx, (line.scope, line.resource), hold.tags.as_ref())?;
+    budget.check_open(hold.tags.as_ref())?;
+    let expires_at = command.ttl_ms.map(|ttl| budget.expiry(ttl)).transpose()?.flatten().max(hold.expires_at);
+    let attempt = |more: i128, explains: bool| {
+        let after = HoldLine { held: line.held.clamped(left + more), used, ..line };
+        let step = Step {
+            before: Some(hold),
+            after: &[after],
+            expires_at,
+            tags: hold.tags.as_ref(),
+            ..Step::new(vec![(line.scope, line.resource, Change::of(spent, more - spent))])
+        };
+        let admission = Admission { hold: Some(id), explains, ..Admission::new(cx.now, false) };
+        joint::admit(cx, step, admission).map(|admitted| (after, admitted))
+    };
+    // A boundary that was set after the grant cannot end the lease, but nothing more may be carried across it.
+    let outlasts = expires_at.is_some_and(|end| budget.end(end) < end);
+    let countable = top_up.units().min(MAX_UNITS - line.live().units());
+    let wanted = if outlasts { 0 } else { budget.share(countable, 0) };
+    let attempted = attempt(wanted, false)
+        .or_else(|_| attempt(most(wanted, 1, |more| attempt(more, false).is_ok()), true));
+    let (after, (admitted, cost)) = attempted?;
+    if after.held.is_zero() {
+        return finish();
+    }
+    let after = HoldAfter { lines: vec![event_line(state, after)], expires_at };
+    let body = Body::LeaseReported { hold: id, origin: hold.origin(), after, overruns: admitted.overruns };
+    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+}
+
+/// The client may have spent all that it had not reported.
+pub(super) fn forfeit(cx: Context<'_>, id: HoldId) -> Decided {
+    let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
+    let admission =
+        Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::expired(cx.state, cx.now, hold)) };
+    let mut decision = close(cx, hold, hold.lines[0].held.units(), admission)?;
+    if decision.body.itemization().is_some() {
+        decision.body.itemization_mut().spent_at = admission.metering.spent_at;
+    }
+    Ok(decision)
+}
+
+fn close(cx: Context<'_>, hold: &Hold, spent: i128, admission: Admission) -> Decided {
+    let line = hold.lines[0];
+    let change = (line.scope, line.resource, Change::of(spent, -line.held.units()));
+    let step = Step { before: Some(hold), tags: hold.tags.as_ref(), ..Step::new(vec![change]) };
+    let (admitted, cost) = joint::admit(cx, step, admission)?;
+    let spent = HoldLine { held: line.held.clamped(0), used: line.held.clamped(spent), ..line };
+    let spend = Spend {
+        hold: Some(hold.id),
+        origin: hold.origin(),
+        lines: (!spent.is_empty()).then(|| event_line(cx.state, spent)).into_iter().collect(),
+        labels: Costing::labels_of(hold.tags.as_ref()),
+        overruns: admitted.overruns,
+    };
+    Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
+}
+
+/// The cost of a spend, at the price at which the lease was last admitted. After a move that price is no longer on the
+/// lease's path, and follows from the estimate.
+pub(super) fn flows(state: &State, lease: &Hold, labels: &Labels, spent: Amount) -> Vec<Flow> {
+    let (line, Some(billing)) = (lease.lines[0], state.billing(lease.id)) else { return Vec::new() };
+    let flow = |&BillingLine { key: CostKey { priced, budget, .. }, held: estimate, .. }| {
+        let cost = |amount: Amount, price| state.cost_of(priced, amount.units(), price, budget);
+        let listed = state.tariff_for(labels).price(line.scope, priced, budget, billing.since);
+        let price = listed.filter(|price| cost(line.held, *price) == estimate.units()).or_else(|| {
+            let price = estimate.number().checked_div(line.held.number())?;
+            Some(price.trunc_with_scale(price.scale().min(u32::from(estimate.scale()) + 6)).normalize())
+        })?;
+        Some(Flow { priced, budget, units: cost(spent, price).min(estimate.units()), price })
+    };
+    billing.lines.iter().filter_map(flow).filter(|flow| flow.units > 0).collect()
+}
+
+fn event_line(state: &State, HoldLine { scope, resource, held, used }: HoldLine) -> EventLine {
+    let (path, name) = (state.scope(scope).path.clone(), state.resource(resource).name.clone());
+    EventLine { scope, path, resource, name, held, used }
+}
+
+/// Other commands could take from a lease what its client is spending.
+pub(super) fn refuse(state: &State, id: HoldId) -> Result<(), Rejection> {
+    if !state.hold_flags(id).lease {
+        return Ok(());
+    }
+    let problem = format!("hold {id} is a lease, which takes only reports; see: quorate lease --help");
+    Err(precondition_failed("HOLD_IS_LEASE", vec![problem]))
+}
