@@ -7,7 +7,7 @@
 #   scripts/bench.sh --against COMMIT   this build and that commit's by turns: about 6 minutes, after the builds
 #
 #   --rows ROW,…       headline (batch-8192, batch-1000, labels, stream, unary, latency, read, lifecycle,
-#                      lifecycle-stream), memory, scopes, overload, failover, restart, sustained;
+#                      lifecycle-stream, lease), memory, scopes, overload, failover, restart, sustained;
 #                      with --against: batch, stream, unary, read; labels and lifecycle only when named
 #   --against COMMIT   built by scripts/build-commit.sh; or the path of a quorate program
 #   --stand-in FILE    the program of commit 57ea054, which stands in for a missing TigerBeetle in the row labels

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # scripts/bench.sh sets the options.
 # Sourced by scripts/bench.sh: the rows of its table. Targets of speed are ratios of two figures of one run.
 
-readonly HEADLINE=(batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream)
+readonly HEADLINE=(batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream lease)
 readonly OTHERS=(memory scopes overload failover restart sustained)
 
 # With repeated commands and 32 bytes of labels, this commit was measured at this share of TigerBeetle's best.
@@ -153,6 +153,13 @@ row_stream() {
     measure_peers redis
     measure_headline stream --window 16 --clients 64
     throughput_row "stream, 64 clients, window 16" 2.5 redis_64
+}
+
+row_lease() {
+    measure_peers redis
+    measure lease --clients 16 --duration "${headline_seconds}s"
+    throughput_row "local spends from leases, 16 limiters; $(whole "$(number spends_per_log_command)") per log command" \
+        50 redis_64
 }
 
 row_unary() {

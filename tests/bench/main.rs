@@ -103,6 +103,17 @@ fn each_command_of_a_batch_counts() {
 }
 
 #[test]
+fn the_ledger_has_every_spend_of_the_leases() {
+    let report = measured("lease --spawn 3 --clients 2 --count 50 --ttl 10m");
+    assert_eq!(done(&report), 50_000);
+    let figure = |name: &str| report["figures"][name].as_f64().unwrap_or_else(|| panic!("{report}"));
+    assert!(
+        (figure("spends_in_the_ledger") - 50_000.0).abs() < 0.5 && figure("log_commands") < 5_000.0,
+        "{report}"
+    );
+}
+
+#[test]
 fn streams_answer_everything_that_is_under_way() {
     let report = measured("stream --window 4 --spawn 3 --clients 3 --count 60 --depth 4 --to all");
     assert_eq!(done(&report), 60);

@@ -45,6 +45,7 @@ mod installs;
 mod invoices;
 mod keys;
 mod kills;
+mod leases;
 mod load;
 mod lost_tail;
 mod man;

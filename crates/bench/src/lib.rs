@@ -96,6 +96,8 @@ pub enum Work {
         /// Commands that are decided together.
         size: usize,
     },
+    /// Local spends of a budget, each client with a limiter.
+    Lease,
 }
 
 /// Where the cluster is.
@@ -413,7 +415,7 @@ impl Work {
     /// Whether the result depends on what is reserved. Failover reserves only to probe for a leader.
     #[doc(hidden)]
     pub fn has_workload(&self) -> bool {
-        !matches!(self, Self::Read { .. } | Self::Memory | Self::Failover { .. })
+        !matches!(self, Self::Lease | Self::Read { .. } | Self::Memory | Self::Failover { .. })
     }
 
     /// For people.
@@ -423,6 +425,7 @@ impl Work {
             Self::Batch { size } => format!("{size} reservations per call"),
             Self::Stream { window } => format!("a stream of reservations per client, {window} under way"),
             Self::Read { read } => format!("one quota per call, {}", consistency(*read)),
+            Self::Lease => "spends from leases, a limiter per client".to_owned(),
             Self::Mixed => "one reserve, commit or release per call; some holds expire".to_owned(),
             Self::Watch { watchers } => format!("one reservation per call, {watchers} watch"),
             Self::Failover { kills } => format!("the leader is killed {kills} times"),

@@ -23,6 +23,7 @@ mod discovery;
 mod error;
 mod hold;
 mod identity;
+mod limiter;
 mod metadata;
 mod methods;
 mod nodes;
@@ -49,6 +50,7 @@ pub use self::hold::{Lease, LeaseEvent, WaitOutcome};
 pub use self::identity::{
     new_request_id, number_commands, numbered_request_id, request_id_of, request_time_ms,
 };
+pub use self::limiter::{Limiter, LimiterOptions};
 use self::metadata::Header;
 pub use self::methods::{Backup, Rollout, Submission, Watcher};
 use self::nodes::Nodes;

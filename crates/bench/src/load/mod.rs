@@ -4,6 +4,7 @@ mod batch;
 pub(super) mod envoy;
 mod http;
 mod ids;
+mod lease;
 mod lifecycle;
 mod mixed;
 mod read;
@@ -14,7 +15,7 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::{Client, v1};
+use quorate_client::{Client, LimiterOptions, v1};
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -81,8 +82,17 @@ pub(super) async fn run(
         }
         _ => Arc::default(),
     };
+    let mut limiter = LimiterOptions::default();
+    if plan.work == Work::Lease {
+        limiter.ttl = plan.ttl.unwrap_or(limiter.ttl);
+        tree.add_daily_budgets(&clients[0], lease::BUDGET).await?;
+    }
     let everyone = site.clients(Target::All, 1, &plan.client)?;
     let mut notes = Vec::from_iter(projected(&everyone, "before").await.err());
+    let leases_from = match plan.work {
+        Work::Lease => Some(lease::Totals::read(&clients[0], &tree).await?),
+        _ => None,
+    };
     let begun = Arc::new(Begun::default());
     let course = Arc::new(Course::new(plan.warm_up, plan.duration, plan.count, plan.rate));
     let interval = (plan.duration / PARTS).clamp(SHORTEST, Duration::from_secs(10));
@@ -134,6 +144,7 @@ pub(super) async fn run(
             }
             Work::Stream { window } => askers.spawn(asker.stream(window)),
             Work::Read { read } => askers.spawn(asker.read(read)),
+            Work::Lease => askers.spawn(asker.lease(limiter.clone())),
             Work::Mixed => askers.spawn(asker.mixed()),
             Work::Watch { .. } => askers.spawn(asker.be_watched(Arc::clone(&begun))),
             Work::Failover { .. } | Work::Recovery { .. } | Work::Memory | Work::InProcess { .. } => {
@@ -152,6 +163,9 @@ pub(super) async fn run(
     let (before, after) = followed;
     let measured = meter.finish(plan.count.is_some());
     let mut figures = over_time(&measured.intervals);
+    if let Some(before) = leases_from {
+        figures.extend(lease::Totals::read(&clients[0], &tree).await?.since(&before));
+    }
     match projected(&everyone, "after").await {
         Ok(figure) => figures.push(figure),
         Err(note) => notes.push(note),
@@ -162,6 +176,7 @@ pub(super) async fn run(
     });
     let (throughput_of, latency_of) = match plan.work {
         Work::Read { .. } => ("reads", "of a call"),
+        Work::Lease => ("local spends", "of 1,000 spends"),
         Work::Mixed => ("commands", "of a call"),
         Work::Watch { .. } => ("events, all who watch together", "call to watcher"),
         _ => ("reservations", "of a call"),

@@ -50,6 +50,7 @@ Examples:
   quorate bench stream --realistic --window 16 --clients 64 --spawn 3
   quorate bench lifecycle --clients 4 --memory --spawn 3
   quorate bench lifecycle --window 16 --idempotency-keys --secure --spawn 3
+  quorate bench lease --clients 16 --spawn 3
   quorate bench read --clients 64 --spawn 3
   quorate bench unary --rate 5000 --clients 64 --duration 1m --plot unary.svg --spawn 3
   quorate bench failover --kills 50 --spawn 3
@@ -89,6 +90,8 @@ enum Mode {
     },
     /// Reserve, commit and release on batches or streams, among many live holds and beside reads
     Lifecycle(lifecycle::LifecycleArgs),
+    /// Spends of a daily budget from leases, a limiter per client; these are no replicated commands
+    Lease,
     /// Reads of a quota, one per call
     Read {
         /// How new an answer must be: 'linearizable', 'at-least=REVISION' or 'max-lag=DURATION'
@@ -394,6 +397,7 @@ impl Mode {
             Self::Read { consistency } => Work::Read { read: consistency },
             Self::Lifecycle(ref arguments) => arguments.work(),
             Self::Mixed => Work::Mixed,
+            Self::Lease => Work::Lease,
             Self::Watch { watchers } => Work::Watch { watchers: watchers.into() },
             Self::Failover { kills } => Work::Failover { kills: kills.into() },
             Self::Recovery { events, holds, restarts } => {

@@ -103,7 +103,7 @@ impl Lease {
             return Err(ClientError::Invalid {
                 what: "hold".to_owned(),
                 text: grant.hold_id.to_string(),
-                problem: "a lease needs a granted reservation with ttl_ms".to_owned(),
+                problem: "renewals need a granted reservation with ttl_ms".to_owned(),
             });
         }
         let mut lease = Self {
