@@ -1,4 +1,4 @@
-// The public client: the generated services behind a circuit breaker, holds and watches.
+// The public client: the generated services behind a circuit breaker, holds, limiters and watches.
 import type { DescService, MessageInitShape } from "@bufbuild/protobuf";
 import { Breaker, type BreakerState, isOutage } from "./breaker.js";
 import { HoldLostError } from "./errors.js";
@@ -8,6 +8,7 @@ import { Ledger, Outcome } from "./gen/quorate/v1/ledger_pb.js";
 import { Query } from "./gen/quorate/v1/query_pb.js";
 import { Quotas } from "./gen/quorate/v1/quotas_pb.js";
 import { GrantedHold, type Hold, type HoldRequest, UngrantedHold } from "./hold.js";
+import { Limiter, type LimiterOptions } from "./limiter.js";
 import { Nodes } from "./nodes.js";
 import { type ClientOptions, positiveInteger } from "./options.js";
 import { awaitGrant } from "./queue.js";
@@ -26,7 +27,7 @@ export class Client implements Disposable {
   readonly #caller: Caller;
   readonly #breaker: Breaker;
   readonly #failOpen: boolean;
-  // Granted holds bypass the breaker, whose cooldown could outlast them.
+  // Granted holds and leases bypass the breaker, whose cooldown could outlast them.
   readonly #holdLedger = bind(Ledger, (method, request) => this.#caller.call(method, request));
 
   constructor(options: ClientOptions) {
@@ -106,6 +107,11 @@ export class Client implements Disposable {
     }
     await hold.close();
     return result;
+  }
+
+  /** Spends a budget locally, from a lease. It sends nothing yet, and must be closed before the client. */
+  limiter(options: LimiterOptions): Limiter {
+    return new Limiter(this.ledger, this.#holdLedger, options);
   }
 
   /** Every message of a watch, resumed across failovers. It begins when the first one is awaited. */

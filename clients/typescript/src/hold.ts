@@ -8,7 +8,10 @@ import type { Tracked } from "./tracker.js";
 
 type Plain<Init> = Extract<Init, { $typeName?: undefined }>;
 
-export type HoldRequest = Omit<Plain<MessageInitShape<typeof ReserveRequestSchema>>, "ttlMs" | "waitMs" | "commit"> & {
+export type HoldRequest = Omit<
+  Plain<MessageInitShape<typeof ReserveRequestSchema>>,
+  "ttlMs" | "waitMs" | "commit" | "lease"
+> & {
   /** 30,000 by default. */
   ttlMs?: number | bigint;
   /** How long it may wait in the queue. Without it, a request that does not fit is denied. */

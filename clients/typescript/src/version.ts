@@ -5,7 +5,17 @@ export const VERSION = 14;
 
 const NEW_FIELDS: Record<string, string[] | undefined> = {
   CommitRequest: ["actual", "labels"],
-  ReserveRequest: ["wait_ms", "priority", "preemptible", "confirm_release", "lasting", "defer_cost", "if_unchanged"],
+  ReserveRequest: [
+    "wait_ms",
+    "priority",
+    "preemptible",
+    "confirm_release",
+    "lasting",
+    "defer_cost",
+    "lease",
+    "if_unchanged",
+  ],
+  ReportLeaseRequest: ["hold_id", "hold_key"],
   ReleaseRequest: ["if_unchanged"],
   ResizeRequest: ["if_unchanged"],
   ReconcileRequest: ["subkeys", "owner_labels", "skip_invalid"],

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { execPath } from "node:process";
 import { after, before, describe, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { inspect, promisify } from "node:util";
 import { Gateway } from "../examples/llm-gateway.js";
 import { Cluster, CONFORMANCE } from "./cluster.js";
@@ -86,6 +87,44 @@ describe("three real nodes", () => {
       await assert.rejects(commit(), { reason: "HOLD_CLOSED" });
     });
     assert.deepEqual(await usage(), { held: "0", used: "3" });
+  });
+
+  // No lease may expire, however slow the machine is.
+  const limiterOf = (client, scope) => client.limiter({ scope, resource: "cost_usd", ttlMs: 600_000 });
+
+  test("limiters admit the budget, and the ledger equals their sum", async (t) => {
+    const limit = 50_000;
+    const { client, usage } = await budget(t, "limited", limit);
+    const revision = async () => (await client.query.getQuota({ scope: "limited", resource: "cost_usd" })).revision;
+    const first = await revision();
+    let admitted = 0;
+    const drain = async (limiter) => {
+      while (admitted <= limit) {
+        await limiter.spend();
+        admitted++;
+        await setImmediate();
+      }
+    };
+    const limiters = Array.from({ length: 4 }, () => limiterOf(client, "limited"));
+    await Promise.all([...limiters, ...limiters].map((each) => assert.rejects(drain(each), { reason: "DENIED" })));
+    await Promise.all(limiters.map((each) => each.close()));
+    assert.ok(limit * 0.99 <= admitted && admitted <= limit, `${admitted} admitted`);
+    assert.deepEqual(await usage(), { held: "0", used: `${admitted}` });
+    assert.ok((await revision()) - first < limit / 20);
+  });
+
+  test("a lock bites a limiter, and forfeits nothing", async (t) => {
+    const { client, usage } = await budget(t, "locked", 1e9);
+    const limiter = limiterOf(client, "locked");
+    let admitted = 0;
+    const spend = () => limiter.spend().then(() => admitted++);
+    while ((await usage()).held === "0") await Promise.all(Array.from({ length: 10 }, spend));
+    await client.quotas.lockQuota({ scope: "locked", resource: "cost_usd", reason: "audit" });
+    while (!limiter.lastError || (await usage()).held !== "0") await spend().catch(() => {});
+    await assert.rejects(spend(), { reason: "LOCKED" });
+    assert.equal(limiter.lastError.reason, "LOCKED");
+    assert.deepEqual(await usage(), { held: "0", used: `${admitted}` });
+    await limiter.close();
   });
 
   for (const skewDays of [-800, 1]) {

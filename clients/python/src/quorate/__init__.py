@@ -2,17 +2,19 @@
 
 from . import rpc, v1
 from ._amounts import Line, Shortage, Usage
-from ._blocking import Client, Hold, Watch
+from ._blocking import Client, Hold, Limiter, Watch
 from ._breaker import CircuitBreaker
 from ._client import AsyncClient
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
 from ._hold import AsyncHold
+from ._limiter import AsyncLimiter
 from ._notice import Notice
 from ._watch import AsyncWatch
 
 __all__ = [
     "AsyncClient",
     "AsyncHold",
+    "AsyncLimiter",
     "AsyncWatch",
     "CircuitBreaker",
     "Client",
@@ -20,6 +22,7 @@ __all__ = [
     "Fault",
     "Hold",
     "HoldLost",
+    "Limiter",
     "Line",
     "Notice",
     "OutcomeUnknown",

@@ -10,6 +10,7 @@ from . import v1
 from ._client import AsyncClient
 from ._errors import HoldLost, QuorateError
 from ._hold import AsyncHold
+from ._limiter import AsyncLimiter
 from ._loop import Result, run
 from ._method import Method, Request, Response
 from ._notice import Notice
@@ -84,6 +85,30 @@ class Hold:
     commit = _blocking(AsyncHold.commit)
 
 
+class Limiter:
+    """The blocking form of `AsyncLimiter`. Threads may share it."""
+
+    def __init__(self, inner: AsyncLimiter) -> None:
+        self._inner = inner
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
+        run(self._inner.__aexit__(kind, raised, traceback))
+
+    @property
+    def last_error(self) -> Exception | None:
+        return self._inner.last_error
+
+    def spend(self, amount: int = 1) -> None:
+        """As `AsyncLimiter.spend`. A spend from the lease stays on the caller's thread."""
+        if not self._inner._take(amount):
+            run(self._inner._spend_singly(amount))
+
+    close = _blocking(AsyncLimiter.close)
+
+
 class Watch:
     """The blocking form of `AsyncWatch`."""
 
@@ -138,4 +163,5 @@ class Client:
     check = _blocking(AsyncClient.check)
     usage = _blocking(AsyncClient.usage)
     hold = _delegate(AsyncClient.hold, Hold)
+    limiter = _delegate(AsyncClient.limiter, Limiter)
     watch = _delegate(AsyncClient.watch, Watch)

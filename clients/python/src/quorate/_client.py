@@ -8,6 +8,7 @@ from ._amounts import Line, Usage, encode
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._hold import AsyncHold
+from ._limiter import AsyncLimiter
 from ._method import Method, Request, Response
 from ._notice import OnNotice
 from ._tracker import Tracker
@@ -135,6 +136,33 @@ class AsyncClient:
         wait_ms = None if wait is None else _milliseconds(wait, "wait")
         request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=_milliseconds(ttl), wait_ms=wait_ms, **tags)
         return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice)
+
+    def limiter(
+        self,
+        scope: str,
+        resource: str,
+        *,
+        ttl: float = 5,
+        job: str = "",
+        consumer: str = "",
+        labels: Mapping[str, str] | None = None,
+    ) -> AsyncLimiter:
+        """A context manager that spends a budget locally, from a lease. It sends nothing yet.
+
+        A lock bites within `ttl`, and a longer outage forfeits the lease.
+        """
+        if not 0.1 <= ttl <= 86_400:
+            raise ValueError(f"ttl {ttl!r}: give a number of seconds, from 0.1 to a day")
+        request = v1.ReserveRequest(
+            lines=[v1.Line(scope=scope, resource=resource, minimum="1")],
+            mode=v1.MODE_PARTIAL,
+            lease=True,
+            ttl_ms=_milliseconds(ttl),
+            job=job,
+            consumer=consumer,
+            labels=labels,
+        )
+        return AsyncLimiter(self._caller, self.breaker, request)
 
     def watch(
         self,
