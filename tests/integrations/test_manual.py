@@ -94,3 +94,7 @@ def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_pat
     node.run("apply", "-f", "-", "--under", "clusters/eu", stdin=manifests.read_text().replace("7500m", "9"))
     policy = node.json("quota", "get", "clusters/eu/web", "vcpus")["quota"]["policy"]
     assert (policy["limit"]["amount"], policy["enforcement"]) == ("9", "ENFORCEMENT_SHADOW")
+
+
+def test_a_lease_is_reported_and_closed(node: Nodes, tmp_path: Path) -> None:
+    follow("docs/leases.md", node, tmp_path)
