@@ -52,9 +52,9 @@ async fn on_demand_spender() {
         }
         is_slow = is_slow && !path.with_file_name(FULL_SPEED).exists();
         if is_slow {
-            tokio::time::sleep(Duration::from_millis(10)).await
+            tokio::time::sleep(Duration::from_millis(10)).await;
         } else {
-            tokio::task::yield_now().await
+            tokio::task::yield_now().await;
         }
     }
     limiter.close().await.expect("the lease closes");
