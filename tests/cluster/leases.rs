@@ -174,6 +174,12 @@ async fn a_lease_is_reported_closed_and_forfeited_on_the_command_line() {
     assert_eq!([&report["total"], &report["charged"]], ["150", "30"]);
     shell.failure(&format!("commit {lease}"), 4, &["is a lease"]).await;
     shell.failure(&format!("lease close {lease} --used 151"), 4, &["150"]).await;
+    assert!(
+        shell
+            .answer("lease close --hold-key edge --used 70 --preview")
+            .await
+            .contains("committed and closed")
+    );
     assert!(shell.answer("lease close --hold-key edge --used 70").await.starts_with("closed"));
 
     shell.answer("reserve acme:api_calls=30 --lease --ttl 100ms").await;

@@ -6,8 +6,9 @@ import time
 from pathlib import Path
 
 import pytest
+import requests
 from guide import blocks, run_script
-from harness import ROOT, eventually
+from harness import PATIENCE, ROOT, eventually
 from nodes import Nodes
 
 BLOCK = r"^```[^\n]*\n((?:(?!```).*\n)*)```\n"
@@ -98,3 +99,7 @@ def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_pat
 
 def test_a_lease_is_reported_and_closed(node: Nodes, tmp_path: Path) -> None:
     follow("docs/leases.md", node, tmp_path)
+    lease = node.json("reserve", "acme:api_calls=100", "--lease", "--ttl", "1h")["hold_id"]
+    url = f"http://{node.http[1]}/api/v1/holds/{lease}/report"
+    answer = requests.post(url, json={"used": 60, "top_up": 50}, timeout=PATIENCE)
+    assert answer.json().get("total") == "150", answer.text

@@ -15,7 +15,8 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
         Body::Consumed(spent) => {
             let how = match (spent.hold_id, event.itemization.as_ref().map_or(0, |it| it.hold_id)) {
                 (0, 0) => "consumed".to_owned(),
-                (hold, 0) if event.request_id.is_empty() && event.command.is_none() => {
+                // A preview has no request id either.
+                (hold, 0) if event.request_id.is_empty() && event.raft_index > 0 => {
                     format!("forfeited the expired lease, {}:", changed(event, hold, &spent.origin))
                 }
                 (hold, 0) => format!("committed and closed {}:", changed(event, hold, &spent.origin)),
