@@ -136,6 +136,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
         let made = match &event.body {
             _ if !is_by_time(event) => None,
             Some(Body::Expired(expired)) => Some(expired.hold_id),
+            Some(Body::Consumed(forfeit)) => Some(forfeit.hold_id),
             Some(Body::OverrideSwitched(switched)) => Some(switched.schedule_id),
             Some(Body::ScheduleFailed(failed)) => Some(failed.schedule_id),
             Some(Body::QuotaSet(set)) => Some(set.schedule_id),

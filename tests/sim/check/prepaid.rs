@@ -33,6 +33,8 @@ pub fn check(events: &[Event]) -> Verdict {
                         return wrong("an expired lease is not spent in full");
                     }
                     time = end - 1;
+                } else if event.request_id.is_empty() {
+                    return wrong("time spends what is no expired lease");
                 }
                 None
             }
