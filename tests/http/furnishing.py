@@ -109,6 +109,11 @@ def valid_request(url, tenant, operation):
         request = {"lines": [locked], "wait": "1h", "key": f"{root}-waiter"}
         waiter = call("POST", f"{url}/api/v1/holds", request, status=202).json()
         variables |= {"hold_id": waiter["hold_id"], "hold_key": request["key"]}
+    if name.startswith("ReportLease"):
+        calls = {"scope": root, "resource": "api_calls", "amount": "90"}
+        request = {"lines": [calls], "lease": True, "ttl": "1h", "key": f"{root}-lease"}
+        lease = call("POST", f"{url}/api/v1/holds", request).json()
+        variables |= {"hold_id": lease["hold_id"], "hold_key": request["key"]}
     grant = {"role": "viewer", "scope": f"{root}/ml"}
     if name in ("RotateApiKey", "RevokeApiKey"):
         call("POST", f"{url}/api/v1/auth/keys", grant | {"name": variables["name"]})
