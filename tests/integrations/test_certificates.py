@@ -139,13 +139,11 @@ def test_a_client_is_told_why_its_certificate_is_refused(tmp_path: Path) -> None
     ISSUER.for_node(9, days=EXPIRED).write(tmp_path / "client")
     pair = f"--client-cert={tmp_path}/client.crt", f"--client-key={tmp_path}/client.key"
     with start_tls_nodes(tmp_path, 1, 'client_ca = "ca.pem"') as nodes:
-
-        def is_told() -> None:
-            said = nodes.run("scope", "list", "--timeout=2s", *pair, code=1).stderr
+        # A write that was refused at the handshake has failed for certain: its outcome is not unknown.
+        for verb in [("scope", "list"), ("scope", "create", "acme")]:
+            said = nodes.run(*verb, "--timeout=2s", *pair, code=1).stderr
             assert "CertificateExpired" in said
             assert "TLS handshake" in said
-
-        eventually(is_told)
 
 
 def issue(directory: Path, bundle: str, key: str, code: int) -> str:

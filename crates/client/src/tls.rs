@@ -2,15 +2,20 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
+use tokio::io::AsyncBufReadExt as _;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::credentials::invalid;
 use super::{ClientError, Credentials};
+
+/// Bounds the wait for a server's HTTP/2 settings: some proxies send them only after the client's preface.
+const SETTINGS_TIMEOUT: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone)]
 pub(super) struct Tls(Arc<ClientConfig>);
@@ -57,7 +62,14 @@ impl Tls {
     ) -> io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
         let name =
             ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
+        let has_certificate = self.0.client_auth_cert_resolver.has_certs();
         let connected = TlsConnector::from(self.0).connect(name, stream).await;
-        connected.map_err(|error| io::Error::other(format!("TLS handshake: {error}")))
+        let mut stream = connected.map_err(|error| io::Error::other(format!("TLS handshake: {error}")))?;
+        // TLS 1.3 refuses a client certificate after the handshake, and hyper drops an alert that precedes a request.
+        if has_certificate && let Ok(first) = tokio::time::timeout(SETTINGS_TIMEOUT, stream.fill_buf()).await
+        {
+            first?;
+        }
+        Ok(stream)
     }
 }
