@@ -18,7 +18,7 @@ use quorate_engine::raft::identity::IdentityError;
 use quorate_server::server::ServerError;
 use tonic::Code;
 
-use crate::demo::Demo;
+use crate::demo::{Demo, LaggingClock};
 
 const HTTP_PORT: u16 = 7301;
 
@@ -53,6 +53,10 @@ pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
 
 async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: bool) -> Result<(), String> {
     let (address, data_dir) = (settings.node.client.listen.clone(), settings.node.data_dir.clone());
+    // Log time never goes back, so only new data can get a history.
+    let has_history = demo && !has_store(&data_dir);
+    let clock =
+        Arc::new(if has_history { LaggingClock::at_start_of_history() } else { LaggingClock::default() });
     let signal = crate::stop_signal()?;
     let startup = async {
         let is_closed = match form(&address).await {
@@ -67,7 +71,11 @@ async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: boo
         };
         let greeting = if is_closed { format!("{CLOSED}\n{greeting}") } else { greeting };
         let demo = match demo && !is_closed {
-            true => Some(Demo::begin(&address).await.map_err(|error| format!("set up the demo: {error}"))?),
+            true => Some(
+                Demo::begin(&address, Arc::clone(&clock))
+                    .await
+                    .map_err(|error| format!("set up the demo: {error}"))?,
+            ),
             false => None,
         };
         // The node is of use even if nobody reads this.
@@ -84,7 +92,7 @@ async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: boo
             failure @ Err(_) = startup => started = failure,
         }
     };
-    Box::pin(crate::serve(settings, Arc::new(net), stop))
+    Box::pin(crate::serve(settings, clock.clone(), Arc::new(net), stop))
         .await
         .map_err(|error| explain(&error, &data_dir))?;
     started
@@ -119,14 +127,18 @@ fn refuse_other_files(data_dir: &Path) -> Result<(), String> {
     let Ok(entries) = fs::read_dir(data_dir) else { return Ok(()) };
     let mut names = entries.flatten().map(|entry| entry.file_name());
     let has_files = names.any(|name| name != "lost+found" && !name.as_encoded_bytes().starts_with(b"."));
-    // The first file that a store makes.
-    if has_files && !data_dir.join("LOCK").exists() {
+    if has_files && !has_store(data_dir) {
         return Err(format!(
             "{} holds files that are not Quorate's; choose an empty or new directory with --data-dir",
             data_dir.display()
         ));
     }
     Ok(())
+}
+
+/// `LOCK` is the first file that a store makes.
+fn has_store(data_dir: &Path) -> bool {
+    data_dir.join("LOCK").exists()
 }
 
 /// Forms the cluster unless an earlier run has, and returns once it accepts commands.
@@ -152,7 +164,8 @@ async fn form(address: &str) -> Result<(), ClientError> {
 
 fn greeting(config: &Config, web: SocketAddr, endpoints: &[String], demo: bool) -> String {
     let address = &config.client.listen;
-    let demo = if demo { "The tree `demo` is invented, and its traffic is simulated.\n" } else { "" };
+    let demo =
+        if demo { "`demo-gpus` and `demo-llm` are invented, and their traffic is simulated.\n" } else { "" };
     let is_found = endpoints.first().is_some_and(|first| first == address);
     let export = if is_found { String::new() } else { format!("  export QUORATE_ENDPOINTS='{address}'\n") };
     format!(

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate::cli;
 use quorate::cli::Command;
-use quorate_base::clock::SystemClock;
+use quorate_base::clock::{Clock, SystemClock};
 use quorate_base::net::{Net, TcpNet};
 use quorate_base::rng::SystemRng;
 use quorate_base::{panics, planted};
@@ -51,7 +51,9 @@ fn run(global: cli::Global, command: Command) -> ExitCode {
 fn start(arguments: &StartArgs, http_listen: Option<&str>) -> Result<(), String> {
     let settings = config::load_with_http(arguments, http_listen).map_err(|error| error.to_string())?;
     node_runtime(&settings.node)?.block_on(async {
-        serve(settings, Arc::new(TcpNet), stop_signal()?).await.map_err(|error| error.to_string())
+        serve(settings, Arc::new(SystemClock), Arc::new(TcpNet), stop_signal()?)
+            .await
+            .map_err(|error| error.to_string())
     })
 }
 
@@ -97,12 +99,13 @@ fn stop_signal() -> Result<impl Future<Output = ()>, String> {
 
 async fn serve(
     settings: Settings,
+    clock: Arc<dyn Clock>,
     net: Arc<dyn Net>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
     let parts = server::Parts {
         store: Box::new(RocksStore::new(settings.node.data_dir.clone())),
-        clock: Arc::new(SystemClock),
+        clock,
         net,
         rng: Arc::new(SystemRng),
     };

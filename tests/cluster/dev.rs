@@ -98,10 +98,15 @@ async fn the_demo_has_its_own_data_says_that_it_is_simulated_and_keeps_what_its_
         "{}",
         demo.greeting
     );
-    assert!(demo.verb("hold list demo/research").await.stdout.contains("simulated-scheduler"));
-    assert_eq!(demo.verb("quota set demo vcpus 7777").await.code, Some(0));
+    assert!(demo.verb("queue list demo-gpus").await.stdout.contains("demo-gpus/"));
+    for root in ["demo-gpus", "demo-llm"] {
+        let days = demo.verb(&format!("cost report {root} --by day --csv")).await.stdout;
+        assert!(days.lines().count() > 28, "{days}");
+    }
+    // Its clock has reached the present, or this machine's request id would be refused.
+    assert_eq!(demo.verb("quota set demo-gpus gpus 7777").await.code, Some(0));
     demo.stops_quietly_on("TERM").await;
-    assert!(start().await.verb("quota get demo vcpus").await.stdout.contains("7777"));
+    assert!(start().await.verb("quota get demo-gpus gpus").await.stdout.contains("7777"));
 }
 
 #[tokio::test]
