@@ -80,11 +80,11 @@ pub(super) enum ExportForm {
     Protobuf,
 }
 
-/// Show how far the ledger has come, signed by the node that is asked
+/// Fetch a signed checkpoint of the event log
 #[derive(Debug, Args)]
 pub struct CheckpointArgs {}
 
-/// Fetch one event with the proof that it is in the ledger, check it, and show it
+/// Fetch an event, and verify its inclusion proof
 #[derive(Debug, Args)]
 pub struct ProveArgs {
     /// Its revision

@@ -49,15 +49,11 @@ pub struct ExtendBookingArgs {
     preview: Preview,
 }
 
-const EXAMPLES: &str = "\
-Examples:
-  quorate booking create acme/ml:concurrent_gpus=8 --from +1d --until +2d --purpose training
-  quorate booking create acme/ml:vcpus=16 --from +1h --until +3h --repeat daily --count 30
-
+const HELP: &str = "\
 Draw on it with `quorate reserve --booking ID`. Exit codes: 0 booked, 3 no room or locked.";
 
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = HELP)]
 pub struct CreateBookingArgs {
     /// SCOPE:RESOURCE=AMOUNT of a capacity
     #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]

@@ -24,7 +24,7 @@ pub enum ClusterCommand {
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
         cluster_version: Option<u32>,
     },
-    /// Show the nodes and how far each has come
+    /// Show the nodes with their roles and replication progress
     Status {
         /// Leave out the digests (equal at equal revisions): each node reads its whole state for one
         #[arg(long)]
@@ -32,17 +32,17 @@ pub enum ClusterCommand {
     },
     /// Show the cluster settings, or change those that are given
     Settings(settings::SettingsArgs),
-    /// Add a node that receives the log and does not vote
+    /// Add a node as a learner, which does not vote
     Add(AddArgs),
-    /// Give a node a vote, once it has caught up with the log
+    /// Promote a learner to a voter, once it has caught up
     Promote(NodeArgs),
-    /// Take a node out for good; its id must never be used again
+    /// Remove a node permanently; its id must never be reused
     Remove(NodeArgs),
     /// Give a member new addresses, once it runs there with its data
     Move(MoveArgs),
     /// List the members and their addresses, as the node asked knows them
     Members,
-    /// Make a node the leader
+    /// Transfer leadership to a node
     Transfer(NodeArgs),
     /// Make the node asked take a snapshot now
     Snapshot,

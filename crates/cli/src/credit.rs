@@ -32,10 +32,6 @@ struct CreditName {
 }
 
 const ADD_HELP: &str = "\
-Examples:
-  quorate credit add acme/ada cost_usd 25 --name payment-1042
-  quorate credit add acme/ada cost_usd 5 --name trial --priority 10 --until +30d
-
 A repeat with the same name and amount adds nothing. A limit of 0 with credits is a prepaid account.
 Exit codes: 0 issued, now or before; 4 the name has another amount, or the quota has no limit.";
 

@@ -25,7 +25,7 @@ fn flag() -> Arg {
 
 /// Adds `--key` in front of the verb, and to each verb that changes the ledger.
 pub(super) fn with_flag(program: clap::Command) -> clap::Command {
-    each_verb(program.arg(flag()), &|verb| {
+    each_verb(program.arg(flag().help_heading(super::help::GLOBAL_OPTIONS)), &|verb| {
         // Each has a dry run; that of `apply` is another verb.
         let has_dry_run =
             verb.get_arguments().any(|flag| matches!(flag.get_long(), Some("preview" | "check")));

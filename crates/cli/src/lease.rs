@@ -10,13 +10,8 @@ use super::spend::charge;
 use super::times::{span, utc_and_distance};
 use super::{Context, Failure, arguments};
 
-pub(super) const EXAMPLES: &str = "\
-A lease is a slice of a budget that a client spends locally. It counts as spent if it expires.
-
-Examples:
-  quorate reserve acme/ml:api_calls=1000 --lease --ttl 30s
-  quorate lease report 17 --used 600 --top-up 600 --ttl 30s
-  quorate lease close 17 --used 1250";
+pub(super) const HELP: &str = "\
+A lease is a slice of a budget that a client spends locally. It counts as spent if it expires.";
 
 #[derive(Debug, Subcommand)]
 pub enum LeaseCommand {

@@ -30,6 +30,7 @@ mod event_text_time;
 mod events;
 mod failure;
 mod flags;
+mod help;
 mod hold;
 mod insight;
 mod key;
@@ -120,6 +121,7 @@ struct CommandLine {
 
 /// The options that every client verb has.
 #[derive(Debug, Clone, Args)]
+#[command(next_help_heading = help::GLOBAL_OPTIONS)]
 pub struct Global {
     /// Nodes to talk to; any of them will do
     #[arg(
@@ -132,15 +134,15 @@ pub struct Global {
     )]
     pub endpoints: Vec<String>,
 
-    /// How answers are shown
+    /// The output format
     #[arg(long, global = true, env = "QUORATE_OUTPUT", value_enum, default_value_t = Format::Table)]
     pub output: Format,
 
-    /// Who asks; recorded in the event of every command [default: $USER]
+    /// The name of the caller; recorded in the event of every command [default: $USER]
     #[arg(long, global = true, env = "QUORATE_ACTOR", value_name = "NAME")]
     pub actor: Option<String>,
 
-    /// Why; recorded in the event of every command
+    /// The reason; recorded in the event of every command
     #[arg(long, global = true, env = "QUORATE_WHY", value_name = "TEXT")]
     pub why: Option<String>,
 
@@ -148,7 +150,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "UUID", value_parser = arguments::request_id)]
     pub request_id: Option<Uuid>,
 
-    /// How long to try, such as 10s or 500ms; at most 24h
+    /// The deadline, retries included, such as 10s or 500ms; at most 24h
     #[arg(
         long,
         global = true,
@@ -168,81 +170,81 @@ pub struct Global {
 pub enum Command {
     /// Run a node
     Start(StartArgs),
-    /// Run a one-node cluster on this machine, without configuration
+    /// Run a one-node cluster for development, without configuration
     Dev(DevArgs),
-    /// Make, move, remove and show scopes, the nodes of the tree
+    /// Manage scopes, the nodes of the quota tree
     #[command(subcommand)]
     Scope(scope::ScopeCommand),
-    /// Make, change and show resources, the things that are counted
+    /// Manage resources, the things that are counted
     #[command(subcommand)]
     Resource(resource::ResourceCommand),
     /// Set, schedule, lock, transfer and show quotas
     #[command(subcommand)]
     Quota(quota::QuotaCommand),
-    /// Make, apply and show templates, policies under a name
+    /// Manage templates: named sets of quotas
     #[command(subcommand)]
     Template(template::TemplateCommand),
-    /// Make, show and explain rules, which assign templates to scopes
+    /// Manage assignment rules, which apply templates to scopes
     #[command(subcommand)]
     Rule(automation::rule::RuleCommand),
-    /// Make, show, silence and test alerts
+    /// Manage alerts and notification channels
     #[command(subcommand)]
     Alert(automation::alert::AlertCommand),
-    /// Make everything as a plan says; atomic up to 8,192 changes
+    /// Apply a declarative plan; atomic up to 8,192 changes
     Apply(plan::ApplyArgs),
     /// Show what apply would change
     Diff(plan::DiffArgs),
-    /// Write what is there as a document for apply: YAML, or JSON with --output json
+    /// Export the configuration as a plan, in YAML or JSON
     Export(plan::ExportArgs),
-    /// Ask which of many scopes have room for some amounts, and how much
+    /// Find the scopes that have room for a request
     Place(Box<place::PlaceArgs>),
     /// Reserve amounts: all lines or none
     Reserve(Box<reserve::ReserveArgs>),
-    /// Make a hold final, or a part of it: held becomes used
+    /// Commit a hold, or a part of it: held becomes used
     Commit(hold::CommitArgs),
-    /// Give back what is live of a hold, or a part of it
+    /// Release a hold, or a part of it
     Release(hold::ReleaseArgs),
-    /// Let a hold live longer, or shorter, from now on
+    /// Set a new TTL for a hold
     Renew(hold::RenewArgs),
-    /// Change how much a hold takes, or correct what it has spent
+    /// Resize a hold, or correct its spend
     Resize(hold::ResizeArgs),
     /// Run a command under a hold: reserve, renew meanwhile, release at the end
     Run(Box<run::RunArgs>),
     /// Show holds, or start their cost
     #[command(subcommand)]
     Hold(hold::HoldCommand),
-    /// Show the reservations that wait, and why
+    /// Show waiting reservations, and why they wait
     #[command(subcommand)]
     Queue(queue::QueueCommand),
-    /// Compare holds with an inventory of what exists, and repair the drift
+    /// Compare holds with an inventory, and repair the drift
     Reconcile(reconcile::ReconcileArgs),
     /// Spend budgets in one step, without a hold
     Consume(Box<spend::ConsumeArgs>),
-    /// Report the use of a lease, a slice of a budget that a client spends locally
-    #[command(subcommand, after_help = lease::EXAMPLES)]
+    /// Report the use of a lease: a slice of a budget that is spent locally
+    #[command(subcommand, after_help = lease::HELP)]
     Lease(lease::LeaseCommand),
-    /// Take a spend back
+    /// Refund a spend
     Refund(Box<spend::RefundArgs>),
-    /// Issue, show and void credits: prepaid amounts of a budget
+    /// Issue, show and void prepaid credits
     #[command(subcommand)]
     Credit(credit::CreditCommand),
     /// Set and show prices
     #[command(subcommand)]
     Price(price::PriceCommand),
-    /// Show what was spent
+    /// Report cost, and write invoices
     #[command(subcommand)]
     Cost(cost::CostCommand),
-    /// Make, show, extend and cancel bookings: capacity guaranteed for a window of time
+    /// Book capacity for a time window
     #[command(subcommand)]
     Booking(booking::BookingCommand),
-    /// Carry out the commands of a file
+    /// Run the commands of a file
     Batch(batch::BatchArgs),
-    /// Enforce quotas in a Kubernetes cluster: an admission webhook and its controller
+    /// Run the Kubernetes admission webhook and controller
     Kube(Box<kube::KubeArgs>),
-    /// Show what the ledger decided, denials included
+    /// List, follow, export and prove events
     #[command(subcommand)]
     Events(events::EventsCommand),
-    /// Show what is taken, by whom, since when, and what was not granted
+    /// Show usage, its history, top consumers and denials
     #[command(subcommand)]
     Usage(usage::UsageCommand),
     /// Show the events of a quota, a hold or a job
@@ -251,31 +253,31 @@ pub enum Command {
     /// Forecasts, anomalies, trends, recommendations and what-if
     #[command(subcommand)]
     Insight(insight::InsightCommand),
-    /// Make reports for auditors
+    /// Write compliance reports
     #[command(subcommand)]
     Report(report::ReportCommand),
-    /// Show and renew what a node makes of the events
+    /// List and rebuild projections
     #[command(subcommand)]
     Projection(usage::ProjectionCommand),
-    /// Check an export of events, without any node
+    /// Verify an export of events, offline
     Verify(audit::VerifyArgs),
-    /// Rebuild the state from an export of events, without any node
+    /// Rebuild the state from an export of events, offline
     Replay(audit::ReplayArgs),
-    /// Form, show and change the cluster
+    /// Create a cluster, show its status and change its members
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
-    /// Turn authentication on; API keys, roles and grants
+    /// Manage authentication, API keys, roles and grants
     #[command(subcommand)]
     Auth(auth::AuthCommand),
-    /// Keep endpoints and credentials under a name
+    /// Save endpoints and credentials under a name
     #[command(subcommand)]
     Context(contexts::ContextCommand),
-    /// Make, verify and restore backups
+    /// Create, verify and restore backups
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Make a one-node cluster of a stopped survivor, when the majority is gone for good
+    /// Recover a one-node cluster after a permanent loss of quorum
     Recover(recover::RecoverArgs),
-    /// Measure what a cluster can do
+    /// Benchmark a cluster
     Bench(Box<bench::BenchArgs>),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
@@ -308,7 +310,7 @@ fn in_any_case(command: clap::Command) -> clap::Command {
 }
 
 fn definition() -> clap::Command {
-    start::with_flag(key::with_flag(CommandLine::command()))
+    help::lay_out(start::with_flag(key::with_flag(CommandLine::command())))
 }
 
 /// The definition that a command line is read with.

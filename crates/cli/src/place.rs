@@ -11,17 +11,13 @@ use super::read::ReadArgs;
 use super::times::span;
 use super::{Context, Failure, arguments};
 
-const EXAMPLES: &str = "\
-Examples:
-  quorate place vcpus=8 memory_gb=32 --among acme/east acme/west
-  quorate place vcpus=8 --ttl 2h --best --among $(cat pools.txt)
-
+const HELP: &str = "\
 Nothing is taken: reserve at the scope that you choose. COUNT is how many times the amounts fit;
 under each resource stands what is available.
 Exit codes: 0 it fits somewhere, 3 nowhere.";
 
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES, mut_arg("at", |at| at.hide(true)))]
+#[command(after_help = HELP, mut_arg("at", |at| at.hide(true)))]
 #[command(override_usage = "quorate place [OPTIONS] <RESOURCE=AMOUNT>... --among <SCOPE>...")]
 pub struct PlaceArgs {
     /// The amounts to place, such as vcpus=8 or memory_gb=3Gi

@@ -72,10 +72,7 @@ pub struct DiffArgs {
 }
 
 const EXPORT_HELP: &str = "\
-An export of any size shows one revision. Beyond 8192 items it is compact unless --full is given.
-
-  quorate export acme --depth 1     # acme and the scopes directly below
-  quorate export acme/ml            # one of them, with all that is below it";
+An export of any size shows one revision. Beyond 8192 items it is compact unless --full is given.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXPORT_HELP)]

@@ -15,23 +15,23 @@ use super::{Context, Failure, arguments, quota_view};
 
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {
-    /// Make a quota, or change its policy; during a loan this sets the limit that holds now
+    /// Create a quota, or change its policy; during a loan this sets the limit that holds now
     Set(Box<SetArgs>),
-    /// Add to or take from a limit that is an amount
+    /// Raise or lower a limit by an amount
     Adjust(AdjustArgs),
     /// Remove a quota; holds and lifetime totals stay counted, the use of its period does not
     Delete(ChangeArgs),
-    /// Admit nothing new at or below the scope until unlocked
+    /// Deny new requests at and below the scope until it is unlocked
     Lock(LockArgs),
     /// End a lock
     Unlock(ChangeArgs),
-    /// Make a budget whole: nothing is used in its current period
+    /// Reset the usage of a budget in its current period
     Reset(ChangeArgs),
-    /// Replace the limit for a while
+    /// Override the limit temporarily
     Override(OverrideArgs),
-    /// Take back a scheduled change, an override or a transfer that waits; what is active ends at once
+    /// Cancel a scheduled change, an override or a loan; an active one ends at once
     Cancel(CancelArgs),
-    /// Pass a part of a limit to another scope below the same one, for good or for a while
+    /// Transfer or lend a part of a limit to a sibling scope
     Transfer(TransferArgs),
     /// Show one quota with its counters, share, clocks and schedule
     #[command(alias = "show")]
@@ -57,19 +57,7 @@ pub(super) struct Guard {
     preview: Preview,
 }
 
-const SET_EXAMPLES: &str = "\
-Examples:
-  quorate quota set acme gpu 20
-  quorate quota set acme gpu 20 --soft 16 --grace 4h --burst 30 --max-burst 1h
-  quorate quota set acme/ml gpu inherit --guarantee 8 --lend 4 --notice 5m
-  quorate quota set acme api_calls 50000 --period day --tz Asia/Tokyo
-  quorate quota set acme cost_usd 300 --period month --cap 20/day
-  quorate quota set acme api_calls unlimited --rate 100/1s --rate-burst 200
-  quorate quota set acme gpu --autoscale 8..64 --autoscale-step 4
-  quorate quota set acme gpu --patch --enforcement warn    # the rest stays as it is
-  quorate quota set acme gpu --patch --burst none --max-burst none
-  quorate quota set acme gpu 40 --at 2026-12-01T00:00:00Z --preview
-
+const SET_HELP: &str = "\
 Without --patch the policy is replaced: what is not said is not kept. An amount is in the unit
 of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
 
@@ -77,7 +65,7 @@ Flags of autoscaling without LIMIT imply --patch. A limit outside the new bounds
 one, and a new quota starts at MIN.";
 
 #[derive(Debug, Args)]
-#[command(after_help = SET_EXAMPLES)]
+#[command(after_help = SET_HELP)]
 pub struct SetArgs {
     #[command(flatten)]
     quota: QuotaName,

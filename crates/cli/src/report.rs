@@ -21,11 +21,7 @@ const COMPLIANCE_HELP: &str = "\
 The checks: every scope governed, time over a limit, forced grants, enforcement, changes of limits,
 grants of access, retention. Each is pass, fail, or unknown where events are missing. All events are
 fetched and verified, which needs the permission `export` at the top. The same export and arguments
-give the same bytes. The exit code is 0 whatever the verdicts are.
-
-Examples:
-  quorate report compliance acme --from 2026-07-01 --until 2026-10-01 -o q3.html --save-export q3.jsonl
-  quorate report compliance acme --from 2026-07-01 --until 2026-10-01 -o q3.csv --export q3.jsonl";
+give the same bytes. The exit code is 0 whatever the verdicts are.";
 
 /// The verbs of `quorate report`.
 #[derive(Debug, Subcommand)]

@@ -12,21 +12,13 @@ use super::run::Signals;
 use super::times::{span, utc_and_distance};
 use super::{Context, Failure, arguments, waiting};
 
-const EXAMPLES: &str = "\
-Examples:
-  quorate reserve acme/ml:memory_gb=16
-  quorate reserve acme/ml:concurrent_gpus=8 acme/ml:memory_gb=64 --ttl 10m --job train-7
-  quorate reserve acme/ml:concurrent_gpus=8..16 --partial     # 16, or what fits down to 8
-  quorate reserve acme/ml:memory_gb=16 --check                # would it fit?
-  quorate reserve acme/ml:memory_gb=16 --largest-holders 3    # and if not, who takes most?
-  quorate reserve acme/ml:concurrent_gpus=8 --wait 1h --preemptible
-
+const HELP: &str = "\
 All lines are granted together with all scopes above them, or nothing is. An amount is in the
 unit of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
 Exit codes: 0 granted, 3 denied, locked or not granted within --wait, 4 another sequence.";
 
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = HELP)]
 pub struct ReserveArgs {
     /// SCOPE:RESOURCE=AMOUNT[@SEQUENCE], such as acme/ml:memory_gb=16 or =3Gi; with @SEQUENCE only if the
     /// quota is still at that sequence; with --partial also SCOPE:RESOURCE=LEAST..MOST

@@ -16,15 +16,15 @@ use super::{Context, Failure, arguments};
 
 #[derive(Debug, Subcommand)]
 pub enum ScopeCommand {
-    /// Make a scope below an existing one, or the root of a new tree
+    /// Create a scope below an existing one, or the root of a new tree
     Create(CreateScopeArgs),
-    /// Change the labels of a scope, the default template of its children, or at a root what holds for its tree
+    /// Change a scope's labels, its children's default template, or a root's schema and child policy
     Update(UpdateScopeArgs),
     /// Move a scope with everything below it, within its tree; or rename a root
     Move(MoveScopeArgs),
     /// Give a scope or a root another name; its holds and history follow
     Rename(RenameScopeArgs),
-    /// Remove a scope on which nothing is taken
+    /// Delete a scope that has no live holds
     Delete(DeleteScopeArgs),
     /// Show one scope
     Get {

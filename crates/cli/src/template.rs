@@ -32,7 +32,7 @@ the template was applied stay as they are; `quorate template drift` shows them."
 
 #[derive(Debug, Subcommand)]
 pub enum TemplateCommand {
-    /// Make a template or its next version
+    /// Create a template, or its next version
     Put(PutArgs),
     /// Show one template
     Get {

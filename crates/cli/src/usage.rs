@@ -19,15 +19,15 @@ const PERIODS: u64 = 1_440;
 
 #[derive(Debug, Subcommand)]
 pub enum UsageCommand {
-    /// Show what is taken at and below a scope, with the sums of all of it
+    /// Show usage by scope, with totals
     Tree(TreeArgs),
-    /// Show what was taken of a quota by minute, hour or day
+    /// Show the usage of a quota by minute, hour or day
     Series(SeriesArgs),
-    /// Show who takes most of a quota, at and below its scope
+    /// Show the top consumers of a quota
     Holders(HoldersArgs),
-    /// Show how often commands were not carried out, and why
+    /// Count denials and rejections by reason
     Denials(DenialsArgs),
-    /// Show what a client of one scope may know: what it may take, takes, and can take
+    /// Show a consumer's view of a scope: limit, usage and availability
     View(ViewArgs),
 }
 
@@ -114,7 +114,7 @@ pub struct ViewArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum HistoryCommand {
-    /// Of a quota: its policy, and everything that was taken or given back there
+    /// Of a quota: its policy changes, reservations and releases
     Quota(HistoryOfQuota),
     /// Of a hold
     Hold(HistoryOfHold),
@@ -162,9 +162,9 @@ pub(super) struct HistoryArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum ProjectionCommand {
-    /// Show what the node makes of the events, and how far it is behind
+    /// List the node's projections and their lag
     List,
-    /// Have the node make one anew from the events, while it serves
+    /// Rebuild a projection from the events, online
     Rebuild(RebuildArgs),
 }
 

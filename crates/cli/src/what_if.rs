@@ -10,9 +10,7 @@ use super::{Context, Failure};
 
 const HELP: &str = "\
 Nothing is changed. The plan's quotas, templates and rules hold throughout the window, at each scope
-from when it existed. A replay that runs out of time says how far it came: raise --timeout.
-
-  quorate insight what-if -f lower.yaml --since 30d";
+from when it existed. A replay that runs out of time says how far it came: raise --timeout.";
 
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]

@@ -42,7 +42,7 @@ pub struct RoleArgs {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum RoleCommand {
-    /// Make a custom role, or replace its permissions
+    /// Create a custom role, or replace its permissions
     Put {
         /// Such as scheduler
         name: String,

@@ -34,7 +34,7 @@ pub struct KeyArgs {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum KeyCommand {
-    /// Make a key with a first grant, and print its token, once
+    /// Create a key with a first grant, and print its token, once
     Create {
         /// The principal; the keys of a tenant's administrator are named NAME@SCOPE
         name: String,

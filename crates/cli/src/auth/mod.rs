@@ -20,15 +20,15 @@ use super::failure::Failure;
 pub enum AuthCommand {
     /// Turn authentication on, for good, and print the first administrator's token
     Init(keys::InitArgs),
-    /// Make, show, rotate and revoke API keys
+    /// Create, list, rotate and revoke API keys
     Key(keys::KeyArgs),
     /// Give a principal a role on a subtree
     Grant(grants::GrantArgs),
-    /// Take a grant back
+    /// Revoke a grant
     Revoke(grants::GrantArgs),
     /// Show the grants that you administer
     Grants(grants::ListArgs),
-    /// Make, show and delete roles
+    /// Create, list and delete roles
     Role(grants::RoleArgs),
     /// Show who you are, and what you may do where
     Whoami,

@@ -10,19 +10,12 @@ use crate::preview::{Preview, show_change};
 use crate::{Context, Failure, arguments, times};
 
 const PUT_HELP: &str = "\
-Examples:
-  quorate alert put full --scope acme --channel ops
-  quorate alert put spend --scope acme --on cost --warning 50 --critical 90
-  quorate alert put denied --scope acme/ml --on denials --count 10 --within 5m
-  quorate alert put low --scope acme --on balance --below 5
-  quorate alert put soon --scope acme --on forecast --within 3d --severity critical
-
 A message may have {alert}, {state}, {severity}, {entity_id}, {entity_type}, {scope}, {resource},
 {utilization}, {used}, {limit}, {threshold} and {detail}.";
 
 #[derive(Debug, Subcommand)]
 pub enum AlertCommand {
-    /// Make or replace an alert on the quotas of a subtree
+    /// Create or replace an alert on the quotas of a subtree
     Put(Box<PutArgs>),
     /// Show alerts, what is firing, or what is undelivered
     List(ListArgs),

@@ -17,16 +17,12 @@ use crate::{Context, Failure, arguments};
 pub(super) const DEFAULT_CAP: &str = "1000";
 
 const PUT_HELP: &str = "\
-Examples:
-  quorate rule put users --scope acme --kind user --template developer
-  quorate rule put paying --scope acme --selector 'tier in (pro,team)' --priority 10 --template startup --preview
-
 Of the rules that match a scope, the highest priority wins, then the nearest, then the first by name, with
 'default' last. A quota that was set or deleted by hand stays so, until `quorate template apply` gives it back.";
 
 #[derive(Debug, Subcommand)]
 pub enum RuleCommand {
-    /// Make or replace a rule; it also reaches the scopes that exist
+    /// Create or replace a rule; it also applies to existing scopes
     Put(Box<PutArgs>),
     /// Show the rules at and below a scope, or all of them
     List(ListArgs),

@@ -42,21 +42,6 @@ With --protocol http and no mode it measures allocations over HTTP against unary
 latency of checks, the overview, the utilization and a scrape, each for --duration.
 With --protocol envoy it measures Envoy's rate limit service against unary gRPC.
 
-Examples:
-  quorate bench --protocol http --realistic --spawn 3
-  quorate bench --protocol envoy --realistic --spawn 3
-  quorate bench unary --realistic --spawn 3
-  quorate bench batch --realistic --size 8192 --clients 2 --spawn 3 --duration 30s
-  quorate bench stream --realistic --window 16 --clients 64 --spawn 3
-  quorate bench lifecycle --clients 4 --memory --spawn 3
-  quorate bench lifecycle --window 16 --idempotency-keys --secure --spawn 3
-  quorate bench lease --clients 16 --spawn 3
-  quorate bench read --clients 64 --spawn 3
-  quorate bench unary --rate 5000 --clients 64 --duration 1m --plot unary.svg --spawn 3
-  quorate bench failover --kills 50 --spawn 3
-  quorate bench recovery --events 1000000 --holds 100000 --spawn 3
-  quorate bench in-process
-
 Exit codes:
   0  measured
   1  nothing was measured: no node answers, or nothing of what was asked for was done

@@ -30,15 +30,7 @@ pub enum PriceCommand {
     Import(ImportPricesArgs),
 }
 
-const EXAMPLES: &str = "\
-Examples:
-  quorate price set api_calls 0.0002
-  quorate price set input_tokens 2.50 --per million --label model=large
-  quorate price set concurrent_gpus 2.50 --per hour --scope acme
-  quorate price set concurrent_gpus 1 --per hour --into gpu_hours";
-
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
 pub struct SetPriceArgs {
     /// What is priced, such as api_calls
     resource: String,

@@ -37,12 +37,7 @@ const NOT_FOUND: u8 = 127;
 const MIN_TTL_MS: u64 = 1_000;
 const DEFAULT_GRACE_MS: u64 = 10_000;
 
-const EXAMPLES: &str = "\
-Examples:
-  quorate run acme/ml:concurrent_gpus=2 -- python train.py
-  quorate run acme/ml:vcpus=8 acme/ml:cpu_hours=4 --wait 10m --job build-7 -- make -j8
-  quorate run acme/ml:concurrent_gpus=8 --wait 1d --preemptible -- python sweep.py
-
+const HELP: &str = "\
 The hold is renewed while the command runs, and its id is in $QUORATE_HOLD. At the end,
 capacity is released and budgets are spent. If the hold is lost, the command is stopped.
 
@@ -56,7 +51,7 @@ The exit code is the command's, or:
 
 /// The amounts to hold, and the command to run meanwhile.
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = HELP)]
 pub struct RunArgs {
     /// SCOPE:RESOURCE=AMOUNT
     #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]

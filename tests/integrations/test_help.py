@@ -1,0 +1,51 @@
+"""Every example of `--help` runs."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from guide import run_script
+from harness import ROOT
+from nodes import Nodes
+
+SESSION = (ROOT / "crates/cli/src/help/examples.txt").read_text().replace("\n\n", "\n").splitlines()
+BENCHES = [line for line in SESSION if line.startswith("quorate bench")]
+
+
+def pages(node: Nodes, *verb: str) -> Iterator[str]:
+    page = node.run(*verb, "-h").stdout
+    yield page
+    listed = re.search(r"(?s)\nCommands:\n(.*?)\n\n" if verb else r"(?s)\nDefine quotas:(.*)\nGlobal options:", page)
+    for name in re.findall(r"(?m)^  ([a-z-]+) ", listed[1] if listed else ""):
+        if name != "help":
+            yield from pages(node, *verb, name)
+
+
+def test_the_help_shows_the_session_and_no_other_example(node: Nodes) -> None:
+    _, *of_verbs = pages(node)
+    # A long line would be wrapped, and could not be pasted.
+    assert {line for page in of_verbs for line in re.findall(r"(?m)^ +(quorate .*)", page)} == set(SESSION)
+    own, _ = node.run("quota", "set", "-h").stdout.split("\nGlobal options:")
+    assert "--soft" in own
+    assert "--endpoints" not in own
+
+
+def test_the_examples_run_in_order(node: Nodes, tmp_path: Path) -> None:
+    (tmp_path / "train.py").touch()
+    lines = [line for line in SESSION if line not in BENCHES]
+    script = "\n".join(lines).replace("--count 30", "--count 30 --output json >booking.json")
+    script = re.sub(r"(?<= )17\b", lambda _: r"""$(grep -oP '"booking_id":\K\d+' booking.json)""", script)
+    run_script(script, node.env | {"QUORATE_TOKEN": node.json("auth", "init")["token"]}, tmp_path)
+
+
+def test_the_lines_to_try_grant_once(node: Nodes, tmp_path: Path) -> None:
+    start, *lines = re.findall(r"(?m)^  (quorate .*)", node.run("--help").stdout)
+    assert start.startswith("quorate dev ")
+    run_script("\n".join([*lines, f"{lines[-1]}: exit code 3"]), node.env, tmp_path)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("line", BENCHES)
+def test_the_examples_of_bench_run(line: str, node: Nodes, tmp_path: Path) -> None:
+    run_script(f"{line} --duration 1s", node.env, tmp_path)
