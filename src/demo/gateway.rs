@@ -74,6 +74,6 @@ impl Gateway {
             amount: "90".to_owned(),
             ..Default::default()
         };
-        (std::mem::replace(&mut self.paid_week, week) != week).then(|| Command::AddCredit(credit))
+        (std::mem::replace(&mut self.paid_week, week) != week).then_some(Command::AddCredit(credit))
     }
 }
