@@ -61,9 +61,10 @@ cd "$work"
 
 # ---- The installed program
 
-# Sets `user`, the words that run a command as a new user who has installed into this prefix.
+# Sets `program`, and `user`: the words that run a command as a new user who has installed into this prefix.
 new_user() { # PREFIX
-    [[ -x $1/bin/quorate ]] || die "nothing was installed as $1/bin/quorate"
+    program=$1/bin/quorate
+    [[ -x $program ]] || die "nothing was installed as $program"
     user=(env -i "HOME=$(mktemp -d -p "$work")" "PATH=$1/bin:/usr/bin:/bin")
 }
 
@@ -71,6 +72,8 @@ new_user() { # PREFIX
 start_node() { # TEXT-BEFORE-THE-ADDRESS ARGUMENT…
     local deadline=$((SECONDS + WAIT_SECONDS))
     : >node.log
+    # A file that was just copied is cached in large folios, which count as resident in full: up to 10 MB more.
+    sync "$program" && dd "if=$program" iflag=nocache count=0 status=none
     "${user[@]}" quorate "${@:2}" --client-listen 127.0.0.1:0 </dev/null >>node.log 2>&1 &
     node=$!
     until [[ $(<node.log) =~ "$1"(127\.0\.0\.1:[0-9]+)[^0-9] ]]; do
