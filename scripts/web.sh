@@ -13,6 +13,7 @@ usage: scripts/web.sh COMMAND
   build                   format the sources and rewrite web/dist, which the program embeds
   check                   prettier, eslint and tsc; fails if web/dist is not what the sources build
   test [--full] PROGRAM   the tests in Chromium against this quorate; --full adds 100,000 scopes
+  types PROGRAM           rewrite web/src/api/schema.ts from the OpenAPI document of this quorate
   screenshots PROGRAM     every page of the demo into web/build/screenshots, and docs/images/dashboard.png
 
 Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium if none is on the PATH.
@@ -20,8 +21,6 @@ Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium i
   CHROMIUM=PATH           the browser to use
   QUORATE_WEB_DIST=1      use the files in web/dist instead of those that PROGRAM embeds
   QUORATE_WEB_ONLY=REGEX  run only the tests whose names match
-  QUORATE_WEB_TRAFFIC_SECONDS=N
-                          how long the demo runs before the first screenshot; 90 by default
 HELP
 }
 
@@ -104,6 +103,12 @@ test)
     fi
     use_program "$@"
     run_tests
+    ;;
+types)
+    shift
+    use_program "$@"
+    bundle test/write-schema.ts --outfile=build/write-schema.js
+    node build/write-schema.js
     ;;
 screenshots)
     shift

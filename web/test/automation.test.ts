@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { AlertStatus } from "../src/api/automation-types";
+import type { AlertStatus } from "../src/api/types";
 import { button, card, confirm, field, link, sees } from "./support/browser";
 import { acme, allocate, quotaPage, quotaPath, readQuota, smallTemplate } from "./support/ledger";
 import { scenario } from "./support/scenario";
@@ -112,7 +112,7 @@ scenario("autoscaling shows with its decisions, and a new limit keeps it", {}, a
 
   await sees(card(page, "Policy"), /Limit\s*25/);
   const before = await readQuota(node, "acme/ml");
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
   await sees(page.getByRole("dialog"), "Autoscaling stays on");
   await field(page, "Limit").fill("30");
   await confirm(page, "Apply");

@@ -8,7 +8,7 @@ scenario("a limit is previewed before it is changed", { expected: /status of 4(0
   await acme(node);
   await allocate(node, "acme/ml", "16", "train-1");
   await page.goto(quotaPage("acme/ml"));
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
 
   for (const [refused, why] of [
     ["plenty", "limit"],
@@ -30,7 +30,7 @@ scenario("a limit is previewed before it is changed", { expected: /status of 4(0
   await meter(page, "Utilisation", "50%").waitFor();
   await sees(card(page, "History").getByRole("row").nth(1), "limit 20 → 32", "Größere Läufe — Q3", "dashboard");
 
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
   await field(page, "Soft limit").fill("");
   await button(page, "Apply").click();
   await sees(card(page, "History"), "soft limit 24 → none");
@@ -39,7 +39,7 @@ scenario("a limit is previewed before it is changed", { expected: /status of 4(0
 scenario("a change against a stale version is not made", { expected: /status of 412/ }, async (page, node) => {
   await acme(node);
   await page.goto(quotaPage("acme/ml"));
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
   await field(page, "Limit").fill("30");
   await sees(card(page, "Preview"), /Limit\s*20\s*30/);
   await node.call("PATCH", quotaPath("acme/ml"), { limit: "25", soft: "22" });
@@ -71,7 +71,7 @@ scenario(
         json: { status: 503, reason: "OUTCOME_UNKNOWN", detail: "" },
       });
     });
-    await button(page, "Change limit").click();
+    await button(page, "Edit policy").click();
     await field(page, "Limit").fill("30");
     await button(page, "Apply").click();
     await sees(page.getByRole("dialog"), "The outcome is unknown");
@@ -99,7 +99,7 @@ scenario("a change in flight cannot be cancelled, and its outcome is told after 
       });
     };
   });
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
   await field(page, "Limit").fill("30");
   await button(page, "Apply").click();
   await button(page, "Sending…").waitFor();
@@ -155,8 +155,8 @@ scenario("notes are shown in the preview, or afterwards if they are new", {}, as
   await acme(node);
   await allocate(node, "acme", "97", "fills-the-parent");
   await page.goto(quotaPage("acme/ml"));
-  await sees(page.getByRole("main"), /Obtainable\s*3\s*vCPU\s*Available\s*20/);
-  await button(page, "Change limit").click();
+  await sees(page.getByRole("main"), /Available\s*20\s*vCPU\s*Obtainable\s*3/);
+  await button(page, "Edit policy").click();
   await field(page, "Limit").fill("60");
   await sees(card(page, "Preview"), /Limit\s*20\s*60/);
   const tomorrow = new Date(Date.now() + 86_400_000).toISOString();
@@ -165,7 +165,7 @@ scenario("notes are shown in the preview, or afterwards if they are new", {}, as
   await sees(page.getByRole("dialog"), "The quota was changed", "takes effect anyway");
   await button(page, "Close").click();
 
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
   await field(page, "Limit").fill("70");
   await sees(card(page, "Preview"), "takes effect anyway");
   await button(page, "Apply").click();

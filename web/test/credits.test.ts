@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { AlertStatus } from "../src/api/automation-types";
-import type { Quota } from "../src/api/types";
+import type { AlertStatus, Quota } from "../src/api/types";
 import { button, card, field, sees } from "./support/browser";
 import { acme } from "./support/ledger";
 import { scenario } from "./support/scenario";
@@ -25,7 +24,7 @@ scenario("caps, credits and actual use show, and a new limit keeps the caps", {}
   await node.call("POST", "/scopes/acme%2Fml/quotas/api_calls/credits/void", { name: "payment-1" });
   await sees(card(page, "Credits"), "Balance 0", /payment-1\s*Voided/);
 
-  await button(page, "Change limit").click();
+  await button(page, "Edit policy").click();
   await field(page, "Limit").fill("2000");
   await sees(card(page, "Preview"), "2,000");
   await button(page.getByRole("dialog"), "Apply").click();

@@ -77,7 +77,7 @@ scenario("an edit keeps the sharing fields that it does not change", {}, async (
   await page.goto(quotaPage("pool/b"));
   await sees(card(page, "Policy"), /Guarantee\s*8\s*Lending limit\s*6\s*Weight\s*2.5\s*Notice\s*0s/);
   const edit = async (label: string, value: string) => {
-    await button(page, "Change limit").click();
+    await button(page, "Edit policy").click();
     await field(page, label).fill(value);
     await confirm(page, "Apply");
     const quota = await readQuota(node, "pool/b");

@@ -8,7 +8,8 @@ import { scenario } from "./support/scenario";
 
 // The 401 is that of the first visit. A 403 or 404 means that the dashboard asked for what the person may not have.
 const FIRST_VISIT = { expected: /status of 401/ };
-const EDITS = /^(Change limit|Lock|Unlock|Release|Apply|New|Edit|Delete|Silence|Replay)/;
+const EDITS =
+  /^(Add|Apply|Book|Change|Delete|Edit|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Unlock)/;
 
 async function enterAs(page: Page, node: Node, role: string, scope: string, ...others: string[]): Promise<void> {
   await acme(node);
@@ -120,7 +121,8 @@ scenario(
 
     await page.goto(quotaPage("acme/ml"));
     await sees(card(page, "Holds"), "train-1");
-    assert.deepEqual(await edits(page), []);
+    await button(page, "Book").waitFor();
+    assert.deepEqual(await edits(page), ["Book"]);
     assert.deepEqual(await page.getByRole("navigation", { name: "Path" }).getByRole("link").allInnerTexts(), [
       "Tree",
       "ml",
@@ -128,7 +130,7 @@ scenario(
 
     await page.goto(quotaPage("acme/ml/vision"));
     await sees(card(page, "Limits above"), "acme/ml");
-    await button(page, "Change limit").click();
+    await button(page, "Edit policy").click();
     await field(page, "Limit").fill("12");
     await button(page, "Apply").click();
     await sees(card(page, "History").getByRole("row").nth(1), "limit 10 → 12", /kim$/);

@@ -8,10 +8,9 @@ scenario(
   { expected: /status of 40[04]/ },
   async (page, node) => {
     await page.goto("/");
-    await sees(card(page, "The ledger is empty"), "curl");
+    await sees(card(page, "The ledger is empty"), "Create the first scope");
     assert.equal(await page.getByText("Demo data").count(), 0);
-    const body = /-d '(.*)'/.exec(await page.locator("pre").innerText())?.[1] ?? "";
-    await node.call("POST", "/quotas", JSON.parse(body) as object);
+    await acme(node);
     await sees(card(page, "Fullest quotas"), "acme");
 
     await page.goto(quotaPage("nowhere"));
@@ -73,13 +72,13 @@ scenario("a limit can be found and changed with the keyboard alone", {}, async (
   await press("ArrowDown");
   await link(page, "acme/web").and(focused).waitFor();
   await press("Tab", "Enter");
-  await button(page, "Change limit").waitFor();
-  await press("Tab", "Tab", "Tab", "Tab", "Tab", "Tab", "Enter");
+  await button(page, "Book").waitFor();
+  await press(...Array<string>(10).fill("Tab"), "Enter");
   await field(page, "Limit").and(focused).waitFor();
   await press("Control+a", "5", "0");
   await sees(card(page, "Preview"), /Limit\s*40\s*50/);
   await press("Enter");
-  await button(page, "Change limit").and(focused).waitFor();
+  await button(page, "Edit policy").and(focused).waitFor();
   assert.equal((await readQuota(node, "acme/web")).limit, "50");
 });
 
@@ -107,6 +106,21 @@ scenario("the theme follows the system until one is chosen", { browser: { colorS
   assert(!(await isDark()));
 });
 
+/** The words of the page that are split over two lines. */
+function brokenWords(): string[] {
+  const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  const broken = [];
+  while (texts.nextNode()) {
+    for (const { 0: word, index } of texts.currentNode.textContent?.matchAll(/\w+/g) ?? []) {
+      const range = new Range();
+      range.setStart(texts.currentNode, index);
+      range.setEnd(texts.currentNode, index + word.length);
+      if (new Set([...range.getClientRects()].map(({ top }) => top)).size > 1) broken.push(word);
+    }
+  }
+  return broken;
+}
+
 scenario(
   "the demo is labelled, and every page fits a phone",
   { flags: ["--demo"], browser: { viewport: { width: 390, height: 800 } } },
@@ -117,6 +131,7 @@ scenario(
       await gone(page.getByRole("status", { name: "Loading" }));
       await sees(page.locator(".banner"), "Demo data, simulated traffic");
       assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390, name);
+      assert.deepEqual(await page.evaluate(brokenWords), [], name);
     };
     await card(page, "Fullest quotas").getByRole("link", { name: /^demo/ }).first().click();
     await card(page, "Usage").waitFor();

@@ -37,7 +37,7 @@ scenario(
     await sees(card(page, "Recent denials"), "over the period limit of 1,000");
     await sees(card(page, "Lifetime usage"), "300 used");
     await sees(card(page, "History"), "Consumed");
-    await button(page, "Change limit").click();
+    await button(page, "Edit policy").click();
     await field(page, "Limit").fill("2000");
     await sees(card(page, "Preview"), "2,000");
     const before = await node.call<Quota>("GET", `/quotas/${id}`);
@@ -48,12 +48,12 @@ scenario(
     assert.deepEqual([after.period, after.rate, after.rate_burst], [before.period, before.rate, "400"]);
 
     await page.goto("/#/cost");
-    await sees(card(page, "Report"), "Total 150 USD", "acme/ml");
+    await sees(card(page, "Report"), "Total $150.00", "acme/ml");
     await sees(card(page, "Prices"), "api_calls", "0.5", "Current");
     await field(page, "Group by").selectOption("consumer");
-    await sees(card(page, "Report"), /research\s*150/);
+    await sees(card(page, "Report"), /research\s*\$150/);
     await page.goto("/#/cost?by=label&label=app&days=7");
-    await sees(card(page, "Report"), /chat\s*150/);
+    await sees(card(page, "Report"), /chat\s*\$150/);
 
     await page.goto("/#/bookings?week=2040-01-04");
     await sees(page.getByRole("group", { name: "Tue, Jan 3" }), "20:00–24:00", "training", "8 at acme/ml vcpus");

@@ -1,51 +1,218 @@
-import type { Named } from "./automation-types";
+// Each change as a request, and as the command line that does the same.
+import { type Labels, labelPairs } from "../lib/labels";
+import { flagsOf, type PolicyPatch } from "../lib/policy-form";
+import type { Invocation } from "../lib/shell";
 import type { Change } from "./http";
-import type { Plan } from "./insight-types";
-import type { Quota, Template } from "./types";
+import type { Named, Plan, Quota, QuotaName, RoleGrant, Template } from "./types";
 
-const quotaPath = ({ scope, resource }: Quota) =>
-  `/scopes/${encodeURIComponent(scope)}/quotas/${encodeURIComponent(resource)}`;
+/** The fields of a form that are not empty. */
+type Texts = Partial<Record<string, string>>;
 
-/** null clears a field. */
-export const updateQuota = (quota: Quota, fields: Record<string, string | null>): Change => ({
-  method: "PATCH",
-  path: `/quotas/${quota.id}`,
-  body: fields,
-  version: quota.version,
+const maker =
+  (method: Change["method"]) =>
+  (path: string, body: Change["body"], cli: Invocation): Change => ({ method, path, body, cli });
+const [post, put, patch] = [maker("POST"), maker("PUT"), maker("PATCH")];
+const remove = (path: string, cli: Invocation, body: Change["body"] = {}) => maker("DELETE")(path, body, cli);
+
+const segment = encodeURIComponent;
+const scopePath = (scope: string) => `/scopes/${segment(scope)}`;
+const quotaPath = ({ scope, resource }: QuotaName) => `${scopePath(scope)}/quotas/${segment(resource)}`;
+
+/** A verb whose first arguments name a quota. */
+const onQuota = (verb: string, quota: QuotaName, flags: Invocation["flags"], ...more: string[]): Invocation => ({
+  verb,
+  args: [quota.scope, quota.resource, ...more],
+  flags,
 });
 
-export const lockQuota = (quota: Quota, reason: string): Change => ({
-  method: "POST",
-  path: `${quotaPath(quota)}/lock`,
-  body: { reason },
-  version: quota.version,
+/** Makes a change conditional on the version of the quota that the user saw. */
+const against = ({ version }: Quota, change: Change): Change => ({
+  ...change,
+  version,
+  cli: { ...change.cli, flags: { ...change.cli.flags, "if-version": version } },
 });
 
-export const unlockQuota = (quota: Quota): Change => ({
-  method: "POST",
-  path: `${quotaPath(quota)}/unlock`,
-  body: {},
-  version: quota.version,
-});
+// ---- Scopes and resources
 
-export const applyTemplate = (scope: string, template: Template): Change => ({
-  method: "PUT",
-  path: `/scopes/${encodeURIComponent(scope)}/template`,
-  body: { template: template.name, if_template_version: template.version },
-});
+export const createScope = (path: string, { kind }: Texts, labels: Labels) =>
+  post(
+    "/scopes",
+    { path, kind, labels },
+    { verb: "scope create", args: [path], flags: { kind, label: labelPairs(labels) } },
+  );
 
-export const releaseHold = (holdId: number): Change => ({ method: "POST", path: `/holds/${holdId}/release`, body: {} });
+export function labelScope(path: string, labels: Labels): Change {
+  const label = labelPairs(labels);
+  const flags = { label, "no-labels": label.length === 0 };
+  return patch(scopePath(path), { labels }, { verb: "scope update", args: [path], flags });
+}
 
-const post = (path: string, body: Change["body"]): Change => ({ method: "POST", path, body });
+export const moveScope = (path: string, to: string) =>
+  post(`${scopePath(path)}/move`, { to }, { verb: "scope move", args: [path, to] });
 
-export const applyPlan = (plan: Plan) => post("/plans/apply", { plan });
+export const deleteScope = (path: string, recursive: boolean) =>
+  remove(scopePath(path), { verb: "scope delete", args: [path], flags: { recursive } }, { recursive });
 
-export const putRule = (rule: Change["body"]) => post("/rules", { rule });
-export const deleteRule = ({ scope, name }: Named) => post("/rules/delete", { scope, name });
+export const registerResource = (name: string, more: Texts) =>
+  post("/resources", { resource: { name, ...more } }, { verb: "resource register", args: [name], flags: more });
 
-export const putAlert = (alert: Change["body"]) => post("/alerts", { alert });
-export const deleteAlert = ({ scope, name }: Named) => post("/alerts/delete", { scope, name });
-export const testAlert = ({ scope, name }: Named) => post("/alerts/test", { scope, name });
-export const silenceAlert = ({ scope, name }: Named, span: string) =>
-  post("/alerts/silence", { scope, name, for: span });
-export const endSilence = ({ scope, name }: Named) => post("/alerts/silence", { scope, name });
+// ---- Quotas
+
+const setQuota = (quota: QuotaName, fields: PolicyPatch, more: Invocation["flags"]) =>
+  onQuota(
+    "quota set",
+    quota,
+    { ...flagsOf(fields), ...more },
+    ...(typeof fields.limit === "string" ? [fields.limit] : []),
+  );
+
+export const createQuota = (quota: QuotaName, policy: PolicyPatch) =>
+  put(quotaPath(quota), { policy, if_version: 0 }, setQuota(quota, policy, { "if-version": 0 }));
+
+export const updateQuota = (quota: Quota, fields: PolicyPatch) =>
+  against(quota, patch(`/quotas/${quota.id}`, fields, setQuota(quota, fields, { patch: true })));
+
+export const deleteQuota = (quota: Quota) =>
+  against(quota, remove(quotaPath(quota), onQuota("quota delete", quota, {})));
+
+export const lockQuota = (quota: Quota, reason: string) =>
+  against(quota, post(`${quotaPath(quota)}/lock`, { reason }, onQuota("quota lock", quota, { reason })));
+
+export const unlockQuota = (quota: Quota) =>
+  against(quota, post(`${quotaPath(quota)}/unlock`, {}, onQuota("quota unlock", quota, {})));
+
+export const overrideQuota = (quota: QuotaName, limit: string, { start, end, reason }: Texts) =>
+  post(
+    `${quotaPath(quota)}/overrides`,
+    { limit, start, end, reason },
+    onQuota("quota override", quota, { from: start, until: end, reason }, limit),
+  );
+
+export const transferQuota = ({ scope, resource }: QuotaName, to: string, amount: string, { until }: Texts) =>
+  post(
+    "/transfers",
+    { resource, from: scope, to, amount, until },
+    { verb: "quota transfer", args: [resource, scope, to, amount], flags: { until } },
+  );
+
+export const cancelSchedule = (quota: QuotaName, id: number) =>
+  remove(`${quotaPath(quota)}/schedule/${id}`, onQuota("quota cancel", quota, {}, String(id)));
+
+export const releaseHold = (id: number) => post(`/holds/${id}/release`, {}, { verb: "release", args: [id] });
+
+// ---- Templates, plans and rules
+
+/** `version` is the one that is replaced, or 0. */
+export const putTemplate = (name: string, version: number, content: Change["body"]) =>
+  put(
+    `/quotas/templates/${segment(name)}`,
+    { ...content, if_version: version },
+    { verb: "template put", flags: { "if-version": version }, input: { name, ...content } },
+  );
+
+export const applyTemplate = (scope: string, { name, version }: Template) =>
+  put(
+    `${scopePath(scope)}/template`,
+    { template: name, if_template_version: version },
+    { verb: "template apply", args: [scope, name], flags: { "if-template-version": version } },
+  );
+
+export const applyPlan = (plan: Plan) => post("/plans/apply", { plan }, { verb: "apply", input: plan });
+
+export function putRule(rule: Texts): Change {
+  const { name = "", pattern, auto_create, ...same } = rule;
+  const flags = { ...same, path: pattern, "auto-create": Number(auto_create) === 0 ? "" : auto_create };
+  return post("/rules", { rule }, { verb: "rule put", args: [name], flags });
+}
+
+const onNamed = (verb: string, { scope, name }: Named, more: Texts = {}, flags = more) =>
+  post(`/${verb.replace(" ", "s/")}`, { scope, name, ...more }, { verb, args: [name], flags: { scope, ...flags } });
+
+export const deleteRule = (rule: Named) => onNamed("rule delete", rule);
+
+// ---- Alerts
+
+export function putAlert(alert: Texts, channels: string[]): Change {
+  const { name = "", kind, count, warning_percent, critical_percent, hysteresis_percent, ...same } = alert;
+  const flags = {
+    ...same,
+    on: kind,
+    warning: warning_percent,
+    critical: critical_percent,
+    hysteresis: hysteresis_percent,
+    [kind === "balance" ? "below" : "count"]: count,
+    channel: channels,
+  };
+  return post("/alerts", { alert: { ...alert, channels } }, { verb: "alert put", args: [name], flags });
+}
+
+export const deleteAlert = (alert: Named) => onNamed("alert delete", alert);
+export const testAlert = (alert: Named) => onNamed("alert test", alert);
+export const silenceAlert = (alert: Named, span: string) => onNamed("alert silence", alert, { for: span });
+export const endSilence = (alert: Named) => onNamed("alert silence", alert, {}, { for: "none" });
+
+// ---- Prices and credits
+
+export const setPrice = (resource: string, amount: string, { per, scope, into, at }: Texts, labels: Labels) =>
+  put(
+    `/prices/${segment(resource)}`,
+    { amount, per_hour: per === "hour", per_million: per === "million", scope, into, effective_at: at, labels },
+    { verb: "price set", args: [resource, amount], flags: { per, label: labelPairs(labels), scope, into, at } },
+  );
+
+export const requirePrice = (resource: string, amount: "required" | "optional", { scope }: Texts) =>
+  put(
+    `/prices/${segment(resource)}`,
+    { amount, scope },
+    { verb: "price require", args: [resource], flags: { scope, off: amount === "optional" } },
+  );
+
+export const addCredit = (quota: QuotaName, amount: string, terms: Texts) =>
+  post(`${quotaPath(quota)}/credits`, { amount, ...terms }, onQuota("credit add", quota, terms, amount));
+
+export const voidCredit = (quota: QuotaName, name: string) =>
+  post(`${quotaPath(quota)}/credits/void`, { name }, onQuota("credit void", quota, { name }));
+
+// ---- Bookings
+
+export function createBooking({ scope, resource }: QuotaName, amount: string, terms: Texts): Change {
+  const { start, end, lapse_after, ...same } = terms;
+  const flags = { from: start, until: end, "lapse-after": lapse_after, ...same };
+  return post(
+    "/bookings",
+    { lines: [{ scope, resource, amount }], ...terms },
+    { verb: "booking create", args: [`${scope}:${resource}=${amount}`], flags },
+  );
+}
+
+export const extendBooking = (id: number, end: string) =>
+  post(`/bookings/${id}/extend`, { end }, { verb: "booking extend", args: [id], flags: { until: end } });
+
+export const cancelBooking = (id: number) => remove(`/bookings/${id}`, { verb: "booking cancel", args: [id] });
+
+// ---- Access
+
+export const createKey = (name: string, { role, scope, expires_at }: Texts) =>
+  post(
+    "/auth/keys",
+    { name, role, scope, expires_at },
+    { verb: "auth key create", args: [name], flags: { role, scope, expires: expires_at } },
+  );
+
+export const rotateKey = (name: string) =>
+  post(`/auth/keys/${segment(name)}/rotate`, {}, { verb: "auth key rotate", args: [name] });
+
+export const revokeKey = (name: string, cascade: boolean) =>
+  remove(`/auth/keys/${segment(name)}`, { verb: "auth key revoke", args: [name], flags: { cascade } }, { cascade });
+
+const onGrant = (path: string, verb: string, { principal, role, scope }: RoleGrant) =>
+  post(path, { principal, role, scope }, { verb, args: [principal, role, scope] });
+
+export const grantRole = (grant: RoleGrant) => onGrant("/auth/grants", "auth grant", grant);
+export const revokeRole = (grant: RoleGrant) => onGrant("/auth/grants/revoke", "auth revoke", grant);
+
+export const putRole = (name: string, permissions: string[]) =>
+  put(`/auth/roles/${segment(name)}`, { permissions }, { verb: "auth role put", args: [name, permissions.join(",")] });
+
+export const deleteRole = (name: string) =>
+  remove(`/auth/roles/${segment(name)}`, { verb: "auth role delete", args: [name] });

@@ -1,5 +1,7 @@
 import { noteServerDate } from "../lib/clock";
 import { base64, type Params, queryString } from "../lib/encoding";
+import { save } from "../lib/save";
+import type { Invocation } from "../lib/shell";
 import { Emitter } from "../lib/store";
 import { rightsInDoubt, token, unauthenticated } from "./token";
 import type { Problem } from "./types";
@@ -23,11 +25,13 @@ export class ApiError extends Error {
 
 /** A command, not yet sent. */
 export interface Change {
-  method: "POST" | "PUT" | "PATCH";
+  method: "POST" | "PUT" | "PATCH" | "DELETE";
   path: string;
+  /** A DELETE has these in its query. */
   body: Record<string, unknown>;
   /** The version of the quota that the user saw. */
   version?: number;
+  cli: Invocation;
 }
 
 /** Fires when everything on the screen has to be read again. */
@@ -67,9 +71,7 @@ export async function request<T>(path: string, init: RequestInit, bearer = token
 
 /** Saves an answer as a file. A link cannot carry the token. */
 export async function download(path: string, name: string): Promise<void> {
-  const url = URL.createObjectURL(await (await call(path, {}, token.value)).blob());
-  Object.assign(document.createElement("a"), { href: url, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
+  save(await (await call(path, {}, token.value)).blob(), name);
 }
 
 export const apiUrl = (path: string) => `/api/v1${path}`;
@@ -83,27 +85,29 @@ export function read<T>(path: string, params: Params, signal: AbortSignal): Prom
   return get(path, { ...params, max_lag_ms: mayLag ? MAX_LAG_MS : undefined }, signal);
 }
 
-function withBody(change: Change, headers: Record<string, string>): RequestInit {
-  const condition: Record<string, string> = change.version === undefined ? {} : { "If-Match": `"${change.version}"` };
-  return {
-    method: change.method,
-    body: JSON.stringify(change.body),
-    headers: { "Content-Type": "application/json", ...condition, ...headers },
-  };
+function submit<T>(
+  { method, path, body, version }: Omit<Change, "cli">,
+  headers: Record<string, string>,
+  signal?: AbortSignal,
+) {
+  if (version !== undefined) headers["If-Match"] = `"${version}"`;
+  if (method === "DELETE") return request<T>(path + queryString(body as Params), { method, headers, signal });
+  headers["Content-Type"] = "application/json";
+  return request<T>(path, { method, headers, signal, body: JSON.stringify(body) });
 }
 
 /** A POST that changes nothing. */
 export const ask = <T>(path: string, body: Change["body"], signal: AbortSignal) =>
-  request<T>(path, { ...withBody({ method: "POST", path, body }, {}), signal });
+  submit<T>({ method: "POST", path, body }, {}, signal);
 
 export const dryRun = <T>(change: Change, signal: AbortSignal) =>
-  request<T>(change.path, { ...withBody({ ...change, body: { ...change.body, validate_only: true } }, {}), signal });
+  submit<T>({ ...change, body: { ...change.body, validate_only: true } }, {}, signal);
 
 export async function send(change: Change, by: { key: string; actor: string; reason: string }): Promise<unknown> {
   const headers: Record<string, string> = { "Idempotency-Key": by.key, "Quorate-Actor-Bin": base64(by.actor) };
   if (by.reason) headers["Quorate-Reason-Bin"] = base64(by.reason);
   try {
-    return await request(change.path, withBody(change, headers));
+    return await submit(change, headers);
   } finally {
     lastChange = performance.now();
     invalidated.emit();

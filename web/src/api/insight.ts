@@ -1,22 +1,21 @@
 import { now } from "../lib/clock";
 import { ApiError, ask, get, read } from "./http";
-import type * as api from "./insight-types";
-import type { QuotaName } from "./types";
+import type * as api from "./types";
 
 const scopePath = (scope: string) => `/scopes/${encodeURIComponent(scope)}`;
 const daysAgo = (days: number) => new Date(now() - days * 86_400_000).toISOString();
 
 /** Without a resource: every quota of the subtree, and no points. */
-export const forecast = ({ scope, resource }: QuotaName, horizon: number, signal: AbortSignal) =>
+export const forecast = ({ scope, resource }: api.QuotaName, horizon: number, signal: AbortSignal) =>
   read<api.GetForecastResponse>(`${scopePath(scope)}/forecast`, { resource, horizon }, signal);
 
-export const anomalies = ({ scope, resource }: QuotaName, days: number, signal: AbortSignal) =>
+export const anomalies = ({ scope, resource }: api.QuotaName, days: number, signal: AbortSignal) =>
   read<api.GetAnomaliesResponse>(`${scopePath(scope)}/anomalies`, { resource, start: daysAgo(days) }, signal);
 
 export const analytics = (scope: string, days: number, signal: AbortSignal) =>
   read<api.GetAnalyticsResponse>(`/quotas/analytics/${encodeURIComponent(scope)}`, { start: daysAgo(days) }, signal);
 
-export interface Trial extends QuotaName {
+export interface Trial extends api.QuotaName {
   limit: string;
   days: number;
 }

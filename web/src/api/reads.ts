@@ -2,7 +2,6 @@ import { may } from "../auth/rights";
 import { now } from "../lib/clock";
 import { type Params, queryString } from "../lib/encoding";
 import { lineage } from "../lib/paths";
-import type * as automation from "./automation-types";
 import { ask, get, read } from "./http";
 import type * as api from "./types";
 
@@ -59,8 +58,19 @@ export const credits = ({ scope, resource }: api.QuotaName) =>
 export const bookings = (filter: { scope: string; resource: string; from: string; to: string }) =>
   pager<api.Booking>("/bookings", "bookings", filter);
 
-export const cost = (scope: string, params: { by: string; from?: string }, signal: AbortSignal) =>
+export const cost = (scope: string, params: Params, signal: AbortSignal) =>
   read<api.GetCostReportResponse>(`/scopes/${encodeURIComponent(scope)}/cost`, params, signal);
+
+/** A cost report by `group_by`, with the lines of all its pages. */
+export async function invoice(scope: string, params: Params, signal: AbortSignal) {
+  const first = await cost(scope, { ...params, page_size: 1000 }, signal);
+  for (let page_token = first.next_page_token; page_token;) {
+    const page = await cost(scope, { ...params, page_size: 1000, page_token }, signal);
+    first.lines.push(...page.lines);
+    page_token = page.next_page_token;
+  }
+  return first;
+}
 
 export const overview = (scope: string, signal: AbortSignal) =>
   read<api.GetOverviewResponse>("/quotas/overview", { scope }, signal);
@@ -91,15 +101,22 @@ export async function quotasAbove({ scope, resource }: api.QuotaName, signal: Ab
 export const holders = async (of: api.QuotaName, signal: AbortSignal) =>
   (await read<{ holders: api.HolderSum[] }>("/holders", { ...of, limit: 8 }, signal)).holders;
 
+const iso = (ms: number) => new Date(ms).toISOString();
+
+export const denials = (scope: string, fromMs: number, toMs: number | undefined, signal: AbortSignal) =>
+  read<api.GetDenialsResponse>("/denials", { scope, from: iso(fromMs), to: toMs && iso(toMs) }, signal);
+
 /** Counts are kept by the hour, so this covers the present hour and the 23 before it. */
 export function denialsOfADay(scope: string, signal: AbortSignal) {
   const hour = 3_600_000;
-  const from = new Date((Math.floor(now() / hour) - 23) * hour).toISOString();
-  return read<api.GetDenialsResponse>("/denials", { scope, from }, signal);
+  return denials(scope, (Math.floor(now() / hour) - 23) * hour, undefined, signal);
 }
 
 const usagePath = (scope: string) => `/quotas/usage/${encodeURIComponent(scope)}/history`;
-const since = (spanMs: number) => new Date(now() - spanMs).toISOString();
+const since = (spanMs: number) => iso(now() - spanMs);
+
+export const usageSeries = ({ scope, resource }: api.QuotaName, fromMs: number, period: string, signal: AbortSignal) =>
+  read<api.UsageHistory>(usagePath(scope), { resource, start: iso(fromMs), period }, signal);
 
 export const usageHistory = ({ scope, resource }: api.QuotaName, spanMs: number, signal: AbortSignal) =>
   read<api.UsageHistory>(usagePath(scope), { resource, start: since(spanMs) }, signal);
@@ -137,17 +154,23 @@ export async function simulatedRoots(signal: AbortSignal): Promise<string[]> {
   return items.flatMap(({ scope }) => (scope?.labels.simulated === "true" ? [scope.path] : []));
 }
 
-export const rules = (scope: string) => pager<automation.RuleStatus>("/rules", "rules", { scope });
+export const rules = (scope: string) => pager<api.RuleStatus>("/rules", "rules", { scope });
 
 export const assignment = (scope: string, signal: AbortSignal) =>
-  read<automation.GetAssignmentResponse>("/rules/explain", { scope }, signal);
+  read<api.GetAssignmentResponse>("/rules/explain", { scope }, signal);
 
-export const alerts = (scope: string) => pager<automation.AlertStatus>("/alerts", "alerts", { scope });
+export const alerts = (scope: string) => pager<api.AlertStatus>("/alerts", "alerts", { scope });
 
-export const incidents = (scope: string) => pager<automation.AlertNotice>("/alerts/incidents", "incidents", { scope });
+export const incidents = (scope: string) => pager<api.AlertNotice>("/alerts/incidents", "incidents", { scope });
 
 export const undelivered = (scope: string) =>
-  pager<automation.Notification>("/alerts/undelivered", "notifications", { scope });
+  pager<api.Notification>("/alerts/undelivered", "notifications", { scope });
 
 export const channels = async (signal: AbortSignal) =>
-  (await read<{ channels: automation.ChannelStatus[] }>("/alerts/channels", {}, signal)).channels;
+  (await read<{ channels: api.ChannelStatus[] }>("/alerts/channels", {}, signal)).channels;
+
+export const apiKeys = pager<api.ApiKey>("/auth/keys", "keys", {});
+export const grants = (scope: string) => pager<api.RoleGrant>("/auth/grants", "grants", { scope });
+
+export const roles = async (signal: AbortSignal) =>
+  (await read<api.ListRolesResponse>("/auth/roles", {}, signal)).roles;

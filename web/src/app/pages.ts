@@ -1,11 +1,12 @@
 import type { ComponentType } from "preact";
 import { may, maySomewhere, type Permission, subtrees } from "../auth/rights";
 import type { IconName } from "../components/Icon";
+import { AccessPage } from "../pages/AccessPage";
 import { AlertsPage } from "../pages/alerts/AlertsPage";
 import { AllowancePage } from "../pages/AllowancePage";
 import { BookingsPage } from "../pages/BookingsPage";
 import { ClusterPage } from "../pages/ClusterPage";
-import { CostPage } from "../pages/CostPage";
+import { CostPage } from "../pages/cost/CostPage";
 import { EventPage } from "../pages/EventPage";
 import { EventsPage } from "../pages/EventsPage";
 import { InsightPage } from "../pages/insight/InsightPage";
@@ -52,6 +53,7 @@ const PAGES: Page[] = [
     needs: "view",
     menu: { title: "Templates", icon: "template", key: "p" },
   },
+  { path: "access", component: AccessPage, needs: "grants", menu: { title: "Access", icon: "lock", key: "s" } },
   {
     path: "cluster",
     component: ClusterPage,

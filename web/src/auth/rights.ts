@@ -1,10 +1,22 @@
-// What the person may do, by the rules of src/ledger/access/rights.rs. It decides what is offered; the node decides
+// What the person may do, by the rules of crates/ledger/src/access/rights.rs. It decides what is offered; the node decides
 // what is done.
 import type { GetIdentityResponse } from "../api/types";
 import { isWithin, parentOf } from "../lib/paths";
 import { Store, tabValue } from "../lib/store";
 
-export type Permission = "check" | "settle" | "view" | "events" | "scopes" | "quotas" | "own_limit" | "alerts";
+export type Permission =
+  | "check"
+  | "settle"
+  | "view"
+  | "events"
+  | "scopes"
+  | "quotas"
+  | "own_limit"
+  | "alerts"
+  | "book"
+  | "credits"
+  | "resources"
+  | "grants";
 
 /** Absent until the person is let in. */
 export const identity = new Store<GetIdentityResponse | undefined>(undefined);

@@ -9,7 +9,15 @@ import { hasAuth, identity, lastScope } from "./rights";
 
 const REFRESH_MS = 15_000;
 const RETRY_MS = 2000;
-const OPEN: GetIdentityResponse = { auth_enabled: false, principal: "", grants: [], permissions: [] };
+const OPEN: GetIdentityResponse = {
+  auth_enabled: false,
+  principal: "",
+  groups: [],
+  token_groups: [],
+  grants: [],
+  permissions: [],
+  warnings: [],
+};
 
 /** What is shown while nobody is let in. */
 export type Entrance =

@@ -1,14 +1,14 @@
 import { useState } from "preact/hooks";
-import type { Alert } from "../api/automation-types";
+import type { Alert } from "../api/types";
 import { deleteAlert, endSilence, putAlert, silenceAlert, testAlert } from "../api/commands";
 import { channels } from "../api/reads";
+import { Choices } from "../components/Fields";
 import { Loaded } from "../components/States";
 import { useForm } from "../hooks/useForm";
 import { useQuery } from "../hooks/useQuery";
 import { SEVERITY_TONES } from "../lib/automation";
 import { duration, words } from "../lib/format";
 import { ChangeDialog } from "./ChangeDialog";
-import { showEffects } from "./Effects";
 
 const KINDS = Object.entries({
   utilization: "Utilisation",
@@ -46,13 +46,15 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
   const isBalance = text("kind") === "balance";
   const byPercent = !within && !isBalance && text("kind") !== "overdue";
   // The node refuses a field that the kind does not use.
-  const change = putAlert({
-    ...body("scope", "name", "kind", "resource", "message"),
-    ...(byPercent ? body("warning_percent", "critical_percent", "hysteresis_percent") : body("severity")),
-    ...(within && body("within")),
-    ...((counts || isBalance) && body("count")),
-    channels: chosen,
-  });
+  const change = putAlert(
+    {
+      ...body("scope", "name", "kind", "resource", "message"),
+      ...(byPercent ? body("warning_percent", "critical_percent", "hysteresis_percent") : body("severity")),
+      ...(within && body("within")),
+      ...((counts || isBalance) && body("count")),
+    },
+    chosen,
+  );
   return (
     <ChangeDialog
       title={alert ? `Edit alert ${alert.name} at ${alert.scope}` : "New alert"}
@@ -60,7 +62,6 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
       done="The alert was saved."
       change={text("scope") && text("name") ? change : undefined}
       hint="Give a scope and a name."
-      preview={showEffects}
     >
       {!alert && (
         <>
@@ -108,22 +109,15 @@ function ChannelChoice({
   const query = useQuery("channels", channels, { everyMs: 60_000 });
   // An alert may name a channel that has left the configuration.
   const names = [...new Set([...(query.data ?? []).flatMap(({ name, kind }) => (kind ? name : [])), ...initial])];
-  const toggle = (name: string) =>
-    onChange(chosen.includes(name) ? chosen.filter((other) => other !== name) : [...chosen, name]);
   return (
     <Loaded query={query}>
       {() => (
-        <div class="choices" role="group" aria-label="Channels">
-          <span class="muted">
+        <>
+          <p class="muted">
             {names.length > 0 ? "Send to" : "There is no channel to send to, so it only records events."}
-          </span>
-          {names.map((name) => (
-            <label key={name}>
-              <input type="checkbox" checked={chosen.includes(name)} onChange={() => toggle(name)} />
-              {name}
-            </label>
-          ))}
-        </div>
+          </p>
+          {names.length > 0 && <Choices label="Channels" names={names} chosen={chosen} onChange={onChange} />}
+        </>
       )}
     </Loaded>
   );
@@ -138,7 +132,6 @@ export function SilenceDialog({ alert }: { alert: Alert }) {
       done="The alert is silenced."
       change={text("span") ? silenceAlert(alert, text("span")) : undefined}
       hint="Say for how long."
-      preview={showEffects}
     >
       <p>It does not fire meanwhile. What still holds afterwards fires then.</p>
       <div class="fields">{field("span", "For", "such as 4h")}</div>
@@ -153,7 +146,6 @@ export function EndSilenceDialog({ alert }: { alert: Alert }) {
       confirm="End silence"
       done="The silence has ended."
       change={endSilence(alert)}
-      preview={showEffects}
     />
   );
 }
@@ -178,7 +170,6 @@ export function DeleteAlertDialog({ alert }: { alert: Alert }) {
       done="The alert was deleted."
       destructive
       change={deleteAlert(alert)}
-      preview={showEffects}
     >
       <p>Its incidents are resolved.</p>
     </ChangeDialog>

@@ -1,7 +1,6 @@
 import { releaseHold } from "../api/commands";
 import type { ChangeResponse, Hold } from "../api/types";
 import { ChangeDialog } from "./ChangeDialog";
-import { showEffects } from "./Effects";
 
 /** The same command would release a waiter that was granted meanwhile, so that case needs a new preview. */
 const cancels = ({ would_write }: ChangeResponse) => !would_write.some((event) => event.released);
@@ -15,7 +14,6 @@ export function CancelDialog({ hold }: { hold: Hold }) {
       destructive
       change={releaseHold(hold.hold_id)}
       effect={cancels}
-      preview={showEffects}
     >
       <p>
         {hold.job ? <strong>{hold.job}</strong> : "The request"} loses its place. Holds that were preempted for it stay

@@ -1,13 +1,18 @@
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Change, dryRun } from "../api/http";
+import type { ChangeResponse } from "../api/types";
+import { replaceUrl } from "../app/router";
 import { principal } from "../auth/rights";
+import { Copyable } from "../components/Copyable";
 import { closeDialog, Dialog, openDialog } from "../components/Dialog";
 import { Field } from "../components/Fields";
 import { Loading, Notice } from "../components/States";
 import { toast } from "../components/Toast";
+import { commandLine } from "../lib/shell";
 import { preference, useStore } from "../lib/store";
-import { Notes, NotesDialog, notesOf } from "./Notes";
+import { Effects } from "./Effects";
+import { Notes, notesOf, ResultDialog } from "./Notes";
 import { usePreview } from "./usePreview";
 import { useSend } from "./useSend";
 
@@ -20,7 +25,12 @@ interface Props<T> {
   /** Absent while the form is incomplete; `hint` then says what is missing. */
   change?: Change;
   hint?: string;
-  preview: (answer: T) => ComponentChildren;
+  /** By default, the events of the dry run. */
+  preview?: (answer: T) => ComponentChildren;
+  /** A dialog for an answer that cannot be read again. */
+  result?: (answer: T) => VNode;
+  /** Where to go afterwards, if the change removes the subject of the page. */
+  next?: string;
   /** For a change that no version guards: what it does. It is sent only while a new dry run has the same effect. */
   effect?: (answer: T) => unknown;
   /** Reads the quota again after somebody else has changed it. */
@@ -32,7 +42,7 @@ interface Props<T> {
 }
 
 /** Every change goes through here: a form, its dry run, and a confirmation that is safe to retry. */
-export function ChangeDialog<T>(props: Props<T>) {
+export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
   const { effect, onStale } = props;
   const [reason, setReason] = useState("");
   const [recheck, setRecheck] = useState<"running" | "differs">();
@@ -44,9 +54,16 @@ export function ChangeDialog<T>(props: Props<T>) {
   // Following a link closes the dialog, and the outcome must still be told.
   const { sending, unresolved, submit } = useSend((outcome) => {
     if (outcome.state === "done") {
+      if (props.result) return openDialog(props.result(outcome.answer as T));
+      if (props.next && open.current) replaceUrl(props.next);
       // A toast is gone too soon for a side effect that the preview did not show.
       const notes = notesOf(outcome.answer).filter((note) => !notesOf(preview.data).includes(note));
-      if (open.current && notes.length > 0) return openDialog(<NotesDialog title={props.done} notes={notes} />);
+      if (open.current && notes.length > 0)
+        return openDialog(
+          <ResultDialog title={props.done}>
+            <Notes notes={notes} />
+          </ResultDialog>,
+        );
       if (open.current) closeDialog();
       toast([props.done, ...notes].join(" "));
     } else if (open.current) return;
@@ -66,6 +83,7 @@ export function ChangeDialog<T>(props: Props<T>) {
     if (stale) onStale?.();
   }, [stale, error]);
 
+  const why = (props.reason ?? reason).trim();
   const unknown = sending.state === "unknown";
   const busy = sending.state === "sending" || recheck === "running";
   const ready = change !== undefined && !busy && (unknown || (preview.data !== undefined && !stale));
@@ -78,7 +96,7 @@ export function ChangeDialog<T>(props: Props<T>) {
       if (!same || !open.current) return preview.retry();
     }
     const by = principal() ? behalf.trim() || principal() : name.trim() || "dashboard";
-    await submit(confirmed, { actor: by, reason: (props.reason ?? reason).trim() });
+    await submit(confirmed, { actor: by, reason: why });
   };
   const onSubmit = (event: Event) => {
     event.preventDefault();
@@ -87,7 +105,7 @@ export function ChangeDialog<T>(props: Props<T>) {
 
   return (
     <Dialog title={props.title} onClose={closeDialog} busy={busy}>
-      <form onSubmit={onSubmit}>
+      <form class="change" onSubmit={onSubmit}>
         <fieldset disabled={unknown || busy}>
           {props.children}
           <div class="fields">
@@ -101,41 +119,50 @@ export function ChangeDialog<T>(props: Props<T>) {
             )}
           </div>
         </fieldset>
-        <section class="preview" aria-label="Preview" aria-live="polite">
-          <h3>Preview</h3>
-          {!change && <p class="muted">{props.hint}</p>}
-          {preview.loading && <Loading />}
-          {preview.data !== undefined && props.preview(preview.data)}
-          <Notes notes={notesOf(preview.data)} />
-          {preview.error && (
-            <Notice tone="danger">
-              {preview.error.message}{" "}
-              {(preview.error.problem?.status ?? 500) >= 500 && (
-                <button type="button" class="small" onClick={preview.retry}>
-                  Try again
-                </button>
-              )}
+        <div class="outcome">
+          <section class="preview" aria-label="Preview" aria-live="polite">
+            <h3>Preview</h3>
+            {!change && <p class="muted">{props.hint}</p>}
+            {preview.loading && <Loading />}
+            {preview.data !== undefined &&
+              (props.preview ? props.preview(preview.data) : <Effects answer={preview.data as ChangeResponse} />)}
+            <Notes notes={notesOf(preview.data)} />
+            {preview.error && (
+              <Notice tone="danger">
+                {preview.error.message}{" "}
+                {(preview.error.problem?.status ?? 500) >= 500 && (
+                  <button type="button" class="small" onClick={preview.retry}>
+                    Try again
+                  </button>
+                )}
+              </Notice>
+            )}
+          </section>
+          {change && (
+            <Copyable
+              label="Equivalent command"
+              text={commandLine({ ...change.cli, flags: { ...change.cli.flags, why } })}
+            />
+          )}
+          {recheck === "differs" && (
+            <Notice tone="warning">Nothing was changed: the preview was out of date. Look at the new one.</Notice>
+          )}
+          {refusal && <Notice tone="danger">Nothing was changed: {refusal.message}</Notice>}
+          {unknown && (
+            <Notice tone="warning">
+              <strong>The outcome is unknown.</strong> The change may have been made. Retrying is safe: it takes effect
+              at most once.
             </Notice>
           )}
-        </section>
-        {recheck === "differs" && (
-          <Notice tone="warning">Nothing was changed: the preview was out of date. Look at the new one.</Notice>
-        )}
-        {refusal && <Notice tone="danger">Nothing was changed: {refusal.message}</Notice>}
-        {unknown && (
-          <Notice tone="warning">
-            <strong>The outcome is unknown.</strong> The change may have been made. Retrying is safe: it takes effect at
-            most once.
-          </Notice>
-        )}
-        <footer>
-          <button type="button" onClick={closeDialog} disabled={busy}>
-            {unknown ? "Close" : "Cancel"}
-          </button>
-          <button type="submit" class={props.destructive ? "destructive" : "primary"} disabled={!ready}>
-            {busy ? "Sending…" : unknown ? "Retry" : props.confirm}
-          </button>
-        </footer>
+          <footer>
+            <button type="button" onClick={closeDialog} disabled={busy}>
+              {unknown ? "Close" : "Cancel"}
+            </button>
+            <button type="submit" class={props.destructive ? "destructive" : "primary"} disabled={!ready}>
+              {busy ? "Sending…" : unknown ? "Retry" : props.confirm}
+            </button>
+          </footer>
+        </div>
       </form>
     </Dialog>
   );

@@ -12,7 +12,7 @@ export const quotaEffects = ({ would_write }: ChangeResponse) =>
     .map(({ touched: [quota], quota_set }) => [quota?.scope, quota?.resource, quota_set?.policy, quota_set?.previous]);
 
 /** The events of a dry run. */
-function Effects({ answer: { would_write, would_write_omitted } }: { answer: ChangeResponse }) {
+export function Effects({ answer: { would_write, would_write_omitted } }: { answer: ChangeResponse }) {
   const events = would_write.filter((event) => !event.scan_advanced && !event.unchanged);
   const omitted = would_write_omitted + Math.max(events.length - MAX_SHOWN, 0);
   const goesOn = would_write.findLast((event) => event.scan_advanced)?.scan_advanced?.done === false;
@@ -31,5 +31,3 @@ function Effects({ answer: { would_write, would_write_omitted } }: { answer: Cha
     </>
   );
 }
-
-export const showEffects = (answer: ChangeResponse) => <Effects answer={answer} />;

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { closeDialog, Dialog } from "../components/Dialog";
 import { Notice } from "../components/States";
 
@@ -16,7 +17,7 @@ export function Notes({ notes }: { notes: string[] }) {
   );
 }
 
-export function NotesDialog({ title, notes }: { title: string; notes: string[] }) {
+export function ResultDialog({ title, children }: { title: string; children: ComponentChildren }) {
   return (
     <Dialog title={title} onClose={closeDialog}>
       <form
@@ -25,7 +26,7 @@ export function NotesDialog({ title, notes }: { title: string; notes: string[] }
           closeDialog();
         }}
       >
-        <Notes notes={notes} />
+        {children}
         <footer>
           <button type="submit" class="primary">
             Close

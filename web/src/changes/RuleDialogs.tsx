@@ -1,11 +1,11 @@
-import type { AssignmentRule } from "../api/automation-types";
+import type { AssignmentRule } from "../api/types";
 import { deleteRule, putRule } from "../api/commands";
 import { templates } from "../api/reads";
 import { may } from "../auth/rights";
-import { useForm } from "../hooks/useForm";
+import { choices, useForm } from "../hooks/useForm";
 import { useList } from "../hooks/useList";
 import { ChangeDialog } from "./ChangeDialog";
-import { quotaEffects, showEffects } from "./Effects";
+import { quotaEffects } from "./Effects";
 
 export function RuleDialog({ scope, rule }: { scope: string; rule?: AssignmentRule }) {
   const { text, body, field, select } = useForm({
@@ -19,8 +19,7 @@ export function RuleDialog({ scope, rule }: { scope: string; rule?: AssignmentRu
     priority: String(rule?.priority || ""),
     auto_create: String(rule?.auto_create || ""),
   });
-  const names =
-    useList("templates", templates, 1000).data?.items.map(({ name }): [string, string] => [name, name]) ?? [];
+  const names = useList("templates", templates, 1000).data?.items.map(({ name }) => name) ?? [];
   const mayCreate = may("scopes", text("scope"));
   const change = putRule({
     ...body("scope", "name", "template", "kind", "pattern", "selector", "priority"),
@@ -34,7 +33,6 @@ export function RuleDialog({ scope, rule }: { scope: string; rule?: AssignmentRu
       change={text("scope") && text("name") && text("template") ? change : undefined}
       hint="Give a scope, a name and a template to see what would change."
       effect={quotaEffects}
-      preview={showEffects}
     >
       {!rule && (
         <>
@@ -46,7 +44,7 @@ export function RuleDialog({ scope, rule }: { scope: string; rule?: AssignmentRu
         </>
       )}
       <div class="fields">
-        {select("template", "Template", [["", "Choose…"], ...names])}
+        {select("template", "Template", choices(names))}
         {field("priority", "Priority", "0; the highest wins")}
         {mayCreate && field("auto_create", "Auto-create up to", "no children")}
       </div>
@@ -68,7 +66,6 @@ export function DeleteRuleDialog({ rule }: { rule: AssignmentRule }) {
       destructive
       change={deleteRule(rule)}
       effect={quotaEffects}
-      preview={showEffects}
     >
       <p>Its scopes go to the next rule that matches. Without one they keep their quotas.</p>
     </ChangeDialog>

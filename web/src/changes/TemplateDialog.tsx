@@ -4,6 +4,7 @@ import { templates } from "../api/reads";
 import type { ApplyTemplateResponse } from "../api/types";
 import { Field, Select } from "../components/Fields";
 import { Table } from "../components/Layout";
+import { choices } from "../hooks/useForm";
 import { useList } from "../hooks/useList";
 import { describePolicy } from "../lib/policy";
 import { ChangeDialog } from "./ChangeDialog";
@@ -25,12 +26,7 @@ export function TemplateDialog(initial: { scope?: string; template?: string }) {
     >
       <div class="fields">
         <Field label="Scope" placeholder="acme/ml" value={scope} onChange={setScope} />
-        <Select
-          label="Template"
-          value={name}
-          onChange={setName}
-          options={[["", "Choose…"], ...all.map(({ name }): [string, string] => [name, name])]}
-        />
+        <Select label="Template" value={name} onChange={setName} options={choices(all.map(({ name }) => name))} />
       </div>
     </ChangeDialog>
   );

@@ -39,9 +39,21 @@ export function Dialog({
   );
 }
 
-export function DialogButton({ dialog, primary, children }: { dialog: VNode; primary?: boolean; children: string }) {
+export function DialogButton(props: {
+  dialog: VNode;
+  primary?: boolean;
+  large?: boolean;
+  label?: string;
+  children: string;
+}) {
+  const { dialog, primary, large, label, children } = props;
   return (
-    <button type="button" class={primary ? "primary" : "small"} onClick={() => openDialog(dialog)}>
+    <button
+      type="button"
+      class={primary ? "primary" : large ? undefined : "small"}
+      aria-label={label}
+      onClick={() => openDialog(dialog)}
+    >
       {children}
     </button>
   );

@@ -1,15 +1,16 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { resources } from "../api/reads";
 import { param, setParams } from "../app/router";
 import { home, lastScope, type Permission, subtrees } from "../auth/rights";
-import { useList } from "../hooks/useList";
+import { useResources } from "../hooks/useResources";
+
+export type Option = [value: string, text: string];
 
 interface FieldProps {
   label: string;
   value: string;
   onChange: (value: string) => void;
   placeholder?: string;
-  type?: "text" | "search";
+  type?: "text" | "search" | "date" | "datetime-local";
   onKeyDown?: (event: KeyboardEvent) => void;
 }
 
@@ -31,7 +32,73 @@ export function Field({ label, value, onChange, onKeyDown, placeholder, type = "
   );
 }
 
-export function Select({ label, value, onChange, options }: FieldProps & { options: [value: string, text: string][] }) {
+export function Lines({ label, value, onChange, placeholder }: FieldProps) {
+  return (
+    <label class="field lines">
+      <span>{label}</span>
+      <textarea
+        aria-label={label}
+        rows={2}
+        value={value}
+        placeholder={placeholder}
+        spellcheck={false}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+export function Check({
+  label,
+  checked,
+  onChange,
+}: {
+  label: string;
+  checked: boolean;
+  onChange: (checked: boolean) => void;
+}) {
+  return (
+    <label class="check">
+      <input type="checkbox" checked={checked} onChange={(event) => onChange(event.currentTarget.checked)} />
+      {label}
+    </label>
+  );
+}
+
+export function Choices(props: {
+  label: string;
+  names: string[];
+  chosen: string[];
+  onChange: (names: string[]) => void;
+}) {
+  const { label, names, chosen, onChange } = props;
+  return (
+    <div class="choices" role="group" aria-label={label}>
+      {names.map((name) => (
+        <Check
+          key={name}
+          label={name}
+          checked={chosen.includes(name)}
+          onChange={(checked) => onChange(checked ? [...chosen, name] : chosen.filter((other) => other !== name))}
+        />
+      ))}
+    </div>
+  );
+}
+
+export function Segments({ label, names, value, onChange }: FieldProps & { names: string[] }) {
+  return (
+    <div class="segments" role="group" aria-label={label}>
+      {names.map((name) => (
+        <button key={name} type="button" aria-pressed={name === value} onClick={() => onChange(name)}>
+          {name}
+        </button>
+      ))}
+    </div>
+  );
+}
+
+export function Select({ label, value, onChange, options }: FieldProps & { options: Option[] }) {
   // A link may name a value that is not on offer.
   const all = options.some(([option]) => option === value) ? options : [...options, [value, value]];
   return (
@@ -102,13 +169,13 @@ export function ScopeFilter({
 }
 
 export function ResourceFilter() {
-  const names = useList("resources", resources, 1000, { everyMs: 60_000 }).data?.items.map(({ name }) => name) ?? [];
+  const names = useResources().names();
   return (
     <Select
       label="Resource"
       value={param("resource")}
       onChange={(resource) => setParams({ resource })}
-      options={[["", "All resources"], ...names.sort().map((name): [string, string] => [name, name])]}
+      options={[["", "All resources"], ...names.map((name): Option => [name, name])]}
     />
   );
 }

@@ -2,7 +2,7 @@ import type { Hold, HoldLine } from "../api/types";
 import { may } from "../auth/rights";
 import { ReleaseDialog } from "../changes/ReleaseDialog";
 import { describeLine } from "../events/kinds";
-import { openDialog } from "./Dialog";
+import { DialogButton } from "./Dialog";
 import { Badge, Table } from "./Layout";
 import { HoldLink, JobLink } from "./Links";
 import { Ago, In } from "./Time";
@@ -15,7 +15,7 @@ export function Preemption({ hold }: { hold: Hold }) {
 
 export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?: (line: HoldLine) => boolean }) {
   return (
-    <Table columns={["Hold", "Job", "Takes", "Since", "Expires", ""]}>
+    <Table class="stacked" columns={["Hold", "Job", "Takes", "Since", "Expires", ""]}>
       {holds.map((hold) => (
         <tr key={hold.hold_id}>
           <td>
@@ -46,14 +46,9 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
           </td>
           <td class="number">
             {hold.lines.every(({ scope }) => may("settle", scope)) && (
-              <button
-                type="button"
-                class="small"
-                aria-label={`Release hold ${hold.hold_id}`}
-                onClick={() => openDialog(<ReleaseDialog hold={hold} />)}
-              >
+              <DialogButton label={`Release hold ${hold.hold_id}`} dialog={<ReleaseDialog hold={hold} />}>
                 Release
-              </button>
+              </DialogButton>
             )}
           </td>
         </tr>

@@ -64,7 +64,7 @@ export function Stat({
   tone,
 }: {
   label: string;
-  value: string;
+  value: ComponentChildren;
   unit?: string;
   href?: string;
   tone?: Tone;
@@ -89,10 +89,18 @@ export function Stat({
 }
 
 /** A heading that begins with ">" belongs to a column of numbers. */
-export function Table({ columns, children }: { columns: string[]; children: ComponentChildren }) {
+export function Table({
+  columns,
+  children,
+  ...table
+}: {
+  columns: string[];
+  class?: string;
+  children: ComponentChildren;
+}) {
   return (
     <div class="scroll">
-      <table>
+      <table {...table}>
         <thead>
           <tr>
             {columns.map((column) => (

@@ -24,19 +24,24 @@ export function Link({ if: allowed, row, children, ...link }: LinkProps) {
   );
 }
 
+/** Wraps after its slashes. */
+export const Path = ({ path }: { path: string }) => (
+  <>{path.split(/(?<=\/)/).map((part, index) => (index === 0 ? part : [<wbr key={index} />, part]))}</>
+);
+
 /** `row` makes it the link that j and k stop at. Without a resource it leads to the scope. */
 export function QuotaLink({ quota: { scope, resource }, row }: { quota: QuotaName; row?: boolean }) {
   if (!resource) return <ScopeLink scope={scope} />;
   return (
     <Link class="quota-link" if={may("view", scope)} href={quotaHref(scope, resource)} row={row}>
-      {scope} <code>{resource}</code>
+      <Path path={scope} /> <code>{resource}</code>
     </Link>
   );
 }
 
 export const ScopeLink = ({ scope }: { scope: string }) => (
   <Link if={may("view", scope)} href={scopeHref(scope)}>
-    {scope}
+    <Path path={scope} />
   </Link>
 );
 

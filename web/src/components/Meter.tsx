@@ -1,9 +1,18 @@
+import { quota as readQuota } from "../api/reads";
 import type { Amount, QuotaStatus } from "../api/types";
-import { percent } from "../lib/format";
+import { useQuery } from "../hooks/useQuery";
+import { amount, percent, sum } from "../lib/format";
+import { figure } from "../lib/money";
 import { Icon } from "./Icon";
 import { Badge } from "./Layout";
 
 interface Usage {
+  /** Of a quota; a total has none. */
+  id?: string;
+  /** Of a whole quota; a summary has none, and lacks the rate. */
+  version?: number;
+  rate?: string;
+  unit: string;
   used: Amount;
   held: Amount;
   limit?: Amount;
@@ -37,8 +46,25 @@ export function Bar({ usage, label }: { usage: Usage; label: string }) {
   );
 }
 
+/** In place of a bar: the rate of a quota whose limit is no amount. */
+export function NoCeiling({ usage: { id, version, rate } }: { usage: Usage }) {
+  const load = async (signal: AbortSignal) => (id && !version ? (await readQuota(id, signal)).rate : rate) ?? "";
+  const { data } = useQuery([id, version], load, { everyMs: 60_000 });
+  return (
+    <span class="muted">{data ? `rate ${amount(data)}` : data === "" && (id ? "no limit here" : "no limit")}</span>
+  );
+}
+
+/** "16 of 20": used and held together. */
+export function UseOfLimit({ usage: { used, held, limit, unit } }: { usage: Usage }) {
+  const taken = figure(sum(used, held), unit);
+  return (
+    <small class="use-of-limit">{limit === undefined ? `${taken} taken` : `${taken} of ${figure(limit, unit)}`}</small>
+  );
+}
+
 export function Meter({ usage, label }: { usage: Usage; label: string }) {
-  if (usage.limit === undefined) return <span class="muted">no limit here</span>;
+  if (usage.limit === undefined) return <NoCeiling usage={usage} />;
   return (
     <span class="meter">
       <Bar usage={usage} label={label} />

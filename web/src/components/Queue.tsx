@@ -7,7 +7,7 @@ import { EARMARKS } from "../events/queue";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
 import { amount, count, plural, words } from "../lib/format";
-import { openDialog } from "./Dialog";
+import { DialogButton } from "./Dialog";
 import { Preemption } from "./HoldTable";
 import { Badge, Card, Table } from "./Layout";
 import { HoldLink, JobLink, QuotaLink } from "./Links";
@@ -21,7 +21,7 @@ export function Queue({ filter, hideEmpty }: { filter: QuotaName; hideEmpty?: bo
     <Card title="Waiters">
       <List query={list} empty="No request is waiting.">
         {(items) => (
-          <Table columns={[">Position", "Job", "Asks for", "Waits for", "Since", ""]}>
+          <Table class="stacked" columns={[">Position", "Job", "Asks for", "Waits for", "Since", ""]}>
             {items.map((waiter) => waiter.hold && <Row key={waiter.hold.hold_id} waiter={waiter} hold={waiter.hold} />)}
           </Table>
         )}
@@ -61,14 +61,9 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
       </td>
       <td class="number">
         {hold.lines.every(({ scope }) => may("settle", scope)) && (
-          <button
-            type="button"
-            class="small"
-            aria-label={`Cancel waiter ${hold.hold_id}`}
-            onClick={() => openDialog(<CancelDialog hold={hold} />)}
-          >
+          <DialogButton label={`Cancel waiter ${hold.hold_id}`} dialog={<CancelDialog hold={hold} />}>
             Cancel
-          </button>
+          </DialogButton>
         )}
       </td>
     </tr>

@@ -1,21 +1,23 @@
 import type { At } from "../api/reads";
 import type { QuotaSummary } from "../api/types";
 import { useLiveUsage } from "../hooks/useLive";
-import { amount, obtainable } from "../lib/format";
+import { obtainable, unitText } from "../lib/money";
+import { Figure } from "./Figure";
 import { Table } from "./Layout";
 import { QuotaLink } from "./Links";
-import { Meter, StatusBadge } from "./Meter";
+import { Meter, StatusBadge, UseOfLimit } from "./Meter";
 
 interface Props {
   quotas: At<QuotaSummary>[];
-  /** Without the columns of amounts. */
+  /** Without the columns of amounts, as on a narrow screen. */
   brief?: boolean;
 }
 
 export function QuotaTable({ quotas, brief }: Props) {
   return (
     <Table
-      columns={["Quota", "Utilisation", ...(brief ? [] : [">Used", ">Held", ">Obtainable", ">Available", ">Limit"])]}
+      class={brief ? "" : "amounts"}
+      columns={["Quota", "Utilisation", ...(brief ? [] : [">Used", ">Held", ">Limit", ">Available", ">Obtainable"])]}
     >
       {quotas.map((quota) => (
         <Row key={quota.id} read={quota} brief={brief} />
@@ -26,6 +28,11 @@ export function QuotaTable({ quotas, brief }: Props) {
 
 function Row({ read, brief }: { read: At<QuotaSummary>; brief?: boolean }) {
   const quota = useLiveUsage(read);
+  const cell = (value: string | undefined, unit = "") => (
+    <td class="number">
+      <Figure value={value} unit={quota.unit} /> <span class="muted">{value && unit}</span>
+    </td>
+  );
   return (
     <tr>
       <td class="wide">
@@ -34,16 +41,15 @@ function Row({ read, brief }: { read: At<QuotaSummary>; brief?: boolean }) {
       </td>
       <td>
         <Meter usage={quota} label={`${quota.scope} ${quota.resource}`} />
+        <UseOfLimit usage={quota} />
       </td>
       {!brief && (
         <>
-          <td class="number">{amount(quota.used)}</td>
-          <td class="number">{amount(quota.held)}</td>
+          {cell(quota.used)}
+          {cell(quota.held)}
+          {cell(quota.limit, unitText(quota.unit))}
+          {cell(quota.available)}
           <td class="number">{obtainable(quota)}</td>
-          <td class="number">{amount(quota.available)}</td>
-          <td class="number">
-            {amount(quota.limit)} <span class="muted">{quota.limit && quota.unit}</span>
-          </td>
         </>
       )}
     </tr>

@@ -1,28 +1,29 @@
 import type { ComponentChildren } from "preact";
 import type { Tail } from "../api/event-tail";
 import { check } from "../api/reads";
-import type { Event, Line } from "../api/types";
+import type { Event, HoldAmount } from "../api/types";
 import { href } from "../app/router";
 import { may } from "../auth/rights";
 import { JobLink } from "../components/Links";
 import { Empty, type Growing, Loaded, More, Notice } from "../components/States";
 import { Ago } from "../components/Time";
 import { useQuery } from "../hooks/useQuery";
-import { amount, plural } from "../lib/format";
+import { plural } from "../lib/format";
+import { quantity } from "../lib/money";
 import { briefly, Explanation } from "./Explanation";
 import { isDenial, rejectionOf, reservationsOf } from "./kinds";
 
 /** "8 vcpus, 16 memory_gb at acme/ml" */
-function describeRequest(lines: Line[]): string {
+function describeRequest(lines: HoldAmount[]): string {
   const at = (scope: string) =>
-    lines.filter((line) => line.scope === scope).map((line) => `${amount(line.amount)} ${line.resource}`);
+    lines.filter((line) => line.scope === scope).map((line) => quantity(line.amount, line.resource));
   return [...new Set(lines.map((line) => line.scope))].map((scope) => `${at(scope).join(", ")} at ${scope}`).join("; ");
 }
 
 export function Denial({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
   const reservations = reservationsOf(event);
-  const only = reservations.length === 1 ? reservations[0] : undefined;
+  const only = reservations.length === 1 ? reservations[0] : event.command?.consume;
   const who = only?.consumer || event.actor || event.principal;
   return (
     <article class="denial">

@@ -9,11 +9,11 @@ import { Summary } from "./Summary";
 
 export function EventTable({ events }: { events: Event[] }) {
   return (
-    <Table columns={["Revision", "When", "Event", "What", hasAuth() ? "Principal" : "Actor"]}>
+    <Table class="stacked" columns={["Revision", "When", "Event", "What", hasAuth() ? "Principal" : "Actor"]}>
       {events.map((event) => {
         const [label, tone] = labelOf(event);
         return (
-          <tr key={event.revision} class="event">
+          <tr key={event.revision}>
             <td>
               <a href={href(`event/${event.revision}`)} data-row>
                 {event.revision}

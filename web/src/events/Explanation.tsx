@@ -1,8 +1,10 @@
 import type { Blocking, QuotaName, Rejection, Rule, Time } from "../api/types";
+import { Figure } from "../components/Figure";
 import { QuotaLink } from "../components/Links";
 import { In } from "../components/Time";
 import { now, seconds } from "../lib/clock";
-import { amount, duration, roughDuration, words } from "../lib/format";
+import { duration, roughDuration, words } from "../lib/format";
+import { figure, unitOf } from "../lib/money";
 import { useStore } from "../lib/store";
 import { reasonOf } from "./kinds";
 
@@ -67,11 +69,12 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
     Number(blocking.requested),
     Number(blocking.limit),
   ];
+  const show = (value: string) => <Figure value={value} unit={unitOf(blocking.resource)} />;
   const share = (part: number) => `${(part / (used + held + requested)) * 100}%`;
   return (
     <div class="obstacle">
       <p>
-        <QuotaLink quota={blocking} /> was <strong class="nowrap">short by {amount(blocking.shortfall)}</strong>
+        <QuotaLink quota={blocking} /> was <strong class="nowrap">short by {show(blocking.shortfall)}</strong>
       </p>
       <span class="bar info" aria-hidden="true">
         <span class="used" style={{ width: share(used) }} />
@@ -80,8 +83,8 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
         <span class="tick" style={{ left: share(limit) }} />
       </span>
       <p class="muted">
-        {amount(blocking.used)} used + {amount(blocking.held)} held + {amount(blocking.requested)} requested is over the{" "}
-        {rule} of {amount(blocking.limit)}
+        {show(blocking.used)} used + {show(blocking.held)} held + {show(blocking.requested)} requested is over the{" "}
+        {rule} of {show(blocking.limit)}
         {blocking.window && `/${blocking.window}`}. {why}{" "}
         {blocking.booking_ids.length > 0 && `In the way: booking ${blocking.booking_ids.join(", ")}. `}
         <Outlook blocking={blocking} at={at} />
@@ -128,7 +131,7 @@ export function briefly(rejection: Rejection): string {
   const name = (quota: QuotaName | undefined) => `${quota?.scope ?? ""} ${quota?.resource ?? ""}`;
   const { denied, locked, malformed, ttl_too_long: ttl } = rejection;
   const lack = (blocking: Blocking) =>
-    (isHidden(blocking) ? "without room" : `short by ${amount(blocking.shortfall)}`) +
+    (isHidden(blocking) ? "without room" : `short by ${figure(blocking.shortfall, unitOf(blocking.resource))}`) +
     (POOL_RULES[blocking.rule ?? "hard_limit"] ?? "");
   if (denied) return denied.blocking.map((blocking) => `${name(blocking)} ${lack(blocking)}`).join("; ");
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");

@@ -1,7 +1,9 @@
 import { Fragment } from "preact";
-import type { Event, PriceSet, Scheduled } from "../api/types";
+import type { BookingCreated, Event, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
-import { amount, count, dateTime, labelText } from "../lib/format";
+import { amount, count, dateTime, dayAndTime, plural, sum } from "../lib/format";
+import { labelText } from "../lib/labels";
+import { quantity } from "../lib/money";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
@@ -9,6 +11,8 @@ import { describeAutomation } from "./automation";
 import { briefly } from "./Explanation";
 import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
 import { describeQueueChange } from "./queue";
+
+const scopesOf = (lines: { scope: string }[]) => [...new Set(lines.map(({ scope }) => scope))].join(", ");
 
 /** What an event did, in one line. */
 export function Summary({ event }: { event: Event }) {
@@ -23,12 +27,11 @@ export function Summary({ event }: { event: Event }) {
   }
   if (event.reserved) {
     const { hold_id, job, lines, forced, preemptible, lasting, defer_cost, lease, queued_at } = event.reserved;
-    const scopes = [...new Set(lines.map(({ scope }) => scope))].join(", ");
     return (
       <>
         <Owner id={hold_id} job={job} />: {lines.map(describeLine).join(", ")}{" "}
         <span class="muted">
-          at {scopes}
+          at {scopesOf(lines)}
           {forced && ", forced"}
           {preemptible && ", preemptible"}
           {lease && ", a lease"}
@@ -45,6 +48,14 @@ export function Summary({ event }: { event: Event }) {
       <>
         <Owner id={event.itemization.hold_id} job={origin?.job} />: used{" "}
         {lines.map(describeLine).join(", ") || "nothing"}
+      </>
+    );
+  }
+  if (event.consumed) {
+    const { lines } = event.consumed;
+    return (
+      <>
+        {lines.map(describeLine).join(", ")} <span class="muted">at {scopesOf(lines)}</span>
       </>
     );
   }
@@ -122,7 +133,7 @@ function describeReturn({ touched }: Event): string {
   const isTopmost = (path: string) => !touched.some(({ scope }) => scope !== path && isWithin(path, scope));
   return touched
     .filter((counter) => isTopmost(counter.scope) && returned(counter).length > 0)
-    .map((counter) => `${returned(counter).map(amount).join(" + ")} ${counter.resource}`)
+    .map((counter) => quantity(sum(...returned(counter)), counter.resource))
     .join(", ");
 }
 
@@ -130,6 +141,8 @@ function subjectOf(event: Event): string | undefined {
   if (event.access_changed) return describeAccess(event.access_changed);
   const price = event.price_set ?? event.price_listed;
   if (price) return `${describePrice(price, Boolean(event.price_listed))} in ${price.scope || "every tree"}`;
+  if (event.booking_created) return describeBooking(event.booking_created);
+  if (event.booking_ended) return `booking ${event.booking_ended.booking_id}, ${event.booking_ended.cause ?? "ended"}`;
   if (event.booking_extended?.end)
     return `booking ${event.booking_extended.booking_id}, until ${dateTime(event.booking_extended.end)}`;
   if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
@@ -147,6 +160,12 @@ function subjectOf(event: Event): string | undefined {
     event.resource_deleted?.resource ??
     event.unchanged?.command
   );
+}
+
+function describeBooking({ lines, windows: [first, ...later] }: BookingCreated): string {
+  const amounts = lines.map((line) => `${describeLine(line)} at ${line.scope}`).join(", ");
+  const span = `${dayAndTime(first?.start ?? 0)} to ${dayAndTime(first?.end ?? 0)}`;
+  return `${amounts}, ${span}${later.length > 0 ? `, and ${plural(later.length, "more window")}` : ""}`;
 }
 
 function describePrice({ resource, budget, amount: price, labels }: PriceSet, isListed: boolean): string {

@@ -1,6 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { LimitScaled, Named, RuleApplied } from "../api/automation-types";
-import type { Event } from "../api/types";
+import type { Event, LimitScaled, Named, RuleApplied } from "../api/types";
 import { QuotaLink, ScopeLink } from "../components/Links";
 import { describeCondition, describeMatch, SOURCES } from "../lib/automation";
 import { amount, count, dateTime, plural } from "../lib/format";

@@ -2,7 +2,8 @@ import type { DenialCount, Event, HoldLine, Rejection } from "../api/types";
 import type { Tone } from "../components/Layout";
 import { SEVERITY_TONES } from "../lib/automation";
 import { quotaId } from "../lib/encoding";
-import { amount, words } from "../lib/format";
+import { sum, words } from "../lib/format";
+import { quantity } from "../lib/money";
 
 /** The fields of an event beside its body. Whatever else is there names its kind, also one that is newer than this list. */
 const ENVELOPE = new Set([
@@ -58,9 +59,8 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   return [words(kind), /^(quota|template|override|access|rule|limit|alert|credit)_/.test(kind) ? "info" : "neutral"];
 }
 
-export function describeLine({ used, held, resource }: HoldLine): string {
-  const parts = [used, held].filter((part) => Number(part) !== 0);
-  return `${parts.map(amount).join(" + ")} ${resource}`;
+export function describeLine({ used, held, resource }: Pick<HoldLine, "used" | "held" | "resource">): string {
+  return quantity(sum(used, held), resource);
 }
 
 /** What an event gave back of a counter: the committed and the held amount, where there was any. */
@@ -75,9 +75,9 @@ export function byQuota(counts: DenialCount[]): DenialCount[] {
   const sums = new Map<string, DenialCount>();
   for (const next of counts.filter(({ reason }) => DENIAL_KINDS.includes(reason))) {
     const id = quotaId(next.scope, next.resource);
-    const sum = sums.get(id);
-    const latest = sum && sum.last_revision > next.last_revision ? sum : next;
-    sums.set(id, { ...latest, count: next.count + (sum?.count ?? 0) });
+    const known = sums.get(id);
+    const latest = known && known.last_revision > next.last_revision ? known : next;
+    sums.set(id, { ...latest, count: next.count + (known?.count ?? 0) });
   }
   return [...sums.values()].sort((a, b) => b.count - a.count);
 }

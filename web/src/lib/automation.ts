@@ -1,4 +1,4 @@
-import type { Alert, AssignmentRule, QuotaSource, Severity } from "../api/automation-types";
+import type { Alert, AssignmentRule, QuotaSource, Severity } from "../api/types";
 import type { Tone } from "../components/Layout";
 import { count, duration, plural } from "./format";
 

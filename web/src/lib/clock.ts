@@ -16,3 +16,5 @@ export const seconds = new Store(0);
 setInterval(() => {
   if (!document.hidden) seconds.set(seconds.value + 1);
 }, 1000);
+
+export const localZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;

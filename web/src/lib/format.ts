@@ -4,12 +4,6 @@ export function amount(text: string | undefined): string {
   return text.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ","));
 }
 
-/** "model=large, region=eu" */
-export const labelText = (labels: Record<string, string>) =>
-  Object.entries(labels)
-    .map(([key, value]) => `${key}=${value}`)
-    .join(", ");
-
 export const count = (value: number) => value.toLocaleString("en-US");
 
 export const plural = (value: number, noun: string) => `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
@@ -71,11 +65,14 @@ export const dayAndTime = (time: string | number) =>
     hourCycle: "h23",
   });
 
-/** Under a limit that the user may not see, the amount is an upper bound. */
-export function obtainable(quota: { obtainable?: string; hidden_limit: boolean }): string {
-  if (quota.obtainable === undefined) return quota.hidden_limit ? "unknown" : amount("unlimited");
-  return (quota.hidden_limit && quota.obtainable !== "0" ? "≤ " : "") + amount(quota.obtainable);
+/** The exact sum of decimals that are not negative. */
+export function sum(...decimals: string[]): string {
+  const parts = decimals.map((text) => text.split("."));
+  const places = Math.max(...parts.map(([, fraction = ""]) => fraction.length));
+  const total = parts.reduce(
+    (all, [whole = "", fraction = ""]) => all + BigInt(whole + fraction.padEnd(places, "0")),
+    0n,
+  );
+  const digits = String(total).padStart(places + 1, "0");
+  return places === 0 ? digits : `${digits.slice(0, -places)}.${digits.slice(-places)}`.replace(/\.?0*$/, "");
 }
-
-/** An estimate of money, cut to two decimals. */
-export const cents = (value: string | undefined) => amount(value?.replace(/(\.\d\d)\d+/, "$1"));

@@ -28,6 +28,7 @@ export function settings(policy: Partial<Policy>): [name: string, value: string]
     ["rate", policy.rate ?? ""],
     ["rate burst", optional(policy.rate_burst)],
     ["unused tokens", policy.rate_refund ? "refunded" : ""],
+    ["denials", policy.count_denials ? "counted" : ""],
     ["overcommit", policy.overcommit && policy.overcommit !== "1" ? `×${policy.overcommit}` : ""],
     ["soft limit", optional(policy.soft)],
     ["grace", duration(policy.grace_ms)],

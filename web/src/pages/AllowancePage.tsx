@@ -3,7 +3,7 @@ import { filteredScope, ScopeFilter } from "../components/Fields";
 import { Card, PageHeader, Table } from "../components/Layout";
 import { Empty, Loaded } from "../components/States";
 import { useQuery } from "../hooks/useQuery";
-import { amount } from "../lib/format";
+import { figure, unitText } from "../lib/money";
 
 /** The consumer view: all that is shown of a scope without the permission view. */
 export function AllowancePage() {
@@ -34,10 +34,10 @@ function Allowance({ scope }: { scope: string }) {
                   <th scope="row">
                     <code>{resource}</code>
                   </th>
-                  <td class="number">{amount(used)}</td>
-                  <td class="number">{bound(available, hidden_limit)}</td>
+                  <td class="number">{figure(used, unit)}</td>
+                  <td class="number">{bound(available, unit, hidden_limit)}</td>
                   <td class="number">
-                    {bound(limit, hidden_limit)} <span class="muted">{limit && unit}</span>
+                    {bound(limit, unit, hidden_limit)} <span class="muted">{limit && unitText(unit)}</span>
                   </td>
                 </tr>
               ))}
@@ -50,7 +50,7 @@ function Allowance({ scope }: { scope: string }) {
 }
 
 /** A limit above the caller's subtree may leave less than what is shown. */
-function bound(shown: string | undefined, hasHiddenLimit: boolean): string {
+function bound(shown: string | undefined, unit: string, hasHiddenLimit: boolean): string {
   if (shown === undefined) return hasHiddenLimit ? "hidden" : "unlimited";
-  return hasHiddenLimit ? `at most ${amount(shown)}` : amount(shown);
+  return hasHiddenLimit ? `at most ${figure(shown, unit)}` : figure(shown, unit);
 }

@@ -1,12 +1,15 @@
 import { bookings } from "../api/reads";
 import type { Booking } from "../api/types";
 import { param, setParams } from "../app/router";
+import { may, maySomewhere } from "../auth/rights";
+import { BookDialog, CancelBookingDialog, ExtendBookingDialog } from "../changes/BookingDialogs";
+import { DialogButton } from "../components/Dialog";
 import { filteredScope, ResourceFilter, ScopeFilter } from "../components/Fields";
 import { Card, PageHeader } from "../components/Layout";
 import { QuotaLink } from "../components/Links";
 import { Empty, Loaded, More } from "../components/States";
 import { useList } from "../hooks/useList";
-import { now } from "../lib/clock";
+import { localZone, now } from "../lib/clock";
 import { amount } from "../lib/format";
 
 /** Local midnight. It goes by the calendar, because a day may have 23 or 25 hours. */
@@ -40,7 +43,13 @@ export function BookingsPage() {
   );
   return (
     <>
-      <PageHeader title="Bookings" subtitle={`Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`} />
+      <PageHeader title="Bookings" subtitle={`Times are in ${localZone()}`}>
+        {maySomewhere("book") && (
+          <DialogButton primary dialog={<BookDialog scope={filter.scope} resource={filter.resource} />}>
+            New booking
+          </DialogButton>
+        )}
+      </PageHeader>
       <div class="fields filters">
         <ScopeFilter permission="view" />
         <ResourceFilter />
@@ -96,6 +105,16 @@ function Day({ day, all }: { day: Date; all: Booking[] }) {
               Booking {booking.booking_id}
               {booking.actor && ` by ${booking.actor}`}
             </p>
+            {booking.lines.every(({ scope }) => may("book", scope)) && (
+              <div class="actions">
+                {start === Date.parse(booking.windows[0]?.start ?? "") && (
+                  <DialogButton dialog={<ExtendBookingDialog booking={booking} />}>Extend</DialogButton>
+                )}
+                <DialogButton dialog={<CancelBookingDialog booking={booking} />}>
+                  {booking.windows.length > 1 ? "Cancel all" : "Cancel"}
+                </DialogButton>
+              </div>
+            )}
           </article>
         );
       })}

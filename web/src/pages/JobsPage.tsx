@@ -2,10 +2,11 @@ import { history, holds } from "../api/reads";
 import type { Event } from "../api/types";
 import { href, param } from "../app/router";
 import { maySomewhere } from "../auth/rights";
-import { filteredScope, SubtreePicker } from "../components/Fields";
+import { filteredScope, ScopeFilter, SubtreePicker } from "../components/Fields";
 import { HoldTable } from "../components/HoldTable";
 import { JobSearch } from "../components/JobSearch";
 import { Card, PageHeader } from "../components/Layout";
+import { Queue } from "../components/Queue";
 import { Empty, List, Notice } from "../components/States";
 import { Ago } from "../components/Time";
 import { Denials, Recheck } from "../events/Denials";
@@ -23,18 +24,37 @@ export function JobsPage() {
         subtitle={
           job
             ? "What this job asked for, and what it got."
-            : "Look up a job by its exact name to see why it was denied."
+            : "What runs and what waits. Look up a job by its exact name to see why it was denied."
         }
       >
         {job && <SubtreePicker permission="view" />}
         <JobSearch name={job} />
       </PageHeader>
+      {!job && <AllJobs />}
       {hasEvents ? job ? <Job job={job} /> : <LatestDenials /> : job && <Holds job={job} />}
       {!hasEvents && (
         <Empty>
           Denials and histories need the permission <code>events</code>.
         </Empty>
       )}
+    </>
+  );
+}
+
+function AllJobs() {
+  const scope = filteredScope("view");
+  const running = useList(scope, holds({ scope }), 10);
+  return (
+    <>
+      <div class="fields filters">
+        <ScopeFilter permission="view" />
+      </div>
+      <Card title="Running" aside={<span class="muted">Oldest first</span>}>
+        <List query={running} empty="No job holds anything.">
+          {(items) => <HoldTable holds={items} />}
+        </List>
+      </Card>
+      <Queue filter={{ scope, resource: "" }} />
     </>
   );
 }

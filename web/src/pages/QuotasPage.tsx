@@ -1,6 +1,10 @@
 import { fullest, type Pager, quotas } from "../api/reads";
-import type { QuotaSummary } from "../api/types";
+import type { QuotaName, QuotaSummary } from "../api/types";
 import { param, setParams } from "../app/router";
+import { may, maySomewhere } from "../auth/rights";
+import { NewQuotaDialog } from "../changes/policy/PolicyDialogs";
+import { NewResourceDialog } from "../changes/ScopeDialogs";
+import { DialogButton } from "../components/Dialog";
 import { filteredScope, ResourceFilter, ScopeFilter, Select } from "../components/Fields";
 import { Card, PageHeader } from "../components/Layout";
 import { QuotaTable } from "../components/QuotaTable";
@@ -15,28 +19,58 @@ const STATUSES: [string, string][] = [
   ["all", "All, by path"],
 ];
 
+const byPath =
+  (filter: Parameters<typeof quotas>[0]): Pager<QuotaSummary> =>
+  async (...request) => {
+    const page = await quotas(filter)(...request);
+    return { ...page, items: page.items.map(summarize) };
+  };
+
 export function QuotasPage() {
   const filter = { scope: filteredScope("view"), resource: param("resource") };
   const status = param("status");
-  const byPath: Pager<QuotaSummary> = async (...request) => {
-    const page = await quotas({ ...filter, status: status === "all" ? "" : status })(...request);
-    return { ...page, items: page.items.map(summarize) };
-  };
-  const list = useList([filter, status], status ? byPath : fullest(filter), 50, { on: ["quota_changed"] });
+  const pager = status ? byPath({ ...filter, status: status === "all" ? "" : status }) : fullest(filter);
+  const list = useList([filter, status], pager, 50, { on: ["quota_changed"] });
   useFollow(list.data ? filter.scope : undefined, filter.resource);
   return (
     <>
-      <PageHeader title="Quotas" />
+      <PageHeader title="Quotas">
+        {may("resources", "") && (
+          <DialogButton large dialog={<NewResourceDialog />}>
+            New resource
+          </DialogButton>
+        )}
+        {maySomewhere("quotas") && (
+          <DialogButton primary dialog={<NewQuotaDialog {...filter} />}>
+            New quota
+          </DialogButton>
+        )}
+      </PageHeader>
       <div class="fields filters">
         <ScopeFilter permission="view" />
         <ResourceFilter />
         <Select label="Show" value={status} onChange={(value) => setParams({ status: value })} options={STATUSES} />
       </div>
       <Card title={STATUSES.find(([value]) => value === status)?.[1] ?? "Quotas"}>
-        <List query={list} empty="No quota matches.">
+        <List query={list} empty={status ? "No quota matches." : "No quota here has an amount as its limit."}>
           {(items) => <QuotaTable quotas={items} />}
         </List>
       </Card>
+      {!status && <Unranked filter={filter} />}
     </>
+  );
+}
+
+/** The quotas that have no utilisation, and so no place among the fullest. */
+function Unranked({ filter }: { filter: QuotaName }) {
+  const keep = ({ utilization }: QuotaSummary) => utilization === undefined;
+  const list = useList(filter, byPath(filter), 20, { keep, everyMs: 60_000 });
+  if (list.data?.items.length === 0 && !list.data.more) return null;
+  return (
+    <Card title="Rates, and other quotas without a utilisation">
+      <List query={list} empty="">
+        {(items) => <QuotaTable quotas={items} />}
+      </List>
+    </Card>
   );
 }

@@ -1,14 +1,14 @@
 import { drift, templates } from "../api/reads";
 import type { Drift, Template } from "../api/types";
-import { mayChangeQuotas, maySomewhere } from "../auth/rights";
+import { may, mayChangeQuotas, maySomewhere } from "../auth/rights";
+import { EditTemplateDialog } from "../changes/policy/EditTemplateDialog";
 import { TemplateDialog } from "../changes/TemplateDialog";
-import { openDialog } from "../components/Dialog";
+import { DialogButton } from "../components/Dialog";
 import { filteredScope, SubtreePicker } from "../components/Fields";
 import { Card, PageHeader, Table } from "../components/Layout";
 import { ScopeLink } from "../components/Links";
 import { List } from "../components/States";
 import { useList } from "../hooks/useList";
-import { amount } from "../lib/format";
 import { describePolicy } from "../lib/policy";
 
 export function TemplatesPage() {
@@ -19,6 +19,11 @@ export function TemplatesPage() {
     <>
       <PageHeader title="Templates" subtitle="Named sets of quotas. Applying one sets them all at a scope, or none.">
         <SubtreePicker permission="view" />
+        {may("resources", "") && (
+          <DialogButton primary dialog={<EditTemplateDialog />}>
+            New template
+          </DialogButton>
+        )}
       </PageHeader>
       <List query={all} empty="There are no templates.">
         {(items) => (
@@ -39,31 +44,28 @@ export function TemplatesPage() {
 }
 
 function Tile({ template }: { template: Template }) {
-  const apply = (
-    <button type="button" class="small" onClick={() => openDialog(<TemplateDialog template={template.name} />)}>
-      Apply…
-    </button>
-  );
+  const apply = <DialogButton dialog={<TemplateDialog template={template.name} />}>Apply…</DialogButton>;
   return (
     <Card
       title={template.name}
       aside={
         <>
           <span class="muted">Version {template.version}</span>
+          {may("resources", "") && (
+            <DialogButton dialog={<EditTemplateDialog template={template} />}>Edit</DialogButton>
+          )}
           {maySomewhere("quotas") && apply}
         </>
       }
     >
       {template.description && <p class="description muted">{template.description}</p>}
-      <Table columns={["Resource", ">Soft", ">Limit", ">Burst"]}>
+      <Table columns={["Resource", "Policy"]}>
         {template.quotas.map(({ resource, policy }) => (
-          <tr key={resource} title={describePolicy(policy)}>
-            <td class="name">
+          <tr key={resource}>
+            <th scope="row">
               <code>{resource}</code>
-            </td>
-            <td class="number muted">{amount(policy?.soft)}</td>
-            <td class="number">{amount(policy?.limit)}</td>
-            <td class="number muted">{amount(policy?.burst)}</td>
+            </th>
+            <td class="wide">{describePolicy(policy)}</td>
           </tr>
         ))}
       </Table>
@@ -94,13 +96,7 @@ function Drifts({ drifts }: { drifts: Drift[] }) {
           </td>
           <td class="number">
             {mayChangeQuotas(scope) && (
-              <button
-                type="button"
-                class="small"
-                onClick={() => openDialog(<TemplateDialog scope={scope} template={template} />)}
-              >
-                Apply again…
-              </button>
+              <DialogButton dialog={<TemplateDialog scope={scope} template={template} />}>Apply again…</DialogButton>
             )}
           </td>
         </tr>

@@ -1,5 +1,5 @@
 import type { Page } from "playwright-core";
-import type { GetAnomaliesResponse, GetForecastResponse, QuotaForecast } from "../../src/api/insight-types";
+import type { GetAnomaliesResponse, GetForecastResponse, QuotaForecast } from "../../src/api/types";
 
 const PAST_HOURS = 336;
 const RUN_OUT_HOUR = 388;
@@ -34,6 +34,8 @@ export async function withLongHistory(page: Page): Promise<void> {
     await route.fulfill({ json: { ...real, forecasts: real.forecasts.map((quota) => ({ ...quota, ...learned })) } });
   });
   const json: GetAnomaliesResponse = {
+    revision: 1,
+    warnings: [],
     anomalies: ANOMALIES.map(({ hour, ...anomaly }) => ({
       scope: "acme/ml",
       resource: "vcpus",

@@ -4,7 +4,7 @@ import type { Node } from "./node";
 const idOf = (scope: string, resource: string) => Buffer.from(`${scope}:${resource}`).toString("base64url");
 
 export const quotaPath = (scope: string) => `/quotas/${idOf(scope, "vcpus")}`;
-export const quotaPage = (scope: string) => `/#/quota/${idOf(scope, "vcpus")}`;
+export const quotaPage = (scope: string, resource = "vcpus") => `/#/quota/${idOf(scope, resource)}`;
 export const readQuota = (node: Node, scope: string) => node.call<Quota>("GET", quotaPath(scope));
 
 /** acme has 100 vcpus, acme/ml 20 and acme/web 40; acme/ml/vision has 10. */

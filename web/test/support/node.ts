@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 
 const running = new Set<Node>();
 process.on("exit", () => running.forEach((node) => node.abandon()));
@@ -87,6 +88,20 @@ export class Node {
     this.child?.kill("SIGKILL");
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
     running.delete(this);
+  }
+
+  /** Runs a line of shell in which `quorate` talks to this node, and returns its output. */
+  async shell(line: string): Promise<string> {
+    const { QUORATE_BIN, PATH } = process.env;
+    const env = {
+      QUORATE_BIN,
+      PATH,
+      HOME: this.directory,
+      QUORATE_ENDPOINTS: this.clientAddress,
+      QUORATE_TOKEN: this.token,
+    };
+    const script = `quorate() { "$QUORATE_BIN" --timeout 2m "$@"; }\n${line}`;
+    return (await promisify(execFile)("sh", ["-ec", script], { env })).stdout;
   }
 
   /** Calls the API, and fails unless it succeeds or answers with the `status` given. */

@@ -1,4 +1,4 @@
-import type { Alert } from "../../api/automation-types";
+import type { Alert } from "../../api/types";
 import { alerts, incidents } from "../../api/reads";
 import { href } from "../../app/router";
 import { home, may, maySomewhere } from "../../auth/rights";

@@ -1,4 +1,4 @@
-import type { ChannelStatus } from "../../api/automation-types";
+import type { ChannelStatus } from "../../api/types";
 import { channels, undelivered } from "../../api/reads";
 import { may } from "../../auth/rights";
 import { Badge, Card, Table, type Tone } from "../../components/Layout";

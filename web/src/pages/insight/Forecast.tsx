@@ -1,11 +1,12 @@
 import { anomalies, forecast } from "../../api/insight";
-import type { GetForecastResponse, QuotaForecast } from "../../api/insight-types";
-import type { QuotaName } from "../../api/types";
+import type { GetForecastResponse, QuotaForecast, QuotaName } from "../../api/types";
+import { Figure } from "../../components/Figure";
 import { Badge, Card, Table } from "../../components/Layout";
 import { QuotaLink } from "../../components/Links";
 import { Empty, Excerpt, Loaded, Warnings } from "../../components/States";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, dayAndTime, estimate } from "../../lib/format";
+import { dayAndTime, estimate } from "../../lib/format";
+import { figure, unitText } from "../../lib/money";
 import { ForecastChart } from "./ForecastChart";
 import { ChartLink, days, horizon, SLOWLY } from "./view";
 
@@ -22,8 +23,8 @@ export function Forecast({ name }: { name: QuotaName }) {
           return (
             <>
               <p class="padded">
-                <Verdict quota={quota} /> {amount(quota.taken)}
-                {quota.limit && ` of ${amount(quota.limit)}`} {quota.unit} taken.
+                <Verdict quota={quota} /> {figure(quota.taken, quota.unit)}
+                {quota.limit && ` of ${figure(quota.limit, quota.unit)}`} {unitText(quota.unit)} taken.
                 {quota.period_ends_at && ` The period ends ${dayAndTime(quota.period_ends_at)}.`}
               </p>
               <Warnings warnings={quota.warnings} />
@@ -71,8 +72,12 @@ export function RunningOut({ outlook }: { outlook: GetForecastResponse }) {
                 <td class="muted">
                   {quota.may_run_out_at && !quota.exhausted ? dayAndTime(quota.may_run_out_at) : "–"}
                 </td>
-                <td class="number">{amount(quota.taken)}</td>
-                <td class="number">{amount(quota.limit)}</td>
+                <td class="number">
+                  <Figure value={quota.taken} unit={quota.unit} />
+                </td>
+                <td class="number">
+                  <Figure value={quota.limit} unit={quota.unit} />
+                </td>
               </tr>
             ))}
           </Table>

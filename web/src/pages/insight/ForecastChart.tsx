@@ -1,7 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import type { QuotaForecast, UsageAnomaly } from "../../api/insight-types";
-import type { Time } from "../../api/types";
+import type { QuotaForecast, Time, UsageAnomaly } from "../../api/types";
 import { dark } from "../../app/theme";
 import { colorsOf, frame } from "../../lib/chart";
 import { amount, dayAndTime, estimate } from "../../lib/format";

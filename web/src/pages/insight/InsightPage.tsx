@@ -1,14 +1,14 @@
 import { analytics, forecast } from "../../api/insight";
-import type { GetAnalyticsResponse } from "../../api/insight-types";
-import { tree } from "../../api/reads";
+import type { GetAnalyticsResponse } from "../../api/types";
 import { href, param, setParams } from "../../app/router";
 import { may } from "../../auth/rights";
-import { filteredScope, ScopeFilter, Select } from "../../components/Fields";
+import { ScopeFilter, Select } from "../../components/Fields";
+import { Money } from "../../components/Figure";
 import { Card, PageHeader, Stat } from "../../components/Layout";
+import { useRoots } from "../../components/Roots";
 import { Empty, Loaded, Warnings } from "../../components/States";
-import { useList } from "../../hooks/useList";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, cents, count, percent } from "../../lib/format";
+import { count, percent } from "../../lib/format";
 import { isWithin } from "../../lib/paths";
 import { Forecast, RunningOut } from "./Forecast";
 import { Recommendations } from "./Recommendations";
@@ -20,14 +20,14 @@ const SPANS = [7, 30, 90].map((span): [string, string] => [String(span), `Last $
 const HORIZONS = [2, 7, 30].map((span): [string, string] => [String(span * 24), `Next ${span} days`]);
 
 export function InsightPage() {
-  const roots = useList("roots", tree(""), 1, { everyMs: 30_000 });
-  const firstRoot = roots.data?.items[0]?.scope?.path ?? "";
-  const scope = filteredScope("view") || firstRoot;
+  const { scope, ...roots } = useRoots();
   return (
     <>
-      <PageHeader title="Insight" subtitle={scope && `Of ${scope} and everything below it`} />
+      <PageHeader title="Insight" subtitle={scope && `Of ${scope} and everything below it`}>
+        {roots.links}
+      </PageHeader>
       <div class="fields filters">
-        <ScopeFilter permission="view" everywhere={firstRoot} />
+        <ScopeFilter permission="view" everywhere={roots.first} />
         <Select label="Time" value={String(days())} onChange={(value) => setParams({ days: value })} options={SPANS} />
         <Select
           label="Horizon"
@@ -39,7 +39,7 @@ export function InsightPage() {
       {scope ? (
         <Subtree key={scope} scope={scope} />
       ) : (
-        <Loaded query={roots}>{() => <Empty>There is no scope yet.</Empty>}</Loaded>
+        <Loaded query={roots.query}>{() => <Empty>There is no scope yet.</Empty>}</Loaded>
       )}
     </>
   );
@@ -83,11 +83,10 @@ function Totals({ scope, report }: { scope: string; report: GetAnalyticsResponse
         <Stat label="Efficiency" value={percent(report.efficiency)} unit="of limits used" />
         <Stat
           label="Cost"
-          value={amount(cost)}
-          unit={cost && "USD"}
+          value={<Money value={cost} />}
           href={cost && href("cost", { scope, by: "resource", days: days() })}
         />
-        <Stat label="Projected monthly cost" value={cents(projected)} unit={projected && "USD"} />
+        <Stat label="Projected monthly cost" value={<Money value={projected} />} />
         <Stat label="Anomalies" value={count(report.anomalies.length)} />
         <Stat label="Recommendations" value={count(report.recommendations.length)} />
       </div>

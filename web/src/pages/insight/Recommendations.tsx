@@ -1,13 +1,14 @@
 import { applyPlan } from "../../api/commands";
-import type { Plan, Recommendation } from "../../api/insight-types";
+import type { Plan, Recommendation } from "../../api/types";
 import { mayChangeQuotas } from "../../auth/rights";
 import { ChangeDialog } from "../../changes/ChangeDialog";
-import { quotaEffects, showEffects } from "../../changes/Effects";
+import { quotaEffects } from "../../changes/Effects";
 import { DialogButton } from "../../components/Dialog";
 import { Badge, Card } from "../../components/Layout";
 import { HoldLink, QuotaLink } from "../../components/Links";
 import { Excerpt } from "../../components/States";
 import { amount, words } from "../../lib/format";
+import { money } from "../../lib/money";
 import { describePolicy } from "../../lib/policy";
 
 export function Recommendations({ recommendations }: { recommendations: Recommendation[] }) {
@@ -53,13 +54,11 @@ function Advice({ advice }: { advice: Recommendation }) {
 }
 
 function describeSaving({ saving, monthly_saving }: Recommendation): string {
-  const signed = (value: string | undefined, gain: string, loss: string, unit: string) =>
-    value && Number(value) !== 0
-      ? [`${value.startsWith("-") ? loss : gain} ${amount(value.replace("-", ""))}${unit}`]
-      : [];
+  const signed = (value: string | undefined, gain: string, loss: string, show: (value: string) => string) =>
+    value && Number(value) !== 0 ? [`${value.startsWith("-") ? loss : gain} ${show(value.replace("-", ""))}`] : [];
   return [
-    ...signed(saving, "frees", "needs another", ""),
-    ...signed(monthly_saving, "saves up to", "costs up to", " USD a month"),
+    ...signed(saving, "frees", "needs another", amount),
+    ...signed(monthly_saving, "saves up to", "costs up to", (value) => `${money(value)} a month`),
   ].join(", ");
 }
 
@@ -80,7 +79,6 @@ function PlanDialog({ summary, plan }: { summary: string; plan: Plan }) {
       done="The plan was applied."
       change={applyPlan(plan)}
       effect={quotaEffects}
-      preview={showEffects}
     >
       <p class="sentence">{summary}</p>
     </ChangeDialog>

@@ -1,8 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { ApiError } from "../../api/http";
 import { type Trial, whatIf } from "../../api/insight";
-import type { GetWhatIfResponse } from "../../api/insight-types";
-import type { QuotaName } from "../../api/types";
+import type { GetWhatIfResponse, QuotaName } from "../../api/types";
 import { href } from "../../app/router";
 import { Card, Table } from "../../components/Layout";
 import { Excerpt, Loaded, Notice, Warnings } from "../../components/States";

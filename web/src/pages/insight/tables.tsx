@@ -1,8 +1,8 @@
-import type { GetAnalyticsResponse, UsageAnomaly, UsageTrend } from "../../api/insight-types";
-import type { QuotaName } from "../../api/types";
+import type { GetAnalyticsResponse, QuotaName, UsageAnomaly, UsageTrend } from "../../api/types";
 import { Badge, Card, Table } from "../../components/Layout";
 import { Excerpt } from "../../components/States";
-import { amount, count, dayAndTime, estimate, percent, plural, words } from "../../lib/format";
+import { count, dayAndTime, estimate, percent, plural, words } from "../../lib/format";
+import { figure, isMoney, money } from "../../lib/money";
 import { ChartLink } from "./view";
 
 const keyOf = ({ scope, resource }: QuotaName) => `${scope}:${resource}`;
@@ -47,11 +47,11 @@ export function Trends({ report }: { report: GetAnalyticsResponse }) {
                 </td>
                 {[quota.average, quota.peak].map((value, index) => (
                   <td key={index} class="number">
-                    {estimate(value)}
+                    {isMoney(quota.unit) ? money(value.toFixed(6)) : estimate(value)}
                     {quota.measure === "spend" && "/h"}
                   </td>
                 ))}
-                <td class="number">{amount(quota.limit)}</td>
+                <td class="number">{figure(quota.limit, quota.unit)}</td>
                 <td class="number">{percent(quota.efficiency)}</td>
                 <td class="number">{count(quota.denials)}</td>
               </tr>

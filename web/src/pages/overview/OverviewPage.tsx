@@ -7,7 +7,7 @@ import { FirstSteps } from "../../components/FirstSteps";
 import { JobSearch } from "../../components/JobSearch";
 import { Card, PageHeader, Stat, Table } from "../../components/Layout";
 import { Breadcrumbs } from "../../components/Links";
-import { Meter } from "../../components/Meter";
+import { Meter, UseOfLimit } from "../../components/Meter";
 import { QuotaTable } from "../../components/QuotaTable";
 import { Empty, Loaded } from "../../components/States";
 import { Denials } from "../../events/Denials";
@@ -15,8 +15,9 @@ import { byQuota, DENIAL_KINDS, isDenial } from "../../events/kinds";
 import { useEvents } from "../../hooks/useList";
 import { useFollow } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, count } from "../../lib/format";
+import { count } from "../../lib/format";
 import { MostDenied } from "./MostDenied";
+import { Trends } from "./Trends";
 
 const ROWS = 8;
 
@@ -66,6 +67,7 @@ export function OverviewPage() {
                 />
               </div>
               <div class="columns">
+                <Trends scope={scope} totals={resources} />
                 <Card title="Fullest quotas" aside={<a href={href("quotas", { scope })}>All quotas</a>}>
                   {fullest.length > 0 ? (
                     <QuotaTable brief quotas={fullest.slice(0, ROWS).map((quota) => ({ ...quota, revision }))} />
@@ -73,12 +75,12 @@ export function OverviewPage() {
                     <Empty>No quota has an amount as its limit.</Empty>
                   )}
                 </Card>
+                {denialsHref && <LatestDenials scope={scope} all={denialsHref} />}
                 <Card title="Most denied" aside={<span class="muted">Last 24 hours</span>}>
                   <Loaded query={denied}>
                     {({ denials }) => <MostDenied counts={byQuota(denials).slice(0, ROWS)} />}
                   </Loaded>
                 </Card>
-                {denialsHref && <LatestDenials scope={scope} all={denialsHref} />}
                 <Card title="Resources">
                   <Totals scope={scope} totals={resources} />
                 </Card>
@@ -103,20 +105,18 @@ function LatestDenials({ scope, all }: { scope: string; all: string }) {
 function Totals({ scope, totals }: { scope: string; totals: ResourceTotal[] }) {
   if (totals.length === 0) return <Empty>No resource is counted here.</Empty>;
   return (
-    <Table columns={["Resource", "Utilisation", ">Used", ">Held", ">Limit"]}>
+    <Table columns={["Resource", "Utilisation"]}>
       {totals.map((total) => (
         <tr key={total.resource}>
-          <td>
+          <td class="wide">
             <a href={href("quotas", { scope, resource: total.resource })}>
               <code>{total.resource}</code>
             </a>
           </td>
           <td>
             <Meter usage={total} label={total.resource} />
+            <UseOfLimit usage={total} />
           </td>
-          <td class="number">{amount(total.used)}</td>
-          <td class="number">{amount(total.held)}</td>
-          <td class="number">{amount(total.limit)}</td>
         </tr>
       ))}
     </Table>

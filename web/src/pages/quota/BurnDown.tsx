@@ -4,7 +4,8 @@ import { Card } from "../../components/Layout";
 import { Loaded } from "../../components/States";
 import { useQuery } from "../../hooks/useQuery";
 import { now } from "../../lib/clock";
-import { amount, dateTime } from "../../lib/format";
+import { dateTime } from "../../lib/format";
+import { figure } from "../../lib/money";
 
 const STEP_MS = { minute: 60_000, hour: 3_600_000, day: 86_400_000 };
 /** The node gives at most 1,500 points. */
@@ -27,7 +28,7 @@ function Chart({ quota, start, end, before }: { quota: Quota; start: string; end
   const point = (time: number, taken: number) => `${x(time)},${percent(taken / limit)}`;
   const taken = limit - Number(quota.available);
   const pace = percent(taken / limit) > x(now()) ? "faster than" : "within";
-  const summary = `${amount(quota.available)} of ${amount(quota.effective_limit)} left, ${pace} an even pace`;
+  const summary = `${figure(quota.available, quota.unit)} of ${figure(quota.effective_limit, quota.unit)} left, ${pace} an even pace`;
   return (
     <Card title="Burn-down" aside={<span class="muted">{summary}</span>}>
       <Loaded query={stored}>

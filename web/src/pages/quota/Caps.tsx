@@ -1,9 +1,9 @@
 import type { CapWindow } from "../../api/types";
+import { Figure } from "../../components/Figure";
 import { Card, Table } from "../../components/Layout";
 import { In } from "../../components/Time";
-import { amount } from "../../lib/format";
 
-export function Caps({ windows }: { windows: CapWindow[] }) {
+export function Caps({ windows, unit }: { windows: CapWindow[]; unit: string }) {
   if (windows.length === 0) return null;
   return (
     <Card title="Caps">
@@ -11,10 +11,14 @@ export function Caps({ windows }: { windows: CapWindow[] }) {
         {windows.map((cap) => (
           <tr key={cap.window}>
             <th scope="row">
-              {amount(cap.limit)}/{cap.window}
+              <Figure value={cap.limit} unit={unit} />/{cap.window}
             </th>
-            <td class="number">{amount(cap.used)}</td>
-            <td class="number">{amount(cap.available)}</td>
+            <td class="number">
+              <Figure value={cap.used} unit={unit} />
+            </td>
+            <td class="number">
+              <Figure value={cap.available} unit={unit} />
+            </td>
             <td>
               <In time={cap.end} />
             </td>

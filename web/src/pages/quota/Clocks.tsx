@@ -1,4 +1,7 @@
 import type { Clock, Quota } from "../../api/types";
+import { mayChangeQuotas } from "../../auth/rights";
+import { CancelScheduleDialog } from "../../changes/ScheduleDialogs";
+import { DialogButton } from "../../components/Dialog";
 import { Card } from "../../components/Layout";
 import { Ago, In } from "../../components/Time";
 import { now, seconds } from "../../lib/clock";
@@ -9,6 +12,12 @@ import { useStore } from "../../lib/store";
 /** Everything that will happen to a quota by itself. */
 export function Clocks({ quota }: { quota: Quota }) {
   const { grace_clock, burst_clock, schedule, loans } = quota;
+  const end = (id: number, name: string) =>
+    mayChangeQuotas(quota.scope) && (
+      <DialogButton label={`End the ${name}`} dialog={<CancelScheduleDialog quota={quota} id={id} name={name} />}>
+        End
+      </DialogButton>
+    );
   if (!grace_clock && !burst_clock && schedule.length + loans.length === 0) return null;
   return (
     <Card title="Clocks">
@@ -32,8 +41,11 @@ export function Clocks({ quota }: { quota: Quota }) {
               </span>
             </p>
             <p class="muted">
-              {override ? `limit ${amount(override.limit)}` : describePolicy(change)}
-              {reason && `: ${reason}`}
+              <span>
+                {override ? `limit ${amount(override.limit)}` : describePolicy(change)}
+                {reason && `: ${reason}`}
+              </span>
+              {end(schedule_id, override ? "override" : "scheduled change")}
             </p>
           </li>
         ))}
@@ -46,7 +58,10 @@ export function Clocks({ quota }: { quota: Quota }) {
               </span>
             </p>
             <p class="muted">
-              {amount(loan.amount)} {loan.from === quota.scope ? `lent to ${loan.to}` : `borrowed from ${loan.from}`}
+              <span>
+                {amount(loan.amount)} {loan.from === quota.scope ? `lent to ${loan.to}` : `borrowed from ${loan.from}`}
+              </span>
+              {end(loan.transfer_id, "loan")}
             </p>
           </li>
         ))}

@@ -1,21 +1,30 @@
 import { credits } from "../../api/reads";
 import type { CreditBalance, QuotaName } from "../../api/types";
+import { may } from "../../auth/rights";
+import { VoidCreditDialog } from "../../changes/MoneyDialogs";
+import { DialogButton } from "../../components/Dialog";
+import { Figure } from "../../components/Figure";
 import { Badge, Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
 import { useList } from "../../hooks/useList";
-import { amount, dateTime, words } from "../../lib/format";
+import { dateTime, words } from "../../lib/format";
+import { parentOf } from "../../lib/paths";
 
 const FIGURES = ["issued", "spent", "pinned", "left", "lapsed", "voided"] as const;
-const COLUMNS = ["Name", "State", ">Priority", ...FIGURES.map((figure) => `>${words(figure)}`), "Expiry"];
+const COLUMNS = ["Name", "State", ">Priority", ...FIGURES.map((figure) => `>${words(figure)}`), "Expiry", ""];
 
-export function Credits({ name, sum }: { name: QuotaName; sum: CreditBalance }) {
+export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalance; unit: string }) {
   const list = useList(name, credits(name), 10, { on: ["quota_changed", "usage_updated"] });
   const summary = (
     <>
       <span class="muted">
-        Balance {amount(sum.balance)}, paid {amount(sum.paid)}
+        Balance <Figure value={sum.balance} unit={unit} />, paid <Figure value={sum.paid} unit={unit} />
       </span>
-      {Number(sum.debt) > 0 && <Badge tone="danger">Debt {amount(sum.debt)}</Badge>}
+      {Number(sum.debt) > 0 && (
+        <Badge tone="danger">
+          Debt <Figure value={sum.debt} unit={unit} />
+        </Badge>
+      )}
     </>
   );
   return (
@@ -32,10 +41,15 @@ export function Credits({ name, sum }: { name: QuotaName; sum: CreditBalance }) 
                 <td class="number">{credit.priority}</td>
                 {FIGURES.map((figure) => (
                   <td key={figure} class="number">
-                    {amount(credit[figure])}
+                    <Figure value={credit[figure]} unit={unit} />
                   </td>
                 ))}
                 <td>{credit.until && dateTime(credit.until)}</td>
+                <td>
+                  {may("credits", parentOf(name.scope)) && (credit.state === "pending" || Number(credit.left) > 0) && (
+                    <DialogButton dialog={<VoidCreditDialog quota={name} name={credit.name} />}>Void</DialogButton>
+                  )}
+                </td>
               </tr>
             ))}
           </Table>

@@ -1,10 +1,8 @@
 import { quota as readQuota } from "../../api/reads";
 import type { Quota } from "../../api/types";
 import { href, type Route } from "../../app/router";
-import { may, mayChangeQuotas } from "../../auth/rights";
-import { LimitDialog } from "../../changes/LimitDialog";
-import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
-import { openDialog } from "../../components/Dialog";
+import { may } from "../../auth/rights";
+import { Figure } from "../../components/Figure";
 import { Badge, PageHeader, Stat } from "../../components/Layout";
 import { Breadcrumbs } from "../../components/Links";
 import { Bar, StatusBadge } from "../../components/Meter";
@@ -12,7 +10,9 @@ import { Queue } from "../../components/Queue";
 import { Loaded, Notice } from "../../components/States";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, obtainable, percent } from "../../lib/format";
+import { amount, percent } from "../../lib/format";
+import { obtainable, unitText } from "../../lib/money";
+import { Actions } from "./Actions";
 import { BurnDown } from "./BurnDown";
 import { Caps } from "./Caps";
 import { Clocks } from "./Clocks";
@@ -39,6 +39,9 @@ function Details({ quota }: { quota: Quota }) {
   const usage = useLiveUsage(summarize(quota));
   const name = { scope: quota.scope, resource: quota.resource };
   const hasEvents = may("events", quota.scope);
+  const stat = (label: string, value: string | undefined) => (
+    <Stat label={label} value={<Figure value={value} unit={quota.unit} />} unit={value && unitText(quota.unit)} />
+  );
   const badges = (
     <>
       <StatusBadge status={usage.status} />
@@ -64,19 +67,7 @@ function Details({ quota }: { quota: Quota }) {
         <a class="button" href={href("insight", name)}>
           Forecast
         </a>
-        {mayChangeQuotas(quota.scope) && (
-          <>
-            <button
-              type="button"
-              onClick={() => openDialog(quota.lock ? <UnlockDialog quota={quota} /> : <LockDialog quota={quota} />)}
-            >
-              {quota.lock ? "Unlock" : "Lock"}
-            </button>
-            <button type="button" class="primary" onClick={() => openDialog(<LimitDialog quota={quota} />)}>
-              Change limit
-            </button>
-          </>
-        )}
+        <Actions quota={quota} />
       </PageHeader>
       {quota.lock && (
         <Notice tone="warning">
@@ -91,15 +82,19 @@ function Details({ quota }: { quota: Quota }) {
             {usage.limit !== undefined && <Bar usage={usage} label="Utilisation" />}
           </span>
         </div>
-        <Stat label="Used" value={amount(usage.used)} unit={quota.unit} />
-        <Stat label="Held" value={amount(usage.held)} unit={quota.unit} />
-        <Stat label="Obtainable" value={obtainable(quota)} unit={quota.obtainable && quota.unit} />
-        <Stat label="Available" value={amount(usage.available)} unit={usage.available && quota.unit} />
-        <Stat
-          label="Effective limit"
-          value={amount(usage.limit ?? (quota.limit === "inherit" ? "inherit" : "unlimited"))}
-          unit={usage.limit && quota.unit}
-        />
+        {stat("Used", usage.used)}
+        {stat("Held", usage.held)}
+        {usage.limit === undefined ? (
+          <Stat label="Effective limit" value={quota.limit === "inherit" ? "inherit" : "unlimited"} />
+        ) : (
+          stat("Effective limit", usage.limit)
+        )}
+        {usage.limit === undefined && quota.rate ? (
+          <Stat label="Rate" value={amount(quota.rate)} />
+        ) : (
+          stat("Available", usage.available)
+        )}
+        <Stat label="Obtainable" value={obtainable(quota)} unit={quota.obtainable && unitText(quota.unit)} />
       </div>
       {quota.share && <Pool quota={quota} share={quota.share} />}
       <Queue filter={name} hideEmpty={!quota.share} />
@@ -111,14 +106,14 @@ function Details({ quota }: { quota: Quota }) {
         </div>
         <div class="stack">
           <OverTime quota={quota} />
-          <Caps windows={quota.cap_windows} />
+          <Caps windows={quota.cap_windows} unit={quota.unit} />
           <Clocks quota={quota} />
-          <Holders name={name} />
+          <Holders name={name} unit={quota.unit} />
           <LimitsAbove name={name} />
           <PolicyCard quota={quota} />
         </div>
       </div>
-      {quota.credits && <Credits name={name} sum={quota.credits} />}
+      {quota.credits && <Credits name={name} sum={quota.credits} unit={quota.unit} />}
       <Holds name={name} />
       {hasEvents && <History name={name} />}
     </>

@@ -5,12 +5,14 @@ import { usageCsvPath, usageHistory } from "../../api/reads";
 import { token } from "../../api/token";
 import type { Quota, QuotaSummary, UsagePoint } from "../../api/types";
 import { param, setParams } from "../../app/router";
+import { Segments } from "../../components/Fields";
 import { Card } from "../../components/Layout";
 import { Loaded } from "../../components/States";
 import { toast } from "../../components/Toast";
 import { useQuery } from "../../hooks/useQuery";
 import { now, seconds } from "../../lib/clock";
 import { amount } from "../../lib/format";
+import { figure } from "../../lib/money";
 import { useStore } from "../../lib/store";
 import { type Sample, UsageChart } from "./UsageChart";
 
@@ -40,13 +42,12 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
   };
   const aside = (
     <>
-      <div class="segments" role="group" aria-label="Time range">
-        {[...RANGES.keys()].map((name) => (
-          <button key={name} type="button" aria-pressed={name === range} onClick={() => setParams({ range: name })}>
-            {name}
-          </button>
-        ))}
-      </div>
+      <Segments
+        label="Time range"
+        names={[...RANGES.keys()]}
+        value={range}
+        onChange={(name) => setParams({ range: name })}
+      />
       <a class="button small" href={apiUrl(csv)} download="usage.csv" onClick={token.value ? save : undefined}>
         CSV
       </a>
@@ -67,7 +68,7 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
 }
 
 /** The stored history has one point a minute at best. These are the changes seen without interruption. */
-function useLiveSamples({ used, held }: QuotaSummary, connected: boolean): Sample[] {
+function useLiveSamples({ used, held, unit }: QuotaSummary, connected: boolean): Sample[] {
   const [samples, setSamples] = useState<Sample[]>([]);
   // The stored history then shows what happened meanwhile.
   useEffect(() => {
@@ -75,7 +76,7 @@ function useLiveSamples({ used, held }: QuotaSummary, connected: boolean): Sampl
   }, [connected]);
   useEffect(() => {
     if (!connected) return;
-    const parts = [Number(used) > 0 && `${amount(used)} used`, Number(held) > 0 && `${amount(held)} held`];
+    const parts = [Number(used) > 0 && `${figure(used, unit)} used`, Number(held) > 0 && `${figure(held, unit)} held`];
     const text = parts.filter(Boolean).join(" + ") || "0";
     const value = Number(used) + Number(held);
     setSamples((old) => [

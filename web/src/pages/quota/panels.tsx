@@ -2,6 +2,7 @@ import { denialsOfADay, history, holders, holds, quotasAbove } from "../../api/r
 import type { HoldLine, Quota, QuotaName } from "../../api/types";
 import { href, quotaHref } from "../../app/router";
 import { HoldTable } from "../../components/HoldTable";
+import { Figure } from "../../components/Figure";
 import { Card, Facts, Table } from "../../components/Layout";
 import { Meter, StatusBadge } from "../../components/Meter";
 import { Empty, List, Loaded } from "../../components/States";
@@ -11,7 +12,7 @@ import { byQuota, DENIAL_KINDS, isDenial } from "../../events/kinds";
 import { useEvents, useList } from "../../hooks/useList";
 import { summarize } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, plural, words } from "../../lib/format";
+import { plural, words } from "../../lib/format";
 import { isWithin } from "../../lib/paths";
 import { settings } from "../../lib/policy";
 
@@ -42,7 +43,7 @@ export function RecentDenials({ name }: Props) {
   );
 }
 
-export function Holders({ name }: Props) {
+export function Holders({ name, unit }: Props & { unit: string }) {
   const query = useQuery(name, (signal) => holders(name, signal), { on: ["usage_updated"] });
   return (
     <Card title="Largest holders">
@@ -55,8 +56,12 @@ export function Holders({ name }: Props) {
               {sums.map(({ consumer, actor, used, held }) => (
                 <tr key={`${consumer}\n${actor}`}>
                   <td class="name">{consumer || actor || <span class="muted">unnamed</span>}</td>
-                  <td class="number">{amount(used)}</td>
-                  <td class="number">{amount(held)}</td>
+                  <td class="number">
+                    <Figure value={used} unit={unit} />
+                  </td>
+                  <td class="number">
+                    <Figure value={held} unit={unit} />
+                  </td>
                 </tr>
               ))}
             </Table>

@@ -1,4 +1,4 @@
-import type { QuotaAssignment, RuleCandidate } from "../../api/automation-types";
+import type { QuotaAssignment, RuleCandidate } from "../../api/types";
 import { assignment } from "../../api/reads";
 import { mayChangeQuotas } from "../../auth/rights";
 import { TemplateDialog } from "../../changes/TemplateDialog";

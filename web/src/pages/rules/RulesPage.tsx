@@ -1,4 +1,4 @@
-import type { AssignmentRule } from "../../api/automation-types";
+import type { AssignmentRule } from "../../api/types";
 import { rules } from "../../api/reads";
 import { param } from "../../app/router";
 import { home, may, maySomewhere } from "../../auth/rights";

@@ -3,11 +3,12 @@ import { type At, tree } from "../../api/reads";
 import type { QuotaSummary, Scope, TreeEntry } from "../../api/types";
 import { href, scopeHref } from "../../app/router";
 import { Icon } from "../../components/Icon";
-import { Bar } from "../../components/Meter";
+import { Bar, NoCeiling } from "../../components/Meter";
 import { type Growing, Loaded, More } from "../../components/States";
 import { useList } from "../../hooks/useList";
 import { useLiveUsage } from "../../hooks/useLive";
 import { amount, count, percent } from "../../lib/format";
+import { figure } from "../../lib/money";
 import { lastSegment } from "../../lib/paths";
 
 /** What all rows of a tree share. */
@@ -120,14 +121,18 @@ function Cell({ read }: { read: At<QuotaSummary> }) {
   return (
     <a class="cell" href={href(`quota/${quota.id}`)} title={`${amount(quota.used)} used, ${amount(quota.held)} held`}>
       <span>
-        <span>{quota.limit === undefined ? `${amount(quota.used)} used` : percent(quota.utilization)}</span>
+        <span>{quota.limit === undefined ? `${figure(quota.used, quota.unit)} used` : percent(quota.utilization)}</span>
         {locked && (
           <span class="locked">
             <Icon name="lock" />
             locked
           </span>
         )}
-        <span class="muted">{quota.limit === undefined ? "no limit here" : `of ${amount(quota.limit)}`}</span>
+        {quota.limit === undefined ? (
+          <NoCeiling usage={quota} />
+        ) : (
+          <span class="muted">of {figure(quota.limit, quota.unit)}</span>
+        )}
       </span>
       {quota.limit !== undefined && <Bar usage={quota} label={`${quota.scope} ${quota.resource}`} />}
     </a>

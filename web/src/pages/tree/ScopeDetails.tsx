@@ -2,8 +2,10 @@ import { quotas } from "../../api/reads";
 import type { Scope } from "../../api/types";
 import { href } from "../../app/router";
 import { may, mayChangeQuotas } from "../../auth/rights";
+import { NewQuotaDialog } from "../../changes/policy/PolicyDialogs";
+import { DeleteScopeDialog, LabelsDialog, MoveScopeDialog, NewScopeDialog } from "../../changes/ScopeDialogs";
 import { TemplateDialog } from "../../changes/TemplateDialog";
-import { openDialog } from "../../components/Dialog";
+import { DialogButton } from "../../components/Dialog";
 import { Badge, Card, PageHeader } from "../../components/Layout";
 import { Breadcrumbs } from "../../components/Links";
 import { QuotaTable } from "../../components/QuotaTable";
@@ -13,6 +15,7 @@ import { useQuery } from "../../hooks/useQuery";
 import { lastSegment, parentOf } from "../../lib/paths";
 
 export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
+  const mayMove = may("scopes", parentOf(path));
   const badges = scope && (
     <>
       <Badge tone="info">{scope.kind}</Badge>
@@ -44,14 +47,25 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
               Events
             </a>
           )}
-          {mayChangeQuotas(path) && (
-            <button
-              type="button"
-              class="primary"
-              onClick={() => openDialog(<TemplateDialog scope={path} template={scope.template?.name} />)}
-            >
-              Apply template
-            </button>
+          {(mayMove || (may("scopes", path) && may("own_limit", path))) && (
+            <DialogButton large dialog={<LabelsDialog scope={scope} />}>
+              Labels
+            </DialogButton>
+          )}
+          {mayMove && (
+            <>
+              <DialogButton large dialog={<MoveScopeDialog path={path} />}>
+                Move
+              </DialogButton>
+              <DialogButton large dialog={<DeleteScopeDialog scope={scope} />}>
+                Delete
+              </DialogButton>
+            </>
+          )}
+          {may("scopes", path) && (
+            <DialogButton primary dialog={<NewScopeDialog parent={path} />}>
+              New scope
+            </DialogButton>
           )}
         </>
       )}
@@ -59,7 +73,7 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
   );
 }
 
-export function OwnQuotas({ path }: { path: string }) {
+export function OwnQuotas({ path, template }: { path: string; template?: string }) {
   // In path order a scope's own quotas come before those below it.
   const load = async (signal: AbortSignal) => {
     const own = [];
@@ -73,7 +87,17 @@ export function OwnQuotas({ path }: { path: string }) {
   };
   const query = useQuery(path, load, { on: ["quota_changed"] });
   return (
-    <Card title="Quotas">
+    <Card
+      title="Quotas"
+      aside={
+        mayChangeQuotas(path) && (
+          <>
+            <DialogButton dialog={<TemplateDialog scope={path} template={template} />}>Apply template</DialogButton>
+            <DialogButton dialog={<NewQuotaDialog scope={path} />}>New quota</DialogButton>
+          </>
+        )
+      }
+    >
       <Loaded query={query}>
         {(own) =>
           own.length > 0 ? <QuotaTable quotas={own} /> : <Empty>No quotas of its own: those above it decide.</Empty>

@@ -1,6 +1,9 @@
 import { scope as readScope, tree } from "../../api/reads";
 import type { TreeEntry } from "../../api/types";
 import { param, route, setParams } from "../../app/router";
+import { home, maySomewhere } from "../../auth/rights";
+import { NewScopeDialog } from "../../changes/ScopeDialogs";
+import { DialogButton } from "../../components/Dialog";
 import { Filter, ResourceFilter } from "../../components/Fields";
 import { FirstSteps } from "../../components/FirstSteps";
 import { Card, PageHeader } from "../../components/Layout";
@@ -19,7 +22,13 @@ export function TreePage() {
   if (!path) {
     return (
       <>
-        <PageHeader title="Tree" />
+        <PageHeader title="Tree">
+          {maySomewhere("scopes") && (
+            <DialogButton primary dialog={<NewScopeDialog parent={home("scopes")} />}>
+              New scope
+            </DialogButton>
+          )}
+        </PageHeader>
         <Tree top="" />
       </>
     );
@@ -30,7 +39,7 @@ export function TreePage() {
       <Loaded query={scope}>
         {(found) => (
           <>
-            <OwnQuotas path={path} />
+            <OwnQuotas path={path} template={found?.template?.name} />
             {found && found.children > 0 && <Tree top={path} total={found.children} />}
           </>
         )}

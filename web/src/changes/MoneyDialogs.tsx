@@ -1,0 +1,111 @@
+import { addCredit, requirePrice, setPrice, voidCredit } from "../api/commands";
+import type { Price, QuotaName } from "../api/types";
+import type { Option } from "../components/Fields";
+import { choices, useForm } from "../hooks/useForm";
+import { useResources } from "../hooks/useResources";
+import { labelPairs, parseLabels } from "../lib/labels";
+import { exactMoney } from "../lib/money";
+import { ChangeDialog } from "./ChangeDialog";
+
+const UNITS: Option[] = [
+  ["", "per unit"],
+  ["million", "per million units"],
+];
+
+/** Prices below a cent are quoted per million units. */
+export const isTiny = ({ amount, per_hour }: Price) => !per_hour && Number(amount) > 0 && Number(amount) < 0.01;
+
+function amountOf(price: Price): string {
+  if (price.required !== undefined) return price.required ? "required" : "optional";
+  return price.amount ? exactMoney(price.amount, isTiny(price) ? 6 : 0).replace(/[$,]/g, "") : "inherit";
+}
+
+export function PriceDialog({ price }: { price?: Price }) {
+  const { text, has, body, times, field, select, lines, time } = useForm({
+    resource: price?.resource ?? "",
+    amount: price ? amountOf(price) : "",
+    per: price && isTiny(price) ? "million" : "",
+    scope: price?.scope ?? "",
+    into: price?.per_hour ? price.into : "",
+    labels: labelPairs(price?.labels ?? {}).join("\n"),
+    at: "",
+  });
+  const resources = useResources();
+  const isCapacity = resources.find(text("resource"))?.kind === "capacity";
+  const labels = isCapacity ? {} : parseLabels(text("labels"));
+  const terms = { ...body("scope"), ...times("at"), ...(isCapacity ? { per: "hour", ...body("into") } : body("per")) };
+  const amount = text("amount");
+  const isRequirement = amount === "required" || amount === "optional";
+  const change = isRequirement
+    ? requirePrice(text("resource"), amount, body("scope"))
+    : labels && setPrice(text("resource"), amount, terms, labels);
+  return (
+    <ChangeDialog
+      title="Set a price"
+      confirm="Save"
+      done="The price was saved."
+      change={has("resource", "amount") ? change : undefined}
+      hint="Give a resource and a price, and each label once, as KEY=VALUE."
+    >
+      <div class="fields">
+        {select("resource", "Resource", choices(resources.names()))}
+        {field("amount", isCapacity ? "Price per unit and hour" : "Price", "such as 2.50")}
+        {isCapacity ? field("into", "Charged to", "cost_usd") : select("per", "Quoted", UNITS)}
+      </div>
+      <p class="muted">
+        The price <code>inherit</code> ends this one.
+        {!isCapacity && (
+          <>
+            {" "}
+            <code>required</code> rejects requests that have no price, and <code>optional</code> ends that.
+          </>
+        )}
+      </p>
+      <div class="fields">
+        {field("scope", "At and below scope", "every tree")}
+        {!isRequirement && time("at", "From (default: now)")}
+      </div>
+      {!isCapacity &&
+        !isRequirement &&
+        lines("labels", "Only for requests with these labels", "One per line, such as model=large")}
+    </ChangeDialog>
+  );
+}
+
+export function AddCreditDialog({ quota }: { quota: QuotaName }) {
+  const { text, has, body, times, field, time } = useForm({ amount: "", name: "", priority: "", from: "", until: "" });
+  const change = addCredit(quota, text("amount"), { ...body("name", "priority"), ...times("from", "until") });
+  return (
+    <ChangeDialog
+      title={`Add a credit to ${quota.scope}`}
+      confirm="Add"
+      done="The credit was added."
+      change={has("amount", "name") ? change : undefined}
+      hint="Give an amount and a name. A quota takes each name once, so use the id of the payment."
+    >
+      <div class="fields">
+        {field("amount", "Amount")}
+        {field("name", "Name", "payment-1042")}
+        {field("priority", "Priority", "50; lowest first")}
+      </div>
+      <div class="fields">
+        {time("from", "From (default: now)")}
+        {time("until", "Expires (default: never)")}
+      </div>
+    </ChangeDialog>
+  );
+}
+
+export function VoidCreditDialog({ quota, name }: { quota: QuotaName; name: string }) {
+  return (
+    <ChangeDialog
+      title={`Void credit ${name}`}
+      confirm="Void"
+      done="The credit was voided."
+      destructive
+      change={voidCredit(quota, name)}
+    >
+      <p>Its balance is lost, and its name cannot be used again. Live holds keep the part that they pin.</p>
+    </ChangeDialog>
+  );
+}

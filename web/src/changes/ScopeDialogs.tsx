@@ -1,0 +1,107 @@
+import { createScope, deleteScope, labelScope, moveScope, registerResource } from "../api/commands";
+import type { Scope } from "../api/types";
+import { scopeHref } from "../app/router";
+import { useForm } from "../hooks/useForm";
+import { labelPairs, parseLabels } from "../lib/labels";
+import { parentOf } from "../lib/paths";
+import { ChangeDialog } from "./ChangeDialog";
+
+const LABELS = "One KEY=VALUE per line";
+
+export function NewScopeDialog({ parent }: { parent: string }) {
+  const prefix = parent && `${parent}/`;
+  const { text, body, field, lines } = useForm({ path: prefix, kind: "", labels: "" });
+  const labels = parseLabels(text("labels"));
+  return (
+    <ChangeDialog
+      title="New scope"
+      confirm="Create"
+      done="The scope was created."
+      change={
+        labels && ![prefix, ""].includes(text("path")) ? createScope(text("path"), body("kind"), labels) : undefined
+      }
+      hint="Give a path, and each label once, as KEY=VALUE."
+    >
+      <div class="fields">
+        {field("path", "Path", "acme, or acme/ml below it")}
+        {field("kind", "Kind", "such as team")}
+      </div>
+      {lines("labels", "Labels", LABELS)}
+    </ChangeDialog>
+  );
+}
+
+export function LabelsDialog({ scope }: { scope: Scope }) {
+  const { text, lines } = useForm({ labels: labelPairs(scope.labels).join("\n") });
+  const labels = parseLabels(text("labels"));
+  return (
+    <ChangeDialog
+      title={`Labels of ${scope.path}`}
+      confirm="Save"
+      done="The labels were saved."
+      change={labels && labelScope(scope.path, labels)}
+      hint="Give each label once, as KEY=VALUE."
+    >
+      {lines("labels", "Labels", LABELS)}
+    </ChangeDialog>
+  );
+}
+
+export function MoveScopeDialog({ path }: { path: string }) {
+  const { text, field } = useForm({ to: path });
+  return (
+    <ChangeDialog
+      title={`Move ${path}`}
+      confirm="Move"
+      done="The scope was moved."
+      change={[path, ""].includes(text("to")) ? undefined : moveScope(path, text("to"))}
+      hint="Give its new path in the same tree, or a new name for a root."
+      next={scopeHref(text("to"))}
+    >
+      <p>Its quotas, holds and grants, and the scopes below it, move with it.</p>
+      <div class="fields">{field("to", "New path")}</div>
+    </ChangeDialog>
+  );
+}
+
+export function DeleteScopeDialog({ scope: { path, children } }: { scope: Scope }) {
+  const { has, check } = useForm({ recursive: "" });
+  return (
+    <ChangeDialog
+      title={`Delete ${path}`}
+      confirm="Delete"
+      done="The scope was deleted."
+      destructive
+      change={deleteScope(path, has("recursive"))}
+      next={scopeHref(parentOf(path))}
+    >
+      <p>Its quotas and the grants on it are deleted too.</p>
+      {children > 0 && check("recursive", "Also the scopes below")}
+    </ChangeDialog>
+  );
+}
+
+export function NewResourceDialog() {
+  const { text, has, body, field, select } = useForm({ name: "", unit: "", kind: "capacity", decimals: "" });
+  return (
+    <ChangeDialog
+      title="New resource"
+      confirm="Create"
+      done="The resource was created."
+      change={has("name", "unit") ? registerResource(text("name"), body("unit", "kind", "decimals")) : undefined}
+      hint="Give a name and a unit."
+    >
+      <div class="fields">
+        {field("name", "Name", "such as gpus")}
+        {field("unit", "Unit", "such as GPU")}
+        {field("decimals", "Decimals", "0")}
+      </div>
+      <div class="fields">
+        {select("kind", "Kind", [
+          ["capacity", "Capacity: held, and given back"],
+          ["budget", "Budget: spent for good"],
+        ])}
+      </div>
+    </ChangeDialog>
+  );
+}

@@ -1,0 +1,68 @@
+import type { Quota } from "../../api/types";
+import { Table } from "../../components/Layout";
+import { Meter } from "../../components/Meter";
+import { Notice } from "../../components/States";
+import { summarize } from "../../hooks/useLive";
+import { amount, words } from "../../lib/format";
+import { figure, obtainable, unitText } from "../../lib/money";
+import { settings } from "../../lib/policy";
+
+export function Comparison({ before, after }: { before: Quota; after: Quota }) {
+  const rowsOf = (quota: Quota): [string, string][] => [
+    ...settings(quota),
+    ["effective limit", quota.effective_limit === quota.limit ? "" : amount(quota.effective_limit)],
+  ];
+  const old = new Map(rowsOf(before));
+  // Usage has moved on since `before` was read, so both bars take it from the dry run.
+  const limit = Number(before.effective_limit);
+  const utilization =
+    limit > 0
+      ? ((Number(after.used) + Number(after.held) + Number(after.accruing ?? 0)) * 100) / limit
+      : before.utilization;
+  const present = { ...summarize(before), used: after.used, held: after.held, utilization };
+  const enforced = (after.enforcement ?? "enforce") === "enforce";
+  return (
+    <>
+      <Table columns={["", "Before", "After"]}>
+        {rowsOf(after)
+          .filter(([name, value]) => value !== old.get(name))
+          .map(([name, value]) => (
+            <tr key={name}>
+              <th scope="row">{words(name)}</th>
+              <td>{old.get(name) || "none"}</td>
+              <td>
+                <strong>{value || "none"}</strong>
+              </td>
+            </tr>
+          ))}
+        <tr>
+          <th scope="row">Utilisation</th>
+          <td>
+            <Meter usage={present} label="Before" />
+          </td>
+          <td>
+            <Meter usage={summarize(after)} label="After" />
+          </td>
+        </tr>
+      </Table>
+      {after.available !== undefined && (
+        <p>
+          {figure(after.available, after.unit)} {unitText(after.unit)} would be available under this quota.
+          {after.obtainable !== after.available && ` Obtainable, by all limits on its path: ${obtainable(after)}.`}
+        </p>
+      )}
+      {(after.utilization ?? 0) > 100 && (
+        <Notice tone="warning">
+          Usage would be over the limit. Existing holds stay.{" "}
+          {enforced &&
+            (after.burst
+              ? "New requests need the burst, while it lasts."
+              : "New requests are denied until enough is released.")}
+        </Notice>
+      )}
+      {after.schedule.some((item) => item.limit_override?.active) && (
+        <Notice tone="info">An override is active. The new limit takes effect when it ends.</Notice>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,95 @@
+import { useState } from "preact/hooks";
+import { createQuota, deleteQuota, updateQuota } from "../../api/commands";
+import type { Quota } from "../../api/types";
+import { scopeHref } from "../../app/router";
+import { Notice } from "../../components/States";
+import { choices, formOf, useForm } from "../../hooks/useForm";
+import { useResources } from "../../hooks/useResources";
+import { amount } from "../../lib/format";
+import { patchOf, type PolicyTexts, textsOf } from "../../lib/policy-form";
+import { ChangeDialog } from "../ChangeDialog";
+import { useBase } from "../useBase";
+import { Comparison } from "./Comparison";
+import { PolicyFields } from "./PolicyFields";
+
+export function NewQuotaDialog({ scope, resource = "" }: { scope: string; resource?: string }) {
+  const { text, has, field, select } = useForm({ scope, resource });
+  const policy = useForm(textsOf());
+  const resources = useResources();
+  const chosen = resources.find(text("resource"));
+  const change = createQuota({ scope: text("scope"), resource: text("resource") }, patchOf(policy.values));
+  return (
+    <ChangeDialog
+      title="New quota"
+      confirm="Create"
+      done="The quota was created."
+      change={has("scope", "resource") && policy.has("limit") ? change : undefined}
+      hint="Give a scope, a resource and a limit. A quota with only a rate has the limit unlimited."
+    >
+      <div class="fields">
+        {field("scope", "Scope", "acme/ml")}
+        {select("resource", "Resource", choices(resources.names()))}
+      </div>
+      {chosen && (
+        <p class="muted">
+          A {chosen.kind}, in {chosen.unit}
+        </p>
+      )}
+      <PolicyFields form={policy} kind={chosen?.kind} />
+    </ChangeDialog>
+  );
+}
+
+export function PolicyDialog({ quota }: { quota: Quota }) {
+  const { base, onStale, notice } = useBase(quota);
+  // Edits are kept apart, so that a concurrent change shows in the other fields.
+  const [edits, setEdits] = useState<Partial<PolicyTexts>>({});
+  const before = textsOf(base);
+  const form = formOf({ ...before, ...edits }, (name, value) => setEdits((old) => ({ ...old, [name]: value })));
+  const patch = patchOf(form.values, before);
+  const kind = useResources().find(quota.resource)?.kind;
+  return (
+    <ChangeDialog<Quota>
+      title="Edit policy"
+      confirm="Apply"
+      done="The quota was changed."
+      change={Object.keys(patch).length > 0 && form.has("limit") ? updateQuota(base, patch) : undefined}
+      hint="Enter a new value to see what it would do."
+      onStale={onStale}
+      preview={(after) => <Comparison before={base} after={after} />}
+    >
+      <p class="muted">
+        {quota.scope} <code>{quota.resource}</code>
+        {quota.unit && `, in ${quota.unit}`}
+      </p>
+      {notice}
+      {base.autoscale && !("autoscale" in patch) && (
+        <Notice tone="info">
+          Autoscaling stays on, so the limit must be from {amount(base.autoscale.min)} to {amount(base.autoscale.max)}
+          {!base.autoscale.shadow && ", and may move again"}.
+        </Notice>
+      )}
+      <PolicyFields form={form} kind={kind} />
+    </ChangeDialog>
+  );
+}
+
+export function DeleteQuotaDialog({ quota }: { quota: Quota }) {
+  const { base, onStale, notice } = useBase(quota);
+  return (
+    <ChangeDialog
+      title="Delete quota"
+      confirm="Delete"
+      done="The quota was deleted."
+      destructive
+      change={deleteQuota(base)}
+      onStale={onStale}
+      next={scopeHref(quota.scope)}
+    >
+      {notice}
+      <p>
+        The limits above decide from then on. Holds and lifetime totals stay counted; the use of its period does not.
+      </p>
+    </ChangeDialog>
+  );
+}

@@ -1,0 +1,100 @@
+// A policy as the texts of a form, by the names of its fields in the HTTP API.
+import type { Policy } from "../api/types";
+import { duration } from "./format";
+import { notice } from "./policy";
+
+export function textsOf(policy: Partial<Policy> = {}) {
+  const auto = policy.autoscale;
+  const flag = (value: boolean | undefined) => (value ? "true" : "");
+  return {
+    limit: policy.limit ?? "",
+    soft: policy.soft ?? "",
+    grace: duration(policy.grace_ms),
+    burst: policy.burst ?? "",
+    max_burst: duration(policy.max_burst_ms),
+    period: policy.period ?? "",
+    caps: policy.caps?.join(" ") ?? "",
+    anchor: policy.anchor ?? "",
+    tz: policy.tz ?? "",
+    rollover: policy.rollover ?? "",
+    carry_overage: flag(policy.carry_overage),
+    rate: policy.rate ?? "",
+    rate_burst: policy.rate_burst ?? "",
+    rate_refund: flag(policy.rate_refund),
+    count_denials: flag(policy.count_denials),
+    guarantee: policy.guarantee ?? "",
+    lend: policy.lend ?? "",
+    weight: policy.weight ?? "",
+    notice: notice(policy.notice_ms),
+    enforcement: String(policy.enforcement ?? "enforce"),
+    on_reduce: String(policy.on_reduce ?? "freeze"),
+    overcommit: policy.overcommit === "1" ? "" : (policy.overcommit ?? ""),
+    default_ttl: duration(policy.default_ttl_ms),
+    max_ttl: duration(policy.max_ttl_ms),
+    allow_transfer: flag(policy.allow_transfer),
+    "autoscale.min": auto?.min ?? "",
+    "autoscale.max": auto?.max ?? "",
+    "autoscale.up_percent": String(auto?.up_percent ?? ""),
+    "autoscale.down_percent": String(auto?.down_percent ?? ""),
+    "autoscale.for": duration(auto?.for_ms),
+    "autoscale.step": auto?.step ?? "",
+    "autoscale.cooldown": duration(auto?.cooldown_ms),
+    "autoscale.shadow": flag(auto?.shadow),
+  };
+}
+
+export type PolicyTexts = ReturnType<typeof textsOf>;
+export type PolicyField = keyof PolicyTexts;
+
+const SWITCHES = ["carry_overage", "rate_refund", "count_denials", "allow_transfer"];
+
+export const AUTOSCALE_DEFAULTS = { up_percent: "80", down_percent: "30", for: "5m", step: "25%", cooldown: "10m" };
+
+type Autoscale = typeof AUTOSCALE_DEFAULTS & { min: string; max: string; shadow: boolean };
+
+/** Fields of a policy for a request. null clears one. */
+export type PolicyPatch = Record<string, string | boolean | string[] | Autoscale | null>;
+
+function autoscaleOf(texts: PolicyTexts): Autoscale | null {
+  const text = (name: keyof Autoscale) => texts[`autoscale.${name}`].trim();
+  if (!text("min") && !text("max")) return null;
+  const names = Object.keys(AUTOSCALE_DEFAULTS) as (keyof typeof AUTOSCALE_DEFAULTS)[];
+  const given = Object.fromEntries(names.filter(text).map((name) => [name, text(name)]));
+  return { min: text("min"), max: text("max"), ...AUTOSCALE_DEFAULTS, ...given, shadow: text("shadow") !== "" };
+}
+
+/** Only the fields that differ, so that the rest of a policy stays as it is. */
+export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
+  const patch: PolicyPatch = {};
+  for (const name of Object.keys(texts) as PolicyField[]) {
+    const text = texts[name].trim();
+    if (text === before[name] || name.startsWith("autoscale.")) continue;
+    if (SWITCHES.includes(name)) patch[name] = text !== "";
+    else patch[name] = text === "" ? null : name === "caps" ? text.split(/\s+/) : text;
+  }
+  const autoscale = autoscaleOf(texts);
+  if (JSON.stringify(autoscale) !== JSON.stringify(autoscaleOf(before))) patch.autoscale = autoscale;
+  return patch;
+}
+
+/** The same as flags of `quorate quota set`, which takes the limit as an argument. */
+export function flagsOf(patch: PolicyPatch): Record<string, string | string[]> {
+  const flags: Record<string, string | string[]> = {};
+  for (const [name, value] of Object.entries(patch)) {
+    const flag = name === "caps" ? "cap" : name.replaceAll("_", "-");
+    if (value === null || typeof value !== "object") flags[flag] = String(value ?? "none");
+    else if (Array.isArray(value)) flags[flag] = value;
+    else
+      Object.assign(flags, {
+        autoscale: `${value.min}..${value.max}`,
+        "autoscale-up": value.up_percent,
+        "autoscale-down": value.down_percent,
+        "autoscale-for": value.for,
+        "autoscale-step": value.step,
+        "autoscale-cooldown": value.cooldown,
+        "autoscale-shadow": String(value.shadow),
+      });
+  }
+  delete flags.limit;
+  return flags;
+}

@@ -1,0 +1,59 @@
+import { prices } from "../../api/reads";
+import type { Price } from "../../api/types";
+import { may } from "../../auth/rights";
+import { isTiny, PriceDialog } from "../../changes/MoneyDialogs";
+import { DialogButton } from "../../components/Dialog";
+import { Badge, Card, Table } from "../../components/Layout";
+import { List } from "../../components/States";
+import { useList } from "../../hooks/useList";
+import { useResources } from "../../hooks/useResources";
+import { now } from "../../lib/clock";
+import { amount, dayAndTime } from "../../lib/format";
+import { labelText } from "../../lib/labels";
+import { exactMoney, isMoney } from "../../lib/money";
+
+function describe(price: Price, unit: string | undefined): string {
+  if (price.required !== undefined) return price.required ? "required" : "optional";
+  if (!price.amount) return "inherited";
+  const per = price.per_hour ? "per hour" : "each";
+  if (!isMoney(unit)) return `${amount(price.amount)} ${price.into} ${per}`;
+  return isTiny(price) ? `${exactMoney(price.amount, 6)} per million` : `${exactMoney(price.amount)} ${per}`;
+}
+
+export function Prices({ scope }: { scope: string }) {
+  const list = useList(scope, prices(scope), 50);
+  const resources = useResources();
+  const maySet = may("resources", "");
+  return (
+    <Card title="Prices" aside={maySet && <DialogButton dialog={<PriceDialog />}>Set a price</DialogButton>}>
+      <List query={list} empty="Nothing has a price.">
+        {(items) => (
+          <Table columns={["Resource", "Price", "Scope", "From", "State", ""]}>
+            {items.map((price, index) => (
+              <tr key={index}>
+                <th scope="row">
+                  <code>{price.resource}</code> <span class="muted">{labelText(price.labels)}</span>
+                </th>
+                <td>{describe(price, resources.find(price.into)?.unit)}</td>
+                <td>{price.scope || "Everywhere"}</td>
+                <td class="muted">{price.effective_at && dayAndTime(price.effective_at)}</td>
+                <td>
+                  {price.current ? (
+                    <Badge tone="ok">Current</Badge>
+                  ) : (
+                    <Badge>{Date.parse(price.effective_at ?? "") > now() ? "Scheduled" : "Past"}</Badge>
+                  )}
+                </td>
+                <td class="number">
+                  {maySet && price.current && (
+                    <DialogButton dialog={<PriceDialog price={price} />}>Change</DialogButton>
+                  )}
+                </td>
+              </tr>
+            ))}
+          </Table>
+        )}
+      </List>
+    </Card>
+  );
+}

@@ -1,0 +1,45 @@
+import type { Quota } from "../../api/types";
+import { may, mayChangeQuotas } from "../../auth/rights";
+import { BookDialog } from "../../changes/BookingDialogs";
+import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
+import { AddCreditDialog } from "../../changes/MoneyDialogs";
+import { DeleteQuotaDialog, PolicyDialog } from "../../changes/policy/PolicyDialogs";
+import { LendDialog, OverrideDialog } from "../../changes/ScheduleDialogs";
+import { DialogButton } from "../../components/Dialog";
+import { useResources } from "../../hooks/useResources";
+import { parentOf } from "../../lib/paths";
+
+/** The changes of a quota that the person may make. */
+export function Actions({ quota }: { quota: Quota }) {
+  const { scope, resource } = quota;
+  const kind = useResources().find(resource)?.kind;
+  const mayChange = mayChangeQuotas(scope);
+  const actions = [
+    kind === "capacity" && may("book", scope) && (["Book", <BookDialog scope={scope} resource={resource} />] as const),
+    kind === "budget" &&
+      may("credits", parentOf(scope)) &&
+      (["Add credit", <AddCreditDialog quota={quota} />] as const),
+    mayChange && (["Override", <OverrideDialog quota={quota} />] as const),
+    mayChange && parentOf(scope) !== "" && (["Lend", <LendDialog quota={quota} />] as const),
+    mayChange && !quota.lock && (["Lock", <LockDialog quota={quota} />] as const),
+    mayChange && quota.lock && (["Unlock", <UnlockDialog quota={quota} />] as const),
+    mayChange && (["Delete", <DeleteQuotaDialog quota={quota} />] as const),
+  ];
+  return (
+    <>
+      {actions.map(
+        (action) =>
+          action && (
+            <DialogButton key={action[0]} large dialog={action[1]}>
+              {action[0]}
+            </DialogButton>
+          ),
+      )}
+      {mayChange && (
+        <DialogButton primary dialog={<PolicyDialog quota={quota} />}>
+          Edit policy
+        </DialogButton>
+      )}
+    </>
+  );
+}

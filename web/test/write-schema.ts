@@ -1,0 +1,4 @@
+import { writeFileSync } from "node:fs";
+import { generateSchema, SCHEMA_FILE } from "./support/schema";
+
+writeFileSync(SCHEMA_FILE, await generateSchema());
