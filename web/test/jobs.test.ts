@@ -96,7 +96,11 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.change("Set a price", { Resource: "tokens", Price: "required" }, "a price is required");
     const labels = { "Only for requests with these labels": "model=large" };
     await admin.change("Set a price", { Resource: "tokens", Price: "2", Quoted: "million", ...labels }, "model=large");
-    await admin.change(button(row(page, "Prices", "$2.00 per million"), "Change"), { Price: "2.50" }, "0.0000025");
+    await admin.change(
+      button(row(page, "Prices", "$2.00 per million"), "Change"),
+      { Price: "2.50" },
+      "$2.50 per million",
+    );
 
     await admin.go("Templates");
     await button(page, "New template").click();
@@ -108,11 +112,11 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.confirm("monthly, version 1");
     await button(card(page, "monthly"), "Edit").click();
     await fill(admin.dialog.getByRole("group", { name: "cost_usd" }), { Limit: "400" });
-    await admin.confirm("monthly, version 2");
+    await admin.confirm("monthly, version 2", "cost_usd: limit 300 → 400");
     await sees(card(page, "monthly"), "limit 400, period year", "unused tokens refunded");
     await admin.go("Rules");
     const rule = { "Below scope": "llm", Name: "default", Template: "monthly", "Path pattern": "*" };
-    await admin.change("New rule", { ...rule, Priority: "-1", "Auto-create up to": "5000" });
+    await admin.change("New rule", { ...rule, Priority: "7", "Auto-create up to": "5000" });
     await admin.go("Access");
     await createKey(admin, {
       Name: "gateway",
@@ -122,12 +126,12 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     });
 
     await admin.run("quorate consume llm/ada:tokens=24012345 --label model=large");
-    await admin.run("quorate consume 'llm/=x,y:tokens=100' --label model=large");
-    await admin.run("quorate consume llm/ada:tokens=20000000 --label model=large || test $? = 3");
+    await admin.run("quorate consume 'llm/=x,y:cost_usd=0.00025'");
+    await admin.run("quorate consume llm/ada:cost_usd=101 || test $? = 3");
     await admin.go("Quotas");
     await sees(page.getByRole("row").filter({ hasText: "llm/ada tokens" }), "rate 50,000,000/1m");
     await link(page, "llm/ada cost_usd").click();
-    await admin.change("Add credit", { Amount: "25", Name: "payment-1042" }, "payment-1042 of 25");
+    await admin.change("Add credit", { Amount: "25", Name: "payment-1042" }, "payment-1042 of $25.00");
     await sees(card(page, "Credits"), "Balance $25.00");
     await admin.change("Void", {}, "Credit voided");
     await sees(card(page, "Credits"), "Balance $0.00");
@@ -135,8 +139,8 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.go("Overview");
     await page.getByRole("list", { name: "Denials per hour" }).getByTitle(/: 1$/).waitFor();
     await page
-      .getByRole("list", { name: "Spent per hour" })
-      .getByTitle(/: 24,012,445$/)
+      .getByRole("list", { name: "Newly spent or held per hour" })
+      .getByTitle(/: 24,012,345$/)
       .waitFor();
     await admin.go("Cost");
     await sees(row(page, "Report", "llm/ada").getByTitle("$60.0308625"), /^\$60\.03$/);
@@ -209,9 +213,14 @@ scenario("every field of a policy is set and cleared, and scopes are moved and d
       "Count denials instead of recording each": true,
     });
 
+    await admin.go("Alerts");
+    await admin.change("New alert", { Scope: "a", Name: "low", Kind: "balance", Below: "5", Message: "$low: {scope}" });
+    await admin.change("Silence", {});
+    await admin.change("Delete", {});
+    await page.goto(quotaPage("a/b", "api_calls"));
     await admin.change("Delete", {}, "Quota deleted");
     await page.getByRole("heading", { name: "b", exact: true }).waitFor();
-    await admin.change("Labels", { Labels: "tier=pro\nnote=a=b" });
+    await admin.change("Labels", { Labels: "tier=pro\nnote=a=b" }, "tier=pro");
     await sees(page.locator(".title"), "tier=pro", "note=a=b");
     await admin.change("Move", { "New path": "a/-c d" }, "a/b → a/-c d");
     await page.getByRole("heading", { name: "-c d" }).waitFor();

@@ -3,8 +3,8 @@ import type { Price, QuotaName } from "../api/types";
 import type { Option } from "../components/Fields";
 import { choices, useForm } from "../hooks/useForm";
 import { useResources } from "../hooks/useResources";
-import { labelPairs, parseLabels } from "../lib/labels";
-import { exactMoney } from "../lib/money";
+import { labelPairs, labelText, parseLabels } from "../lib/labels";
+import { exactMoney, isTiny } from "../lib/money";
 import { ChangeDialog } from "./ChangeDialog";
 
 const UNITS: Option[] = [
@@ -12,19 +12,18 @@ const UNITS: Option[] = [
   ["million", "per million units"],
 ];
 
-/** Prices below a cent are quoted per million units. */
-export const isTiny = ({ amount, per_hour }: Price) => !per_hour && Number(amount) > 0 && Number(amount) < 0.01;
+const isPerMillion = ({ amount, per_hour }: Price) => !per_hour && isTiny(amount);
 
 function amountOf(price: Price): string {
   if (price.required !== undefined) return price.required ? "required" : "optional";
-  return price.amount ? exactMoney(price.amount, isTiny(price) ? 6 : 0).replace(/[$,]/g, "") : "inherit";
+  return price.amount ? exactMoney(price.amount, isPerMillion(price) ? 6 : 0).replace(/[$,]/g, "") : "inherit";
 }
 
 export function PriceDialog({ price }: { price?: Price }) {
   const { text, has, body, times, field, select, lines, time } = useForm({
     resource: price?.resource ?? "",
     amount: price ? amountOf(price) : "",
-    per: price && isTiny(price) ? "million" : "",
+    per: price && isPerMillion(price) ? "million" : "",
     scope: price?.scope ?? "",
     into: price?.per_hour ? price.into : "",
     labels: labelPairs(price?.labels ?? {}).join("\n"),
@@ -41,16 +40,21 @@ export function PriceDialog({ price }: { price?: Price }) {
     : labels && setPrice(text("resource"), amount, terms, labels);
   return (
     <ChangeDialog
-      title="Set a price"
+      title={price ? `Change the price of ${price.resource}` : "Set a price"}
       confirm="Save"
       done="The price was saved."
       change={has("resource", "amount") ? change : undefined}
       hint="Give a resource and a price, and each label once, as KEY=VALUE."
     >
+      {price && (
+        <p class="muted">
+          {[`In ${price.scope || "every tree"}`, labelText(price.labels)].filter(Boolean).join(", for ")}
+        </p>
+      )}
       <div class="fields">
-        {select("resource", "Resource", choices(resources.names()))}
+        {!price && select("resource", "Resource", choices(resources.names()))}
         {field("amount", isCapacity ? "Price per unit and hour" : "Price", "such as 2.50")}
-        {isCapacity ? field("into", "Charged to", "cost_usd") : select("per", "Quoted", UNITS)}
+        {isCapacity ? !price && field("into", "Charged to", "cost_usd") : select("per", "Quoted", UNITS)}
       </div>
       <p class="muted">
         The price <code>inherit</code> ends this one.
@@ -62,10 +66,11 @@ export function PriceDialog({ price }: { price?: Price }) {
         )}
       </p>
       <div class="fields">
-        {field("scope", "At and below scope", "every tree")}
+        {!price && field("scope", "At and below scope", "every tree")}
         {!isRequirement && time("at", "From (default: now)")}
       </div>
-      {!isCapacity &&
+      {!price &&
+        !isCapacity &&
         !isRequirement &&
         lines("labels", "Only for requests with these labels", "One per line, such as model=large")}
     </ChangeDialog>

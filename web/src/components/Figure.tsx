@@ -14,3 +14,15 @@ export function Figure({ value, unit }: { value: Amount | undefined; unit: strin
 }
 
 export const Money = ({ value }: { value: Amount | undefined }) => <Figure value={value} unit="USD" />;
+
+/** Under a limit that the user may not see, the amount is an upper bound. */
+export function Obtainable({ quota }: { quota: { obtainable?: Amount; hidden_limit: boolean; unit: string } }) {
+  const { obtainable, hidden_limit, unit } = quota;
+  if (obtainable === undefined) return <>{hidden_limit ? "unknown" : "unlimited"}</>;
+  return (
+    <>
+      {hidden_limit && obtainable !== "0" && "≤ "}
+      <Figure value={obtainable} unit={unit} />
+    </>
+  );
+}

@@ -2,7 +2,7 @@ import { quota as readQuota } from "../api/reads";
 import type { Amount, QuotaStatus } from "../api/types";
 import { useQuery } from "../hooks/useQuery";
 import { amount, percent, sum } from "../lib/format";
-import { figure } from "../lib/money";
+import { Figure } from "./Figure";
 import { Icon } from "./Icon";
 import { Badge } from "./Layout";
 
@@ -57,9 +57,17 @@ export function NoCeiling({ usage: { id, version, rate } }: { usage: Usage }) {
 
 /** "16 of 20": used and held together. */
 export function UseOfLimit({ usage: { used, held, limit, unit } }: { usage: Usage }) {
-  const taken = figure(sum(used, held), unit);
   return (
-    <small class="use-of-limit">{limit === undefined ? `${taken} taken` : `${taken} of ${figure(limit, unit)}`}</small>
+    <small class="use-of-limit">
+      <Figure value={sum(used, held)} unit={unit} />{" "}
+      {limit === undefined ? (
+        "taken"
+      ) : (
+        <>
+          of <Figure value={limit} unit={unit} />
+        </>
+      )}
+    </small>
   );
 }
 

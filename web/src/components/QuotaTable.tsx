@@ -1,8 +1,8 @@
 import type { At } from "../api/reads";
 import type { QuotaSummary } from "../api/types";
 import { useLiveUsage } from "../hooks/useLive";
-import { obtainable, unitText } from "../lib/money";
-import { Figure } from "./Figure";
+import { unitText } from "../lib/money";
+import { Figure, Obtainable } from "./Figure";
 import { Table } from "./Layout";
 import { QuotaLink } from "./Links";
 import { Meter, StatusBadge, UseOfLimit } from "./Meter";
@@ -49,7 +49,9 @@ function Row({ read, brief }: { read: At<QuotaSummary>; brief?: boolean }) {
           {cell(quota.held)}
           {cell(quota.limit, unitText(quota.unit))}
           {cell(quota.available)}
-          <td class="number">{obtainable(quota)}</td>
+          <td class="number">
+            <Obtainable quota={quota} />
+          </td>
         </>
       )}
     </tr>

@@ -3,7 +3,7 @@ import type { BookingCreated, Event, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
 import { amount, count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { labelText } from "../lib/labels";
-import { quantity } from "../lib/money";
+import { figure, quantity, quoted, unitOf } from "../lib/money";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
@@ -85,7 +85,13 @@ export function Summary({ event }: { event: Event }) {
     );
 
   const scope = event.scope_created ?? event.scope_updated;
-  if (scope) return <ScopeLink scope={scope.path} />;
+  if (scope)
+    return (
+      <>
+        <ScopeLink scope={scope.path} />{" "}
+        <span class="muted">{labelText(scope.labels) || (event.scope_updated && "no labels")}</span>
+      </>
+    );
   if (event.scope_moved)
     return (
       <>
@@ -140,7 +146,11 @@ function describeReturn({ touched }: Event): string {
 function subjectOf(event: Event): string | undefined {
   if (event.access_changed) return describeAccess(event.access_changed);
   const price = event.price_set ?? event.price_listed;
-  if (price) return `${describePrice(price, Boolean(event.price_listed))} in ${price.scope || "every tree"}`;
+  if (price) {
+    const from =
+      price.effective_at && price.effective_at !== event.log_time ? `, from ${dateTime(price.effective_at)}` : "";
+    return `${describePrice(price, Boolean(event.price_listed))} in ${price.scope || "every tree"}${from}`;
+  }
   if (event.booking_created) return describeBooking(event.booking_created);
   if (event.booking_ended) return `booking ${event.booking_ended.booking_id}, ${event.booking_ended.cause ?? "ended"}`;
   if (event.booking_extended?.end)
@@ -171,15 +181,17 @@ function describeBooking({ lines, windows: [first, ...later] }: BookingCreated):
 function describePrice({ resource, budget, amount: price, labels }: PriceSet, isListed: boolean): string {
   const only = labelText(labels);
   if (isListed && !only) return `${resource}: a price is ${price ? "required" : "optional"}`;
-  return `${resource}${only && ` (${only})`}: ${price ? `${amount(price)} ${budget}` : "inherit"}`;
+  return `${resource}${only && ` (${only})`}: ${price ? quoted(price, budget, unitOf(budget)) : "inherit"}`;
 }
 
 function quotaDetail(event: Event): string | undefined {
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
-  if (credit) return `${credit.name} of ${amount(credit.amount)}`;
+  if (credit) return `${credit.name} of ${figure(credit.amount, unitOf(event.touched[0]?.resource ?? ""))}`;
   if (event.quota_set) return describePolicy(event.quota_set.policy, event.quota_set.previous);
   if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item);
-  if (event.quota_transferred) return amount(event.quota_transferred.amount);
+  const transfer = event.quota_transferred;
+  if (transfer)
+    return `${amount(transfer.amount)} ${transfer.until ? `until ${dateTime(transfer.until)}` : "for good"}`;
   if (event.clock_ended) return `the ${event.clock_ended.clock ?? ""} time is up`;
   if (event.override_switched) {
     return `override ${event.override_switched.active ? "began" : "ended"}, limit ${amount(event.override_switched.limit)}`;

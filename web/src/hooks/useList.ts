@@ -13,11 +13,15 @@ export function useList<T>(
   key: unknown,
   pager: Pager<T>,
   step: number,
-  { keep, ...options }: QueryOptions & { keep?: (item: T) => boolean } = {},
+  {
+    keep,
+    requests = REQUESTS_PER_STEP,
+    ...options
+  }: QueryOptions & { keep?: (item: T) => boolean; requests?: number } = {},
 ) {
   const load = async (wanted: number, signal: AbortSignal) => {
     const items: At<T>[] = [];
-    let budget = (wanted / step) * REQUESTS_PER_STEP;
+    let budget = (wanted / step) * requests;
     let token = "";
     do {
       const page = await pager(token, Math.min(keep ? wanted + 100 : wanted - items.length, 1000), signal);

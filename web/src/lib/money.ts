@@ -27,15 +27,18 @@ export const figure = (value: string | undefined, unit: string | undefined) =>
 /** The unit beside a figure: money has its sign instead. */
 export const unitText = (unit: string) => (isMoney(unit) ? "" : unit);
 
-/** Under a limit that the user may not see, the amount is an upper bound. */
-export function obtainable(quota: { obtainable?: string; hidden_limit: boolean; unit: string }): string {
-  if (quota.obtainable === undefined) return quota.hidden_limit ? "unknown" : amount("unlimited");
-  return (quota.hidden_limit && quota.obtainable !== "0" ? "≤ " : "") + figure(quota.obtainable, quota.unit);
-}
-
 /** Events name a resource without its unit. That of the built-in budget is known. */
 export const unitOf = (resource: string) => (resource === "cost_usd" ? "USD" : "");
 
 /** "8 vcpus", or "$4.57". */
 export const quantity = (value: string, resource: string) =>
   unitOf(resource) ? money(value) : `${amount(value)} ${resource}`;
+
+/** Prices below a cent are quoted per million units. */
+export const isTiny = (price: string | undefined) => Number(price) > 0 && Number(price) < 0.01;
+
+/** "$2.50 per million", "$2.40" or "1 gpu_hours". */
+export function quoted(price: string, budget: string, unit: string | undefined): string {
+  if (!isMoney(unit)) return `${amount(price)} ${budget}`;
+  return isTiny(price) ? `${exactMoney(price, 6)} per million` : exactMoney(price);
+}

@@ -1,9 +1,11 @@
+import type { ComponentChildren } from "preact";
 import { consumerView } from "../api/reads";
 import { filteredScope, ScopeFilter } from "../components/Fields";
+import { Figure } from "../components/Figure";
 import { Card, PageHeader, Table } from "../components/Layout";
 import { Empty, Loaded } from "../components/States";
 import { useQuery } from "../hooks/useQuery";
-import { figure, unitText } from "../lib/money";
+import { unitText } from "../lib/money";
 
 /** The consumer view: all that is shown of a scope without the permission view. */
 export function AllowancePage() {
@@ -34,7 +36,9 @@ function Allowance({ scope }: { scope: string }) {
                   <th scope="row">
                     <code>{resource}</code>
                   </th>
-                  <td class="number">{figure(used, unit)}</td>
+                  <td class="number">
+                    <Figure value={used} unit={unit} />
+                  </td>
                   <td class="number">{bound(available, unit, hidden_limit)}</td>
                   <td class="number">
                     {bound(limit, unit, hidden_limit)} <span class="muted">{limit && unitText(unit)}</span>
@@ -50,7 +54,12 @@ function Allowance({ scope }: { scope: string }) {
 }
 
 /** A limit above the caller's subtree may leave less than what is shown. */
-function bound(shown: string | undefined, unit: string, hasHiddenLimit: boolean): string {
+function bound(shown: string | undefined, unit: string, hasHiddenLimit: boolean): ComponentChildren {
   if (shown === undefined) return hasHiddenLimit ? "hidden" : "unlimited";
-  return hasHiddenLimit ? `at most ${figure(shown, unit)}` : figure(shown, unit);
+  return (
+    <>
+      {hasHiddenLimit && "at most "}
+      <Figure value={shown} unit={unit} />
+    </>
+  );
 }

@@ -64,7 +64,7 @@ export function QuotasPage() {
 /** The quotas that have no utilisation, and so no place among the fullest. */
 function Unranked({ filter }: { filter: QuotaName }) {
   const keep = ({ utilization }: QuotaSummary) => utilization === undefined;
-  const list = useList(filter, byPath(filter), 20, { keep, everyMs: 60_000 });
+  const list = useList(filter, byPath(filter), 20, { keep, requests: 2, everyMs: 60_000 });
   if (list.data?.items.length === 0 && !list.data.more) return null;
   return (
     <Card title="Rates, and other quotas without a utilisation">

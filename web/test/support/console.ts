@@ -77,7 +77,9 @@ export class Console {
 /** What a ledger has recorded, without its secrets and the times of the present. Tests give times in 2040. */
 async function history(node: Node): Promise<string[]> {
   const { events } = await node.call<ListEventsResponse>("GET", "/events?page_size=1000");
-  return events.map((event) =>
+  // Timers write these, at any point.
+  const commanded = events.filter((event) => !event.alert_checked && !event.scan_advanced);
+  return commanded.map((event) =>
     JSON.stringify([kindOf(event), event[kindOf(event) as "quota_set"], event.touched, event.reason])
       .replace(/"(?!2040)\d{4}-\d\d-\d\dT[^"]*"/g, "TIME")
       .replace(/"(token_hash|credential|request_id)":"[^"]*"/g, "$1"),

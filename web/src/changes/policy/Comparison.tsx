@@ -1,10 +1,11 @@
 import type { Quota } from "../../api/types";
+import { Obtainable } from "../../components/Figure";
 import { Table } from "../../components/Layout";
 import { Meter } from "../../components/Meter";
 import { Notice } from "../../components/States";
 import { summarize } from "../../hooks/useLive";
 import { amount, words } from "../../lib/format";
-import { figure, obtainable, unitText } from "../../lib/money";
+import { figure, unitText } from "../../lib/money";
 import { settings } from "../../lib/policy";
 
 export function Comparison({ before, after }: { before: Quota; after: Quota }) {
@@ -48,7 +49,12 @@ export function Comparison({ before, after }: { before: Quota; after: Quota }) {
       {after.available !== undefined && (
         <p>
           {figure(after.available, after.unit)} {unitText(after.unit)} would be available under this quota.
-          {after.obtainable !== after.available && ` Obtainable, by all limits on its path: ${obtainable(after)}.`}
+          {after.obtainable !== after.available && (
+            <>
+              {" "}
+              Obtainable, by all limits on its path: <Obtainable quota={after} />.
+            </>
+          )}
         </p>
       )}
       {(after.utilization ?? 0) > 100 && (

@@ -2,17 +2,33 @@ import { useState } from "preact/hooks";
 import { putTemplate } from "../../api/commands";
 import type { Template } from "../../api/types";
 import { Select } from "../../components/Fields";
+import { Notice } from "../../components/States";
 import { choices, formOf, useForm } from "../../hooks/useForm";
 import { useResources } from "../../hooks/useResources";
-import { patchOf, textsOf } from "../../lib/policy-form";
+import { patchOf, type PolicyField, type PolicyTexts, textsOf } from "../../lib/policy-form";
 import { ChangeDialog } from "../ChangeDialog";
+import { Effects } from "../Effects";
 import { PolicyFields } from "./PolicyFields";
+
+/** "cost_usd: limit 300 → 400" */
+function differences(template: Template | undefined, quotas: { resource: string; texts: PolicyTexts }[]): string[] {
+  const old = new Map(template?.quotas.map(({ resource, policy }) => [resource, textsOf(policy)]));
+  const removed = [...old.keys()].filter((name) => !quotas.some(({ resource }) => resource === name));
+  const changed = quotas.flatMap(({ resource, texts }) => {
+    const before = old.get(resource) ?? textsOf();
+    const names = (Object.keys(texts) as PolicyField[]).filter((name) => texts[name].trim() !== before[name]);
+    const fields = names.map((name) => `${name} ${before[name] || "none"} → ${texts[name].trim() || "none"}`);
+    return fields.length > 0 ? `${resource}: ${fields.join(", ")}` : [];
+  });
+  return [...changed, ...removed.map((name) => `${name}: removed`)];
+}
 
 export function EditTemplateDialog({ template }: { template?: Template }) {
   const { text, body, field } = useForm({ name: template?.name ?? "", description: template?.description ?? "" });
   const [quotas, setQuotas] = useState(
     template?.quotas.map(({ resource, policy }) => ({ resource, texts: textsOf(policy) })) ?? [],
   );
+  const [isStale, setStale] = useState(false);
   const resources = useResources();
   const unused = resources.names().filter((name) => !quotas.some(({ resource }) => resource === name));
   const isComplete = text("name") && quotas.length > 0 && quotas.every(({ texts }) => texts.limit.trim());
@@ -33,7 +49,21 @@ export function EditTemplateDialog({ template }: { template?: Template }) {
       done="The template was saved."
       change={isComplete ? change : undefined}
       hint="Give a name, and at least one resource with its limit."
+      onStale={() => setStale(true)}
+      preview={(answer) => (
+        <>
+          <Effects answer={answer} />
+          <ul>
+            {differences(template, quotas).map((text) => (
+              <li key={text}>{text}</li>
+            ))}
+          </ul>
+        </>
+      )}
     >
+      {template && isStale && (
+        <Notice tone="warning">The template was changed meanwhile. Cancel, and edit its new version.</Notice>
+      )}
       {template && (
         <p class="muted">Scopes that have it by a rule follow. Others keep their quotas, and show as drift.</p>
       )}

@@ -1,23 +1,21 @@
 import { prices } from "../../api/reads";
 import type { Price } from "../../api/types";
 import { may } from "../../auth/rights";
-import { isTiny, PriceDialog } from "../../changes/MoneyDialogs";
+import { PriceDialog } from "../../changes/MoneyDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Badge, Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
 import { useList } from "../../hooks/useList";
 import { useResources } from "../../hooks/useResources";
 import { now } from "../../lib/clock";
-import { amount, dayAndTime } from "../../lib/format";
+import { dayAndTime } from "../../lib/format";
 import { labelText } from "../../lib/labels";
-import { exactMoney, isMoney } from "../../lib/money";
+import { quoted } from "../../lib/money";
 
 function describe(price: Price, unit: string | undefined): string {
   if (price.required !== undefined) return price.required ? "required" : "optional";
   if (!price.amount) return "inherited";
-  const per = price.per_hour ? "per hour" : "each";
-  if (!isMoney(unit)) return `${amount(price.amount)} ${price.into} ${per}`;
-  return isTiny(price) ? `${exactMoney(price.amount, 6)} per million` : `${exactMoney(price.amount)} ${per}`;
+  return quoted(price.amount, price.into, unit) + (price.per_hour ? ", per hour" : "");
 }
 
 export function Prices({ scope }: { scope: string }) {

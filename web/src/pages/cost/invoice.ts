@@ -3,7 +3,7 @@ import { save } from "../../lib/save";
 import type { Range } from "./range";
 
 /** Clients choose the names, and a spreadsheet would run some as a formula. */
-const inert = (name: string) => name.replace(/^[=+\-@]/, "'$&");
+const inert = (name: string) => name.replace(/^[=+\-@]/, "'$&") || "(none)";
 const cell = (text = "") => (/[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
 
 /** The same file as `quorate cost report --csv` writes for these groups. */

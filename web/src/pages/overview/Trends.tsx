@@ -1,3 +1,4 @@
+import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { denials, tree, usageSeries } from "../../api/reads";
 import type { QuotaName, ResourceTotal } from "../../api/types";
@@ -38,20 +39,15 @@ const labelOf = (start: number, { step }: Range) =>
 export function Trends({ scope, totals }: { scope: string; totals: ResourceTotal[] }) {
   const name = RANGES.has(param("range")) ? param("range") : "24h";
   const range = RANGES.get(name) as Range;
+  const ranges = (
+    <Segments label="Time range" names={[...RANGES.keys()]} value={name} onChange={(range) => setParams({ range })} />
+  );
   return (
     <>
-      <Usage scope={scope} totals={totals} range={range} />
-      <Card
-        title="Denials over time"
-        aside={
-          <Segments
-            label="Time range"
-            names={[...RANGES.keys()]}
-            value={name}
-            onChange={(range) => setParams({ range })}
-          />
-        }
-      >
+      <Card title="Usage over time" aside={ranges}>
+        <Usage scope={scope} totals={totals} range={range} />
+      </Card>
+      <Card title="Denials over time" aside={ranges}>
         <DenialCounts scope={scope} range={range} />
       </Card>
     </>
@@ -67,21 +63,14 @@ function Usage({ scope, totals, range }: { scope: string; totals: ResourceTotal[
   const idOf = (name: QuotaName) => `${name.scope}:${name.resource}`;
   const chosen = names.find((name) => idOf(name) === param("chart")) ?? names[0];
   const options = names.map((name): Option => [idOf(name), `${name.scope} ${name.resource}`]);
-  return (
-    <Card
-      title="Usage over time"
-      aside={
-        chosen && (
-          <Select label="Series" value={idOf(chosen)} options={options} onChange={(chart) => setParams({ chart })} />
-        )
-      }
-    >
-      {chosen ? <Series name={chosen} range={range} /> : <Empty>No root has a quota.</Empty>}
-    </Card>
+  if (!chosen) return <Empty>No root has a quota.</Empty>;
+  const picker = (
+    <Select label="Series" value={idOf(chosen)} options={options} onChange={(chart) => setParams({ chart })} />
   );
+  return <Series name={chosen} range={range} picker={picker} />;
 }
 
-function Series({ name: { scope, resource }, range }: { name: QuotaName; range: Range }) {
+function Series({ name: { scope, resource }, range, picker }: { name: QuotaName; range: Range; picker: VNode }) {
   const { kind, unit } = useResources().find(resource) ?? {};
   const load = async (signal: AbortSignal): Promise<Column[]> => {
     const starts = startsOf(range);
@@ -89,23 +78,24 @@ function Series({ name: { scope, resource }, range }: { name: QuotaName; range: 
     const at = new Map(points.map((point) => [Date.parse(point.start ?? ""), point]));
     const total = (start: number) => Number(at.get(start)?.last ?? 0);
     return starts.map((start) => {
-      // The series of a budget counts lifetime totals.
+      // The series of a budget counts lifetime totals, estimates that are held included.
       const spent = Math.max(total(start) - total(start - range.step), 0);
       const value = kind === "budget" ? spent : Number(at.get(start)?.average ?? 0);
       return { label: labelOf(start, range), value, text: figure(String(Number(value.toFixed(6))), unit) };
     });
   };
   const query = useQuery([scope, resource, kind, range], load, { everyMs: 30_000 });
-  const measure = `${kind === "budget" ? "Spent" : "Average use"} per ${range.period}`;
+  const measure = `${kind === "budget" ? "Newly spent or held" : "Average use"} per ${range.period}`;
   return (
-    <Loaded query={query}>
-      {(columns) => (
-        <>
-          <p class="description muted">{measure}</p>
-          <Columns name={measure} columns={columns} prefix={isMoney(unit) ? "$" : ""} />
-        </>
-      )}
-    </Loaded>
+    <>
+      <div class="caption muted">
+        {measure}
+        {picker}
+      </div>
+      <Loaded query={query}>
+        {(columns) => <Columns name={measure} columns={columns} prefix={isMoney(unit) ? "$" : ""} />}
+      </Loaded>
+    </>
   );
 }
 
@@ -125,13 +115,9 @@ function DenialCounts({ scope, range }: { scope: string; range: Range }) {
   const query = useQuery([scope, range], load, { everyMs: 15_000 });
   const measure = `Denials per ${range.period}`;
   return (
-    <Loaded query={query}>
-      {(columns) => (
-        <>
-          <p class="description muted">{measure}</p>
-          <Columns name={measure} columns={columns} tone="danger" />
-        </>
-      )}
-    </Loaded>
+    <>
+      <div class="caption muted">{measure}</div>
+      <Loaded query={query}>{(columns) => <Columns name={measure} columns={columns} tone="danger" />}</Loaded>
+    </>
   );
 }

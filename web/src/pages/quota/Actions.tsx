@@ -20,7 +20,7 @@ export function Actions({ quota }: { quota: Quota }) {
       may("credits", parentOf(scope)) &&
       (["Add credit", <AddCreditDialog quota={quota} />] as const),
     mayChange && (["Override", <OverrideDialog quota={quota} />] as const),
-    mayChange && parentOf(scope) !== "" && (["Lend", <LendDialog quota={quota} />] as const),
+    parentOf(scope) !== "" && may("quotas", parentOf(scope)) && (["Lend", <LendDialog quota={quota} />] as const),
     mayChange && !quota.lock && (["Lock", <LockDialog quota={quota} />] as const),
     mayChange && quota.lock && (["Unlock", <UnlockDialog quota={quota} />] as const),
     mayChange && (["Delete", <DeleteQuotaDialog quota={quota} />] as const),

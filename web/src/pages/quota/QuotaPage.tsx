@@ -2,7 +2,7 @@ import { quota as readQuota } from "../../api/reads";
 import type { Quota } from "../../api/types";
 import { href, type Route } from "../../app/router";
 import { may } from "../../auth/rights";
-import { Figure } from "../../components/Figure";
+import { Figure, Obtainable } from "../../components/Figure";
 import { Badge, PageHeader, Stat } from "../../components/Layout";
 import { Breadcrumbs } from "../../components/Links";
 import { Bar, StatusBadge } from "../../components/Meter";
@@ -11,7 +11,7 @@ import { Loaded, Notice } from "../../components/States";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { amount, percent } from "../../lib/format";
-import { obtainable, unitText } from "../../lib/money";
+import { unitText } from "../../lib/money";
 import { Actions } from "./Actions";
 import { BurnDown } from "./BurnDown";
 import { Caps } from "./Caps";
@@ -94,7 +94,7 @@ function Details({ quota }: { quota: Quota }) {
         ) : (
           stat("Available", usage.available)
         )}
-        <Stat label="Obtainable" value={obtainable(quota)} unit={quota.obtainable && unitText(quota.unit)} />
+        <Stat label="Obtainable" value={<Obtainable quota={quota} />} unit={quota.obtainable && unitText(quota.unit)} />
       </div>
       {quota.share && <Pool quota={quota} share={quota.share} />}
       <Queue filter={name} hideEmpty={!quota.share} />
