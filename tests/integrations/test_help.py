@@ -33,6 +33,7 @@ def test_the_help_shows_the_session_and_no_other_example(node: Nodes) -> None:
 
 def test_the_examples_run_in_order(node: Nodes, tmp_path: Path) -> None:
     (tmp_path / "train.py").touch()
+    (tmp_path / "prices.csv").write_text("model,input_tokens\nlarge,2.50\n")
     lines = [line for line in SESSION if line not in BENCHES]
     script = "\n".join(lines).replace("--count 30", "--count 30 --output json >booking.json")
     script = re.sub(r"(?<= )17\b", lambda _: r"""$(grep -oP '"booking_id":\K\d+' booking.json)""", script)

@@ -52,12 +52,17 @@ scenario("a GPU pool is set up and run in the browser", OPTIONS, (page, node) =>
     await gone(page.getByRole("article"));
 
     await page.goto(quotaPage("pool/speech", "gpus"));
-    await admin.change("Lend", {
-      "To scope": "pool/vision",
-      Amount: "4",
-      "Until (default: for good)": "2040-01-01T00:00",
-    });
+    await admin.change(
+      "Lend",
+      {
+        "To scope": "pool/vision",
+        Amount: "4",
+        "Until (default: for good)": "2040-01-01T00:00",
+      },
+      "4 from pool/speech, until Jan 1, 2040",
+    );
     await sees(card(page, "Clocks"), "4 lent to pool/vision");
+    await admin.change("Edit policy", { Limit: "50" }, "Limit after loans", "48", "54");
     await admin.change("End the loan", {});
     await admin.change("Override", { Limit: "60", Until: "2040-01-01T00:00", Reason: "a deadline" }, "override");
     await sees(page.getByRole("group", { name: "Effective limit" }), "60");
@@ -131,6 +136,9 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.go("Quotas");
     await sees(page.getByRole("row").filter({ hasText: "llm/ada tokens" }), "rate 50,000,000/1m");
     await link(page, "llm/ada cost_usd").click();
+    await button(page, "Edit policy").click();
+    await sees(admin.dialog, "A rule gives this quota the template monthly");
+    await button(admin.dialog, "Cancel").click();
     await admin.change("Add credit", { Amount: "25", Name: "payment-1042" }, "payment-1042 of $25.00");
     await sees(card(page, "Credits"), "Balance $25.00");
     await admin.change("Void", {}, "Credit voided");

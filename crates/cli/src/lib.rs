@@ -275,7 +275,7 @@ pub enum Command {
     /// Create, verify and restore backups
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Recover a one-node cluster after a permanent loss of quorum
+    /// Turn a survivor into a one-node cluster, after a permanent loss of quorum
     Recover(recover::RecoverArgs),
     /// Benchmark a cluster
     Bench(Box<bench::BenchArgs>),

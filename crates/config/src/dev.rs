@@ -21,7 +21,7 @@ const MAX_CLOCK_STEP_MS: u64 = 365 * 24 * 3_600_000;
 /// Small enough for a container or a tmpfs.
 const RESERVE_BYTES: u64 = 64 << 20;
 
-/// Simulated traffic never ends; this is about two days of it.
+/// Simulated traffic never ends; this is about two weeks of it.
 const DEMO_EVENTS: u64 = 1_000_000;
 
 /// openraft warns of things that are routine while a cluster forms.
@@ -43,7 +43,7 @@ pub struct DevArgs {
     #[arg(long, value_name = "ADDRESS", value_parser = loopback)]
     pub http_listen: Option<SocketAddr>,
 
-    /// Fill it with an invented organization and simulated traffic; by default its data is then in quorate/demo
+    /// Fill it with a simulated GPU pool and LLM gateway; by default its data is then in quorate/demo
     #[arg(long)]
     pub demo: bool,
 

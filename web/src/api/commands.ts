@@ -199,8 +199,12 @@ export const createKey = (name: string, { role, scope, expires_at }: Texts) =>
     { verb: "auth key create", args: [name], flags: { role, scope, expires: expires_at } },
   );
 
-export const rotateKey = (name: string) =>
-  post(`/auth/keys/${segment(name)}/rotate`, {}, { verb: "auth key rotate", args: [name] });
+export const rotateKey = (name: string, { expires_at }: Texts) =>
+  post(
+    `/auth/keys/${segment(name)}/rotate`,
+    { expires_at },
+    { verb: "auth key rotate", args: [name], flags: { expires: expires_at } },
+  );
 
 export const revokeKey = (name: string, cascade: boolean) =>
   remove(`/auth/keys/${segment(name)}`, { verb: "auth key revoke", args: [name], flags: { cascade } }, { cascade });

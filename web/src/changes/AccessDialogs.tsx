@@ -59,16 +59,18 @@ export function NewKeyDialog() {
 }
 
 export function RotateKeyDialog({ name }: { name: string }) {
+  const { times, time } = useForm({ expires_at: "" });
   return (
     <ChangeDialog<ApiKeyResponse>
       title={`Rotate key ${name}`}
       confirm="Rotate"
       done="The key was rotated."
       destructive
-      change={rotateKey(name)}
+      change={rotateKey(name, times("expires_at"))}
       result={showToken}
     >
       <p>Its present token stops working at once.</p>
+      <div class="fields">{time("expires_at", "Expires (default: as before)")}</div>
     </ChangeDialog>
   );
 }

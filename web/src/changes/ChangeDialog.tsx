@@ -78,7 +78,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
       ? sending.error
       : undefined;
   const error = refusal ?? preview.error;
-  const stale = error?.problem?.status === 412;
+  const stale = error?.problem?.reason.endsWith("VERSION_MISMATCH") === true;
   useEffect(() => {
     if (stale) onStale?.();
   }, [stale, error]);

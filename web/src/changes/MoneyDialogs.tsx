@@ -44,7 +44,7 @@ export function PriceDialog({ price }: { price?: Price }) {
       confirm="Save"
       done="The price was saved."
       change={has("resource", "amount") ? change : undefined}
-      hint="Give a resource and a price, and each label once, as KEY=VALUE."
+      hint="Give a resource and a price, and each label once, as KEY=VALUE on a line of its own."
     >
       {price && (
         <p class="muted">

@@ -1,8 +1,11 @@
 import { createScope, deleteScope, labelScope, moveScope, registerResource } from "../api/commands";
+import { scope as readScope } from "../api/reads";
 import type { Scope } from "../api/types";
 import { scopeHref } from "../app/router";
+import { Notice } from "../components/States";
 import { useForm } from "../hooks/useForm";
-import { labelPairs, parseLabels } from "../lib/labels";
+import { useQuery } from "../hooks/useQuery";
+import { labelPairs, labelText, parseLabels } from "../lib/labels";
 import { parentOf } from "../lib/paths";
 import { ChangeDialog } from "./ChangeDialog";
 
@@ -20,7 +23,7 @@ export function NewScopeDialog({ parent }: { parent: string }) {
       change={
         labels && ![prefix, ""].includes(text("path")) ? createScope(text("path"), body("kind"), labels) : undefined
       }
-      hint="Give a path, and each label once, as KEY=VALUE."
+      hint="Give a path, and each label once, as KEY=VALUE on a line of its own."
     >
       <div class="fields">
         {field("path", "Path", "acme, or acme/ml below it")}
@@ -34,14 +37,20 @@ export function NewScopeDialog({ parent }: { parent: string }) {
 export function LabelsDialog({ scope }: { scope: Scope }) {
   const { text, lines } = useForm({ labels: labelPairs(scope.labels).join("\n") });
   const labels = parseLabels(text("labels"));
+  const present = useQuery(scope.path, (signal) => readScope(scope.path, signal), { everyMs: 2000 }).data ?? scope;
   return (
     <ChangeDialog
       title={`Labels of ${scope.path}`}
       confirm="Save"
       done="The labels were saved."
       change={labels && labelScope(scope.path, labels)}
-      hint="Give each label once, as KEY=VALUE."
+      hint="Give each label once, as KEY=VALUE on a line of its own."
     >
+      {labelText(present.labels) !== labelText(scope.labels) && (
+        <Notice tone="warning">
+          They were changed meanwhile, to {labelText(present.labels) || "none"}. Saving replaces these.
+        </Notice>
+      )}
       {lines("labels", "Labels", LABELS)}
     </ChangeDialog>
   );

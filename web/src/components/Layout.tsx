@@ -88,6 +88,12 @@ export function Stat({
   );
 }
 
+/** A stacked table has no header row, so its style repeats the headings beside the figures. */
+const headings = (columns: string[]) =>
+  Object.fromEntries(
+    columns.map((column, index) => [`--heading-${index + 1}`, JSON.stringify(column.replace(/^>/, ""))]),
+  );
+
 /** A heading that begins with ">" belongs to a column of numbers. */
 export function Table({
   columns,
@@ -100,7 +106,7 @@ export function Table({
 }) {
   return (
     <div class="scroll">
-      <table {...table}>
+      <table {...table} style={headings(columns)}>
         <thead>
           <tr>
             {columns.map((column) => (

@@ -24,9 +24,18 @@ export function Link({ if: allowed, row, children, ...link }: LinkProps) {
   );
 }
 
-/** Wraps after its slashes. */
+const LONGEST_UNBROKEN = 24;
+
+/** Wraps after its slashes, and not at the hyphens of a short name. */
 export const Path = ({ path }: { path: string }) => (
-  <>{path.split(/(?<=\/)/).map((part, index) => (index === 0 ? part : [<wbr key={index} />, part]))}</>
+  <>
+    {path.split(/(?<=\/)/).map((part, index) => (
+      <Fragment key={index}>
+        {index > 0 && <wbr />}
+        <span class={part.length <= LONGEST_UNBROKEN ? "nowrap" : undefined}>{part}</span>
+      </Fragment>
+    ))}
+  </>
 );
 
 /** `row` makes it the link that j and k stop at. Without a resource it leads to the scope. */

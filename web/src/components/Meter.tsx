@@ -1,5 +1,5 @@
 import { quota as readQuota } from "../api/reads";
-import type { Amount, QuotaStatus } from "../api/types";
+import type { Amount, QuotaStatus, Share } from "../api/types";
 import { useQuery } from "../hooks/useQuery";
 import { amount, percent, sum } from "../lib/format";
 import { Figure } from "./Figure";
@@ -12,6 +12,7 @@ interface Usage {
   /** Of a whole quota; a summary has none, and lacks the rate. */
   version?: number;
   rate?: string;
+  share?: Share;
   unit: string;
   used: Amount;
   held: Amount;
@@ -47,9 +48,10 @@ export function Bar({ usage, label }: { usage: Usage; label: string }) {
 }
 
 /** In place of a bar: the rate of a quota whose limit is no amount. */
-export function NoCeiling({ usage: { id, version, rate } }: { usage: Usage }) {
+export function NoCeiling({ usage: { id, version, rate, share } }: { usage: Usage }) {
   const load = async (signal: AbortSignal) => (id && !version ? (await readQuota(id, signal)).rate : rate) ?? "";
   const { data } = useQuery([id, version], load, { everyMs: 60_000 });
+  if (!data && Number(share?.guaranteed) > 0) return <span class="muted">{amount(share?.guaranteed)} guaranteed</span>;
   return (
     <span class="muted">{data ? `rate ${amount(data)}` : data === "" && (id ? "no limit here" : "no limit")}</span>
   );

@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import type { BookingCreated, Event, PriceSet, Scheduled } from "../api/types";
-import { HoldLink, JobLink, QuotaLink, ScopeLink } from "../components/Links";
+import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
 import { amount, count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { labelText } from "../lib/labels";
 import { figure, quantity, quoted, unitOf } from "../lib/money";
@@ -12,7 +12,9 @@ import { briefly } from "./Explanation";
 import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
 import { describeQueueChange } from "./queue";
 
-const scopesOf = (lines: { scope: string }[]) => [...new Set(lines.map(({ scope }) => scope))].join(", ");
+const scopesOf = (lines: { scope: string }[]) => (
+  <Path path={[...new Set(lines.map(({ scope }) => scope))].join(", ")} />
+);
 
 /** What an event did, in one line. */
 export function Summary({ event }: { event: Event }) {
@@ -184,14 +186,17 @@ function describePrice({ resource, budget, amount: price, labels }: PriceSet, is
   return `${resource}${only && ` (${only})`}: ${price ? quoted(price, budget, unitOf(budget)) : "inherit"}`;
 }
 
+const until = (end: string | undefined) => (end ? ` until ${dateTime(end)}` : "");
+
 function quotaDetail(event: Event): string | undefined {
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
-  if (credit) return `${credit.name} of ${figure(credit.amount, unitOf(event.touched[0]?.resource ?? ""))}`;
+  if (credit)
+    return `${credit.name} of ${figure(credit.amount, unitOf(event.touched[0]?.resource ?? ""))}${until(credit.until)}`;
   if (event.quota_set) return describePolicy(event.quota_set.policy, event.quota_set.previous);
   if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item);
   const transfer = event.quota_transferred;
-  if (transfer)
-    return `${amount(transfer.amount)} ${transfer.until ? `until ${dateTime(transfer.until)}` : "for good"}`;
+  const lender = event.touched.find(({ scope_id }) => scope_id === transfer?.from?.scope_id)?.scope ?? "another scope";
+  if (transfer) return `${amount(transfer.amount)} from ${lender}, ${until(transfer.until).trim() || "for good"}`;
   if (event.clock_ended) return `the ${event.clock_ended.clock ?? ""} time is up`;
   if (event.override_switched) {
     return `override ${event.override_switched.active ? "began" : "ended"}, limit ${amount(event.override_switched.limit)}`;
@@ -201,5 +206,5 @@ function quotaDetail(event: Event): string | undefined {
 
 function describeScheduled({ change, limit_override, start }: Scheduled): string {
   const what = limit_override ? `override to ${amount(limit_override.limit)}` : describePolicy(change);
-  return start ? `${what} from ${dateTime(start)}` : what;
+  return (start ? `${what} from ${dateTime(start)}` : what) + until(limit_override?.end);
 }

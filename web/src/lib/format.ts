@@ -65,7 +65,7 @@ export const dayAndTime = (time: string | number) =>
     hourCycle: "h23",
   });
 
-/** The exact sum of decimals that are not negative. */
+/** The exact sum of decimals. It must not be negative. */
 export function sum(...decimals: string[]): string {
   const parts = decimals.map((text) => text.split("."));
   const places = Math.max(...parts.map(([, fraction = ""]) => fraction.length));

@@ -70,7 +70,7 @@ export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
     const text = texts[name].trim();
     if (text === before[name] || name.startsWith("autoscale.")) continue;
     if (SWITCHES.includes(name)) patch[name] = text !== "";
-    else patch[name] = text === "" ? null : name === "caps" ? text.split(/\s+/) : text;
+    else patch[name] = text === "" ? null : name === "caps" ? text.split(/,?\s+/) : text;
   }
   const autoscale = autoscaleOf(texts);
   if (JSON.stringify(autoscale) !== JSON.stringify(autoscaleOf(before))) patch.autoscale = autoscale;

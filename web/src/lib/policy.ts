@@ -1,5 +1,5 @@
-import type { Policy } from "../api/types";
-import { amount, duration } from "./format";
+import type { Policy, Quota } from "../api/types";
+import { amount, duration, sum } from "./format";
 
 /** Unlike other durations, a notice of 0 is set. */
 export const notice = (ms: number | undefined) => (ms === 0 ? "0s" : duration(ms));
@@ -50,4 +50,11 @@ export function describePolicy(after: Partial<Policy> | undefined, before?: Part
     .filter(([name, value]) => value !== (old.get(name) ?? ""))
     .map(([name, value]) => (before ? `${name} ${old.get(name) || "none"} → ${value || "none"}` : `${name} ${value}`));
   return differences.join(", ") || "no difference";
+}
+
+/** The limit of a quota includes its loans. This is the one after they have returned, or "" without any. */
+export function lastingLimit({ scope, limit = "", loans }: Quota): string {
+  const returns = loans.map((loan) => (loan.from === scope ? loan.amount : `-${loan.amount}`));
+  const isAmount = returns.reduce((total, part) => total + Number(part), Number(limit)) >= 0;
+  return loans.length > 0 && isAmount ? amount(sum(limit, ...returns)) : "";
 }

@@ -13,6 +13,10 @@ const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word
 /** Flags whose value is optional take it only after "=". */
 const isAttached = (value: string) => value.startsWith("-") || ["true", "false"].includes(value);
 
+/** A notice of 0 is no default. */
+const withoutDefaults = (key: string, value: unknown) =>
+  key !== "notice_ms" && ['""', "0", "false", "[]"].includes(JSON.stringify(value)) ? undefined : value;
+
 /** The text for a POSIX shell. */
 export function commandLine({ verb, args = [], flags = {}, input }: Invocation): string {
   const options = Object.entries(flags).flatMap(([name, values]) =>
@@ -26,5 +30,5 @@ export function commandLine({ verb, args = [], flags = {}, input }: Invocation):
   const operands = args.map((word) => quote(String(word)));
   const looksLikeFlag = args.some((word) => String(word).startsWith("-"));
   const line = ["quorate", verb, ...(looksLikeFlag ? [...options, "--", ...operands] : [...operands, ...options])];
-  return line.join(" ") + (input ? ` <<'END'\n${JSON.stringify(input, undefined, 2)}\nEND` : "");
+  return line.join(" ") + (input ? ` <<'END'\n${JSON.stringify(input, withoutDefaults, 2)}\nEND` : "");
 }

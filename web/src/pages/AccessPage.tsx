@@ -50,7 +50,7 @@ function Keys() {
     <Card title="API keys">
       <List query={list} empty="There is no key here.">
         {(items) => (
-          <Table columns={["Name", "Grants", "Token made", "Expires", ""]}>
+          <Table class="stacked" columns={["Name", "Grants", "Token made", "Expires", ""]}>
             {items.map(({ name, grants, created_at, expires_at }) => (
               <tr key={name}>
                 <th scope="row">{name}</th>
@@ -81,7 +81,7 @@ function Grants() {
     <Card title="Grants" aside={<DialogButton dialog={<GrantDialog />}>New grant</DialogButton>}>
       <List query={list} empty="There is no grant here.">
         {(items) => (
-          <Table columns={["Principal", "Role", "Scope", ""]}>
+          <Table class="stacked" columns={["Principal", "Role", "Scope", ""]}>
             {items.map((grant) => (
               <tr key={`${grant.principal} ${grant.role} ${grant.scope}`}>
                 <th scope="row">{grant.principal}</th>
@@ -106,7 +106,7 @@ function Roles() {
     <Card title="Roles" aside={mayEdit && <DialogButton dialog={<RoleDialog />}>New role</DialogButton>}>
       <Loaded query={query}>
         {(items) => (
-          <Table columns={["Name", "Permissions", ""]}>
+          <Table class="stacked" columns={["Name", "Permissions", ""]}>
             {items.map((role) => (
               <tr key={role.name}>
                 <th scope="row">{role.name}</th>

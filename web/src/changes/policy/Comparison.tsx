@@ -6,11 +6,12 @@ import { Notice } from "../../components/States";
 import { summarize } from "../../hooks/useLive";
 import { amount, words } from "../../lib/format";
 import { figure, unitText } from "../../lib/money";
-import { settings } from "../../lib/policy";
+import { lastingLimit, settings } from "../../lib/policy";
 
 export function Comparison({ before, after }: { before: Quota; after: Quota }) {
   const rowsOf = (quota: Quota): [string, string][] => [
     ...settings(quota),
+    ["limit after loans", lastingLimit(quota)],
     ["effective limit", quota.effective_limit === quota.limit ? "" : amount(quota.effective_limit)],
   ];
   const old = new Map(rowsOf(before));
@@ -18,7 +19,7 @@ export function Comparison({ before, after }: { before: Quota; after: Quota }) {
   const limit = Number(before.effective_limit);
   const utilization =
     limit > 0
-      ? ((Number(after.used) + Number(after.held) + Number(after.accruing ?? 0)) * 100) / limit
+      ? Math.floor(((Number(after.used) + Number(after.held) + Number(after.accruing ?? 0)) * 10_000) / limit) / 100
       : before.utilization;
   const present = { ...summarize(before), used: after.used, held: after.held, utilization };
   const enforced = (after.enforcement ?? "enforce") === "enforce";

@@ -1,11 +1,14 @@
 import { useState } from "preact/hooks";
 import { createQuota, deleteQuota, updateQuota } from "../../api/commands";
+import { assignment } from "../../api/reads";
 import type { Quota } from "../../api/types";
 import { scopeHref } from "../../app/router";
 import { Notice } from "../../components/States";
 import { choices, formOf, useForm } from "../../hooks/useForm";
+import { useQuery } from "../../hooks/useQuery";
 import { useResources } from "../../hooks/useResources";
 import { amount } from "../../lib/format";
+import { figure } from "../../lib/money";
 import { patchOf, type PolicyTexts, textsOf } from "../../lib/policy-form";
 import { ChangeDialog } from "../ChangeDialog";
 import { useBase } from "../useBase";
@@ -48,6 +51,8 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
   const form = formOf({ ...before, ...edits }, (name, value) => setEdits((old) => ({ ...old, [name]: value })));
   const patch = patchOf(form.values, before);
   const kind = useResources().find(quota.resource)?.kind;
+  const rules = useQuery(quota.scope, (signal) => assignment(quota.scope, signal), { everyMs: 60_000 }).data;
+  const source = rules?.quotas.find(({ resource }) => resource === quota.resource)?.source;
   return (
     <ChangeDialog<Quota>
       title="Edit policy"
@@ -63,6 +68,12 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
         {quota.unit && `, in ${quota.unit}`}
       </p>
       {notice}
+      {rules?.template && source && source !== "manual" && (
+        <Notice tone="warning">
+          A rule gives this quota the template {rules.template}. After a change here it follows neither rules nor that
+          template, until you apply the template again.
+        </Notice>
+      )}
       {base.autoscale && !("autoscale" in patch) && (
         <Notice tone="info">
           Autoscaling stays on, so the limit must be from {amount(base.autoscale.min)} to {amount(base.autoscale.max)}
@@ -87,6 +98,11 @@ export function DeleteQuotaDialog({ quota }: { quota: Quota }) {
       next={scopeHref(quota.scope)}
     >
       {notice}
+      {Number(base.credits?.balance) > 0 && (
+        <Notice tone="warning">
+          Its credit balance of {figure(base.credits?.balance, base.unit)} pays for nothing while there is no quota.
+        </Notice>
+      )}
       <p>
         The limits above decide from then on. Holds and lifetime totals stay counted; the use of its period does not.
       </p>

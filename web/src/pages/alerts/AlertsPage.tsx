@@ -51,7 +51,7 @@ function Firing({ scope }: { scope: string }) {
     >
       <List query={list} empty="Nothing is firing.">
         {(items) => (
-          <Table columns={["Severity", "Quota", "Message when it fired", "Alert", "Since"]}>
+          <Table class="stacked" columns={["Severity", "Quota", "Message when it fired", "Alert", "Since"]}>
             {items.map(({ severity = "warning", ...notice }) => (
               <tr key={notice.incident_id}>
                 <td>
@@ -80,7 +80,7 @@ function Definitions({ scope }: { scope: string }) {
     <Card title="Definitions">
       <List query={list} empty="No alert is defined here.">
         {(items) => (
-          <Table columns={["Name", "Scope", "Condition", "State", ""]}>
+          <Table class="stacked" columns={["Name", "Scope", "Condition", "State", ""]}>
             {items.map(
               ({ alert, firing, undelivered, silenced_until }) =>
                 alert && (

@@ -26,7 +26,7 @@ export function Prices({ scope }: { scope: string }) {
     <Card title="Prices" aside={maySet && <DialogButton dialog={<PriceDialog />}>Set a price</DialogButton>}>
       <List query={list} empty="Nothing has a price.">
         {(items) => (
-          <Table columns={["Resource", "Price", "Scope", "From", "State", ""]}>
+          <Table class="stacked" columns={["Resource", "Price", "Scope", "From", "State", ""]}>
             {items.map((price, index) => (
               <tr key={index}>
                 <th scope="row">

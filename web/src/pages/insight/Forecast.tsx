@@ -60,7 +60,7 @@ export function RunningOut({ outlook }: { outlook: GetForecastResponse }) {
       <Warnings warnings={outlook.warnings} />
       <Excerpt items={outlook.forecasts} empty="There is no quota to forecast.">
         {(items) => (
-          <Table columns={["Quota", "Outlook", "At the earliest", ">Taken", ">Limit"]}>
+          <Table class="stacked" columns={["Quota", "Outlook", "At the earliest", ">Taken", ">Limit"]}>
             {items.map((quota) => (
               <tr key={`${quota.scope}:${quota.resource}`}>
                 <td>

@@ -12,7 +12,7 @@ export function Anomalies({ anomalies }: { anomalies: UsageAnomaly[] }) {
     <Card title="Anomalies">
       <Excerpt items={anomalies} empty="None were found. A quota is judged once it has a day of history.">
         {(items) => (
-          <Table columns={["Hour", "Quota", "Reason", ">Score"]}>
+          <Table class="stacked" columns={["Hour", "Quota", "Reason", ">Score"]}>
             {items.map((anomaly, index) => (
               <tr key={index}>
                 <td class="muted">{anomaly.time && dayAndTime(anomaly.time)}</td>
@@ -36,7 +36,7 @@ export function Trends({ report }: { report: GetAnalyticsResponse }) {
     <Card title="Trends and efficiency">
       <Excerpt items={report.usage} empty="There is no quota here.">
         {(items) => (
-          <Table columns={["Quota", "Trend", ">Average", ">Peak", ">Limit", ">Efficiency", ">Denials"]}>
+          <Table class="stacked" columns={["Quota", "Trend", ">Average", ">Peak", ">Limit", ">Efficiency", ">Denials"]}>
             {items.map((quota) => (
               <tr key={keyOf(quota)}>
                 <td>

@@ -31,7 +31,7 @@ export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalan
     <Card title="Credits" aside={summary}>
       <List query={list} empty="No credits.">
         {(items) => (
-          <Table columns={COLUMNS}>
+          <Table class="stacked" columns={COLUMNS}>
             {items.map((credit) => (
               <tr key={credit.name}>
                 <td class="name">{credit.name}</td>

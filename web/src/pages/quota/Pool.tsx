@@ -23,7 +23,7 @@ export function Pool({ quota, share }: { quota: Quota; share: Share }) {
     <Card title="Pool" aside={<span class="muted">Notice {notice(share.notice_ms)}</span>}>
       <Loaded query={list}>
         {({ items }) => (
-          <Table columns={COLUMNS}>
+          <Table class="stacked" columns={COLUMNS}>
             {[quota, ...items.flatMap(own)].map((row) => (
               <Row key={row.id} quota={row} whole={extent(share)} />
             ))}

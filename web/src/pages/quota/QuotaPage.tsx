@@ -45,6 +45,7 @@ function Details({ quota }: { quota: Quota }) {
   const badges = (
     <>
       <StatusBadge status={usage.status} />
+      {quota.cap_windows.some(({ available }) => Number(available) <= 0) && <Badge tone="danger">Cap reached</Badge>}
       {quota.autoscale && <Badge tone="info">Autoscaling{quota.autoscale.shadow && " in shadow"}</Badge>}
       {quota.enforcement && quota.enforcement !== "enforce" && (
         <Badge tone="info">Not enforced: {quota.enforcement}</Badge>

@@ -14,7 +14,7 @@ import { summarize } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { plural, words } from "../../lib/format";
 import { isWithin } from "../../lib/paths";
-import { settings } from "../../lib/policy";
+import { lastingLimit, settings } from "../../lib/policy";
 
 interface Props {
   name: QuotaName;
@@ -110,7 +110,12 @@ const DEFAULTS = new Map([
 export function PolicyCard({ quota }: { quota: Quota }) {
   return (
     <Card title="Policy" aside={<span class="muted">Version {quota.version}</span>}>
-      <Facts facts={settings(quota).map(([name, value]) => [words(name), value || DEFAULTS.get(name)])} />
+      <Facts
+        facts={[...settings(quota), ["limit after loans", lastingLimit(quota)] as const].map(([name, value]) => [
+          words(name),
+          value || DEFAULTS.get(name),
+        ])}
+      />
     </Card>
   );
 }

@@ -36,7 +36,7 @@ export function RulesPage() {
       <Card title="Definitions">
         <List query={list} empty="No rule is defined here.">
           {(items) => (
-            <Table columns={["Name", "Below scope", "Matches", "Template", ">Priority", ""]}>
+            <Table class="stacked" columns={["Name", "Below scope", "Matches", "Template", ">Priority", ""]}>
               {items.map(
                 ({ rule, scanning }) =>
                   rule && (
