@@ -23,9 +23,9 @@ SCOPE = "quorate.io/scope"
 WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
 
 
-def released_program() -> Path:
-    """The first release with `quorate kube`; built on first use."""
-    return Path(subprocess.check_output([ROOT / "scripts/build-commit.sh", "f3a006c"], text=True).strip())
+def released_program(*flags: str) -> Path:
+    """The first release with `quorate kube`; built on first use, with these flags of build-commit.sh."""
+    return Path(subprocess.check_output([ROOT / "scripts/build-commit.sh", *flags, "f3a006c"], text=True).strip())
 
 
 def manifest(kind: str, spec: Object, **metadata: Any) -> Object:

@@ -46,7 +46,7 @@ def test_a_ledger_at_version_13_is_enforced_and_its_upgrade_noticed(apiserver: A
 def test_an_old_and_a_new_replica_agree(kube: Kube, node: Nodes, old_admits: bool) -> None:
     set_quotas(node, "acme", vcpus=100)
     with prepare_kube(kube.server, node) as second:
-        (kube if old_admits else second).program = released_program()
+        (kube if old_admits else second).program = released_program("--dev")
         namespace, unmapped = kube.namespace(), kube.namespace(None)
         namespace.create(pod("1"))
         kube.enforce("--reconcile-every=1s")
@@ -70,7 +70,7 @@ def test_an_old_and_a_new_replica_agree(kube: Kube, node: Nodes, old_admits: boo
 def test_a_pod_that_an_old_replica_admits_as_backfill_is_counted(kube: Kube, node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=8)
     node.run("booking", "create", "acme:vcpus=6", "--from", "+1d", "--until", "+2d")
-    kube.program = released_program()
+    kube.program = released_program("--dev")
     kube.enforce("--admission-ttl=1h")
     kube.namespace().create(pod("8"))
     with prepare_kube(kube.server, node) as new:
