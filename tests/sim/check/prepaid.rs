@@ -16,17 +16,27 @@ pub fn check(events: &[Event]) -> Verdict {
     let mut leases = BTreeMap::new();
     let (mut issued, mut paid, mut invoiced) = (0, 0, 0);
     for event in events {
-        let Some(cost) = event.touched.iter().find(|it| it.scope == GATEWAY && it.resource == COST) else {
-            continue;
-        };
         let wrong = |problem: &str| Err(format!("revision {}: {problem}", event.revision));
-        let (used, held) = (number(&cost.used), number(&cost.held));
         let mut time = event.log_time_ms;
+        // Before the test for a cost: a report may renew a lease without touching one.
         let lease = match &event.body {
             Some(Body::Reserved(it)) if it.lease => Some((it.hold_id, it.expires_at_ms, &it.lines[0])),
             Some(Body::LeaseReported(it)) => {
                 it.after.as_ref().map(|to| (it.hold_id, to.expires_at_ms, &to.lines[0]))
             }
+            _ => None,
+        };
+        if let Some((id, end, line)) = lease {
+            if (end - 1) / WINDOW_MS != time / WINDOW_MS {
+                return wrong("a lease outlasts its window");
+            }
+            leases.insert(id, (end, number(&line.held)));
+        }
+        let Some(cost) = event.touched.iter().find(|it| it.scope == GATEWAY && it.resource == COST) else {
+            continue;
+        };
+        let (used, held) = (number(&cost.used), number(&cost.held));
+        match &event.body {
             Some(Body::Consumed(spend)) => {
                 if let Some((end, rest)) = leases.remove(&spend.hold_id).filter(|(end, _)| time >= *end) {
                     if spend.lines.iter().map(|line| number(&line.used)).sum::<u64>() != rest {
@@ -36,18 +46,11 @@ pub fn check(events: &[Event]) -> Verdict {
                 } else if event.request_id.is_empty() {
                     return wrong("time spends what is no expired lease");
                 }
-                None
             }
             Some(Body::Expired(it)) if leases.contains_key(&it.hold_id) => {
                 return wrong("a lease is given back");
             }
-            _ => None,
-        };
-        if let Some((id, end, line)) = lease {
-            if (end - 1) / WINDOW_MS != time / WINDOW_MS {
-                return wrong("a lease outlasts its window");
-            }
-            leases.insert(id, (end, number(&line.held)));
+            _ => {}
         }
         let in_window = windows.entry(time / WINDOW_MS).or_default();
         if let Some(itemization) = &event.itemization {
