@@ -115,7 +115,9 @@ def test_a_lock_bites_and_forfeits_nothing(cluster, client):
 
 def test_a_forked_child_neither_spends_nor_closes_the_lease(cluster, client):
     scope = cluster.scope(api_calls=BUDGET)
-    output = subprocess.check_output([sys.executable, "-c", FORKS, scope], env=cluster.environment, text=True)
+    # gRPC's own fork handlers can end the child before it runs, if a report is in flight.
+    environment = cluster.environment | {"GRPC_ENABLE_FORK_SUPPORT": "0"}
+    output = subprocess.check_output([sys.executable, "-c", FORKS, scope], env=environment, text=True)
     spending, closing, admitted = output.splitlines()
     assert "a limiter does not survive a fork" in spending
     assert "does not survive a fork" in closing
