@@ -1,5 +1,4 @@
-import assert from "node:assert/strict";
-import { button, card, field, link, sees } from "./support/browser";
+import { button, card, counts, field, link, sees } from "./support/browser";
 import { acme, allocate, deny, noise, quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
@@ -26,7 +25,7 @@ scenario("a denied job leads to the quota in its way and to who holds that", {},
     "0 used + 16 held + 8 requested is over the limit of 20",
     /Expected to fit in \d+m/,
   );
-  assert.equal(await denials.getByRole("article").count(), 1);
+  await counts(denials.getByRole("article"), 1);
   await sees(page.getByRole("status"), "would still be denied");
 
   await link(denials, "acme/ml vcpus").click();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { StatusResponse } from "../src/api/types";
-import { button, card, field, gone, link, sees } from "./support/browser";
+import { button, card, counts, field, gone, link, sees } from "./support/browser";
 import { acme, allocate, deny, noise } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
@@ -28,7 +28,7 @@ scenario("the feed is newest first and without gaps, and keeps its filters in th
   await page.waitForURL(/scope=acme\/ml/);
   await page.reload();
   await sees(feed, "denied-ml: acme/ml vcpus short by 12");
-  assert.equal(await feed.locator("[data-row]").count(), 1);
+  await counts(feed.locator("[data-row]"), 1);
   await field(page, "Actor").fill("somebody else");
   await sees(feed, "No event matches");
   await page.goto("/#/events?kind=denied&scope=acme/ml");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
-import { button, card, field, gone, link, sees } from "./support/browser";
+import { button, card, counts, field, gone, link, sees } from "./support/browser";
 import { Console, type Entries, fill } from "./support/console";
 import { quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
@@ -153,7 +153,7 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.go("Cost");
     await sees(row(page, "Report", "llm/ada").getByTitle("$60.0308625"), /^\$60\.03$/);
     await sees(row(page, "Report", "=x,y"), "<$0.01");
-    assert.equal(await page.getByRole("list", { name: "Cost by day" }).getByRole("listitem").count(), 30);
+    await counts(page.getByRole("list", { name: "Cost by day" }).getByRole("listitem"), 30);
     await fill(page.locator("main"), { "Group by": "label", "Label key": "model", Time: "all" });
     await sees(card(page, "Report"), "Label:model");
     await page.getByRole("list", { name: "Cost by month" }).getByTitle(": $60.0311125").waitFor();

@@ -81,6 +81,12 @@ export async function sees(where: Locator, ...texts: (string | RegExp)[]): Promi
   for (const hasText of texts) await where.filter({ hasText }).first().waitFor();
 }
 
+/** Waits until there are exactly so many elements: `count()` does not wait for a card that loads by itself. */
+export async function counts(elements: Locator, count: number): Promise<void> {
+  await elements.nth(count - 1).waitFor();
+  await gone(elements.nth(count));
+}
+
 export const gone = (what: Locator) => what.first().waitFor({ state: "detached" });
 
 export const card = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
