@@ -2,7 +2,7 @@
 # The gate: what a change has to pass. Prints the time of each step, and exits with 0 only when all pass.
 #
 #   scripts/test.sh          format, lints, the suites without their slowest cases, a few seeds, real kills
-#   scripts/test.sh --full   also the long runs, with a new seed: see docs/testing.md
+#   scripts/test.sh --full   also the long runs, with a new seed, and on past a failed test: see docs/testing.md
 #
 # QUORATE_TEST_SEED repeats a run's seed.
 set -euo pipefail
@@ -34,14 +34,15 @@ echo "QUORATE_TEST_SEED=$seed"
 
 minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
-times="" running="start" background="" background_log=""
+times="" failed="" running="start" background="" background_log=""
 finish() {
     local code=$? verdict="all passed"
     if [[ -n $background ]]; then kill -- "-$background" 2>/dev/null || true; fi
     if [[ -n $background_log ]]; then rm -f "$background_log"; fi
     # The code may be 0 when the script is ended from outside.
-    if [[ -n $running ]]; then
-        verdict="failed in: $running"
+    failed+=$running
+    if [[ -n $failed ]]; then
+        verdict="failed in: ${failed%; }"
         if ((code == 0)); then code=1; fi
     fi
     printf '\n%s%s  %s\n' "$times" "$(minutes $SECONDS)" "$verdict (QUORATE_TEST_SEED=$seed)"
@@ -57,6 +58,15 @@ step() { # NAME COMMAND...
     "$@"
     times+="$(minutes $((SECONDS - begin)))  $running"$'\n'
 }
+
+# A run of --full takes hours, so it reports every failed step. `set -e` does not apply within COMMAND.
+tolerate() { # COMMAND...
+    "$@" && return
+    [[ -n $full ]] || return 1
+    failed+="$running; "
+}
+
+check() { step "$1" tolerate "${@:2}"; }
 
 prepare() {
     set_up
@@ -88,7 +98,7 @@ suites() {
 
 rolling_upgrade() { # COMMIT
     local released
-    released=$(scripts/build-commit.sh --dev "$1")
+    released=$(scripts/build-commit.sh --dev "$1") || return
     QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
 }
 
@@ -117,11 +127,13 @@ model_and_simulation() {
 
 # Not at nice 19: beside a build, a seed would miss its deadline.
 long_runs() {
-    nice -n 10 scripts/test-install.sh
+    local code=0
+    nice -n 10 scripts/test-install.sh || code=$?
     QUORATE_EXTREME_SEED=$seed QUORATE_EXTREME_COMMANDS=10000000 \
-        nice -n 10 cargo test --locked --workspace --test ledger_model -- extremes::
+        nice -n 10 cargo test --locked --workspace --test ledger_model -- extremes:: || code=$?
     # With those of the suites: 200 seeds, 20 of them twice.
-    nice -n 10 scripts/sim.sh --first "$seed" --seeds 192 --twice 18
+    nice -n 10 scripts/sim.sh --first "$seed" --seeds 192 --twice 18 || code=$?
+    return "$code"
 }
 
 step "set-up" prepare
@@ -134,23 +146,23 @@ step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
 step "client without a C compiler" client_only
 step "build" cargo test --locked --workspace --no-run
 if [[ -z $full ]]; then start_background model_and_simulation; fi
-step "suites" suites
-step "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
-step "integrations" scripts/test-integrations.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
-step "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
-step "Python client" scripts/clients/python.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
-step "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"
+check "suites" suites
+check "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+check "integrations" scripts/test-integrations.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+check "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+check "Python client" scripts/clients/python.sh ${full:+--full} "$CARGO_TARGET_DIR/debug/quorate"
+check "TypeScript client" scripts/clients/typescript.sh "$CARGO_TARGET_DIR/debug/quorate"
 if [[ -z $full ]]; then
-    step "model, and simulation: 4 seeds, 2 of them twice" await_background
-    step "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
+    check "model, and simulation: 4 seeds, 2 of them twice" await_background
+    check "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
 else
-    step "dependencies: cargo-deny" scripts/deny.sh
-    step "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
+    check "dependencies: cargo-deny" scripts/deny.sh
+    check "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
     # Only that they work: speed is measured by scripts/bench.sh.
-    step "benches" cargo test --workspace --bench ledger --bench events --bench steps
-    for commit in "${RELEASED[@]}"; do step "rolling upgrade from $commit" rolling_upgrade "$commit"; done
-    step "installation, ten million extreme commands, and 192 more seeds" await_background
+    check "benches" cargo test --workspace --bench ledger --bench events --bench steps
+    for commit in "${RELEASED[@]}"; do check "rolling upgrade from $commit" rolling_upgrade "$commit"; done
+    check "installation, ten million extreme commands, and 192 more seeds" await_background
     # Last, because its build takes the program's place for a while.
-    step "planted bugs" scripts/planted.sh --quick
+    check "planted bugs" scripts/planted.sh --quick
 fi
 running=""
