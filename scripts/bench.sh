@@ -8,10 +8,9 @@
 #
 #   --rows ROW,…       headline (batch-8192, batch-1000, labels, stream, unary, latency, read, lifecycle,
 #                      lifecycle-stream, lease), memory, scopes, overload, failover, restart, sustained;
-#                      with --against: batch, stream, unary, read; labels and lifecycle only when named
+#                      with --against: batch, stream, unary, read; only when named: labels, lifecycle, keys,
+#                      read-under-load, hold-memory
 #   --against COMMIT   built by scripts/build-commit.sh; or the path of a quorate program
-#   --stand-in FILE    the program of commit 57ea054, which stands in for a missing TigerBeetle in the row labels
-#                      [built by scripts/build-commit.sh]
 #   --pairs N          pairs of runs per comparison [3; with --against: 6]
 #   --seconds N        length of a run, except in sustained [headline: 8; other rows: 20; with --against: 4]
 #   --repeated         leaves --realistic out of the headline rows (but for lifecycles) and of --against
@@ -21,7 +20,7 @@
 #   --no-peers         Quorate alone
 #   --data-dir D       nodes and peers keep their data below D, to measure its disk
 #
-# Exit codes: 0 measured, 1 error, 2 usage, 3 a ratio of --against is below 0.95.
+# Exit codes: 0 measured, 1 error, 2 usage, 3 a figure of --against is over 5 % worse.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -34,7 +33,7 @@ usage_error() {
 }
 
 invocation=(scripts/bench.sh) workload=(--realistic) selected=()
-quick="" with_peers=yes data_dir="" against="" pairs="" seconds="" program="" stand_in=""
+quick="" with_peers=yes data_dir="" against="" pairs="" seconds="" program=""
 while (($# > 0)); do
     option=$1 value=""
     shift
@@ -52,7 +51,7 @@ while (($# > 0)); do
     --seconds) seconds=$value ;;
     --repeated) workload=() ;;
     --program) program=$value ;;
-    --stand-in) stand_in=$value ;;
+    --stand-in) echo "--stand-in is ignored: a missing peer is left out, not estimated" >&2 ;;
     --quick) quick=yes ;;
     --no-peers) with_peers="" ;;
     --data-dir) data_dir=$value ;;

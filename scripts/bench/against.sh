@@ -2,32 +2,34 @@
 # Sourced by scripts/bench.sh: the regression check of --against. This checkout's program generates the load for
 # both builds, so only the nodes differ.
 
-readonly LEAST_RATIO=0.95
-
 baseline="" baseline_name="" lines=() missed=""
 
-throughput_of() { # NODE_PROGRAM WORDS…
-    run_bench "${@:2}" --duration "${seconds}s" --node-program "$1"
-    number throughput_per_second
+figure_of() { # NODE_PROGRAM FIELD WORDS…
+    run_bench "${@:3}" --duration "${seconds}s" --node-program "$1"
+    number "$2"
 }
 
-compare() { # WORDS…
+compare() { compare_figure throughput_per_second /s ">= 0.95" "$@"; }
+
+compare_figure() { # FIELD UNIT BOUND WORDS…
+    local field=$1 unit=$2 bound=$3
+    shift 3
     local pair old new olds=() news=() ratios=() ratio
     for ((pair = 1; pair <= pairs; pair++)); do
         # The order alternates, so that a drift in the machine's speed favours neither build.
         if ((pair % 2 == 1)); then
-            old=$(throughput_of "$baseline" "$@")
-            new=$(throughput_of "$program" "$@")
+            old=$(figure_of "$baseline" "$field" "$@")
+            new=$(figure_of "$program" "$field" "$@")
         else
-            new=$(throughput_of "$program" "$@")
-            old=$(throughput_of "$baseline" "$@")
+            new=$(figure_of "$program" "$field" "$@")
+            old=$(figure_of "$baseline" "$field" "$@")
         fi
         olds+=("$old") news+=("$new") ratios+=("$(calculate "$new / $old")")
-        echo "    pair $pair of $pairs: $(whole "$new")/s against $(whole "$old")/s" >&2
+        echo "    pair $pair of $pairs: $(whole "$new")$unit against $(whole "$old")$unit" >&2
     done
     old=$(whole "$(median "${olds[@]}")") new=$(whole "$(median "${news[@]}")") ratio=$(median "${ratios[@]}")
-    holds "$ratio >= $LEAST_RATIO" || missed=yes
-    lines+=("| \`$*\` | $old/s | $new/s | $(rounded "$ratio")× | $(spread "${ratios[@]}") | $(verdict "$ratio >= $LEAST_RATIO") |")
+    holds "$ratio $bound" || missed=yes
+    lines+=("| \`$*\` | $old$unit | $new$unit | $(rounded "$ratio")× | $(spread "${ratios[@]}") | $(verdict "$ratio $bound") |")
 }
 
 compare_builds() {
@@ -35,7 +37,7 @@ compare_builds() {
     [[ -z $quick ]] || : "${pairs:=2}" "${seconds:=1}"
     : "${pairs:=6}" "${seconds:=4}"
     ((${#selected[@]} > 0)) || selected=(batch stream unary read)
-    select_rows batch stream unary read labels lifecycle
+    select_rows batch stream unary read labels lifecycle keys read-under-load hold-memory
     if [[ -f $against ]]; then
         [[ -x $against ]] || die "$against is not executable"
         baseline=$against baseline_name=baseline
@@ -53,12 +55,18 @@ compare_builds() {
         read) compare read --clients 64 ;;
         labels) compare batch --size 1000 --clients 4 --payload 32 "${workload[@]}" ;;
         lifecycle) compare lifecycle --clients 4 --holds 100000 --reads 0 ;;
+        keys) compare lifecycle --clients 4 --holds 100000 --reads 0 --idempotency-keys ;;
+        read-under-load) compare_figure read_p99_under_load_ms " ms" "<= 1.05" lifecycle --clients 4 --holds 100000 ;;
+        hold-memory)
+            compare_figure memory_per_live_hold_b " B" "<= 1.05" \
+                lifecycle --clients 4 --holds 1000000 --reads 0 --memory --timeout 2m
+            ;;
         esac
     done
     caption
     echo "Medians of $pairs pairs of runs, each with \`--spawn 3 --duration ${seconds}s\`."
     echo
-    echo "| \`quorate bench\` | $baseline_name | this build | ratio | spread of pairs | at least $LEAST_RATIO× |"
+    echo "| \`quorate bench\` | $baseline_name | this build | ratio | spread of pairs | at most 5 % worse |"
     echo "|---|---|---|---|---|---|"
     printf '%s\n' "${lines[@]}"
     [[ -z $missed ]] || exit 3

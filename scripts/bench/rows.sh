@@ -4,9 +4,6 @@
 readonly HEADLINE=(batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream lease)
 readonly OTHERS=(memory scopes overload failover restart sustained)
 
-# With repeated commands and 32 bytes of labels, this commit was measured at this share of TigerBeetle's best.
-readonly STAND_IN_COMMIT=57ea054 STAND_IN_SHARE=0.7
-
 steady_holds=1000000
 headline_seconds=8 other_seconds=20 peer_seconds=8 kills=50 events=1000000 live_holds=100000 many_scopes=1000000
 if [[ -n $quick ]]; then
@@ -109,41 +106,11 @@ row_batch_1000() {
     throughput_row "batch of 1,000, 1 client" 1.48 tigerbeetle_1000
 }
 
-# TigerBeetle's best is estimated from the stand-in, under the workload with which its share was measured.
-against_stand_in() { # WORK WORDS…
-    local pair side olds=() news=() ratios=() ratio words=("${@:2}" --duration "${headline_seconds}s")
-    list_command "${words[@]}" --node-program "PROGRAM_OF_$STAND_IN_COMMIT"
-    for ((pair = 0; pair < pairs; pair++)); do
-        for side in 0 1; do
-            if ((side == pair % 2)); then
-                run_bench "${words[@]}" --node-program "$stand_in"
-                olds+=("$(throughput)")
-            else
-                measure_headline "${@:2}"
-                news+=("$(throughput)")
-            fi
-        done
-        ratios+=("$(calculate "$STAND_IN_SHARE * ${news[-1]} / ${olds[-1]}")")
-    done
-    ratio=$(median "${ratios[@]}")
-    row "$1" "$(whole "$(median "${news[@]}")")/s" \
-        "$STAND_IN_COMMIT: $(whole "$(median "${olds[@]}")")/s, taken as $STAND_IN_SHARE× TigerBeetle's best" \
-        "$(rounded "$ratio")×, estimated (median of $pairs pairs, $(spread "${ratios[@]}"))" "at least 1×" "$(verdict "$ratio >= 1")"
-}
-
 row_labels() {
     local work="batch of 8,192 with a label of 32 bytes, 2 clients" words=(batch --size 8192 --clients 2 --payload 32)
     local one four best=tigerbeetle_8192
     measure_peers tigerbeetle_8192 tigerbeetle_8192_4
     one=$(peer_number tigerbeetle_8192) four=$(peer_number tigerbeetle_8192_4)
-    if [[ -z $one$four && -z $stand_in && -n $with_peers ]]; then
-        stand_in=$("$QUORATE_ROOT/scripts/build-commit.sh" "$STAND_IN_COMMIT") ||
-            echo "    $STAND_IN_COMMIT could not be built, so this row has no verdict" >&2
-    fi
-    if [[ -z $one$four && -n $stand_in ]]; then
-        against_stand_in "$work" "${words[@]}"
-        return
-    fi
     ((${four:-0} <= ${one:-0})) || best=tigerbeetle_8192_4
     measure_headline "${words[@]}"
     throughput_row "$work" 1 "$best"
@@ -302,7 +269,6 @@ measure_rows() {
         read -ra selected <<<"${selected[*]/#headline/${HEADLINE[*]}}"
     fi
     select_rows "${HEADLINE[@]}" "${OTHERS[@]}"
-    [[ -z $stand_in || (-f $stand_in && -x $stand_in) ]] || die "there is no program $stand_in"
     find_program
     for name in "${selected[@]}"; do "row_${name//-/_}"; done
     caption
