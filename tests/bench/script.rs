@@ -70,13 +70,21 @@ fn bad_options_are_refused_before_anything_runs() {
 }
 
 #[test]
-fn without_tigerbeetle_its_rate_is_estimated_from_the_stand_in_on_repeated_commands() {
-    let run = run("--no-peers --stand-in /bin/true --rows labels", "1000 1400 2000 1000 1000 1000");
-    let judged = "| 0.980×, estimated (median of 3 pairs, 0.70× to 1.40×) | at least 1× | **missed** |";
-    assert!(run.table.contains(judged) && !run.table.contains("/bin/true"), "{}", run.table);
-    for call in &run.calls {
-        assert_ne!(call.contains("--node-program"), call.contains("--realistic"), "{call}");
-    }
+fn without_tigerbeetle_its_rate_is_not_estimated() {
+    let run = run("--no-peers --stand-in /bin/true --rows labels", "1000");
+    assert_eq!((run.code, run.calls.len()), (Some(0), 1));
+    assert!(run.table.contains("| TigerBeetle: not measured | – | at least 1× | – |"), "{}", run.table);
+}
+
+#[test]
+fn less_latency_passes_a_comparison_and_more_memory_fails_it() {
+    let reports = [200, 100, 200, 212]
+        .map(|figure| format!(r#"1,"read_p99_under_load_ms":{figure},"memory_per_live_hold_b":{figure}"#));
+    let Run { code, table, .. } =
+        run("--against /bin/true --rows read-under-load,hold-memory --pairs 1", &reports.join(" "));
+    assert_eq!(code, Some(3));
+    assert!(table.contains("| 200 ms | 100 ms | 0.500× | 0.50× to 0.50× | met |"), "{table}");
+    assert!(table.contains("| 200 B | 212 B | 1.060× | 1.06× to 1.06× | **missed** |"), "{table}");
 }
 
 #[test]
