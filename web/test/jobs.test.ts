@@ -8,7 +8,8 @@ import { quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
 // The 401 is that of the first visit. A form that is half filled in may get a preview, which is refused.
-const OPTIONS = { expected: /status of 4(00|01|04|09|22)/ };
+// A dialog that opens right after a change may preview a stale version (412), and then reads the quota again.
+const OPTIONS = { expected: /status of 4(00|01|04|09|12|22)/ };
 
 const row = (page: Page, name: string, hasText: string) => card(page, name).getByRole("row").filter({ hasText });
 
