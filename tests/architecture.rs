@@ -93,6 +93,15 @@ fn no_module_uses_what_its_layer_bans() {
 }
 
 #[test]
+fn no_crate_makes_the_state_unpack_its_holds() {
+    let calls = ["state.hold(", "state().hold(", "self.hold(id)", ".holds_from("];
+    for member in fs::read_dir("crates").expect("the members") {
+        let found = violations(&member.expect("a member").path().join("src"), &calls);
+        assert!(found.is_empty(), "that copies all holds; use live_hold or live_holds_from: {found:#?}");
+    }
+}
+
+#[test]
 fn a_ban_finds_code_and_spares_comments_and_tests() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     fs::write(&file, "use std::time::Instant;\nuse std::{fmt, time};\nuse std::fmt;\n").expect("written");

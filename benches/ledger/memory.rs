@@ -41,7 +41,7 @@ pub fn answer(arguments: &[String]) {
     let mut state = State::from_rows(rows(users, holds)).expect("the rows make a state");
     state.index_holds(usize::MAX);
     println!("{}", resident().saturating_sub(before));
-    assert_eq!(state.holds_from(0).count(), holds as usize);
+    assert_eq!(state.live_holds_from(0).count(), holds as usize);
 }
 
 /// The rows of an organization with teams and users, each with a quota, and of holds on users.

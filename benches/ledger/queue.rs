@@ -104,7 +104,7 @@ impl Pool {
     }
 
     fn release(&mut self) -> Duration {
-        let hold_id = self.ledger.state.holds_from(0).next().expect("the pool is full").id;
+        let hold_id = self.ledger.state.live_holds_from(0).next().expect("the pool is full").id;
         self.admit(1, Message::Release(v1::ReleaseRequest { hold_id, ..Default::default() }))
     }
 

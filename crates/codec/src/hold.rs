@@ -3,30 +3,26 @@
 use std::sync::Arc;
 
 use quorate_ledger::HoldState;
-use quorate_ledger::hold::Tags;
+use quorate_ledger::hold::{Tags, TagsRef};
 use quorate_proto::v1;
 
 use super::Corrupt;
-use super::command::{Labelled, encode_labels, labels};
+use super::command::{Labelled, labels};
 use super::fields::Writer;
 
 /// The job, the consumer and the labels of a hold; all are empty when nothing is attached.
-pub(super) fn encode_tags(tags: Option<&Tags>) -> (String, String, Labelled) {
-    let Some(Tags { job, consumer, labels }) = tags else {
-        return Default::default();
-    };
-    let text = |text: &Option<Arc<str>>| text.as_ref().map(ToString::to_string).unwrap_or_default();
-    (text(job), text(consumer), encode_labels(labels))
+pub(super) fn encode_tags<'a>(tags: impl Into<TagsRef<'a>>) -> (String, String, Labelled) {
+    let tags = tags.into();
+    let labels = tags.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    (tags.job.unwrap_or_default().into(), tags.consumer.unwrap_or_default().into(), labels)
 }
 
 /// Writes the job, the consumer and the labels of a hold into three fields.
-pub(super) fn write_tags(bytes: &mut Writer<'_>, first_field: u32, tags: Option<&Tags>) {
-    let Some(Tags { job, consumer, labels }) = tags else {
-        return;
-    };
-    bytes.text(first_field, job.as_deref().unwrap_or_default());
-    bytes.text(first_field + 1, consumer.as_deref().unwrap_or_default());
-    for (key, value) in labels.iter() {
+pub(super) fn write_tags<'a>(bytes: &mut Writer<'_>, first_field: u32, tags: impl Into<TagsRef<'a>>) {
+    let tags = tags.into();
+    bytes.text(first_field, tags.job.unwrap_or_default());
+    bytes.text(first_field + 1, tags.consumer.unwrap_or_default());
+    for (key, value) in tags.labels() {
         bytes.message(first_field + 2, |bytes| {
             bytes.text(1, key);
             bytes.text(2, value);

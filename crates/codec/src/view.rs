@@ -12,8 +12,8 @@ use quorate_ledger::quota::{Ceiling, ClockKind};
 use quorate_ledger::sharing::{Scheduling, Waiter};
 use quorate_ledger::template::Template;
 use quorate_ledger::{
-    Hold, HoldId, Limit, LogTime, Path, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, ScopeId,
-    State,
+    Hold, HoldId, Limit, LogTime, PackedHold, Path, Policy, Quota, Resource, ResourceId, ResourceKind, Scope,
+    ScopeId, State,
 };
 use quorate_proto::v1;
 
@@ -189,11 +189,16 @@ fn hold_key(state: &State, id: HoldId) -> String {
 
 /// A live hold.
 pub fn hold(state: &State, live: &Hold) -> v1::Hold {
+    live_hold(state, &live.clone().into())
+}
+
+/// A hold as the state stores it.
+pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
     let lines = state.lines_of(live).map(|(line, path)| hold_line(state, line, path));
     let flags = state.hold_flags(live.id);
     let terms = state.preemptible(live.id);
     let notice = terms.and_then(|terms| terms.notice);
-    let (job, consumer, labels) = hold::encode_tags(live.tags.as_deref());
+    let (job, consumer, labels) = hold::encode_tags(live.tags());
     v1::Hold {
         hold_id: live.id,
         key: hold_key(state, live.id),
@@ -201,7 +206,7 @@ pub fn hold(state: &State, live: &Hold) -> v1::Hold {
         lines: lines.collect(),
         created_at_ms: live.created_at,
         revision: live.revision,
-        actor: live.actor.to_string(),
+        actor: live.actor().to_owned(),
         expires_at_ms: live.expires_at.map_or(0, NonZeroU64::get),
         job,
         consumer,
@@ -268,11 +273,11 @@ pub fn closed_hold(closing: &Closing) -> v1::Hold {
 
 /// Who takes of a quota.
 pub fn holder(state: &State, holder: &Holder) -> v1::Holder {
-    let hold = state.hold(holder.hold).expect("a holder is a live hold");
-    let (job, consumer, _) = hold::encode_tags(hold.tags.as_deref());
+    let hold = state.live_hold(holder.hold).expect("a holder is a live hold");
+    let (job, consumer, _) = hold::encode_tags(hold.tags());
     v1::Holder {
         hold_id: hold.id,
-        actor: hold.actor.to_string(),
+        actor: hold.actor().to_owned(),
         job,
         consumer,
         held: holder.held.to_string(),

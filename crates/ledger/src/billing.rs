@@ -11,7 +11,7 @@ use super::LogTime;
 use super::amount::Amount;
 use super::bounds::{CENTURY_HOURS, MAX_TOTAL};
 use super::calendar::HOUR_MS;
-use super::hold::{Hold, HoldId, HoldLine, Tags};
+use super::hold::{HoldId, HoldLine, PackedHold, Tags};
 use super::quota::Enforcement;
 use super::resource::{ResourceId, ResourceKind};
 use super::scope::ScopeId;
@@ -110,7 +110,7 @@ impl State {
 
     /// The live holds with a line at or below a scope that cost something.
     #[doc(hidden)]
-    pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&Hold, &Billing)> {
+    pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&PackedHold, &Billing)> {
         let holds = (!self.billings.is_empty())
             .then(|| self.holds_with(Some(scope), |resource| self.is_priced(resource), |_| true));
         holds.into_iter().flatten().filter_map(|hold| Some((hold, self.billing(hold.id)?)))

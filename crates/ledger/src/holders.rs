@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::amount::Amount;
-use super::hold::{Hold, HoldId};
+use super::hold::{HoldId, PackedHold};
 use super::resource::ResourceId;
 use super::scope::ScopeId;
 use super::state::State;
@@ -45,7 +45,7 @@ impl State {
     }
 
     /// What a hold takes of a resource at or below a scope, if anything.
-    fn holder(&self, hold: &Hold, scope: ScopeId, resource: ResourceId) -> Option<Holder> {
+    fn holder(&self, hold: &PackedHold, scope: ScopeId, resource: ResourceId) -> Option<Holder> {
         let sum = |before: Amount, more| before.plus(more);
         let lines = hold.lines.iter().filter(|line| line.resource == resource);
         lines

@@ -67,13 +67,7 @@ impl Labels {
 
     /// All of them, by key.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        let mut rest = self.packed();
-        let mut next = move || {
-            let (text, after) = rest.split_at(rest.bytes().position(|byte| byte == END)?);
-            rest = &after[1..];
-            Some(text)
-        };
-        std::iter::from_fn(move || Some((next()?, next()?)))
+        unpack(self.packed())
     }
 
     #[doc(hidden)]
@@ -81,7 +75,12 @@ impl Labels {
         self.packed().is_ascii()
     }
 
-    fn packed(&self) -> &str {
+    /// The inverse of [`Self::packed`].
+    pub(super) fn from_packed(packed: &str) -> Self {
+        Self((!packed.is_empty()).then(|| Arc::new(packed.into())))
+    }
+
+    pub(super) fn packed(&self) -> &str {
         self.0.as_deref().map_or("", |packed| &**packed)
     }
 
@@ -114,6 +113,16 @@ impl Labels {
     pub fn include(&self, wanted: &Self) -> bool {
         wanted.iter().all(|(key, value)| self.get(key) == Some(value))
     }
+}
+
+/// The pairs in the result of [`Labels::packed`].
+pub(super) fn unpack(mut rest: &str) -> impl Iterator<Item = (&str, &str)> {
+    let mut next = move || {
+        let (text, after) = rest.split_at(rest.bytes().position(|byte| byte == END)?);
+        rest = &after[1..];
+        Some(text)
+    };
+    std::iter::from_fn(move || Some((next()?, next()?)))
 }
 
 pub(super) fn check_key(key: &str) -> Result<(), String> {

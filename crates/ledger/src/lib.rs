@@ -10,7 +10,7 @@
 //! | `amount`, `name`, `labels`, `request/` | values: exact amounts, paths and names, request ids |
 //! | `bounds` | the bounds on amounts, totals, prices, rates and times |
 //! | `text` | the characters of names; which need cluster version 13 |
-//! | `resource`, `scope`, `quota`, `hold` | what the state is made of |
+//! | `resource`, `scope`, `quota`, `hold/` | what the state is made of |
 //! | `tree`, `template`, `transfer` | what there is once per tree, and between scopes |
 //! | `state`, `index`, `hold_index/`, `rising` | all of it, and how it is looked up |
 //! | `holders`, `drift`, `export` | what readers ask of the state |
@@ -131,7 +131,7 @@ pub use bulk::as_said;
 pub use command::Command;
 pub use dry_run::{DryRun, DryRunVisitor, dry_run_each};
 pub use event::{Body, Cause, Event};
-pub use hold::{Hold, HoldId, HoldState};
+pub use hold::{Hold, HoldId, HoldState, PackedHold};
 pub use hold_index::Tag;
 pub use labels::Labels;
 pub use name::{Name, Path};

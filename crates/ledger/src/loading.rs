@@ -57,7 +57,7 @@ impl Loading {
         let is_waiting = |id| self.pool.binary_search_by_key(&PoolKey::Waiter(id), PoolRow::key).is_ok();
         match row {
             Row::Pool(row) => self.pool.push(row),
-            Row::HoldKey(id, _) if self.state.hold(id).is_none() && !is_waiting(id) => {
+            Row::HoldKey(id, _) if self.state.live_hold(id).is_none() && !is_waiting(id) => {
                 return Err(BadRows(format!("hold {id} has a key, and is not live")));
             }
             row => self.state.load(row)?,
@@ -174,7 +174,7 @@ impl State {
             Row::Pool(row) => self.load_pool_row(row)?,
             Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
             Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
-                self.holds.insert(hold.id, Box::new(hold));
+                self.holds.insert(hold.into());
             }
             Row::Hold(hold) => self.put_hold(hold),
             Row::PathHistory(at, history) => self.load_path_history(at, history)?,
@@ -182,7 +182,7 @@ impl State {
             Row::Principal(principal) => self.directory.set(principal.id, Some(principal)),
             Row::Closed(closing) | Row::ClosedWithin(closing, _) => {
                 // Each is closed once, and then it is gone.
-                if self.closed.get(closing.hold).is_some() || self.hold(closing.hold).is_some() {
+                if self.closed.get(closing.hold).is_some() || self.live_hold(closing.hold).is_some() {
                     return Err(BadRows(format!("hold {} is closed twice, or still live", closing.hold)));
                 }
                 self.closed
@@ -275,7 +275,7 @@ impl State {
             .into_iter()
             .try_for_each(|scope| self.loaded_scope(scope).map(drop))?;
         let mut holds = billings.keys().chain(bookings.values().flat_map(|booking| &booking.holds));
-        if let Some(hold) = holds.find(|hold| self.hold(**hold).is_none()) {
+        if let Some(hold) = holds.find(|hold| self.live_hold(**hold).is_none()) {
             return Err(BadRows(format!("hold {hold} is billed or draws on a booking, and is not live")));
         }
         billings.into_iter().for_each(|(hold, billing)| self.set_billing(hold, Some(billing)));

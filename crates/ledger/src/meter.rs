@@ -6,7 +6,7 @@
 use super::amount::Amount;
 use super::bounds::{MAX_DEFICIT, MAX_TOTAL, Width};
 use super::credit::CreditMeter;
-use super::hold::Hold;
+use super::hold::PackedHold;
 use super::quota::{Clocks, Policy, Quota};
 use super::scope::{Account, ScopeId};
 use super::state::State;
@@ -133,7 +133,7 @@ impl Metering {
     }
 
     /// Without lots, a correction frees only a period in which its hold was made.
-    pub(super) fn of_hold(self, state: &State, hold: &Hold) -> Self {
+    pub(super) fn of_hold(self, state: &State, hold: &PackedHold) -> Self {
         if state.is_exact() {
             Self { reversed_from: Some(hold.created_at), ..self }
         } else {
@@ -152,7 +152,7 @@ impl Metering {
     }
 
     /// A hold's last accrual belongs to the period of its deadline, which must not turn first.
-    pub(super) fn expired(state: &State, now: LogTime, hold: &Hold) -> Self {
+    pub(super) fn expired(state: &State, now: LogTime, hold: &PackedHold) -> Self {
         let boundary = state
             .billing(hold.id)
             .and_then(|billing| billing.due)

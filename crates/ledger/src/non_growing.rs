@@ -44,7 +44,7 @@ impl State {
 
     /// Whether none of the amounts is more than a hold has. One that is not there has nothing to grow.
     fn has_enough(&self, hold: HoldId, lines: &[HoldAmount], has: impl Fn(&HoldLine) -> Amount) -> bool {
-        self.hold(hold).is_none_or(|hold| {
+        self.live_hold(hold).is_none_or(|hold| {
             lines.iter().all(|asked| {
                 let scope = self.scope_at(&asked.scope).map(|scope| scope.id);
                 let resource = self.resource_id(&asked.resource);

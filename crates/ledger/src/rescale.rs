@@ -54,14 +54,16 @@ impl State {
             loan.amount = to.amount(loan.amount);
         }
 
-        let holds = self.holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == resource));
+        let holds =
+            self.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == resource));
         for id in holds.map(|hold| hold.id).collect::<Vec<_>>() {
             self.mark(RowKey::Hold(id));
             self.index_preemptible(id, false);
-            let hold = self.holds.get_mut(id).expect("it was just found");
-            for line in hold.lines.iter_mut().filter(|line| line.resource == resource) {
-                (line.held, line.used) = (to.amount(line.held), to.amount(line.used));
-            }
+            self.holds.update(id, |hold| {
+                for line in hold.lines.iter_mut().filter(|line| line.resource == resource) {
+                    (line.held, line.used) = (to.amount(line.held), to.amount(line.used));
+                }
+            });
             self.index_preemptible(id, true);
         }
         for mut booking in bookings {

@@ -276,7 +276,7 @@ impl State {
             }
             RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.unsettled.get(id)?.clone())),
             RowKey::Pool(key) => self.pool.row(key).map(Row::Pool),
-            RowKey::Hold(id) => self.hold(id).cloned().map(Row::Hold),
+            RowKey::Hold(id) => self.live_hold(id).map(|hold| Row::Hold(hold.unpack())),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
             RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
             RowKey::Principal(id) => self.directory.get(id).cloned().map(Row::Principal),
@@ -323,7 +323,7 @@ impl State {
             )
             .chain(self.unsettled.iter().map(|(id, hold)| Row::Unsettled(*id, hold.clone())))
             .chain(self.pool.rows().map(Row::Pool))
-            .chain(self.holds.iter().map(|(_, hold)| Row::Hold((**hold).clone())))
+            .chain(self.live_holds_from(0).map(|hold| Row::Hold(hold.unpack())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
             .chain(self.requests.iter().map(|(id, decided)| Row::Request(id, decided.clone())))
@@ -383,7 +383,7 @@ impl State {
             (RowKey::Transfer(id), None) => self.drop_transfer(id),
             (RowKey::Transfer(_), Some(Row::Transfer(transfer))) => self.put_transfer(transfer),
             (RowKey::Hold(id), row) => {
-                if self.hold(id).is_some() {
+                if self.live_hold(id).is_some() {
                     self.drop_hold(id);
                 }
                 if let Some(Row::Hold(hold)) = row {

@@ -16,7 +16,7 @@ use super::changed::Changed;
 use super::credit::Wallet;
 use super::epoch::Epoch;
 use super::floors::Floors;
-use super::hold::{ClosedHolds, Closing, Hold, HoldId, HoldLine};
+use super::hold::{ClosedHolds, Closing, Hold, HoldId, HoldLine, HoldTable, PackedHold};
 use super::hold_index::HoldIndex;
 use super::index::PathIndex;
 use super::key::{HoldKeys, KeyTable};
@@ -63,8 +63,7 @@ pub struct State {
     pub(super) transfers: BTreeMap<Revision, Transfer>,
     /// Both sides of each transfer; follows from them.
     pub(super) loans: BTreeSet<(ScopeId, ResourceId, Revision)>,
-    /// Boxed: a hold that is closed moves those after it in its chunk.
-    pub(super) holds: Rising<HoldId, Box<Hold>>,
+    pub(super) holds: HoldTable,
     /// Follows from the holds, lazily.
     pub(super) hold_index: HoldIndex,
     /// By scope number: the live holds and booked windows whose first line is at or below it.
@@ -208,7 +207,7 @@ impl State {
             paths: PathIndex::default(),
             transfers: BTreeMap::new(),
             loans: BTreeSet::new(),
-            holds: Rising::default(),
+            holds: HoldTable::default(),
             hold_index: HoldIndex::default(),
             hold_counts: Vec::new(),
             closed: ClosedHolds::default(),
@@ -351,7 +350,7 @@ impl State {
     /// The lines of a hold with their paths, except orphans: version 13 could delete the scope of a line that was
     /// committed and refunded in full. An orphan counts nowhere.
     #[doc(hidden)]
-    pub fn lines_of<'a>(&'a self, hold: &'a Hold) -> impl Iterator<Item = (&'a HoldLine, &'a Path)> {
+    pub fn lines_of<'a>(&'a self, hold: &'a PackedHold) -> impl Iterator<Item = (&'a HoldLine, &'a Path)> {
         hold.lines.iter().filter_map(|line| Some((line, &self.find_scope(line.scope)?.path)))
     }
 
@@ -451,14 +450,29 @@ impl State {
     }
 
     /// A live hold.
-    #[inline]
+    ///
+    /// The state stores holds packed. The first call of this or of [`Self::holds_from`] unpacks all of them into a copy,
+    /// which the state then keeps up to date.
     pub fn hold(&self, id: HoldId) -> Option<&Hold> {
-        self.holds.get(id).map(Box::as_ref)
+        self.holds.unpacked().get(&id)
     }
 
     /// Live holds from an id on, oldest first.
     pub fn holds_from(&self, id: HoldId) -> impl Iterator<Item = &Hold> {
-        self.holds.iter_from(id).map(|(_, hold)| &**hold)
+        self.holds.unpacked().range(id..).map(|(_, hold)| hold)
+    }
+
+    /// As [`Self::hold`], without the copy.
+    #[inline]
+    #[doc(hidden)]
+    pub fn live_hold(&self, id: HoldId) -> Option<&PackedHold> {
+        self.holds.get(id)
+    }
+
+    /// As [`Self::holds_from`], without the copy.
+    #[doc(hidden)]
+    pub fn live_holds_from(&self, id: HoldId) -> impl Iterator<Item = &PackedHold> {
+        self.holds.iter_from(id)
     }
 
     /// How a hold ended, if it did so not long ago.

@@ -9,7 +9,7 @@ use super::command::Subject;
 use super::decide::{Context, Decision};
 use super::state::Due;
 use super::warm::{TOGETHER, warm_due};
-use super::{Body, Cause, Command, Event, Hold, HoldId, LogTime, State, decide};
+use super::{Body, Cause, Command, Event, HoldId, LogTime, PackedHold, State, decide};
 
 /// What time does by itself: first to quotas and transfers, then to holds.
 pub(super) fn sweep(
@@ -50,7 +50,7 @@ pub(super) fn sweep(
 /// Ends a hold whose notice is over.
 pub(super) fn evict(state: &mut State, now: LogTime, hold: HoldId, events: &mut Vec<Event>) {
     catch_up(state, now, hold, events);
-    if state.hold(hold).is_some() {
+    if state.live_hold(hold).is_some() {
         by_time(state, now, &Default::default(), events, |cx| decide::settle::evict(cx, hold));
     }
 }
@@ -136,7 +136,7 @@ fn settle_moving(state: &mut State, now: LogTime, command: &Command, events: &mu
         for hold in state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {
             catch_up(state, now, hold, events);
         }
-        let is_unsettled = |hold: &&Hold| {
+        let is_unsettled = |hold: &&PackedHold| {
             !hold.is_expired(now)
                 && state.billing(hold.id).is_some_and(|billing| {
                     billing.since < now && billing.lines.iter().any(|line| !line.hourly.is_zero())

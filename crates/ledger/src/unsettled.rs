@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::calendar::HOUR_MS;
 use crate::hold::{Closing, Tags};
 use crate::rows::RowKey;
-use crate::{Hold, HoldId, HoldState, LogTime, Path, ResourceKind, ScopeId, State};
+use crate::{HoldId, HoldState, LogTime, PackedHold, Path, ResourceKind, ScopeId, State};
 
 /// Beyond so many the hold that expired first is forgotten.
 const MAX_UNSETTLED: usize = 100_000;
@@ -24,13 +24,14 @@ pub struct Unsettled {
     pub expired_at: LogTime,
 }
 
-impl From<&Hold> for Unsettled {
-    fn from(hold: &Hold) -> Self {
+impl From<&PackedHold> for Unsettled {
+    fn from(hold: &PackedHold) -> Self {
         let mut scopes: Vec<_> = hold.lines.iter().map(|line| line.scope).collect();
         scopes.sort_unstable();
         scopes.dedup();
         let expired_at = hold.expires_at.map_or(0, NonZeroU64::get);
-        Self { scopes, actor: hold.actor.clone(), tags: hold.tags.clone(), expired_at }
+        let (actor, tags) = hold.unpack_texts();
+        Self { scopes, actor, tags, expired_at }
     }
 }
 
@@ -86,7 +87,7 @@ impl State {
         if let Some(expired) = self.unsettled.get(id) {
             return self.path_of(*expired.scopes.first()?).filter(|_| expired.scopes.len() == 1);
         }
-        let lines = &self.hold(id)?.lines;
+        let lines = &self.live_hold(id)?.lines;
         let scope = lines.first()?.scope;
         self.path_of(scope).filter(|_| lines.iter().all(|line| line.scope == scope))
     }
@@ -107,13 +108,13 @@ impl State {
 
     /// Before the expiry is folded.
     pub(crate) fn remember_unsettled(&mut self, id: HoldId) {
-        let holds_budget = |hold: &&Hold| {
+        let holds_budget = |hold: &&PackedHold| {
             hold.lines
                 .iter()
                 .any(|line| !line.held.is_zero() && self.resource(line.resource).kind == ResourceKind::Budget)
         };
         let Some(mut unsettled) =
-            self.hold(id).filter(|_| self.is_exact()).filter(holds_budget).map(Unsettled::from)
+            self.live_hold(id).filter(|_| self.is_exact()).filter(holds_budget).map(Unsettled::from)
         else {
             return;
         };

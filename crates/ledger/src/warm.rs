@@ -11,7 +11,7 @@ use std::hint::black_box;
 
 use super::LogTime;
 use super::command::{Command, HoldAmount};
-use super::hold::Hold;
+use super::hold::PackedHold;
 use super::request::Request;
 use super::rows::RowKey;
 use super::scope::{Scope, ScopeId};
@@ -24,14 +24,14 @@ pub const TOGETHER: usize = 32;
 /// Looks at the scopes that requests are about, with their accounts and quotas.
 pub(super) fn warm(state: &State, requests: &[Request]) {
     let mut lines = Vec::with_capacity(TOGETHER);
-    let mut holds: Vec<&Hold> = Vec::with_capacity(TOGETHER);
+    let mut holds: Vec<&PackedHold> = Vec::with_capacity(TOGETHER);
     let mut spent: Vec<&HoldAmount> = Vec::new();
     for request in requests {
         match request.command.unkeyed() {
             Command::Reserve(reserve) => lines.extend(reserve.lines()),
             Command::Consume(consume) => spent.extend(&consume.lines),
-            Command::Commit(commit) => holds.extend(state.hold(commit.hold)),
-            Command::Release(release) => holds.extend(state.hold(release.hold)),
+            Command::Commit(commit) => holds.extend(state.live_hold(commit.hold)),
+            Command::Release(release) => holds.extend(state.live_hold(release.hold)),
             _ => {}
         }
     }
@@ -49,12 +49,12 @@ pub(super) fn warm(state: &State, requests: &[Request]) {
 /// The same of the holds that expire next.
 pub(super) fn warm_due(state: &State, now: LogTime) {
     let due = state.hold_deadlines.iter().take(TOGETHER).take_while(|((time, _), ())| *time <= now);
-    let holds: Vec<&Hold> = due.filter_map(|((_, hold), ())| state.hold(hold)).collect();
+    let holds: Vec<&PackedHold> = due.filter_map(|((_, hold), ())| state.live_hold(hold)).collect();
     warm_scopes(state, Vec::with_capacity(TOGETHER), &holds);
 }
 
 /// Of some scopes, and of those of some holds.
-fn warm_scopes(state: &State, mut ids: Vec<ScopeId>, holds: &[&Hold]) {
+fn warm_scopes(state: &State, mut ids: Vec<ScopeId>, holds: &[&PackedHold]) {
     for hold in holds {
         black_box(hold.lines.len());
     }

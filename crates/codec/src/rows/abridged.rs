@@ -19,12 +19,11 @@
 use std::borrow::Cow;
 use std::iter::Peekable;
 use std::num::NonZeroU64;
-use std::sync::Arc;
 
 use quorate_ledger::amount::MAX_DECIMALS;
 use quorate_ledger::hold::HoldLine;
 use quorate_ledger::request::Decided;
-use quorate_ledger::{Amount, Grant, Granted, Hold, RequestId, ResourceId, ScopeId};
+use quorate_ledger::{Amount, Grant, Granted, PackedHold, RequestId, ResourceId, ScopeId};
 
 use super::{
     EMPTY, HOLD, ROWS, WHAT, hold_numbers, write_hold_numbers, write_hold_row, write_hold_texts,
@@ -82,7 +81,7 @@ fn write_run<T>(
 }
 
 /// Adds holds to a record.
-pub(super) fn write_holds<'a>(bytes: &mut Writer<'_>, holds: impl Iterator<Item = &'a Hold>) {
+pub(super) fn write_holds<'a>(bytes: &mut Writer<'_>, holds: impl Iterator<Item = &'a PackedHold>) {
     let mut holds = holds.peekable();
     while let Some(&first) = holds.peek() {
         let Some((&HoldLine { resource, held, .. }, _)) = only_line(first) else {
@@ -98,8 +97,7 @@ pub(super) fn write_holds<'a>(bytes: &mut Writer<'_>, holds: impl Iterator<Item 
         let mut before = Before([0; 4]);
         write_run(bytes, HOLDS, &mut holds, shared, |bytes, hold| {
             let (line, [held, used]) = only_line(hold)?;
-            let is_his = Arc::ptr_eq(&hold.actor, &first.actor) || hold.actor == first.actor;
-            (line.resource == resource && is_his && hold.tags == first.tags).then(|| {
+            (line.resource == resource && hold.has_texts_of(first)).then(|| {
                 before.write(bytes, hold_numbers(hold));
                 [line.scope.0.into(), held, used].into_iter().for_each(|number| bytes.varint(number));
             })
@@ -109,7 +107,7 @@ pub(super) fn write_holds<'a>(bytes: &mut Writer<'_>, holds: impl Iterator<Item 
 
 /// With the units that are held and used, if 64 bits take them.
 #[inline]
-fn only_line(hold: &Hold) -> Option<(&HoldLine, [u64; 2])> {
+fn only_line(hold: &PackedHold) -> Option<(&HoldLine, [u64; 2])> {
     let [line] = &*hold.lines else { return None };
     Some((line, [line.held.units().try_into().ok()?, line.used.units().try_into().ok()?]))
 }
@@ -257,6 +255,9 @@ fn read_requests(
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use quorate_ledger::Hold;
     use quorate_ledger::Labels;
     use quorate_ledger::hold::Tags;
     use quorate_ledger::rows::Row;
@@ -286,7 +287,8 @@ mod tests {
     /// Their record, which must lead to that of their rows.
     fn checked(holds: Vec<Hold>, requests: Vec<(RequestId, Decided)>) -> Vec<u8> {
         let mut record = vec![FORMAT];
-        write_holds(&mut Writer(&mut record), holds.iter());
+        let packed: Vec<_> = holds.iter().cloned().map(PackedHold::from).collect();
+        write_holds(&mut Writer(&mut record), packed.iter());
         write_requests(&mut Writer(&mut record), requests.iter().map(|(id, decided)| (*id, decided)));
         let requests = requests.into_iter().map(|(id, decided)| Row::Request(id, decided));
         let rows: Vec<_> = holds.into_iter().map(Row::Hold).chain(requests).collect();

@@ -21,7 +21,7 @@ use quorate_ledger::sharing::PoolRow;
 use quorate_ledger::state::Globals;
 use quorate_ledger::transfer::Transfer;
 use quorate_ledger::unsettled::Unsettled;
-use quorate_ledger::{Hold, Name, Quota, RequestId, ResourceId, ScopeId, State, template};
+use quorate_ledger::{Hold, Name, PackedHold, Quota, RequestId, ResourceId, ScopeId, State, template};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::row::Row as Message;
 
@@ -62,7 +62,7 @@ pub fn record_of(state: &State, key: RowKey) -> Option<Vec<u8>> {
         // Each reservation makes one of both: they are written as they stand there, without a copy.
         RowKey::Hold(id) => {
             let beside = keys::holds_beside(id);
-            let holds = state.holds_from(*beside.start()).take_while(|hold| hold.id <= *beside.end());
+            let holds = state.live_holds_from(*beside.start()).take_while(|hold| hold.id <= *beside.end());
             record(USUAL_HOLDS, |bytes| abridged::write_holds(bytes, holds))
         }
         RowKey::Closed(revision) => record(USUAL_HOLDS, |bytes| {
@@ -114,7 +114,7 @@ fn write_account_row(bytes: &mut Writer<'_>, scope: ScopeId, account: &Account) 
     bytes.message(ACCOUNT, |bytes| write_account(bytes, scope, account));
 }
 
-fn write_hold_row(bytes: &mut Writer<'_>, hold: &Hold) {
+fn write_hold_row(bytes: &mut Writer<'_>, hold: &PackedHold) {
     bytes.message(HOLD, |bytes| {
         write_hold_numbers(bytes, hold_numbers(hold), &hold.lines);
         write_hold_texts(bytes, hold);
@@ -135,7 +135,7 @@ pub fn encode<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Vec<u8> {
 fn write_row(bytes: &mut Writer<'_>, row: &Row) {
     let message = match row {
         Row::Account(scope, account) => return write_account_row(bytes, *scope, account),
-        Row::Hold(hold) => return write_hold_row(bytes, hold),
+        Row::Hold(hold) => return write_hold_row(bytes, &hold.clone().into()),
         Row::Request(id, decided) => return write_request_row(bytes, *id, decided),
         Row::HoldKey(id, key) => Message::HoldKey(idempotency::encode_hold_key(*id, key)),
         Row::Key(slot, outcome) => Message::Key(idempotency::encode_key(*slot, outcome)),
@@ -477,7 +477,7 @@ fn write_request(bytes: &mut Writer<'_>, id: RequestId, decided: &Decided) {
 }
 
 #[inline]
-fn hold_numbers(hold: &Hold) -> [u64; 4] {
+fn hold_numbers(hold: &PackedHold) -> [u64; 4] {
     [hold.id, hold.created_at, hold.expires_at.map_or(0, NonZeroU64::get), hold.revision]
 }
 
@@ -501,9 +501,9 @@ fn write_hold_numbers(
     bytes.number(5, revision);
 }
 
-fn write_hold_texts(bytes: &mut Writer<'_>, hold: &Hold) {
-    bytes.text(6, &hold.actor);
-    write_tags(bytes, 7, hold.tags.as_deref());
+fn write_hold_texts(bytes: &mut Writer<'_>, hold: &PackedHold) {
+    bytes.text(6, hold.actor());
+    write_tags(bytes, 7, hold.tags());
 }
 
 fn decode_hold_line(line: &storage::HoldLine, decimals: Decimals<'_>) -> Result<HoldLine, Corrupt> {

@@ -73,7 +73,7 @@ pub(super) fn write_anew(state: &State, batch: &mut Batch) {
     for space in [Space::Holds, Space::Closed, Space::Requests] {
         batch.delete_range(space, keys::ROWS.0, keys::ROWS.1);
     }
-    let holds = state.holds_from(0).map(|hold| RowKey::Hold(hold.id));
+    let holds = state.live_holds_from(0).map(|hold| RowKey::Hold(hold.id));
     let closed = state.closings(0..=Revision::MAX).map(|closing| RowKey::Closed(closing.revision));
     let requests = state.decided_from(RequestId::default()).map(|(id, _)| RowKey::Request(id));
     let mut last = None;

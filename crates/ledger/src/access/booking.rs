@@ -161,7 +161,7 @@ fn undrawn<'a>(
     booking: &'a Booking,
 ) -> impl Iterator<Item = (BookedLine, &'a [Window])> + use<'a> {
     let (open, later) = booking.windows.split_at(1);
-    let holds = booking.holds.iter().filter_map(|id| state.hold(*id));
+    let holds = booking.holds.iter().filter_map(|id| state.live_hold(*id));
     let prepaid = holds.filter(|hold| {
         !state.hold_flags(hold.id).defer_cost && hold.expires_at.is_some_and(|end| end.get() >= open[0].end)
     });

@@ -18,7 +18,8 @@ impl Permit<'_> {
     pub(crate) fn resize(self, command: &Resize) -> Allowed {
         self.hold(Permission::Settle, command.hold, &command.lines)?;
         let state = self.state;
-        let foreign = state.hold(command.hold).filter(|hold| state.has_other_payer(hold.id, self.principal));
+        let foreign =
+            state.live_hold(command.hold).filter(|hold| state.has_other_payer(hold.id, self.principal));
         for (line, path) in foreign.into_iter().flat_map(|hold| state.lines_of(hold)) {
             let resource = state.resource(line.resource);
             let mut named =

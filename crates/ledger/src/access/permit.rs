@@ -149,7 +149,7 @@ impl<'a> Permit<'a> {
     /// The lines lie at the scopes of the hold, which may have expired.
     pub(crate) fn actual(self, command: &CommitActual) -> Allowed {
         let expired =
-            self.state.unsettled.get(command.hold).filter(|_| self.state.hold(command.hold).is_none());
+            self.state.unsettled.get(command.hold).filter(|_| self.state.live_hold(command.hold).is_none());
         let paths =
             || expired.iter().flat_map(|hold| &hold.scopes).filter_map(|scope| self.state.path_of(*scope));
         if paths().any(|path| self.rights.sees(path.as_str())) {

@@ -124,7 +124,7 @@ impl State {
 
     /// What live holds take of each line of a booking.
     pub fn drawn(&self, booking: &Booking) -> Vec<Amount> {
-        let lines = booking.holds.iter().filter_map(|id| self.hold(*id)).flat_map(|hold| &hold.lines);
+        let lines = booking.holds.iter().filter_map(|id| self.live_hold(*id)).flat_map(|hold| &hold.lines);
         self.drawn_by(booking, lines)
     }
 

@@ -9,7 +9,7 @@ use super::steps::Steps;
 use super::{Booking, BookingId};
 use crate::LogTime;
 use crate::calendar::Window;
-use crate::hold::{Hold, HoldId, HoldLine};
+use crate::hold::{HoldId, HoldLine, PackedHold};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
 use crate::state::{Due, State};
@@ -41,7 +41,7 @@ pub(crate) struct Timeline {
 
 impl State {
     /// The expiry of a hold, if bookings and guarantees may rely on it.
-    pub(crate) fn planned_end(&self, hold: &Hold) -> Option<NonZeroU64> {
+    pub(crate) fn planned_end(&self, hold: &PackedHold) -> Option<NonZeroU64> {
         hold.expires_at.filter(|_| !self.hold_flags(hold.id).lasting)
     }
 
@@ -116,14 +116,14 @@ impl State {
     #[inline]
     pub(crate) fn add_to_timelines(&mut self, id: HoldId, sign: i128) {
         if !self.timelines.is_empty() {
-            let hold = self.hold(id).expect("the hold is live");
+            let hold = self.live_hold(id).expect("the hold is live");
             self.add_load(self.relief(&hold.lines, self.planned_end(hold), self.booking_of(id)), sign);
         }
     }
 
     /// Starts (1) or stops (-1) counting a hold as drawn on a booking.
     fn add_draw(&mut self, booking: BookingId, id: HoldId, sign: i128) {
-        if let Some(hold) = self.hold(id) {
+        if let Some(hold) = self.live_hold(id) {
             self.add_load(self.cover(&hold.lines, self.planned_end(hold), &self.bookings[&booking]), sign);
         }
         match sign {

@@ -12,7 +12,7 @@ impl Parts<'_> {
         if command.end == previous_end {
             return Ok(());
         }
-        let holds = booking.holds.iter().filter_map(|id| self.state.hold(*id));
+        let holds = booking.holds.iter().filter_map(|id| self.state.live_hold(*id));
         let ending =
             holds.filter(|hold| self.state.planned_end(hold).is_some_and(|end| end.get() == previous_end));
         let ending: Vec<_> = ending.map(|hold| hold.id).collect();

@@ -15,7 +15,7 @@ use crate::{Body, HoldState, ResourceKind, State};
 pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
     let (state, id) = (cx.state, command.hold);
     lease::refuse(state, id)?;
-    let live = state.hold(id);
+    let live = state.live_hold(id);
     let call = match (state.unsettled.get(id), live) {
         (Some(expired), _) => expired.clone(),
         (None, Some(hold)) if hold.state() == HoldState::Held => hold.into(),

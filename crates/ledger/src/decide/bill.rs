@@ -13,7 +13,7 @@ use crate::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use crate::bounds::{MAX_HOURLY, MAX_UNITS, Width};
 use crate::calendar::HOUR_MS;
 use crate::event::Body;
-use crate::hold::{Hold, HoldId, HoldLine};
+use crate::hold::{HoldId, HoldLine, PackedHold};
 use crate::itemization::{ItemizedCost, LineItem};
 use crate::lots::Reversal;
 use crate::meter::{Metering, divide_up};
@@ -91,7 +91,7 @@ fn through(
     let before = step.before.and_then(|hold| state.billing(hold.id));
     let time = before.map_or(time, |billing| time.max(billing.since));
     let mut items = Items::new();
-    let labels = Costing::labels_of(step.tags);
+    let labels = step.labels();
     for (billing, line) in
         before.into_iter().flat_map(|billing| billing.lines.iter().map(move |line| (billing, line)))
     {
@@ -332,22 +332,17 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
 
 /// Settles a hold, since its time has come.
 pub(super) fn due(cx: Context<'_>, id: HoldId) -> Decided {
-    let hold = cx.state.hold(id).expect("what is billed is live");
+    let hold = cx.state.live_hold(id).expect("what is billed is live");
     let due = cx.state.billing(id).and_then(|billing| billing.due).expect("it is due");
     let is_over = hold.is_expired(due.saturating_sub(1)) || cx.state.hold_flags(id).lease;
     if is_over { settle::expire(cx, id) } else { accrue(cx, hold, due) }
 }
 
 /// Charges the cost that a hold has accrued by a time.
-pub(crate) fn accrue(cx: Context<'_>, hold: &Hold, due: LogTime) -> Decided {
+pub(crate) fn accrue(cx: Context<'_>, hold: &PackedHold, due: LogTime) -> Decided {
     let admission = Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::accrued(due)) };
-    let step = Step {
-        before: Some(hold),
-        after: &hold.lines,
-        expires_at: hold.expires_at,
-        tags: hold.tags.as_ref(),
-        ..Step::new(Vec::new())
-    };
+    let step =
+        Step { before: Some(hold), after: &hold.lines, expires_at: hold.expires_at, ..Step::new(Vec::new()) };
     let bill = through(cx, &step, admission, due)?.expect("a billing is always settled");
     let charges = charge::charges(cx.state, bill.changes.into_iter());
     let admitted = charge::admit(cx, &charges, admission)?;

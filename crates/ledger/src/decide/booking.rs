@@ -109,7 +109,7 @@ fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2]
     });
     let mut booked: Vec<Jump> = undrawn.collect();
     let mut firm = booked.clone();
-    for hold in booking.holds.iter().filter_map(|id| state.hold(*id)) {
+    for hold in booking.holds.iter().filter_map(|id| state.live_hold(*id)) {
         let Some(expiry) = state.planned_end(hold) else { continue };
         let rest = Window { start: expiry.get().clamp(added.start, added.end), ..added };
         for line in &hold.lines {
@@ -207,7 +207,7 @@ pub(super) fn check_left(cx: Context<'_>, booking: &Booking, step: &Step<'_>) ->
     let state = cx.state;
     let others = booking.holds.iter().filter(|id| step.before.is_none_or(|hold| hold.id != **id));
     let others =
-        state.drawn_by(booking, others.filter_map(|id| state.hold(*id)).flat_map(|hold| &hold.lines));
+        state.drawn_by(booking, others.filter_map(|id| state.live_hold(*id)).flat_map(|hold| &hold.lines));
     let asked = state.drawn_by(booking, step.after.iter());
     let exceeded = booking.lines.iter().zip(others).zip(asked).filter_map(|((line, others), asked)| {
         let (left, EventLine { path, name, .. }) =

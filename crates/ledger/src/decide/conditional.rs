@@ -17,7 +17,8 @@ pub(crate) fn decide(cx: Context<'_>, conditional: &Conditional) -> Decided {
     }
     let own = if let Subject::Hold(id) = command.subject() { Some(id) } else { None };
     for &id in own.iter().chain(holds) {
-        let changed = state.hold(id).map(|hold| hold.revision).or_else(|| Some(state.waiter(id)?.revision));
+        let changed =
+            state.live_hold(id).map(|hold| hold.revision).or_else(|| Some(state.waiter(id)?.revision));
         if changed.is_none_or(|changed| changed > revision) {
             return Err(failed(format!("hold {id} is not live, or has changed after revision {revision}")));
         }

@@ -9,7 +9,7 @@ use crate::amount::Amount;
 use crate::bounds::{MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Width};
 use crate::command::UpdateResource;
 use crate::event::Body;
-use crate::hold::{Hold, HoldLine};
+use crate::hold::{HoldLine, PackedHold};
 use crate::name::Name;
 use crate::quota::{Limit, Planned, Policy};
 use crate::rejection::{Malformed, Rejection};
@@ -81,7 +81,7 @@ impl Finer<'_> {
         }
         // Last, since the words of a rejection stay as they are within a cluster version.
         let holds = state
-            .holds_from(0)
+            .live_holds_from(0)
             .filter_map(|hold| Some(format!("hold {} {}, or release it", hold.id, self.hold_problem(hold)?)));
         let bookings = state.bookings_from(0).filter_map(|booking| {
             let lines = booking.lines.iter().filter(|line| line.resource == self.id);
@@ -105,7 +105,7 @@ impl Finer<'_> {
     }
 
     /// After a refund, a line can be larger than its account.
-    fn hold_problem(&self, hold: &Hold) -> Option<String> {
+    fn hold_problem(&self, hold: &PackedHold) -> Option<String> {
         let (state, lines) = (self.state, hold.lines.iter().filter(|line| line.resource == self.id));
         if state.width() == Width::Narrow {
             return self.too_large(lines.map(|line| line.used));

@@ -115,7 +115,7 @@ fn for_good(cx: Context<'_>, charge: &Charge<'_>, hold: Option<HoldId>) -> i128 
 
 /// What the hold that is to grow takes already and keeps meanwhile.
 fn kept(cx: Context<'_>, charge: &Charge<'_>, hold: HoldId) -> i128 {
-    let hold = cx.state.hold(hold).expect("a hold that grows is live");
+    let hold = cx.state.live_hold(hold).expect("a hold that grows is live");
     let kind = cx.state.resource(charge.resource).kind;
     let lines = hold.lines.iter().filter(|line| line.resource == charge.resource);
     lines
@@ -268,7 +268,7 @@ impl Expiries {
         let deadlines = cx.state.hold_deadlines.iter().map(|(deadline, ())| deadline);
         let mut lines_left = LINES;
         for (time, id) in deadlines.take(DEADLINES).filter(|(_, id)| Some(*id) != hold) {
-            let expiring = cx.state.hold(id).expect("a deadline is that of a live hold");
+            let expiring = cx.state.live_hold(id).expect("a deadline is that of a live hold");
             let flags = cx.state.hold_flags(id);
             if flags.lasting
                 || flags.lease

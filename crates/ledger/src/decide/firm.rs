@@ -15,7 +15,7 @@ use crate::quota::Planned;
 use crate::rejection::Rule;
 use crate::sharing::Waiter;
 use crate::sharing::load::{Demand, Loads, View};
-use crate::{Amount, Hold, LogTime, Quota, Revision};
+use crate::{Amount, LogTime, PackedHold, Quota, Revision};
 
 /// Holds beyond so many deadlines count as lasting.
 const MAX_EXPIRIES: usize = 16_384;
@@ -86,7 +86,7 @@ pub(super) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
 pub(super) fn unlent(
     cx: Context<'_>,
     mut jumps: Vec<Jump>,
-    hold: Option<&Hold>,
+    hold: Option<&PackedHold>,
     is_booking: bool,
 ) -> Vec<Overrun> {
     let state = cx.state;
@@ -144,7 +144,7 @@ fn span(
     })
 }
 
-fn expiry(cx: Context<'_>, hold: &Hold) -> impl Iterator<Item = Jump> {
+fn expiry(cx: Context<'_>, hold: &PackedHold) -> impl Iterator<Item = Jump> {
     span(cx, &hold.lines, cx.state.planned_end(hold), cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
 }
 
@@ -174,7 +174,7 @@ fn expiries<'a>(
     cx: Context<'_>,
     view: View,
     jumps: impl Iterator<Item = &'a Jump>,
-    except: Option<&Hold>,
+    except: Option<&PackedHold>,
 ) -> Vec<Jump> {
     let state = cx.state;
     let last =
@@ -184,7 +184,7 @@ fn expiries<'a>(
         (view != View::Firm || state.preemptible(*id).is_none()) && except.is_none_or(|hold| hold.id != *id)
     });
     counted
-        .filter_map(|id| state.hold(id))
+        .filter_map(|id| state.live_hold(id))
         .flat_map(|hold| expiry(cx, hold))
         .filter(|jump| jump.1 > cx.now && state.is_shared(jump.0))
         .collect()
@@ -206,7 +206,7 @@ fn intrusions(
     cx: Context<'_>,
     loads: &Loads<'_>,
     mut own: Vec<Jump>,
-    hold: Option<&Hold>,
+    hold: Option<&PackedHold>,
     applies: impl Fn(Place, LogTime) -> bool,
 ) -> Vec<Overrun> {
     let state = cx.state;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::charge::{Admission, Admitted, Change};
 use super::{Context, Rejection, State, bill, booked, booking, charge, firm, overflow, shared};
 use crate::booking::Booking;
-use crate::hold::{Hold, HoldFlags, HoldLine, Tags};
+use crate::hold::{HoldFlags, HoldLine, PackedHold, Tags};
 use crate::itemization::ItemizedCost;
 use crate::labels::Labels;
 use crate::lots::Reversal;
@@ -21,12 +21,13 @@ pub(super) type LineChange = (ScopeId, ResourceId, Change);
 pub(super) struct Step<'a> {
     /// Without their cost.
     pub(super) changes: Vec<LineChange>,
-    pub(super) before: Option<&'a Hold>,
+    pub(super) before: Option<&'a PackedHold>,
     /// The lines of the hold afterwards.
     pub(super) after: &'a [HoldLine],
     pub(super) expires_at: Option<NonZeroU64>,
     /// What the hold draws on.
     pub(super) booking: Option<&'a Booking>,
+    /// `None` keeps those of `before`.
     pub(super) tags: Option<&'a Arc<Tags>>,
     pub(super) reversal: Option<&'a Reversal>,
     /// Whether it records use that has happened, which neither a lock nor a missing price refuses.
@@ -56,6 +57,10 @@ impl Step<'_> {
             waiter: None,
             new_flags: None,
         }
+    }
+
+    pub(super) fn labels(&self) -> Labels {
+        self.tags.map(|tags| tags.labels.clone()).or_else(|| Some(self.before?.labels())).unwrap_or_default()
     }
 
     pub(super) fn flags(&self, state: &State) -> HoldFlags {

@@ -22,7 +22,7 @@ use crate::hold::{HoldLine, Tags};
 use crate::meter::Metering;
 use crate::price::{COST, Flow};
 use crate::rejection::TooSmall;
-use crate::{Amount, Body, Hold, HoldId, Labels, Malformed, ResourceId, ResourceKind, ScopeId, State};
+use crate::{Amount, Body, HoldId, Labels, Malformed, PackedHold, ResourceId, ResourceKind, ScopeId, State};
 
 /// A new lease lives this long, or half of its time to live.
 const MIN_TTL_MS: u64 = 1_000;
@@ -122,7 +122,7 @@ impl<'a> Budget<'a> {
 
 pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
     let (state, id) = (cx.state, command.hold);
-    let hold = state.hold(id).ok_or_else(|| closed(state, id))?;
+    let hold = state.live_hold(id).ok_or_else(|| closed(state, id))?;
     if !state.hold_flags(id).lease {
         return Err(precondition_failed("NOT_A_LEASE", vec![format!("hold {id} is no lease: commit it")]));
     }
@@ -146,8 +146,9 @@ pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
         return finish();
     }
 
-    let budget = Budget::of(cx, (line.scope, line.resource), hold.tags.as_ref())?;
-    budget.check_open(hold.tags.as_ref())?;
+    let (_, tags) = hold.unpack_texts();
+    let budget = Budget::of(cx, (line.scope, line.resource), tags.as_ref())?;
+    budget.check_open(tags.as_ref())?;
     let expires_at = command.ttl_ms.map(|ttl| budget.expiry(ttl)).transpose()?.flatten().max(hold.expires_at);
     let attempt = |more: i128, explains: bool| {
         let after = HoldLine { held: line.held.clamped(left + more), used, ..line };
@@ -155,7 +156,6 @@ pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
             before: Some(hold),
             after: &[after],
             expires_at,
-            tags: hold.tags.as_ref(),
             ..Step::new(vec![(line.scope, line.resource, Change::of(spent, more - spent))])
         };
         let admission = Admission { hold: Some(id), explains, ..Admission::new(cx.now, false) };
@@ -178,7 +178,7 @@ pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
 
 /// The client may have spent all that it had not reported.
 pub(super) fn forfeit(cx: Context<'_>, id: HoldId) -> Decided {
-    let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
+    let hold = cx.state.live_hold(id).expect("a deadline is that of a live hold");
     let admission =
         Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::expired(cx.state, cx.now, hold)) };
     let mut decision = close(cx, hold, hold.lines[0].held.units(), admission)?;
@@ -188,17 +188,17 @@ pub(super) fn forfeit(cx: Context<'_>, id: HoldId) -> Decided {
     Ok(decision)
 }
 
-fn close(cx: Context<'_>, hold: &Hold, spent: i128, admission: Admission) -> Decided {
+fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) -> Decided {
     let line = hold.lines[0];
     let change = (line.scope, line.resource, Change::of(spent, -line.held.units()));
-    let step = Step { before: Some(hold), tags: hold.tags.as_ref(), ..Step::new(vec![change]) };
+    let step = Step { before: Some(hold), ..Step::new(vec![change]) };
     let (admitted, cost) = joint::admit(cx, step, admission)?;
     let spent = HoldLine { held: line.held.clamped(0), used: line.held.clamped(spent), ..line };
     let spend = Spend {
         hold: Some(hold.id),
         origin: hold.origin(),
         lines: (!spent.is_empty()).then(|| event_line(cx.state, spent)).into_iter().collect(),
-        labels: Costing::labels_of(hold.tags.as_ref()),
+        labels: hold.labels(),
         overruns: admitted.overruns,
     };
     Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
@@ -206,7 +206,7 @@ fn close(cx: Context<'_>, hold: &Hold, spent: i128, admission: Admission) -> Dec
 
 /// The cost of a spend, at the price at which the lease was last admitted. After a move that price is no longer on the
 /// lease's path, and follows from the estimate.
-pub(super) fn flows(state: &State, lease: &Hold, labels: &Labels, spent: Amount) -> Vec<Flow> {
+pub(super) fn flows(state: &State, lease: &PackedHold, labels: &Labels, spent: Amount) -> Vec<Flow> {
     let (line, Some(billing)) = (lease.lines[0], state.billing(lease.id)) else { return Vec::new() };
     let flow = |&BillingLine { key: CostKey { priced, budget, .. }, held: estimate, .. }| {
         let cost = |amount: Amount, price| state.cost_of(priced, amount.units(), price, budget);

@@ -15,7 +15,7 @@ use crate::billing::{Billing, CostKey};
 use crate::booking::timeline::Place;
 use crate::bounds::{CENTURY_HOURS, MAX_HOURLY, MAX_UNITS, Width};
 use crate::calendar::HOUR_MS;
-use crate::hold::{Hold, HoldLine};
+use crate::hold::{HoldLine, PackedHold};
 use crate::price::Tariff;
 use crate::quota::{Limit, Planned, Policy, Quota};
 use crate::rejection::Rejection;
@@ -34,7 +34,7 @@ pub(super) fn uncountable(state: &State, (scope, resource): Place) -> Rejection 
 pub(super) struct Exposure(BTreeMap<CostKey, (i128, i128)>);
 
 impl Exposure {
-    pub(super) fn of_hold(tariff: Tariff<'_>, hold: &Hold, now: LogTime) -> Self {
+    pub(super) fn of_hold(tariff: Tariff<'_>, hold: &PackedHold, now: LogTime) -> Self {
         Self::of(tariff, &hold.lines, hold.expires_at, now)
             .at_least(tariff.state, tariff.state.billing(hold.id))
     }

@@ -107,7 +107,7 @@ pub(super) fn check_priced(
 ) -> Result<(), Rejection> {
     // A charge saves the second lookup of a price, unless it may be the accrual of a hold at an old one.
     let charges = cost.filter(|_| step.before.is_none()).map_or(&[][..], |cost| &cost.charges);
-    let labels = Costing::labels_of(step.tags);
+    let labels = step.labels();
     let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
         change.growth() > 0
             && !charges.iter().any(|charge| (charge.key.scope, charge.key.priced) == (*scope, *resource))

@@ -104,7 +104,7 @@ fn event_lines(state: &State, lines: &[HoldLine]) -> impl Iterator<Item = EventL
 
 /// A change of a waiter or of a victim.
 pub(crate) fn event(state: &State, id: HoldId, change: QueueChange) -> Decision {
-    let origin = state.waiter(id).map(Waiter::origin).or_else(|| Some(state.hold(id)?.origin()));
+    let origin = state.waiter(id).map(Waiter::origin).or_else(|| Some(state.live_hold(id)?.origin()));
     let (origin, lines) = origin.zip(state.lines_named(id)).expect("it waits or is live");
     Decision::plain(Body::Queue(Box::new(QueueEvent {
         hold: id,

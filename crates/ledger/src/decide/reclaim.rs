@@ -10,7 +10,7 @@ use crate::hold::HoldLine;
 use crate::sharing::load::{Demand, Loads, View};
 use crate::sharing::store::{FIRST_VICTIM, VictimOrder};
 use crate::sharing::{Earmark, Waiter};
-use crate::{Hold, HoldId, LogTime, ScopeId, State};
+use crate::{HoldId, LogTime, PackedHold, ScopeId, State};
 
 /// Most holds that one search removes.
 const MAX_CANDIDATES: usize = 1024;
@@ -42,7 +42,7 @@ struct Search<'a> {
     loads: Loads<'a>,
     /// The projected changes over time, if a booking may block the waiter.
     steps: Vec<Step<'a>>,
-    victims: Vec<(Candidate, &'a Hold)>,
+    victims: Vec<(Candidate, &'a PackedHold)>,
     examined: usize,
 }
 
@@ -104,12 +104,16 @@ fn projected_steps<'a>(cx: Context<'a>, waiter: &'a Waiter, is_booked: bool) -> 
         return Vec::new();
     }
     let others = state.pool.claimants(root).take(MAX_CANDIDATES).flat_map(|other| {
-        state.victims_of(other.id).filter_map(|id| state.hold(id)).map(end_of).chain([grant_of(cx, other)])
+        state
+            .victims_of(other.id)
+            .filter_map(|id| state.live_hold(id))
+            .map(end_of)
+            .chain([grant_of(cx, other)])
     });
     others.chain([grant_of(cx, waiter)]).collect()
 }
 
-fn end_of(hold: &Hold) -> Step<'_> {
+fn end_of(hold: &PackedHold) -> Step<'_> {
     Step { before: Some(hold), ..Step::new(Vec::new()) }
 }
 
@@ -159,7 +163,7 @@ impl<'a> Search<'a> {
                 continue;
             }
             next.extend(deferred.drain(..).chain(self.candidate(place, is_own, Some(order))));
-            let hold = state.hold(order.2.0).expect("a candidate is live");
+            let hold = state.live_hold(order.2.0).expect("a candidate is live");
             if self.victims.iter().all(|(_, victim)| victim.id != hold.id) {
                 self.mark(self.victims.len(), (candidate, hold));
                 short = self.short();
@@ -196,7 +200,7 @@ impl<'a> Search<'a> {
             })
     }
 
-    fn mark(&mut self, position: usize, victim: (Candidate, &'a Hold)) {
+    fn mark(&mut self, position: usize, victim: (Candidate, &'a PackedHold)) {
         self.loads.add_all(&self.cx.state.demand(&victim.1.lines), -1);
         self.victims.insert(position, victim);
     }
@@ -282,7 +286,7 @@ impl<'a> Search<'a> {
     /// Whether the waiter fits after its own victims, in whichever order other claims complete.
     fn is_independent(&mut self) -> bool {
         let state = self.cx.state;
-        let completed = |waiter: &Waiter, victims: &[&Hold]| {
+        let completed = |waiter: &Waiter, victims: &[&PackedHold]| {
             let freed = victims.iter().flat_map(|hold| state.demand(&hold.lines)).collect();
             state.worst_growth(&state.demand(&waiter.lines), &freed, waiter.is_claimant())
         };
@@ -298,7 +302,7 @@ impl<'a> Search<'a> {
         let most = self.examined + MAX_CANDIDATES;
         while self.examined < most && rooms.iter().all(|(_, room)| *room >= 0) {
             let Some(other) = others.next().filter(|_| !rooms.is_empty()) else { return true };
-            let victims: Vec<_> = state.victims_of(other.id).filter_map(|id| state.hold(id)).collect();
+            let victims: Vec<_> = state.victims_of(other.id).filter_map(|id| state.live_hold(id)).collect();
             self.examined += 1 + victims.len();
             let growth = completed(other, &victims);
             rooms

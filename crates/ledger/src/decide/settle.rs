@@ -15,10 +15,9 @@ use super::{
     unchanged,
 };
 use crate::amount::Amount;
-use crate::billing::Costing;
 use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
 use crate::event::{Body, EventLine, HoldAfter, Spend};
-use crate::hold::{Hold, HoldFlags, HoldId, HoldLine, HoldState};
+use crate::hold::{HoldFlags, HoldId, HoldLine, HoldState, PackedHold};
 use crate::itemization::ItemizedCost;
 use crate::lots::{Reversal, Selection};
 use crate::meter::Metering;
@@ -66,7 +65,7 @@ impl Part {
 }
 
 /// The hold of a commit, and what its lines become.
-fn committed<'a>(cx: Context<'a>, command: &Commit) -> Result<(&'a Hold, Vec<Part>), Rejection> {
+fn committed<'a>(cx: Context<'a>, command: &Commit) -> Result<(&'a PackedHold, Vec<Part>), Rejection> {
     let named = find_lines(cx.state, &command.lines)?;
     let (hold, mut parts) = alive(cx, command.hold)?;
     check_held(hold, &parts)?;
@@ -107,7 +106,7 @@ pub(crate) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
         hold: Some(hold.id),
         origin: hold.origin(),
         lines: hold_after(cx.state, hold, &spent).lines,
-        labels: Costing::labels_of(hold.tags.as_ref()),
+        labels: hold.labels(),
         overruns: admitted.overruns,
     };
     Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
@@ -169,7 +168,6 @@ pub(crate) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
         after: &hold.lines,
         expires_at: Some(expires_at),
         booking: cx.state.booking_of(hold.id),
-        tags: hold.tags.as_ref(),
         ..Step::new(Vec::new())
     };
     let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
@@ -193,7 +191,6 @@ pub(crate) fn start_cost(cx: Context<'_>, &id: &HoldId) -> Decided {
         after: &hold.lines,
         expires_at: hold.expires_at,
         booking: cx.state.booking_of(id),
-        tags: hold.tags.as_ref(),
         new_flags: Some(HoldFlags { defer_cost: false, ..flags }),
         ..Step::new(Vec::new())
     };
@@ -249,7 +246,7 @@ pub(crate) fn evict(cx: Context<'_>, id: HoldId) -> Decided {
 }
 
 fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decided {
-    let hold = cx.state.hold(id).expect("a deadline is that of a live hold");
+    let hold = cx.state.live_hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, used: used(line) }).collect();
     let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Expired)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
@@ -259,9 +256,9 @@ fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decide
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
 /// time is up, though the expiry may be recorded only with a later entry.
-fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a Hold, Vec<Part>), Rejection> {
+fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a PackedHold, Vec<Part>), Rejection> {
     lease::refuse(cx.state, id)?;
-    let hold = cx.state.hold(id).ok_or_else(|| closed(cx.state, id))?;
+    let hold = cx.state.live_hold(id).ok_or_else(|| closed(cx.state, id))?;
     let mut parts: Vec<Part> = hold.lines.iter().map(Part::of).collect();
     if is_over(cx, hold) {
         parts.iter_mut().for_each(|part| part.held = 0);
@@ -285,12 +282,12 @@ pub(super) fn closed(state: &State, hold: HoldId) -> Rejection {
 }
 
 /// Whether its time is up.
-fn is_over(cx: Context<'_>, hold: &Hold) -> bool {
+fn is_over(cx: Context<'_>, hold: &PackedHold) -> bool {
     let late = if planted(Bug::ExpiredHoldLives) { 500 } else { 0 };
     hold.is_expired(cx.now.saturating_sub(late))
 }
 
-pub(super) fn expired(hold: &Hold) -> Rejection {
+pub(super) fn expired(hold: &PackedHold) -> Rejection {
     Rejection::HoldClosed { hold: hold.id, state: HoldState::Expired, revision: hold.revision }
 }
 
@@ -299,7 +296,7 @@ fn has_held(parts: &[Part]) -> bool {
 }
 
 /// Something of a hold must still be held.
-fn check_held(hold: &Hold, parts: &[Part]) -> Result<(), Rejection> {
+fn check_held(hold: &PackedHold, parts: &[Part]) -> Result<(), Rejection> {
     if has_held(parts) {
         return Ok(());
     }
@@ -340,7 +337,7 @@ pub(super) fn find_lines<'a>(state: &'a State, lines: &[HoldAmount]) -> Result<V
 /// Where in a hold the named lines are. All that it does not have, or has too little of, are told.
 fn positions(
     state: &State,
-    hold: &Hold,
+    hold: &PackedHold,
     parts: &[Part],
     named: &[Named<'_>],
     enough: impl Fn(i128, i128) -> bool,
@@ -373,7 +370,7 @@ fn positions(
 /// room.
 fn check_growth(
     cx: Context<'_>,
-    hold: &Hold,
+    hold: &PackedHold,
     parts: &[Part],
     spent: Spent,
 ) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
@@ -430,7 +427,6 @@ fn check_growth(
         after: &after,
         expires_at: hold.expires_at.filter(|_| has_held(parts)),
         booking: cx.state.booking_of(hold.id),
-        tags: hold.tags.as_ref(),
         reversal: reversal.as_ref(),
         ..Step::new(changes)
     };
@@ -457,7 +453,7 @@ fn check_growth(
 }
 
 /// The reversal of the committed budget that a resize takes off a hold; `None` without any, or without lots.
-fn correction(cx: Context<'_>, hold: &Hold, parts: &[Part]) -> Option<Reversal> {
+fn correction(cx: Context<'_>, hold: &PackedHold, parts: &[Part]) -> Option<Reversal> {
     let lines = hold
         .lines
         .iter()
@@ -471,7 +467,7 @@ fn correction(cx: Context<'_>, hold: &Hold, parts: &[Part]) -> Option<Reversal> 
 }
 
 /// A hold with other lines.
-fn hold_after(state: &State, hold: &Hold, parts: &[Part]) -> HoldAfter {
+fn hold_after(state: &State, hold: &PackedHold, parts: &[Part]) -> HoldAfter {
     let lines: Vec<EventLine> = hold
         .lines
         .iter()

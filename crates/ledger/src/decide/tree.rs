@@ -322,7 +322,7 @@ fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
         booking
             .holds
             .iter()
-            .filter_map(|id| state.hold(*id))
+            .filter_map(|id| state.live_hold(*id))
             .flat_map(|hold| &hold.lines)
             .any(|line| state.is_within(line.scope, scope.id))
     };
@@ -376,7 +376,7 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
         let Account { used, held, .. } = root.account(id).filter(|account| !account.taken().is_zero())?;
         Some(format!("{} has {used} used and {held} held of {name}", root.path))
     });
-    let holds = state.holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
+    let holds = state.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
     let holds = holds.map(|hold| format!("hold {} has a line of {name}", hold.id));
     let is_priced = state.prices.keys().any(|key| {
         (key.resource == id || key.budget == id) && !(state.is_exact() && state.has_ended(*key, cx.now))

@@ -3,7 +3,7 @@
 use quorate_base::planted::{Bug, planted};
 
 use crate::event::{Event, EventLine, HoldAfter, Reserved};
-use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState};
+use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState, PackedHold};
 use crate::name::MAX_DEPTH;
 use crate::rows::RowKey;
 use crate::scope::{Scope, ScopeId};
@@ -84,21 +84,22 @@ impl State {
         self.path_up(scopes().next()?).map(|scope| scope.id).find(is_common)
     }
 
-    pub(super) fn change_hold(&mut self, id: HoldId, revision: u64, change: impl FnOnce(&mut Hold)) {
+    pub(super) fn change_hold(&mut self, id: HoldId, revision: u64, change: impl FnOnce(&mut PackedHold)) {
         if !planted(Bug::ChangedRowNotSaved) {
             self.mark(RowKey::Hold(id));
         }
         self.add_to_timelines(id, -1);
         self.index_preemptible(id, false);
-        let hold = self.holds.get_mut(id).expect("a changed hold is live");
-        let (before, home) = (hold.expires_at, home_of(hold));
-        let indexed = self.hold_index.before_change(hold);
-        change(hold);
-        hold.revision = revision;
-        if let Some(indexed) = indexed {
-            self.hold_index.changed(&self.scopes, &indexed, hold);
-        }
-        let (after, new_home) = (hold.expires_at, home_of(hold));
+        let [(before, home), (after, new_home)] = self.holds.update(id, |hold| {
+            let before = (hold.expires_at, home_of(hold));
+            let indexed = self.hold_index.before_change(hold);
+            change(hold);
+            hold.revision = revision;
+            if let Some(indexed) = indexed {
+                self.hold_index.changed(&self.scopes, &indexed, hold);
+            }
+            [before, (hold.expires_at, home_of(hold))]
+        });
         if new_home != home {
             self.count_holds(home, -1);
             self.count_holds(new_home, 1);
@@ -116,13 +117,14 @@ impl State {
     }
 
     pub(crate) fn put_hold(&mut self, hold: Hold) {
+        let hold = PackedHold::from(hold);
         if let Some(end) = hold.expires_at {
             self.hold_deadlines.insert((end.get(), hold.id), ());
         }
         self.hold_index.set(&self.scopes, &hold, true);
         self.count_holds(home_of(&hold), 1);
         let id = hold.id;
-        self.holds.insert(id, Box::new(hold));
+        self.holds.insert(hold);
         self.count_lease(id, 1);
         self.add_to_timelines(id, 1);
         self.index_preemptible(id, true);
@@ -157,7 +159,7 @@ impl State {
     }
 }
 
-fn home_of(hold: &Hold) -> Option<ScopeId> {
+fn home_of(hold: &PackedHold) -> Option<ScopeId> {
     hold.lines.first().map(|line| line.scope)
 }
 
@@ -168,7 +170,7 @@ pub(crate) fn lines(lines: &[EventLine]) -> HoldLines {
         .collect()
 }
 
-fn become_after(hold: &mut Hold, after: &HoldAfter) {
+fn become_after(hold: &mut PackedHold, after: &HoldAfter) {
     hold.lines = lines(&after.lines);
     hold.expires_at = after.expires_at;
 }

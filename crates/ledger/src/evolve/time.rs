@@ -147,7 +147,7 @@ impl State {
         let metering = match event.body.plain() {
             Body::Consumed(spend)
                 if let Some(lease) = spend.hold.filter(|id| self.hold_flags(*id).lease)
-                    && let Some(lease) = self.hold(lease).filter(|lease| lease.is_expired(now)) =>
+                    && let Some(lease) = self.live_hold(lease).filter(|lease| lease.is_expired(now)) =>
             {
                 return Metering::expired(self, now, lease);
             }
@@ -159,7 +159,7 @@ impl State {
             | Body::CostStarted { .. }
             | Body::Renewed { .. } => Metering::taking(now),
             Body::Expired { hold, .. } => {
-                return Metering::expired(self, now, self.hold(*hold).expect("what expires is live"));
+                return Metering::expired(self, now, self.live_hold(*hold).expect("what expires is live"));
             }
             Body::Refunded { spent_at, .. } => Metering::refund(self, now, *spent_at),
             Body::Accrued { through, .. } => Metering::accrued(*through),
@@ -176,7 +176,7 @@ impl State {
             _ => Metering::passive(now),
         };
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
-        let hold = hold_of(event.body.plain()).filter(|_| takes_back).and_then(|id| self.hold(id));
+        let hold = hold_of(event.body.plain()).filter(|_| takes_back).and_then(|id| self.live_hold(id));
         hold.map_or(metering, |hold| metering.of_hold(self, hold))
     }
 

@@ -10,7 +10,7 @@ use std::ops::Bound;
 
 use super::{Index, Scopes};
 use crate::hold::HoldLine;
-use crate::{Amount, Hold, HoldId, ResourceId, ScopeId};
+use crate::{Amount, HoldId, PackedHold, ResourceId, ScopeId};
 
 /// A rank keeps so many leading digits of an amount, to fit 64 bits.
 const DIGITS: u32 = 17;
@@ -152,7 +152,7 @@ impl BySize {
 }
 
 impl Index for BySize {
-    fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool) {
+    fn set(&mut self, scopes: &Scopes, hold: &PackedHold, is_live: bool) {
         let mut set = |resource, scope, amount| {
             self.set_entry(scopes, (resource, scope, Rank::of(amount, hold.id)), is_live);
         };
@@ -197,7 +197,7 @@ fn sums<'a>(
 }
 
 /// Whether two states of a hold have the same entries, as before and after a commit or a renewal.
-pub(super) fn are_equal(before: &Hold, after: &Hold) -> bool {
+pub(super) fn are_equal(before: &PackedHold, after: &PackedHold) -> bool {
     let entry = |line: &HoldLine| (line.scope, line.resource, line.live());
     before.lines.iter().map(entry).eq(after.lines.iter().map(entry))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use super::{Index, Scopes};
-use crate::{Hold, HoldId};
+use crate::{HoldId, PackedHold};
 
 /// Something to find holds by.
 #[derive(Debug, Clone, Copy, Hash)]
@@ -31,9 +31,9 @@ impl ByTag {
 }
 
 impl Index for ByTag {
-    fn set(&mut self, _: &Scopes, hold: &Hold, is_live: bool) {
-        let Some(tags) = &hold.tags else { return };
-        let both = [tags.job.as_deref().map(Tag::Job), tags.consumer.as_deref().map(Tag::Consumer)];
+    fn set(&mut self, _: &Scopes, hold: &PackedHold, is_live: bool) {
+        let tags = hold.tags();
+        let both = [tags.job.map(Tag::Job), tags.consumer.map(Tag::Consumer)];
         for entry in both.into_iter().flatten().map(|tag| (tag.key(), hold.id)) {
             if is_live {
                 self.0.insert(entry);

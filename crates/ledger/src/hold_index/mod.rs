@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use self::by_size::BySize;
 use self::by_tag::ByTag;
 pub use self::by_tag::Tag;
-use super::hold::{Hold, HoldId, HoldLine};
+use super::hold::{HoldId, HoldLine, PackedHold};
 use super::resource::ResourceId;
 use super::scope::{Scope, ScopeId};
 use super::state::State;
@@ -37,7 +37,7 @@ impl Clone for HoldIndex {
 
 trait Index: Default {
     /// Adds or removes the entries of a hold.
-    fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool);
+    fn set(&mut self, scopes: &Scopes, hold: &PackedHold, is_live: bool);
 }
 
 /// An index of the live holds with ids below `end`. A hold granted from the queue can have such an id, and enters
@@ -51,14 +51,14 @@ struct Partial<I> {
 
 impl<I: Index> Partial<I> {
     #[inline]
-    fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool) {
+    fn set(&mut self, scopes: &Scopes, hold: &PackedHold, is_live: bool) {
         if hold.id < self.end {
             self.index.set(scopes, hold, is_live);
             self.holds = if is_live { self.holds + 1 } else { self.holds - 1 };
         }
     }
 
-    fn extend<'a>(&mut self, scopes: &Scopes, next: impl Iterator<Item = &'a Hold>) {
+    fn extend<'a>(&mut self, scopes: &Scopes, next: impl Iterator<Item = &'a PackedHold>) {
         for hold in next {
             self.end = hold.id + 1;
             self.set(scopes, hold, true);
@@ -69,18 +69,18 @@ impl<I: Index> Partial<I> {
 impl HoldIndex {
     /// To be called when a hold comes or goes.
     #[inline]
-    pub(super) fn set(&mut self, scopes: &Scopes, hold: &Hold, is_live: bool) {
+    pub(super) fn set(&mut self, scopes: &Scopes, hold: &PackedHold, is_live: bool) {
         self.by_tag.set(scopes, hold, is_live);
         self.by_size.set(scopes, hold, is_live);
     }
 
     /// The hold as it is before a change, if the index has to know.
     #[inline]
-    pub(super) fn before_change(&self, hold: &Hold) -> Option<Hold> {
+    pub(super) fn before_change(&self, hold: &PackedHold) -> Option<PackedHold> {
         (hold.id < self.by_size.end).then(|| hold.clone())
     }
 
-    pub(super) fn changed(&mut self, scopes: &Scopes, before: &Hold, after: &Hold) {
+    pub(super) fn changed(&mut self, scopes: &Scopes, before: &PackedHold, after: &PackedHold) {
         if !by_size::are_equal(before, after) {
             self.by_size.set(scopes, before, false);
             self.by_size.set(scopes, after, true);
@@ -112,7 +112,7 @@ impl State {
     /// Indexes up to `most` more holds. That makes lookups by job, consumer and size faster, and changes no answer.
     pub fn index_holds(&mut self, most: usize) {
         let (holds, HoldIndex { by_tag, by_size }) = (&self.holds, &mut self.hold_index);
-        let next = |end| holds.iter_from(end).map(|(_, hold)| &**hold).take(most);
+        let next = |end| holds.iter_from(end).take(most);
         by_tag.extend(&self.scopes, next(by_tag.end));
         by_size.extend(&self.scopes, next(by_size.end));
     }
@@ -123,9 +123,9 @@ impl State {
         &'a self,
         tag: Tag<'_>,
         from: HoldId,
-    ) -> impl Iterator<Item = &'a Hold> + use<'a> {
+    ) -> impl Iterator<Item = &'a PackedHold> + use<'a> {
         let Partial { index, end, .. } = &self.hold_index.by_tag;
-        index.find(tag, from).map(|id| self.indexed(id)).chain(self.holds_from(from.max(*end)))
+        index.find(tag, from).map(|id| self.indexed(id)).chain(self.live_holds_from(from.max(*end)))
     }
 
     /// Holds among which are the `count` that take most of a resource at or below a scope.
@@ -134,24 +134,24 @@ impl State {
         scope: ScopeId,
         resource: ResourceId,
         count: usize,
-    ) -> impl Iterator<Item = &Hold> {
+    ) -> impl Iterator<Item = &PackedHold> {
         let Partial { index, end, .. } = &self.hold_index.by_size;
         let largest = index.largest(scope, resource, count);
-        largest.into_iter().map(|id| self.indexed(id)).chain(self.holds_from(*end))
+        largest.into_iter().map(|id| self.indexed(id)).chain(self.live_holds_from(*end))
     }
 
     /// The resources of the live holds at or below a scope.
     pub(super) fn resources_held_within(&self, scope: ScopeId) -> BTreeSet<ResourceId> {
         let Partial { index, end, .. } = &self.hold_index.by_size;
         let later = self
-            .holds_from(*end)
+            .live_holds_from(*end)
             .flat_map(|hold| &hold.lines)
             .filter(|line| self.is_within(line.scope, scope));
         later.map(|line| line.resource).chain(index.resources_within(scope)).collect()
     }
 
     /// The live holds with a line at or below a scope, oldest first.
-    pub(super) fn holds_within(&self, scope: ScopeId) -> impl Iterator<Item = &Hold> {
+    pub(super) fn holds_within(&self, scope: ScopeId) -> impl Iterator<Item = &PackedHold> {
         self.holds_with(Some(scope), |_| true, |_| true)
     }
 
@@ -162,7 +162,7 @@ impl State {
         within: Option<ScopeId>,
         wanted: impl Fn(ResourceId) -> bool,
         matches: impl Fn(&HoldLine) -> bool,
-    ) -> impl Iterator<Item = &Hold> {
+    ) -> impl Iterator<Item = &PackedHold> {
         let Partial { index, end, .. } = &self.hold_index.by_size;
         let roots = self.trees.values().copied().take_while(|_| within.is_none());
         let places = within
@@ -173,7 +173,7 @@ impl State {
             .filter(|(_, resource)| wanted(*resource))
             .flat_map(|(top, resource)| index.largest(top, resource, usize::MAX))
             .collect();
-        indexed.into_iter().map(|id| self.indexed(id)).chain(self.holds_from(*end)).filter(move |hold| {
+        indexed.into_iter().map(|id| self.indexed(id)).chain(self.live_holds_from(*end)).filter(move |hold| {
             hold.lines.iter().any(|line| {
                 wanted(line.resource)
                     && self.path_up(line.scope).any(|above| within.is_none_or(|top| top == above.id))
@@ -182,7 +182,7 @@ impl State {
         })
     }
 
-    fn indexed(&self, id: HoldId) -> &Hold {
-        self.hold(id).expect("an indexed hold is live")
+    fn indexed(&self, id: HoldId) -> &PackedHold {
+        self.live_hold(id).expect("an indexed hold is live")
     }
 }

@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::Hold;
 use crate::hold::{HoldLine, Tags};
 use crate::rows::Row;
 use crate::tree::TreeRules;
@@ -50,7 +51,7 @@ fn hold(id: HoldId) -> Hold {
 }
 
 fn of_job(state: &State, job: &str, from: HoldId) -> Vec<HoldId> {
-    let has_job = |hold: &&Hold| hold.tags.as_ref().is_some_and(|tags| tags.job.as_deref() == Some(job));
+    let has_job = |hold: &&crate::PackedHold| hold.tags().job == Some(job);
     state.holds_maybe_tagged(Tag::Job(job), from).filter(has_job).map(|hold| hold.id).collect()
 }
 

@@ -78,7 +78,7 @@ impl State {
         let selection = match event.body.plain() {
             Body::Refunded { spent_at, spend } => Selection::At(*spent_at, &spend.labels),
             _ => hold
-                .and_then(|id| self.hold(id))
+                .and_then(|id| self.live_hold(id))
                 .map_or(Selection::At(event.time, &unlabelled), Selection::Of),
         };
         let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
@@ -100,7 +100,7 @@ impl State {
         for ((scope, budget), text) in notes {
             self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
         }
-        let is_hold_live = hold_of(event.body.plain()).is_some_and(|hold| self.hold(hold).is_some());
+        let is_hold_live = hold_of(event.body.plain()).is_some_and(|hold| self.live_hold(hold).is_some());
         unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
         lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
         lines.retain(|_, units| *units > 0);
@@ -149,7 +149,7 @@ impl State {
             }
         }
         let Some(hold) = hold_of(event.body.plain()) else { return };
-        if self.hold(hold).is_none() {
+        if self.live_hold(hold).is_none() {
             return self.set_receipt(hold, Default::default());
         }
         let payer = event.cause.request().map(|(.., actor)| actor).or(queued_by.as_ref());
@@ -256,7 +256,7 @@ impl State {
     /// One claim per lot, for no more than the hold still has committed: a release gives up the oldest.
     fn live_claims(&self, hold: HoldId, claims: &[Claim]) -> Vec<Claim> {
         let mut live: Vec<Claim> = Vec::new();
-        for line in self.hold(hold).into_iter().flat_map(|hold| &hold.lines) {
+        for line in self.live_hold(hold).into_iter().flat_map(|hold| &hold.lines) {
             let (place, mut left) = ((line.scope, line.resource), line.used.units());
             let lots = self.lots_at(place);
             for claim in claims.iter().rev().filter(|claim| claim.place == place) {

@@ -9,7 +9,7 @@ use crate::bounds::MAX_TOTAL;
 use crate::credit::NOT_REFILLED;
 use crate::decide::spend::own_spend;
 use crate::price::COST;
-use crate::{Hold, Labels, LogTime, ResourceId, State};
+use crate::{Labels, LogTime, PackedHold, ResourceId, State};
 
 const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
 const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
@@ -20,7 +20,7 @@ pub(crate) enum Selection<'a> {
     /// Those nearest to a time, then earlier ones, then later ones; before all, those at the price of the labels.
     At(LogTime, &'a Labels),
     /// Only those of a hold, newest first.
-    Of(&'a Hold),
+    Of(&'a PackedHold),
 }
 
 /// The effect of a refund or a correction, in units.
@@ -131,7 +131,7 @@ impl Reversing<'_> {
     }
 
     /// Returns the units that it could not take back.
-    fn correct(&mut self, place: Place, mut left: i128, unrecorded: i128, hold: &Hold) -> i128 {
+    fn correct(&mut self, place: Place, mut left: i128, unrecorded: i128, hold: &PackedHold) -> i128 {
         let line = hold.lines.iter().find(|line| (line.scope, line.resource) == place);
         let mut unclaimed = line.map_or(0, |line| line.used.units());
         let mut claims = std::mem::take(&mut self.done.receipt.claims);

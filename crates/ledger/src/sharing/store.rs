@@ -181,7 +181,7 @@ impl State {
 
     /// The rows of a hold and of its flags can come and go in any order.
     fn replace_flags(&mut self, id: HoldId, flags: Option<HoldFlags>) {
-        let is_live = self.hold(id).is_some();
+        let is_live = self.live_hold(id).is_some();
         if is_live {
             self.add_to_timelines(id, -1);
             self.count_lease(id, -1);
@@ -201,7 +201,7 @@ impl State {
     /// Of a live hold.
     #[inline]
     pub(crate) fn count_lease(&mut self, id: HoldId, more: isize) {
-        let lease = self.hold_flags(id).lease.then(|| self.hold(id)).flatten();
+        let lease = self.hold_flags(id).lease.then(|| self.live_hold(id)).flatten();
         let Some(place) = lease.and_then(|hold| hold.lines.first()).map(|line| (line.scope, line.resource))
         else {
             return;
@@ -287,7 +287,7 @@ impl State {
     #[inline]
     pub(crate) fn index_preemptible(&mut self, id: HoldId, is_in: bool) {
         let Some(&terms) = self.preemptible(id) else { return };
-        let Some(hold) = self.hold(id) else { return };
+        let Some(hold) = self.live_hold(id) else { return };
         let order = (terms.priority, Reverse(hold.created_at), Reverse(id));
         for (place, units) in self.demand(&hold.lines) {
             let units = if is_in { units } else { -units };
@@ -338,11 +338,11 @@ impl State {
     /// After all other rows, once scopes have their places.
     pub(crate) fn load_pool_row(&mut self, row: PoolRow) -> Result<(), BadRows> {
         let fits = match &row {
-            PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) => self.hold(*id).is_some(),
+            PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) => self.live_hold(*id).is_some(),
             PoolRow::Progress(root, _) => self.find_scope(*root).is_some(),
             PoolRow::Waiter(waiter) => {
                 let mut lines = waiter.lines.iter();
-                self.hold(waiter.id).is_none()
+                self.live_hold(waiter.id).is_none()
                     && lines.len() > 0
                     && lines.all(|line| {
                         self.find_scope(line.scope).is_some()
@@ -507,7 +507,7 @@ impl State {
             Body::ScopeDeleted { path, .. } => self.trees.get(path.tree()).copied(),
             // A shorter hold may leave room beside a booking.
             Body::Renewed { hold, .. } if !self.timelines.is_empty() => {
-                self.hold(*hold).map(|hold| hold.lines[0].scope)
+                self.live_hold(*hold).map(|hold| hold.lines[0].scope)
             }
             _ => event.touched.first().map(|touched| self.root_of(touched.scope)).filter(|root| {
                 event.touched.iter().any(|touched| {

@@ -46,7 +46,7 @@ impl State {
 
     /// The lines of a live hold or of a waiter.
     pub fn lines_named(&self, id: HoldId) -> Option<&[HoldLine]> {
-        self.hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
+        self.live_hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
     }
 
     /// `None` for a firm hold.

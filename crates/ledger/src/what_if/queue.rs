@@ -78,9 +78,9 @@ impl Replay {
         match event.body.plain() {
             // Nobody will release it, unless it ends under the plan too.
             Body::Expired { hold, after: None, .. } if is_victim(&self.actual, *hold) => {
-                let spared = self
-                    .id_in_fork(*hold)
-                    .filter(|id| self.fork.state.hold(*id).is_some() && !is_victim(&self.fork.state, *id));
+                let spared = self.id_in_fork(*hold).filter(|id| {
+                    self.fork.state.live_hold(*id).is_some() && !is_victim(&self.fork.state, *id)
+                });
                 self.report.assumed_holds += u64::from(spared.is_some());
             }
             Body::Queue(queue) => match &queue.change {
@@ -123,7 +123,7 @@ impl Replay {
             Command::CommitActual(_) => state.unsettled.get(id).is_some(),
             _ => false,
         };
-        self.rescheduled.contains(&id) && state.hold(id).is_none() && !needs_no_hold
+        self.rescheduled.contains(&id) && state.live_hold(id).is_none() && !needs_no_hold
     }
 
     fn update_wait(&mut self, id: HoldId, update: impl FnOnce(&mut Wait)) {

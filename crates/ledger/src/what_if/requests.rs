@@ -158,7 +158,7 @@ impl Replay {
             (Command::Conditional(conditional), _) => self.names_what_exists(&conditional.command),
             (Command::ReserveBooked(booked), _) => self.actual.booking(booked.booking).is_ok(),
             (_, Subject::Booking(id)) => self.actual.booking(id).is_ok(),
-            (_, Subject::Hold(id)) => self.actual.hold(id).is_some(),
+            (_, Subject::Hold(id)) => self.actual.live_hold(id).is_some(),
             _ => true,
         }
     }
@@ -194,7 +194,7 @@ impl Replay {
             Command::ReportLease(report) => {
                 report.hold = self.id_in_fork(report.hold)?;
                 // Its client would have spent no more than the lease that the plan gives it.
-                let line = self.fork.state.hold(report.hold).and_then(|lease| lease.lines.first());
+                let line = self.fork.state.live_hold(report.hold).and_then(|lease| lease.lines.first());
                 report.used = line.map_or(report.used, |line| report.used.min(line.live().number()));
             }
             Command::CancelBooking(id) | Command::StartCost(id) => *id = self.id_in_fork(*id)?,
@@ -291,7 +291,7 @@ pub(super) fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaNam
 }
 
 fn lines_of_hold(state: &State, hold: HoldId) -> impl Iterator<Item = QuotaName> {
-    let lines = state.hold(hold).into_iter().flat_map(|hold| state.lines_of(hold));
+    let lines = state.live_hold(hold).into_iter().flat_map(|hold| state.lines_of(hold));
     lines.map(move |(line, path)| named(path, &state.resource(line.resource).name))
 }
 

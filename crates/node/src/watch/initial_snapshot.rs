@@ -162,7 +162,7 @@ impl InitialSnapshot {
             }
             Next::Holds(from) => {
                 self.next = state.waiters_from(0).next().map_or(Next::Done, |first| Next::Waiters(first.id));
-                for hold in state.holds_from(from) {
+                for hold in state.live_holds_from(from) {
                     if part.is_full() {
                         self.next = Next::Holds(hold.id);
                         break;
@@ -173,7 +173,7 @@ impl InitialSnapshot {
                             && filter.wants_resource(state.resource(line.resource).name.as_str())
                     });
                     if is_wanted {
-                        let hold = view::hold(&state, hold);
+                        let hold = view::live_hold(&state, hold);
                         part.count(&hold);
                         part.snapshot.holds.push(hold);
                     }

@@ -337,9 +337,9 @@ impl Extended {
         let by_key = || {
             let mut key = quorate_codec::idempotency::key("hold_key", &self.1).ok()?;
             key.own(&caller.session.identity());
-            state.hold(state.hold_with_key(&key, state.time()).ok()?)
+            state.live_hold(state.hold_with_key(&key, state.time()).ok()?)
         };
-        Some(state.hold(self.0).or_else(by_key)?.expires_at?.get())
+        Some(state.live_hold(self.0).or_else(by_key)?.expires_at?.get())
     }
 }
 

@@ -1,11 +1,11 @@
 //! Reads of quotas and holds.
 
 use quorate_codec::{command, view};
-use quorate_ledger::hold::Tags;
+use quorate_ledger::hold::{Tags, TagsRef};
 use quorate_ledger::rejection::QuotaName;
 use quorate_ledger::scope::Account;
 use quorate_ledger::sharing::Waiter;
-use quorate_ledger::{Hold, HoldId, Malformed, Path, Rejection, ResourceId, Scope, State, Tag};
+use quorate_ledger::{HoldId, Malformed, PackedHold, Path, Rejection, ResourceId, Scope, State, Tag};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
 
@@ -54,21 +54,25 @@ impl Filter {
     }
 
     /// The holds to look at, from an id on.
-    fn candidates<'a>(&self, state: &'a State, from: HoldId) -> impl Iterator<Item = &'a Hold> + use<'a> {
+    fn candidates<'a>(
+        &self,
+        state: &'a State,
+        from: HoldId,
+    ) -> impl Iterator<Item = &'a PackedHold> + use<'a> {
         let Tags { job, consumer, .. } = &self.tags;
         let tag = job.as_deref().map(Tag::Job).or(consumer.as_deref().map(Tag::Consumer));
         let tagged = tag.map(|tag| state.holds_maybe_tagged(tag, from));
-        let all = tagged.is_none().then(|| state.holds_from(from));
+        let all = tagged.is_none().then(|| state.live_holds_from(from));
         tagged.into_iter().flatten().chain(all.into_iter().flatten())
     }
 
-    fn passes<'a>(&self, mut paths: impl Iterator<Item = &'a Path>, tags: Option<&Tags>) -> bool {
+    fn passes<'a>(&self, mut paths: impl Iterator<Item = &'a Path>, tags: TagsRef<'_>) -> bool {
         let within = self.within.as_ref().is_none_or(|top| paths.any(|path| path.is_within(top)));
-        let is = |wanted: &Option<_>, actual: Option<&_>| wanted.is_none() || wanted.as_ref() == actual;
+        let wanted = TagsRef::from(Some(&self.tags));
         within
-            && is(&self.tags.job, tags.and_then(|tags| tags.job.as_ref()))
-            && is(&self.tags.consumer, tags.and_then(|tags| tags.consumer.as_ref()))
-            && tags.map_or(self.tags.labels.is_empty(), |tags| tags.labels.include(&self.tags.labels))
+            && wanted.job.is_none_or(|job| tags.job == Some(job))
+            && wanted.consumer.is_none_or(|consumer| tags.consumer == Some(consumer))
+            && wanted.labels().all(|wanted| tags.labels().any(|label| label == wanted))
     }
 }
 
@@ -91,7 +95,7 @@ pub(super) fn visible_hold(state: &State, caller: &Caller, id: HoldId, key: &str
 
 /// Merges holds and waiters, each ascending by id.
 fn by_id<'a>(
-    holds: impl Iterator<Item = &'a Hold>,
+    holds: impl Iterator<Item = &'a PackedHold>,
     waiters: impl Iterator<Item = &'a Waiter>,
 ) -> impl Iterator<Item = Listed<'a>> {
     let (mut holds, mut waiters) = (holds.peekable(), waiters.peekable());
@@ -102,7 +106,7 @@ fn by_id<'a>(
 }
 
 enum Listed<'a> {
-    Hold(&'a Hold),
+    Hold(&'a PackedHold),
     Waiter(&'a Waiter),
 }
 
@@ -180,8 +184,8 @@ impl Service {
         let state = self.view(caller, request.read).await?;
         let revision = state.revision();
         let id = visible_hold(&state, caller, request.hold_id, &request.hold_key)?;
-        let hold = match (state.hold(id), state.waiter(id), state.closing(id)) {
-            (Some(hold), ..) => caller.sight.hold(view::hold(&state, hold)),
+        let hold = match (state.live_hold(id), state.waiter(id), state.closing(id)) {
+            (Some(hold), ..) => caller.sight.hold(view::live_hold(&state, hold)),
             (_, Some(waiter), _) => caller.sight.hold(view::waiter(&state, waiter)),
             (.., Some(closing)) => view::closed_hold(closing),
             _ => return Err(Failure::not_found(Rejection::UnknownHold(id), revision)),
@@ -207,12 +211,12 @@ impl Service {
         let waiters = state.waiters_from(from).take_while(|_| request.include_waiters);
         let shown = |listed: &Listed<'_>| match listed {
             Listed::Hold(hold) => filter
-                .passes(state.lines_of(hold).map(|(_, path)| path), hold.tags.as_deref())
-                .then(|| view::hold(&state, hold)),
+                .passes(state.lines_of(hold).map(|(_, path)| path), hold.tags())
+                .then(|| view::live_hold(&state, hold)),
             Listed::Waiter(waiter) => filter
                 .passes(
                     waiter.lines.iter().map(|line| &state.scope(line.scope).path),
-                    waiter.terms.tags.as_deref(),
+                    waiter.terms.tags.as_deref().into(),
                 )
                 .then(|| view::waiter(&state, waiter)),
         };
@@ -220,7 +224,7 @@ impl Service {
             by_id(filter.candidates(&state, from), waiters),
             size,
             |listed| shown(listed).map(|hold| caller.sight.hold(hold)),
-            |(Listed::Hold(Hold { id, .. }) | Listed::Waiter(Waiter { id, .. }))| id.to_string(),
+            |(Listed::Hold(PackedHold { id, .. }) | Listed::Waiter(Waiter { id, .. }))| id.to_string(),
         );
         Ok(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision() })
     }

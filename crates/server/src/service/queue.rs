@@ -41,9 +41,11 @@ pub(super) fn displaced(
     claimant: HoldId,
 ) -> Vec<v1::Hold> {
     let victims = events.iter().filter_map(|event| match &event.body {
-        Some(Body::Preempted(victim)) if victim.claimant_id == claimant => {
-            Some(state.hold(victim.hold_id).map_or_else(|| evicted(victim), |hold| view::hold(state, hold)))
-        }
+        Some(Body::Preempted(victim)) if victim.claimant_id == claimant => Some(
+            state
+                .live_hold(victim.hold_id)
+                .map_or_else(|| evicted(victim), |hold| view::live_hold(state, hold)),
+        ),
         _ => None,
     });
     let sight = Sight::under(rights, READS_HOLD);
@@ -72,8 +74,8 @@ fn evicted(victim: &v1::Preempted) -> v1::Hold {
 /// Warns a claimant whose deadline precedes the end of a victim's notice. The note tells nothing of the victim.
 pub(super) fn warn_of_short_wait(state: &State, grant: &mut Grant) {
     let Granted::Waiting { hold, deadline, .. } = grant.what else { return };
-    let mut victims = state.victims_of(hold).filter_map(|victim| state.hold(victim));
-    if victims.any(|victim| view::hold(state, victim).notice_ends_at_ms >= deadline) {
+    let mut victims = state.victims_of(hold).filter_map(|victim| state.live_hold(victim));
+    if victims.any(|victim| view::live_hold(state, victim).notice_ends_at_ms >= deadline) {
         let text = "the wait ends before the notice of a hold that it preempts; that hold ends anyway, so wait longer";
         let mut notes = grant.notes().to_vec();
         notes.push(Note { scope: None, text: text.to_owned() });
@@ -82,7 +84,7 @@ pub(super) fn warn_of_short_wait(state: &State, grant: &mut Grant) {
 }
 
 fn not_waiting(state: &State, id: HoldId) -> Rejection {
-    let fate = match (state.hold(id), state.closing(id)) {
+    let fate = match (state.live_hold(id), state.closing(id)) {
         (Some(_), _) => "is granted",
         (None, Some(_)) => "has ended",
         (None, None) => return Rejection::UnknownHold(id),
@@ -154,8 +156,9 @@ impl Service {
             super::command::explain(&state, &caller.session.rights, failure, 0, now, None).rejection()
         });
         let seen = state.victims_of(id).filter(|victim| sight.sees_hold(&state, *victim));
-        let mut victims =
-            seen.filter_map(|victim| Some(sight.hold(view::hold(&state, state.hold(victim)?)))).collect();
+        let mut victims = seen
+            .filter_map(|victim| Some(sight.hold(view::live_hold(&state, state.live_hold(victim)?))))
+            .collect();
         let victims_omitted = cut_victims(&mut victims);
         let waiter = place.map(|(position, waiter)| view::queue_entry(&state, waiter, position));
         Ok(v1::ExplainWaiterResponse { waiter, obstacle, victims, victims_omitted, revision })

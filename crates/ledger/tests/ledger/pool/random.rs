@@ -259,7 +259,7 @@ impl Random {
             let Some(victim) = self.victim() else { break };
             ensure!(round < MAX_ROUNDS, "preemption settles", round);
             let state = &self.trial.state;
-            let lines = state.lines_of(state.hold(victim).unwrap());
+            let lines = state.lines_of(state.live_hold(victim).unwrap());
             let lines: Vec<_> = lines
                 .map(|(line, path)| format!("{path}@{}={}", state.resource(line.resource).name, line.live()))
                 .collect();

@@ -307,7 +307,7 @@ impl Draw<'_> {
         if let Some(waiter) = self.any(state.waiters_from(0)).filter(|_| self.chance(10)) {
             return (waiter.id, Vec::new());
         }
-        let Some(hold) = self.any(state.holds_from(0)).filter(|_| self.chance(97)) else {
+        let Some(hold) = self.any(state.live_holds_from(0)).filter(|_| self.chance(97)) else {
             return (self.pick(&[1, u64::MAX]), self.lines(ResourceKind::Capacity));
         };
         let lines = state.lines_of(hold).filter_map(|(line, path)| {

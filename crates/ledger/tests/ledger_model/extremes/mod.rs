@@ -87,7 +87,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         }
 
         check_hold_counts(&state);
-        let has_orphan = state.holds_from(0).any(|hold| state.lines_of(hold).count() < hold.lines.len());
+        let has_orphan = state.live_holds_from(0).any(|hold| state.lines_of(hold).count() < hold.lines.len());
         assert!(was_capping || !has_orphan, "the scope of a live hold was deleted");
         coverage.has_orphan |= has_orphan;
         coverage.has_victim |= state.victims().next().is_some();

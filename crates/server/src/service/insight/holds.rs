@@ -6,7 +6,9 @@ use quorate_codec::number;
 use quorate_describe::utc;
 use quorate_insight::series::DAY_MS;
 use quorate_ledger::quota::Terms;
-use quorate_ledger::{Hold, HoldId, Limit, LogTime, Path, Policy, ResourceId, ResourceKind, ScopeId, State};
+use quorate_ledger::{
+    HoldId, Limit, LogTime, PackedHold, Path, Policy, ResourceId, ResourceKind, ScopeId, State,
+};
 use quorate_proto::v1;
 use quorate_proto::v1::RecommendationKind as Kind;
 use rust_decimal::Decimal;
@@ -37,12 +39,12 @@ impl Groups {
     /// One step through the holds, the oldest first. Gives the hold to go on with.
     fn scan(&mut self, state: &State, survey: &Survey, from: HoldId) -> Option<HoldId> {
         let mut old =
-            state.holds_from(from).take_while(|hold| hold.created_at + LEAKED_AFTER_MS <= survey.now);
+            state.live_holds_from(from).take_while(|hold| hold.created_at + LEAKED_AFTER_MS <= survey.now);
         old.by_ref().take(page::MOST_LOOKED_AT).for_each(|hold| self.add(state, survey, hold));
         old.next().map(|hold| hold.id)
     }
 
-    fn add(&mut self, state: &State, survey: &Survey, hold: &Hold) {
+    fn add(&mut self, state: &State, survey: &Survey, hold: &PackedHold) {
         for (line, path) in state.lines_of(hold) {
             let is_capacity = state.resource(line.resource).kind == ResourceKind::Capacity;
             let (kind, amount) = if hold.expires_at.is_none() && !line.held.is_zero() {

@@ -6,7 +6,7 @@ use quorate_codec::command::Message;
 use quorate_codec::{command, idempotency};
 use quorate_ledger::command::MAX_LINES;
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::{Hold, HoldId, Malformed, Path, Rejection, ResourceKind, State};
+use quorate_ledger::{HoldId, Malformed, PackedHold, Path, Rejection, ResourceKind, State};
 use quorate_proto::v1;
 
 use super::changes::is_within;
@@ -184,7 +184,7 @@ impl Table<'_> {
 
     /// Returns where the next page begins.
     fn add_page(&mut self, state: &State, from: HoldId) -> Result<Option<HoldId>, Failure> {
-        let mut holds = state.holds_from(from);
+        let mut holds = state.live_holds_from(from);
         holds.by_ref().take(MOST_LOOKED_AT).for_each(|hold| self.add_hold(state, hold));
         if self.entries.len() > MAX_KEYS {
             let problem =
@@ -194,7 +194,7 @@ impl Table<'_> {
         Ok(holds.next().map(|hold| hold.id))
     }
 
-    fn add_hold(&mut self, state: &State, hold: &Hold) {
+    fn add_hold(&mut self, state: &State, hold: &PackedHold) {
         let root = self.root;
         let is_inside = |(_, path): (&HoldLine, &Path)| is_within(path.as_str(), root);
         if !state.lines_of(hold).any(is_inside) {
@@ -215,7 +215,7 @@ impl Table<'_> {
             entry.skip = Some(Skip::PartlyOutside);
             return;
         }
-        let mut labels = hold.tags.iter().flat_map(|tags| tags.labels.iter());
+        let mut labels = hold.tags().labels();
         if labels.any(|(name, value)| self.request.owner_labels.get(name).is_some_and(|own| own != value)) {
             entry.skip = Some(Skip::OtherOwner);
             return;

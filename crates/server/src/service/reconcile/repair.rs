@@ -85,7 +85,7 @@ impl Service {
         for (index, proposals) in planned {
             let (Drift { key, entry, .. }, state) = (&chunk[index], self.node.state());
             let is_unchanged =
-                |hold: &LiveHold| state.hold(hold.id).is_some_and(|now| now.revision <= changes.since);
+                |hold: &LiveHold| state.live_hold(hold.id).is_some_and(|now| now.revision <= changes.since);
             if entry.holds.iter().all(is_unchanged) && !changes.affect(key, entry) {
                 let hold_ids = entry.holds.iter().take(Conditional::MAX_HOLDS).map(|hold| hold.id).collect();
                 let condition = v1::HoldCondition { revision, hold_ids, key: key.clone() };

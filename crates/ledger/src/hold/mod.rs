@@ -1,10 +1,15 @@
 //! Holds: reservations, and what becomes of them.
 
+mod packed;
+mod table;
+
 use std::num::NonZeroU64;
 use std::ops::{Deref, DerefMut};
 use std::slice;
 use std::sync::Arc;
 
+pub use self::packed::{PackedHold, TagsRef};
+pub(super) use self::table::HoldTable;
 use super::amount::Amount;
 use super::labels::Labels;
 use super::resource::ResourceId;
@@ -138,6 +143,12 @@ enum Lines {
     Many(Box<[HoldLine]>),
 }
 
+impl HoldLines {
+    fn state(&self) -> HoldState {
+        if self.iter().any(|line| !line.held.is_zero()) { HoldState::Held } else { HoldState::Committed }
+    }
+}
+
 impl Deref for HoldLines {
     type Target = [HoldLine];
 
@@ -181,11 +192,7 @@ impl FromIterator<HoldLine> for HoldLines {
 impl Hold {
     /// Held while anything of it is; then committed.
     pub fn state(&self) -> HoldState {
-        if self.lines.iter().any(|line| !line.held.is_zero()) {
-            HoldState::Held
-        } else {
-            HoldState::Committed
-        }
+        self.lines.state()
     }
 
     /// Where it comes from.
@@ -274,7 +281,7 @@ mod tests {
 
     #[test]
     fn a_hold_of_one_line_takes_little_and_no_room_elsewhere() {
-        assert!(size_of::<Hold>() <= 96, "{} bytes", size_of::<Hold>());
+        assert!(size_of::<PackedHold>() <= 96, "{} bytes", size_of::<PackedHold>());
         let line = |scope| HoldLine {
             scope: ScopeId(scope),
             resource: ResourceId(1),
