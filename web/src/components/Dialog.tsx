@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useContext, useLayoutEffect, useRef } from "preact/hooks";
 import { Store, useStore } from "../lib/store";
+import { Outdated } from "./States";
 
 // Dialogs live outside the pages, so that a row that disappears in a refresh does not take its dialog along.
 const current = new Store<VNode | null>(null);
@@ -47,12 +48,15 @@ export function DialogButton(props: {
   children: string;
 }) {
   const { dialog, primary, large, label, children } = props;
+  // A dialog keeps the version that it opens with. Unlike `disabled`, `aria-disabled` lets the focus return here.
+  const outdated = useContext(Outdated);
   return (
     <button
       type="button"
       class={primary ? "primary" : large ? undefined : "small"}
       aria-label={label}
-      onClick={() => openDialog(dialog)}
+      aria-disabled={outdated}
+      onClick={outdated ? undefined : () => openDialog(dialog)}
     >
       {children}
     </button>

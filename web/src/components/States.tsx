@@ -1,4 +1,4 @@
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, createContext } from "preact";
 import { useState } from "preact/hooks";
 import type { ApiError } from "../api/http";
 import { connection } from "../api/live";
@@ -37,14 +37,17 @@ function Failure({ error, stale }: { error: ApiError; stale: boolean }) {
   );
 }
 
+/** Whether the data of the enclosing `Loaded` is from before our last change. */
+export const Outdated = createContext(false);
+
 /** The loading, failed and stale states of a query around its data. */
 export function Loaded<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
-  const { data, error } = query;
+  const { data, error, outdated = false } = query;
   return (
-    <>
+    <Outdated.Provider value={outdated}>
       {error && <Failure error={error} stale={data !== undefined} />}
       {data !== undefined ? children(data) : !error && <Loading />}
-    </>
+    </Outdated.Provider>
   );
 }
 

@@ -9,6 +9,8 @@ export interface Query<T> {
   error?: ApiError;
   /** Until the first answer for the present key and extent. */
   loading: boolean;
+  /** From a change of ours until the next answer. */
+  outdated?: boolean;
 }
 
 export interface QueryOptions {
@@ -33,7 +35,7 @@ export function useQuery<T>(
 ): Query<T> {
   const id = JSON.stringify(key);
   const { extent, paused } = options;
-  const [state, setState] = useState<{ id: string; extent?: number; data?: T; error?: ApiError }>();
+  const [state, setState] = useState<{ id: string; extent?: number } & Omit<Query<T>, "loading">>();
   const latest = useRef({ load, options, state });
   latest.current = { load, options, state };
 
@@ -77,7 +79,10 @@ export function useQuery<T>(
     if (!paused || shown?.id !== id || shown.extent !== extent) void run();
     document.addEventListener("visibilitychange", runIfVisible);
     const subscriptions = [
-      invalidated.subscribe(runIfVisible),
+      invalidated.subscribe(() => {
+        if (!paused) setState((old) => old && { ...old, outdated: true });
+        runIfVisible();
+      }),
       messages.subscribe(({ type }) => {
         if (hurried || !type || !latest.current.options.on?.includes(type)) return;
         hurried = true;
@@ -93,7 +98,7 @@ export function useQuery<T>(
   }, [id, extent, paused]);
 
   if (state?.id !== id) return { loading: true };
-  return { data: state.data, error: state.error, loading: state.extent !== extent };
+  return { data: state.data, error: state.error, outdated: state.outdated, loading: state.extent !== extent };
 }
 
 /** A query whose extent the user can raise. It falls back to one step when the key changes. */

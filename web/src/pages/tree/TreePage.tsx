@@ -7,7 +7,7 @@ import { DialogButton } from "../../components/Dialog";
 import { Filter, ResourceFilter } from "../../components/Fields";
 import { FirstSteps } from "../../components/FirstSteps";
 import { Card, PageHeader } from "../../components/Layout";
-import { Empty, Loaded } from "../../components/States";
+import { Empty, Loaded, Outdated } from "../../components/States";
 import { useFollow } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { Rows, useLevel, type View } from "./Branch";
@@ -35,7 +35,9 @@ export function TreePage() {
   }
   return (
     <>
-      <ScopeHeader path={path} scope={scope.data ?? undefined} />
+      <Outdated.Provider value={scope.outdated ?? false}>
+        <ScopeHeader path={path} scope={scope.data ?? undefined} />
+      </Outdated.Provider>
       <Loaded query={scope}>
         {(found) => (
           <>
