@@ -153,11 +153,15 @@ export const endSilence = (alert: Named) => onNamed("alert silence", alert, {}, 
 
 // ---- Prices and credits
 
-export const setPrice = (resource: string, amount: string, { per, scope, into, at }: Texts, labels: Labels) =>
+export const setPrice = (resource: string, amount: string, { per, scope, into, effective_at }: Texts, labels: Labels) =>
   put(
     `/prices/${segment(resource)}`,
-    { amount, per_hour: per === "hour", per_million: per === "million", scope, into, effective_at: at, labels },
-    { verb: "price set", args: [resource, amount], flags: { per, label: labelPairs(labels), scope, into, at } },
+    { amount, per_hour: per === "hour", per_million: per === "million", scope, into, effective_at, labels },
+    {
+      verb: "price set",
+      args: [resource, amount],
+      flags: { per, label: labelPairs(labels), scope, into, at: effective_at },
+    },
   );
 
 export const requirePrice = (resource: string, amount: "required" | "optional", { scope }: Texts) =>

@@ -12,6 +12,7 @@ import { toast } from "../components/Toast";
 import { commandLine } from "../lib/shell";
 import { preference, useStore } from "../lib/store";
 import { Effects } from "./Effects";
+import { labelled } from "./labelled";
 import { Notes, notesOf, ResultDialog } from "./Notes";
 import { usePreview } from "./usePreview";
 import { useSend } from "./useSend";
@@ -48,6 +49,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
   const [recheck, setRecheck] = useState<"running" | "differs">();
   const name = useStore(actor);
   const [behalf, setBehalf] = useState("");
+  const form = useRef<HTMLFormElement>(null);
   const open = useRef(true);
   // A layout effect: the cleanup of `useEffect` waits for the next paint, and an outcome could arrive before it.
   useLayoutEffect(() => () => void (open.current = false), []);
@@ -105,7 +107,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
 
   return (
     <Dialog title={props.title} onClose={closeDialog} busy={busy}>
-      <form class="change" onSubmit={onSubmit}>
+      <form ref={form} class="change" onSubmit={onSubmit}>
         <fieldset disabled={unknown || busy}>
           {props.children}
           <div class="fields">
@@ -129,7 +131,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
             <Notes notes={notesOf(preview.data)} />
             {preview.error && (
               <Notice tone="danger">
-                {preview.error.message}{" "}
+                {labelled(preview.error, form.current)}{" "}
                 {(preview.error.problem?.status ?? 500) >= 500 && (
                   <button type="button" class="small" onClick={preview.retry}>
                     Try again
@@ -147,7 +149,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
           {recheck === "differs" && (
             <Notice tone="warning">Nothing was changed: the preview was out of date. Look at the new one.</Notice>
           )}
-          {refusal && <Notice tone="danger">Nothing was changed: {refusal.message}</Notice>}
+          {refusal && <Notice tone="danger">Nothing was changed: {labelled(refusal, form.current)}</Notice>}
           {unknown && (
             <Notice tone="warning">
               <strong>The outcome is unknown.</strong> The change may have been made. Retrying is safe: it takes effect

@@ -27,12 +27,16 @@ export function PriceDialog({ price }: { price?: Price }) {
     scope: price?.scope ?? "",
     into: price?.per_hour ? price.into : "",
     labels: labelPairs(price?.labels ?? {}).join("\n"),
-    at: "",
+    effective_at: "",
   });
   const resources = useResources();
   const isCapacity = resources.find(text("resource"))?.kind === "capacity";
   const labels = isCapacity ? {} : parseLabels(text("labels"));
-  const terms = { ...body("scope"), ...times("at"), ...(isCapacity ? { per: "hour", ...body("into") } : body("per")) };
+  const terms = {
+    ...body("scope"),
+    ...times("effective_at"),
+    ...(isCapacity ? { per: "hour", ...body("into") } : body("per")),
+  };
   const amount = text("amount");
   const isRequirement = amount === "required" || amount === "optional";
   const change = isRequirement
@@ -67,7 +71,7 @@ export function PriceDialog({ price }: { price?: Price }) {
       </p>
       <div class="fields">
         {!price && field("scope", "At and below scope", "every tree")}
-        {!isRequirement && time("at", "From (default: now)")}
+        {!isRequirement && time("effective_at", "From (default: now)")}
       </div>
       {!price &&
         !isCapacity &&

@@ -6,6 +6,8 @@ import { useResources } from "../hooks/useResources";
 export type Option = [value: string, text: string];
 
 interface FieldProps {
+  /** Of the field in the API, so that an error can be given its label. */
+  name?: string;
   label: string;
   value: string;
   onChange: (value: string) => void;
@@ -14,9 +16,9 @@ interface FieldProps {
   onKeyDown?: (event: KeyboardEvent) => void;
 }
 
-export function Field({ label, value, onChange, onKeyDown, placeholder, type = "text" }: FieldProps) {
+export function Field({ name, label, value, onChange, onKeyDown, placeholder, type = "text" }: FieldProps) {
   return (
-    <label class={`field ${type}`}>
+    <label data-name={name} class={`field ${type}`}>
       <span>{label}</span>
       <input
         type={type}
@@ -32,9 +34,9 @@ export function Field({ label, value, onChange, onKeyDown, placeholder, type = "
   );
 }
 
-export function Lines({ label, value, onChange, placeholder }: FieldProps) {
+export function Lines({ name, label, value, onChange, placeholder }: FieldProps) {
   return (
-    <label class="field lines">
+    <label data-name={name} class="field lines">
       <span>{label}</span>
       <textarea
         aria-label={label}
@@ -49,18 +51,20 @@ export function Lines({ label, value, onChange, placeholder }: FieldProps) {
 }
 
 export function Check({
+  name,
   label,
   checked,
   onChange,
 }: {
+  name?: string;
   label: string;
   checked: boolean;
   onChange: (checked: boolean) => void;
 }) {
   return (
-    <label class="check">
+    <label data-name={name} class="check">
       <input type="checkbox" checked={checked} onChange={(event) => onChange(event.currentTarget.checked)} />
-      {label}
+      <span>{label}</span>
     </label>
   );
 }
@@ -98,11 +102,11 @@ export function Segments({ label, names, value, onChange }: FieldProps & { names
   );
 }
 
-export function Select({ label, value, onChange, options }: FieldProps & { options: Option[] }) {
+export function Select({ name, label, value, onChange, options }: FieldProps & { options: Option[] }) {
   // A link may name a value that is not on offer.
   const all = options.some(([option]) => option === value) ? options : [...options, [value, value]];
   return (
-    <label class="field">
+    <label data-name={name} class="field">
       <span>{label}</span>
       <select aria-label={label} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
         {all.map(([option, text]) => (

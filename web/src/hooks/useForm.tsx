@@ -11,7 +11,7 @@ export type Form<Name extends string> = ReturnType<typeof formOf<Name>>;
 
 /** The same for values that are kept elsewhere. */
 export function formOf<Name extends string>(values: Record<Name, string>, set: (name: Name, value: string) => void) {
-  const bind = (name: Name) => ({ value: values[name], onChange: (value: string) => set(name, value) });
+  const bind = (name: Name) => ({ name, value: values[name], onChange: (value: string) => set(name, value) });
   const text = (name: Name) => values[name].trim();
   const given = (names: Name[], convert: (text: string) => string): Record<string, string> =>
     Object.fromEntries(names.filter(text).map((name) => [name, convert(text(name))]));
@@ -34,7 +34,12 @@ export function formOf<Name extends string>(values: Record<Name, string>, set: (
       <Select label={label} options={options} {...bind(name)} />
     ),
     check: (name: Name, label: string) => (
-      <Check label={label} checked={text(name) !== ""} onChange={(checked) => set(name, checked ? "true" : "")} />
+      <Check
+        name={name}
+        label={label}
+        checked={text(name) !== ""}
+        onChange={(checked) => set(name, checked ? "true" : "")}
+      />
     ),
   };
 }
