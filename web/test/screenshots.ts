@@ -34,7 +34,7 @@ try {
     await shoot(name);
   };
 
-  await visit("overview", "?range=30d");
+  await visit("overview", "?range=30d&chart=demo-llm:cost_usd");
   await page.screenshot({ path: `${directory}/readme.png` });
   await visit("pool", quota("demo-gpus", "gpus"));
   await visit("budget", quota("demo-llm/support-bot", "cost_usd"));

@@ -85,7 +85,8 @@ function Series({ name: { scope, resource }, range, picker }: { name: QuotaName;
     });
   };
   const query = useQuery([scope, resource, kind, range], load, { everyMs: 30_000 });
-  const measure = `${kind === "budget" ? "Newly spent or held" : "Average use"} per ${range.period}`;
+  const measure =
+    kind === "budget" ? `Spent per ${range.period}, including held estimates` : `Average use per ${range.period}`;
   return (
     <>
       <div class="caption muted">
