@@ -6,6 +6,7 @@ import { Field, Select } from "../components/Fields";
 import { Table } from "../components/Layout";
 import { choices } from "../hooks/useForm";
 import { useList } from "../hooks/useList";
+import { unitOf } from "../lib/money";
 import { describePolicy } from "../lib/policy";
 import { ChangeDialog } from "./ChangeDialog";
 
@@ -45,7 +46,7 @@ function Changes({ answer }: { answer: ApplyTemplateResponse }) {
               </td>
               <td class="wide">
                 {!quota_set.previous && "new: "}
-                {describePolicy(quota_set.policy, quota_set.previous)}
+                {describePolicy(unitOf(touched[0]?.resource ?? ""), quota_set.policy, quota_set.previous)}
               </td>
             </tr>
           ),

@@ -12,7 +12,7 @@ export function useBase(opened: Quota) {
     get<Quota>(`/quotas/${opened.id}`, {}, AbortSignal.timeout(10_000)).then(setBase, () => undefined);
   };
   const lock = base.lock ? `locked: ${base.lock.reason}` : "unlocked";
-  const difference = base.lock?.reason === opened.lock?.reason ? describePolicy(base, opened) : lock;
+  const difference = base.lock?.reason === opened.lock?.reason ? describePolicy(base.unit, base, opened) : lock;
   const notice = base.version !== opened.version && (
     <Notice tone="warning">
       <strong>This quota was changed meanwhile</strong> ({difference}). Your change was not made. Check the new preview.

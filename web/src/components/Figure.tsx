@@ -1,5 +1,5 @@
-import type { Amount } from "../api/types";
-import { exactMoney, figure, isMoney } from "../lib/money";
+import type { AlertNotice, Amount } from "../api/types";
+import { exactMoney, figure, isMoney, unitOf } from "../lib/money";
 
 /** An amount in its unit. Money is rounded to cents, and has the exact figure in its tooltip. */
 export function Figure({ value, unit }: { value: Amount | undefined; unit: string | undefined }) {
@@ -23,6 +23,18 @@ export function Obtainable({ quota }: { quota: { obtainable?: Amount; hidden_lim
     <>
       {hidden_limit && obtainable !== "0" && "≤ "}
       <Figure value={obtainable} unit={unit} />
+    </>
+  );
+}
+
+/** The node writes amounts without a unit. Only in its own phrases is a number certain to be one. */
+const AMOUNT = /(?<=is taken \((?:[\d.]+ of )?|its credit balance is )(\d+(?:\.\d+)?)/;
+
+export function AlertMessage({ notice: { message, resource } }: { notice: AlertNotice }) {
+  const unit = unitOf(resource);
+  return (
+    <>
+      {message.split(AMOUNT).map((part, index) => (index % 2 ? <Figure key={index} value={part} unit={unit} /> : part))}
     </>
   );
 }

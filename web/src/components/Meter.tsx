@@ -1,7 +1,8 @@
 import { quota as readQuota } from "../api/reads";
-import type { Amount, QuotaStatus, Share } from "../api/types";
+import type { Amount, CapWindow, QuotaSummary, Share } from "../api/types";
 import { useQuery } from "../hooks/useQuery";
 import { amount, percent, sum } from "../lib/format";
+import { exactFigure } from "../lib/money";
 import { Figure } from "./Figure";
 import { Icon } from "./Icon";
 import { Badge } from "./Layout";
@@ -48,12 +49,14 @@ export function Bar({ usage, label }: { usage: Usage; label: string }) {
 }
 
 /** In place of a bar: the rate of a quota whose limit is no amount. */
-export function NoCeiling({ usage: { id, version, rate, share } }: { usage: Usage }) {
+export function NoCeiling({ usage: { id, version, rate, share, unit } }: { usage: Usage }) {
   const load = async (signal: AbortSignal) => (id && !version ? (await readQuota(id, signal)).rate : rate) ?? "";
   const { data } = useQuery([id, version], load, { everyMs: 60_000 });
   if (!data && Number(share?.guaranteed) > 0) return <span class="muted">{amount(share?.guaranteed)} guaranteed</span>;
   return (
-    <span class="muted">{data ? `rate ${amount(data)}` : data === "" && (id ? "no limit here" : "no limit")}</span>
+    <span class="muted">
+      {data ? `rate ${exactFigure(data, unit)}` : data === "" && (id ? "no limit here" : "no limit")}
+    </span>
   );
 }
 
@@ -83,7 +86,8 @@ export function Meter({ usage, label }: { usage: Usage; label: string }) {
   );
 }
 
-export function StatusBadge({ status }: { status?: QuotaStatus }) {
+export function StatusBadge({ quota }: { quota: QuotaSummary & { cap_windows?: CapWindow[] } }) {
+  const { status, cap_windows, obtainable, utilization = 0 } = quota;
   if (status === "locked")
     return (
       <Badge tone="warning">
@@ -91,5 +95,10 @@ export function StatusBadge({ status }: { status?: QuotaStatus }) {
         Locked
       </Badge>
     );
-  return status === "exceeded" ? <Badge tone="danger">Over limit</Badge> : null;
+  if (status === "exceeded") return <Badge tone="danger">Over limit</Badge>;
+  if (cap_windows?.some(({ available }) => Number(available) <= 0)) return <Badge tone="danger">Cap reached</Badge>;
+  // Even an idle pool has nothing obtainable once all of it is guaranteed.
+  if (quota.share) return null;
+  // A summary has no caps, so it cannot tell a reached one from an exhausted rate or a limit above.
+  return obtainable === "0" && utilization < 100 ? <Badge tone="warning">No headroom</Badge> : null;
 }

@@ -36,8 +36,7 @@ function Row({ read, brief }: { read: At<QuotaSummary>; brief?: boolean }) {
   return (
     <tr>
       <td class="wide">
-        <QuotaLink quota={quota} row />{" "}
-        <StatusBadge status={brief && quota.status === "exceeded" ? undefined : quota.status} />
+        <QuotaLink quota={quota} row /> {!(brief && quota.status === "exceeded") && <StatusBadge quota={quota} />}
       </td>
       <td>
         <Meter usage={quota} label={`${quota.scope} ${quota.resource}`} />

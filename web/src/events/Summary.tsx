@@ -1,9 +1,9 @@
 import { Fragment } from "preact";
 import type { BookingCreated, Event, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
-import { amount, count, dateTime, dayAndTime, plural, sum } from "../lib/format";
+import { count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { labelText } from "../lib/labels";
-import { figure, quantity, quoted, unitOf } from "../lib/money";
+import { exactFigure, figure, quantity, quoted, unitOf } from "../lib/money";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
@@ -189,22 +189,23 @@ function describePrice({ resource, budget, amount: price, labels }: PriceSet, is
 const until = (end: string | undefined) => (end ? ` until ${dateTime(end)}` : "");
 
 function quotaDetail(event: Event): string | undefined {
+  const unit = unitOf(event.touched[0]?.resource ?? "");
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
-  if (credit)
-    return `${credit.name} of ${figure(credit.amount, unitOf(event.touched[0]?.resource ?? ""))}${until(credit.until)}`;
-  if (event.quota_set) return describePolicy(event.quota_set.policy, event.quota_set.previous);
-  if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item);
+  if (credit) return `${credit.name} of ${figure(credit.amount, unit)}${until(credit.until)}`;
+  if (event.quota_set) return describePolicy(unit, event.quota_set.policy, event.quota_set.previous);
+  if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item, unit);
   const transfer = event.quota_transferred;
   const lender = event.touched.find(({ scope_id }) => scope_id === transfer?.from?.scope_id)?.scope ?? "another scope";
-  if (transfer) return `${amount(transfer.amount)} from ${lender}, ${until(transfer.until).trim() || "for good"}`;
+  if (transfer)
+    return `${exactFigure(transfer.amount, unit)} from ${lender}, ${until(transfer.until).trim() || "for good"}`;
   if (event.clock_ended) return `the ${event.clock_ended.clock ?? ""} time is up`;
   if (event.override_switched) {
-    return `override ${event.override_switched.active ? "began" : "ended"}, limit ${amount(event.override_switched.limit)}`;
+    return `override ${event.override_switched.active ? "began" : "ended"}, limit ${exactFigure(event.override_switched.limit, unit)}`;
   }
   return event.quota_locked?.lock?.reason;
 }
 
-function describeScheduled({ change, limit_override, start }: Scheduled): string {
-  const what = limit_override ? `override to ${amount(limit_override.limit)}` : describePolicy(change);
+function describeScheduled({ change, limit_override, start }: Scheduled, unit: string): string {
+  const what = limit_override ? `override to ${exactFigure(limit_override.limit, unit)}` : describePolicy(unit, change);
   return (start ? `${what} from ${dateTime(start)}` : what) + until(limit_override?.end);
 }

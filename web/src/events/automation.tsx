@@ -1,8 +1,10 @@
 import type { ComponentChildren } from "preact";
 import type { Event, LimitScaled, Named, RuleApplied } from "../api/types";
+import { AlertMessage } from "../components/Figure";
 import { QuotaLink, ScopeLink } from "../components/Links";
 import { describeCondition, describeMatch, SOURCES } from "../lib/automation";
-import { amount, count, dateTime, plural } from "../lib/format";
+import { count, dateTime, plural } from "../lib/format";
+import { exactFigure, unitOf } from "../lib/money";
 
 const named = ({ name, scope }: Named) => `${name} at ${scope}`;
 
@@ -40,7 +42,10 @@ export function describeAutomation(event: Event): ComponentChildren {
   if (notice)
     return (
       <>
-        {notice.alert} on <QuotaLink quota={notice} /> <span class="muted">“{notice.message}”</span>
+        {notice.alert} on <QuotaLink quota={notice} />{" "}
+        <span class="muted">
+          “<AlertMessage notice={notice} />”
+        </span>
       </>
     );
   if (event.alert_checked) return "an alert was due to change, and had not";
@@ -58,7 +63,11 @@ function describeApplied({ template, rule, rule_scope, quotas }: RuleApplied): s
   );
 }
 
-function describeScaled({ previous, limit, shadow }: LimitScaled): string {
-  const change = previous === limit ? `limit stays ${amount(limit)}` : `limit ${amount(previous)} → ${amount(limit)}`;
+function describeScaled({ previous, limit, shadow, resource }: LimitScaled): string {
+  const unit = unitOf(resource);
+  const change =
+    previous === limit
+      ? `limit stays ${exactFigure(limit, unit)}`
+      : `limit ${exactFigure(previous, unit)} → ${exactFigure(limit, unit)}`;
   return shadow ? `${change}, in shadow only` : change;
 }

@@ -1,6 +1,7 @@
 import type { Alert, AssignmentRule, QuotaSource, Severity } from "../api/types";
 import type { Tone } from "../components/Layout";
 import { count, duration, plural } from "./format";
+import { figure, unitOf } from "./money";
 
 export const SEVERITY_TONES: Record<Severity, Tone> = { info: "info", warning: "warning", critical: "danger" };
 
@@ -33,7 +34,7 @@ export function describeCondition(alert: Alert): string {
     grace: `${severity} when a grace ends within ${within}`,
     denials: `${severity} at ${plural(alert.count, "denial")} in ${within}`,
     forecast: `${severity} when forecast to run out within ${within}`,
-    balance: `${severity} when a credit balance is below ${count(alert.count)}`,
+    balance: `${severity} when a credit balance is below ${figure(String(alert.count), unitOf(alert.resource))}`,
     overdue: `${severity} when a preempted hold is overdue`,
     anomaly: `${severity} at an anomaly in the last ${within}`,
   }[alert.kind ?? "utilization"];

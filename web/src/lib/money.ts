@@ -24,6 +24,10 @@ export const exactMoney = (value: string, exponent = 0) => EXACT.format(`${value
 export const figure = (value: string | undefined, unit: string | undefined) =>
   isMoney(unit) ? money(value) : amount(value);
 
+/** A configured amount, rate or cap: "$20.00/day". It is never rounded, or a small change would not show. */
+export const exactFigure = (value: string | undefined, unit: string) =>
+  value && isMoney(unit) ? value.replace(/^\d+(\.\d+)?(?=\/|$)/, (number) => exactMoney(number)) : amount(value);
+
 /** The unit beside a figure: money has its sign instead. */
 export const unitText = (unit: string) => (isMoney(unit) ? "" : unit);
 

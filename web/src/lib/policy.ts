@@ -1,31 +1,32 @@
 import type { Policy, Quota } from "../api/types";
-import { amount, duration, sum } from "./format";
+import { duration, sum } from "./format";
+import { exactFigure } from "./money";
 
 /** Unlike other durations, a notice of 0 is set. */
 export const notice = (ms: number | undefined) => (ms === 0 ? "0s" : duration(ms));
 
 /** The settings of a policy by name; "" is not set. A quota has the same fields. */
-export function settings(policy: Partial<Policy>): [name: string, value: string][] {
-  const optional = (value: string | undefined) => (value ? amount(value) : "");
+export function settings(policy: Partial<Policy>, unit: string): [name: string, value: string][] {
+  const optional = (value: string | undefined) => (value ? exactFigure(value, unit) : "");
   const auto = policy.autoscale;
   return [
     ["limit", optional(policy.limit)],
     ["guarantee", optional(policy.guarantee)],
     ["lending limit", optional(policy.lend)],
-    ["weight", optional(policy.weight)],
+    ["weight", policy.weight ?? ""],
     ["notice", notice(policy.notice_ms)],
-    ["autoscale", auto ? `${amount(auto.min)} to ${amount(auto.max)}${auto.shadow ? " in shadow" : ""}` : ""],
+    ["autoscale", auto ? `${optional(auto.min)} to ${optional(auto.max)}${auto.shadow ? " in shadow" : ""}` : ""],
     ["scales up", auto ? `after ${duration(auto.for_ms)} at ${auto.up_percent}%` : ""],
     ["scales down", auto ? `after ${duration(auto.for_ms)} below ${auto.down_percent}%` : ""],
     ["scaling step", optional(auto?.step)],
     ["scaling cool-down", duration(auto?.cooldown_ms)],
     ["period", policy.period ?? ""],
-    ["caps", policy.caps?.join(" and ") ?? ""],
+    ["caps", policy.caps?.map(optional).join(" and ") ?? ""],
     ["anchor", policy.anchor ?? ""],
     ["time zone", policy.tz ?? ""],
     ["rollover", optional(policy.rollover)],
     ["overage", policy.carry_overage ? "carried" : ""],
-    ["rate", policy.rate ?? ""],
+    ["rate", optional(policy.rate)],
     ["rate burst", optional(policy.rate_burst)],
     ["unused tokens", policy.rate_refund ? "refunded" : ""],
     ["denials", policy.count_denials ? "counted" : ""],
@@ -43,18 +44,18 @@ export function settings(policy: Partial<Policy>): [name: string, value: string]
 }
 
 /** "limit 20 → 32, soft limit none → 24"; without `before`, what is set. */
-export function describePolicy(after: Partial<Policy> | undefined, before?: Partial<Policy>): string {
+export function describePolicy(unit: string, after: Partial<Policy> | undefined, before?: Partial<Policy>): string {
   if (!after) return "no quota";
-  const old = new Map(before ? settings(before) : []);
-  const differences = settings(after)
+  const old = new Map(before ? settings(before, unit) : []);
+  const differences = settings(after, unit)
     .filter(([name, value]) => value !== (old.get(name) ?? ""))
     .map(([name, value]) => (before ? `${name} ${old.get(name) || "none"} → ${value || "none"}` : `${name} ${value}`));
   return differences.join(", ") || "no difference";
 }
 
 /** The limit of a quota includes its loans. This is the one after they have returned, or "" without any. */
-export function lastingLimit({ scope, limit = "", loans }: Quota): string {
+export function lastingLimit({ scope, limit = "", loans, unit }: Quota): string {
   const returns = loans.map((loan) => (loan.from === scope ? loan.amount : `-${loan.amount}`));
   const isAmount = returns.reduce((total, part) => total + Number(part), Number(limit)) >= 0;
-  return loans.length > 0 && isAmount ? amount(sum(limit, ...returns)) : "";
+  return loans.length > 0 && isAmount ? exactFigure(sum(limit, ...returns), unit) : "";
 }

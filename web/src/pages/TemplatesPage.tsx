@@ -9,6 +9,7 @@ import { Card, PageHeader, Table } from "../components/Layout";
 import { ScopeLink } from "../components/Links";
 import { List } from "../components/States";
 import { useList } from "../hooks/useList";
+import { unitOf } from "../lib/money";
 import { describePolicy } from "../lib/policy";
 
 export function TemplatesPage() {
@@ -65,7 +66,7 @@ function Tile({ template }: { template: Template }) {
             <th scope="row">
               <code>{resource}</code>
             </th>
-            <td class="wide">{describePolicy(policy)}</td>
+            <td class="wide">{describePolicy(unitOf(resource), policy)}</td>
           </tr>
         ))}
       </Table>
@@ -90,7 +91,7 @@ function Drifts({ drifts }: { drifts: Drift[] }) {
             )}
             {quotas.map((quota) => (
               <div key={quota.resource}>
-                <code>{quota.resource}</code> {describePolicy(quota.actual, quota.template)}
+                <code>{quota.resource}</code> {describePolicy(unitOf(quota.resource), quota.actual, quota.template)}
               </div>
             ))}
           </td>

@@ -4,15 +4,15 @@ import { Table } from "../../components/Layout";
 import { Meter } from "../../components/Meter";
 import { Notice } from "../../components/States";
 import { summarize } from "../../hooks/useLive";
-import { amount, words } from "../../lib/format";
-import { figure, unitText } from "../../lib/money";
+import { words } from "../../lib/format";
+import { exactFigure, figure, unitText } from "../../lib/money";
 import { lastingLimit, settings } from "../../lib/policy";
 
 export function Comparison({ before, after }: { before: Quota; after: Quota }) {
   const rowsOf = (quota: Quota): [string, string][] => [
-    ...settings(quota),
+    ...settings(quota, quota.unit),
     ["limit after loans", lastingLimit(quota)],
-    ["effective limit", quota.effective_limit === quota.limit ? "" : amount(quota.effective_limit)],
+    ["effective limit", quota.effective_limit === quota.limit ? "" : exactFigure(quota.effective_limit, quota.unit)],
   ];
   const old = new Map(rowsOf(before));
   // Usage has moved on since `before` was read, so both bars take it from the dry run.

@@ -5,19 +5,24 @@ import { Select } from "../../components/Fields";
 import { Notice } from "../../components/States";
 import { choices, formOf, useForm } from "../../hooks/useForm";
 import { useResources } from "../../hooks/useResources";
+import { exactFigure, unitOf } from "../../lib/money";
 import { patchOf, type PolicyField, type PolicyTexts, textsOf } from "../../lib/policy-form";
 import { ChangeDialog } from "../ChangeDialog";
 import { Effects } from "../Effects";
 import { PolicyFields } from "./PolicyFields";
 
-/** "cost_usd: limit 300 → 400" */
+const AMOUNTS = /^(limit|soft|burst|caps|rollover|rate|rate_burst|autoscale\.(min|max|step))$/;
+
+/** "cost_usd: limit $300.00 → $400.00" */
 function differences(template: Template | undefined, quotas: { resource: string; texts: PolicyTexts }[]): string[] {
   const old = new Map(template?.quotas.map(({ resource, policy }) => [resource, textsOf(policy)]));
   const removed = [...old.keys()].filter((name) => !quotas.some(({ resource }) => resource === name));
   const changed = quotas.flatMap(({ resource, texts }) => {
     const before = old.get(resource) ?? textsOf();
     const names = (Object.keys(texts) as PolicyField[]).filter((name) => texts[name].trim() !== before[name]);
-    const fields = names.map((name) => `${name} ${before[name] || "none"} → ${texts[name].trim() || "none"}`);
+    const show = (name: PolicyField, text: string) =>
+      (AMOUNTS.test(name) ? text.replace(/\S+/g, (value) => exactFigure(value, unitOf(resource))) : text) || "none";
+    const fields = names.map((name) => `${name} ${show(name, before[name])} → ${show(name, texts[name].trim())}`);
     return fields.length > 0 ? `${resource}: ${fields.join(", ")}` : [];
   });
   return [...changed, ...removed.map((name) => `${name}: removed`)];

@@ -7,8 +7,7 @@ import { Notice } from "../../components/States";
 import { choices, formOf, useForm } from "../../hooks/useForm";
 import { useQuery } from "../../hooks/useQuery";
 import { useResources } from "../../hooks/useResources";
-import { amount } from "../../lib/format";
-import { figure } from "../../lib/money";
+import { exactFigure, figure } from "../../lib/money";
 import { patchOf, type PolicyTexts, textsOf } from "../../lib/policy-form";
 import { ChangeDialog } from "../ChangeDialog";
 import { useBase } from "../useBase";
@@ -76,7 +75,8 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
       )}
       {base.autoscale && !("autoscale" in patch) && (
         <Notice tone="info">
-          Autoscaling stays on, so the limit must be from {amount(base.autoscale.min)} to {amount(base.autoscale.max)}
+          Autoscaling stays on, so the limit must be from {exactFigure(base.autoscale.min, base.unit)} to{" "}
+          {exactFigure(base.autoscale.max, base.unit)}
           {!base.autoscale.shadow && ", and may move again"}.
         </Notice>
       )}

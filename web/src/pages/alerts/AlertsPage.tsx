@@ -11,6 +11,7 @@ import {
 } from "../../changes/AlertDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { filteredScope, ScopeFilter } from "../../components/Fields";
+import { AlertMessage } from "../../components/Figure";
 import { Badge, Card, PageHeader, Table } from "../../components/Layout";
 import { QuotaLink, ScopeLink } from "../../components/Links";
 import { List } from "../../components/States";
@@ -60,7 +61,9 @@ function Firing({ scope }: { scope: string }) {
                 <td>
                   <QuotaLink quota={notice} row />
                 </td>
-                <td class="wide">{notice.message}</td>
+                <td class="wide">
+                  <AlertMessage notice={notice} />
+                </td>
                 <td title={`At ${notice.alert_scope}`}>{notice.alert}</td>
                 <td class="muted">
                   <Ago time={notice.since} />

@@ -1,6 +1,7 @@
 import type { ChannelStatus } from "../../api/types";
 import { channels, undelivered } from "../../api/reads";
 import { may } from "../../auth/rights";
+import { AlertMessage } from "../../components/Figure";
 import { Badge, Card, Table, type Tone } from "../../components/Layout";
 import { Excerpt, List, Loaded } from "../../components/States";
 import { Ago } from "../../components/Time";
@@ -25,7 +26,7 @@ export function Undelivered({ scope }: { scope: string }) {
                 <td>
                   {notice?.alert} <Badge>{notice?.test ? "Test" : resolved ? "Resolved" : "Fired"}</Badge>
                 </td>
-                <td class="wide">{notice?.message}</td>
+                <td class="wide">{notice && <AlertMessage notice={notice} />}</td>
                 <td>{notice?.channels.join(", ")}</td>
               </tr>
             ))}

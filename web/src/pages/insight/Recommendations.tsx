@@ -8,7 +8,7 @@ import { Badge, Card } from "../../components/Layout";
 import { HoldLink, QuotaLink } from "../../components/Links";
 import { Excerpt } from "../../components/States";
 import { amount, words } from "../../lib/format";
-import { money } from "../../lib/money";
+import { money, unitOf } from "../../lib/money";
 import { describePolicy } from "../../lib/policy";
 
 export function Recommendations({ recommendations }: { recommendations: Recommendation[] }) {
@@ -66,7 +66,7 @@ const describePlan = ({ scopes }: Plan) =>
   scopes
     .flatMap(({ template, quotas }) => [
       template && `template ${template}`,
-      ...quotas.map(({ resource, policy }) => `${resource} with ${describePolicy(policy)}`),
+      ...quotas.map(({ resource, policy }) => `${resource} with ${describePolicy(unitOf(resource), policy)}`),
     ])
     .filter(Boolean)
     .join("; ");

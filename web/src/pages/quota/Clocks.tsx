@@ -5,7 +5,7 @@ import { DialogButton } from "../../components/Dialog";
 import { Card } from "../../components/Layout";
 import { Ago, In } from "../../components/Time";
 import { now, seconds } from "../../lib/clock";
-import { amount } from "../../lib/format";
+import { exactFigure } from "../../lib/money";
 import { describePolicy } from "../../lib/policy";
 import { useStore } from "../../lib/store";
 
@@ -22,8 +22,12 @@ export function Clocks({ quota }: { quota: Quota }) {
   return (
     <Card title="Clocks">
       <ul class="clocks">
-        {burst_clock && <Timer name="Burst" clock={burst_clock} line={`limit of ${amount(quota.effective_limit)}`} />}
-        {grace_clock && <Timer name="Grace" clock={grace_clock} line={`soft limit of ${amount(quota.soft)}`} />}
+        {burst_clock && (
+          <Timer name="Burst" clock={burst_clock} line={`limit of ${exactFigure(quota.effective_limit, quota.unit)}`} />
+        )}
+        {grace_clock && (
+          <Timer name="Grace" clock={grace_clock} line={`soft limit of ${exactFigure(quota.soft, quota.unit)}`} />
+        )}
         {schedule.map(({ schedule_id, start, change, limit_override: override, reason }) => (
           <li key={schedule_id}>
             <p>
@@ -42,7 +46,7 @@ export function Clocks({ quota }: { quota: Quota }) {
             </p>
             <p class="muted">
               <span>
-                {override ? `limit ${amount(override.limit)}` : describePolicy(change)}
+                {override ? `limit ${exactFigure(override.limit, quota.unit)}` : describePolicy(quota.unit, change)}
                 {reason && `: ${reason}`}
               </span>
               {end(schedule_id, override ? "override" : "scheduled change")}
@@ -59,7 +63,8 @@ export function Clocks({ quota }: { quota: Quota }) {
             </p>
             <p class="muted">
               <span>
-                {amount(loan.amount)} {loan.from === quota.scope ? `lent to ${loan.to}` : `borrowed from ${loan.from}`}
+                {exactFigure(loan.amount, quota.unit)}{" "}
+                {loan.from === quota.scope ? `lent to ${loan.to}` : `borrowed from ${loan.from}`}
               </span>
               {end(loan.transfer_id, "loan")}
             </p>

@@ -10,8 +10,8 @@ import { Queue } from "../../components/Queue";
 import { Loaded, Notice } from "../../components/States";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
-import { amount, percent } from "../../lib/format";
-import { unitText } from "../../lib/money";
+import { percent } from "../../lib/format";
+import { exactFigure, unitText } from "../../lib/money";
 import { Actions } from "./Actions";
 import { BurnDown } from "./BurnDown";
 import { Caps } from "./Caps";
@@ -44,8 +44,7 @@ function Details({ quota }: { quota: Quota }) {
   );
   const badges = (
     <>
-      <StatusBadge status={usage.status} />
-      {quota.cap_windows.some(({ available }) => Number(available) <= 0) && <Badge tone="danger">Cap reached</Badge>}
+      <StatusBadge quota={usage} />
       {quota.autoscale && <Badge tone="info">Autoscaling{quota.autoscale.shadow && " in shadow"}</Badge>}
       {quota.enforcement && quota.enforcement !== "enforce" && (
         <Badge tone="info">Not enforced: {quota.enforcement}</Badge>
@@ -91,7 +90,7 @@ function Details({ quota }: { quota: Quota }) {
           stat("Effective limit", usage.limit)
         )}
         {usage.limit === undefined && quota.rate ? (
-          <Stat label="Rate" value={amount(quota.rate)} />
+          <Stat label="Rate" value={exactFigure(quota.rate, quota.unit)} />
         ) : (
           stat("Available", usage.available)
         )}

@@ -84,8 +84,7 @@ export function LimitsAbove({ name }: Props) {
             {data.map((quota) => (
               <tr key={quota.id}>
                 <td class="name">
-                  <a href={quotaHref(quota.scope, quota.resource)}>{quota.scope}</a>{" "}
-                  <StatusBadge status={quota.status} />
+                  <a href={quotaHref(quota.scope, quota.resource)}>{quota.scope}</a> <StatusBadge quota={quota} />
                 </td>
                 <td>
                   <Meter usage={summarize(quota)} label={quota.scope} />
@@ -111,10 +110,9 @@ export function PolicyCard({ quota }: { quota: Quota }) {
   return (
     <Card title="Policy" aside={<span class="muted">Version {quota.version}</span>}>
       <Facts
-        facts={[...settings(quota), ["limit after loans", lastingLimit(quota)] as const].map(([name, value]) => [
-          words(name),
-          value || DEFAULTS.get(name),
-        ])}
+        facts={[...settings(quota, quota.unit), ["limit after loans", lastingLimit(quota)] as const].map(
+          ([name, value]) => [words(name), value || DEFAULTS.get(name)],
+        )}
       />
     </Card>
   );

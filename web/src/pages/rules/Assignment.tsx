@@ -9,6 +9,7 @@ import { Excerpt, Loaded } from "../../components/States";
 import { useQuery } from "../../hooks/useQuery";
 import { SOURCES } from "../../lib/automation";
 import { words } from "../../lib/format";
+import { unitOf } from "../../lib/money";
 import { describePolicy } from "../../lib/policy";
 
 /** The rule that governs a scope, and the drift from its template. */
@@ -81,8 +82,8 @@ function Drift({ quotas }: { quotas: QuotaAssignment[] }) {
           </td>
           <td class="wide">
             {wanted && actual
-              ? describePolicy(actual, wanted)
-              : `${describePolicy(wanted)} → ${describePolicy(actual)}`}
+              ? describePolicy(unitOf(resource), actual, wanted)
+              : `${describePolicy(unitOf(resource), wanted)} → ${describePolicy(unitOf(resource), actual)}`}
             {wanted && <div class="muted">{SOURCES[source].why}</div>}
           </td>
         </tr>

@@ -3,12 +3,12 @@ import { type At, tree } from "../../api/reads";
 import type { QuotaSummary, Scope, TreeEntry } from "../../api/types";
 import { href, scopeHref } from "../../app/router";
 import { Icon } from "../../components/Icon";
-import { Bar, NoCeiling } from "../../components/Meter";
+import { Bar, NoCeiling, StatusBadge } from "../../components/Meter";
 import { type Growing, Loaded, More } from "../../components/States";
 import { useList } from "../../hooks/useList";
 import { useLiveUsage } from "../../hooks/useLive";
-import { amount, count, percent } from "../../lib/format";
-import { figure } from "../../lib/money";
+import { count, percent } from "../../lib/format";
+import { exactFigure, figure } from "../../lib/money";
 import { lastSegment } from "../../lib/paths";
 
 /** What all rows of a tree share. */
@@ -29,7 +29,7 @@ export type Level = Growing<{ items: At<TreeEntry>[]; more: boolean }>;
 export const useLevel = (scope: string, search = ""): Level =>
   useList([scope, search], tree(scope, search), 50, { everyMs: 10_000, on: ["quota_changed"] });
 
-const indent = (depth: number) => ({ paddingLeft: `${10 + depth * 20}px` });
+const indent = (depth: number) => ({ "--indent": `${10 + depth * 20}px` });
 
 export function Rows({ level, depth, total, view }: { level: Level; depth: number; total?: number; view: View }) {
   const items = level.data?.items ?? [];
@@ -47,8 +47,8 @@ export function Rows({ level, depth, total, view }: { level: Level; depth: numbe
           ),
       )}
       {((level.data?.more ?? true) || level.error) && (
-        <tr>
-          <td colSpan={view.columns.length + 2} style={indent(depth)}>
+        <tr style={indent(depth)}>
+          <td colSpan={view.columns.length + 2}>
             <Loaded query={level}>
               {() => <More query={level}>{total !== undefined && `${count(items.length)} of ${count(total)}`}</More>}
             </Loaded>
@@ -71,8 +71,8 @@ function Row({ scope, entry, depth, view }: { scope: Scope; entry: At<TreeEntry>
     if (opens && (key === "ArrowRight" || key === "ArrowLeft")) view.setOpen(scope.path, key === "ArrowRight");
   };
   return (
-    <tr>
-      <th scope="row" style={indent(depth)}>
+    <tr style={indent(depth)}>
+      <th scope="row">
         <div class="node">
           {opens ? (
             <button
@@ -99,7 +99,7 @@ function Row({ scope, entry, depth, view }: { scope: Scope; entry: At<TreeEntry>
       {view.columns.map((resource) => {
         const quota = entry.quotas.find((candidate) => candidate.resource === resource);
         return (
-          <td key={resource}>
+          <td key={resource} data-resource={resource}>
             {quota ? <Cell read={{ ...quota, revision: entry.revision }} /> : <span class="faint">–</span>}
           </td>
         );
@@ -117,17 +117,14 @@ function Row({ scope, entry, depth, view }: { scope: Scope; entry: At<TreeEntry>
 
 function Cell({ read }: { read: At<QuotaSummary> }) {
   const quota = useLiveUsage(read);
-  const locked = quota.status === "locked";
   return (
-    <a class="cell" href={href(`quota/${quota.id}`)} title={`${amount(quota.used)} used, ${amount(quota.held)} held`}>
+    <a
+      class="cell"
+      href={href(`quota/${quota.id}`)}
+      title={`${exactFigure(quota.used, quota.unit)} used, ${exactFigure(quota.held, quota.unit)} held`}
+    >
       <span>
         <span>{quota.limit === undefined ? `${figure(quota.used, quota.unit)} used` : percent(quota.utilization)}</span>
-        {locked && (
-          <span class="locked">
-            <Icon name="lock" />
-            locked
-          </span>
-        )}
         {quota.limit === undefined ? (
           <NoCeiling usage={quota} />
         ) : (
@@ -135,6 +132,7 @@ function Cell({ read }: { read: At<QuotaSummary> }) {
         )}
       </span>
       {quota.limit !== undefined && <Bar usage={quota} label={`${quota.scope} ${quota.resource}`} />}
+      <StatusBadge quota={quota} />
     </a>
   );
 }
