@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
-import type { ListEventsResponse } from "../src/api/types";
-import { button, card, field, gone, meter, sees } from "./support/browser";
-import { acme, allocate, deny, quotaPage, quotaPath, readQuota } from "./support/ledger";
+import { EventEmitter, once } from "node:events";
+import type { ApiKey, ListEventsResponse } from "../src/api/types";
+import { createKey, initAuth, signIn } from "./support/auth";
+import { button, card, confirm, field, gone, meter, sees } from "./support/browser";
+import { fill } from "./support/console";
+import { acme, allocate, deny, quotaPage, quotaPath, readQuota, smallTemplate } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
 scenario("a limit is previewed before it is changed", { expected: /status of 4(00|09|22)/ }, async (page, node) => {
@@ -170,4 +173,67 @@ scenario("notes are shown in the preview, or afterwards if they are new", {}, as
   await sees(card(page, "Preview"), "takes effect anyway");
   await button(page, "Apply").click();
   await gone(page.getByRole("dialog"));
+});
+
+scenario("no dialog opens on a version that our own change outdated", {}, async (page, node) => {
+  await acme(node);
+  await page.goto(quotaPage("acme/ml"));
+  await button(page, "Edit policy").click();
+  await field(page, "Limit").fill("30");
+  const reads = new EventEmitter();
+  const resumed = once(reads, "resume");
+  await page.route(`**/api/v1${quotaPath("acme/ml")}*`, async (route) => {
+    if (route.request().method() === "GET") await resumed;
+    await route.fallback();
+  });
+  await confirm(page, "Apply");
+  await button(page, "Edit policy").dispatchEvent("click");
+  assert.equal(await page.getByRole("dialog").count(), 0);
+  reads.emit("resume");
+  await button(page, "Edit policy").click();
+  assert.equal(await field(page, "Limit").inputValue(), "30");
+});
+
+scenario("concurrent edits of labels and templates are shown", { expected: /status of 409/ }, async (page, node) => {
+  await acme(node);
+  await page.goto("/#/tree?scope=acme");
+  await button(page, "Labels").click();
+  await node.call("POST", "/plans/apply", { plan: { scopes: [{ path: "acme", labels: { tier: "pro" } }] } });
+  await sees(page.getByRole("dialog"), "changed meanwhile, to tier=pro");
+
+  await smallTemplate(node);
+  await page.goto("/#/templates");
+  await button(card(page, "small"), "Edit").click();
+  await node.call("PUT", "/quotas/templates/small", { quotas: [{ resource: "vcpus", policy: { limit: "5" } }] });
+  await field(page, "Limit").fill("6");
+  await sees(page.getByRole("dialog"), "The template was changed meanwhile");
+  assert(await button(page, "Save").isDisabled());
+});
+
+scenario("errors name fields by their labels", { expected: /status of 4(00|22)/ }, async (page, node) => {
+  await acme(node);
+  const dialog = page.getByRole("dialog");
+  await page.goto(quotaPage("acme/ml"));
+  await button(page, "Edit policy").click();
+  await fill(dialog, { "Enforcement and holds": true, "Default TTL": "2h", "Longest TTL": "1h" });
+  await sees(dialog.getByRole("alert"), "Default TTL: is 2 h, over Longest TTL of 1 h");
+  await page.goto("/#/templates");
+  await button(card(page, "developer"), "Edit").click();
+  await fill(dialog.getByRole("group", { name: "memory_gb" }), { "Soft limit": "max_ttl" });
+  await sees(dialog.getByRole("alert"), 'memory_gb: Soft limit: "max_ttl"');
+});
+
+scenario("a rotated key takes a new expiry, or keeps its own", { expected: /status of 401/ }, async (page, node) => {
+  await initAuth(node);
+  await createKey(node, "reports", "viewer", "/");
+  await page.goto("/#/access");
+  await signIn(page, node.token);
+  for (const expiry of ["2040-01-01T00:00", ""]) {
+    await button(page.getByRole("row").filter({ hasText: "reports" }), "Rotate").click();
+    await field(page, "Expires (default: as before)").fill(expiry);
+    await button(page.getByRole("dialog"), "Rotate").click();
+    await confirm(page, "Close");
+    const { keys } = await node.call<{ keys: ApiKey[] }>("GET", "/auth/keys");
+    assert.equal(keys.find(({ name }) => name === "reports")?.expires_at, "2040-01-01T00:00:00.000Z");
+  }
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { AlertStatus, Quota } from "../src/api/types";
 import { button, card, field, sees } from "./support/browser";
-import { acme } from "./support/ledger";
+import { acme, quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
 scenario("caps, credits and actual use show, and a new limit keeps the caps", {}, async (page, node) => {
@@ -48,4 +48,23 @@ scenario("caps, credits and actual use show, and a new limit keeps the caps", {}
     alerts.map(({ alert }) => [alert?.kind, alert?.count]),
     [["balance", 5]],
   );
+});
+
+scenario("a reached cap shows in lists, and money has its sign", {}, async (page, node) => {
+  await node.call("POST", "/quotas", { scope: "llm", resource: "cost_usd", limit: "100", caps: ["60.031/1000w"] });
+  await node.call("POST", "/alerts", { alert: { scope: "llm", name: "half", kind: "budget", warning_percent: 50 } });
+  await node.shell("quorate consume llm:cost_usd=60.031");
+  await page.goto(quotaPage("llm", "cost_usd"));
+  await sees(page.locator(".title"), "Cap reached");
+  await sees(card(page, "Policy"), "$100.00", "$60.031/");
+  for (const [path, name, text] of [
+    ["tree?scope=llm", "Quotas", "Cap reached"],
+    ["", "Fullest quotas", "No headroom"],
+    ["tree", "Scopes", "No headroom"],
+    ["alerts", "Firing", "($60.03 of $100.00)"],
+  ] as const) {
+    await page.goto(`/#/${path}`);
+    await sees(card(page, name), text);
+  }
+  await page.getByTitle("$60.031").waitFor();
 });

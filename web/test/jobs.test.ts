@@ -8,8 +8,7 @@ import { quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
 // The 401 is that of the first visit. A form that is half filled in may get a preview, which is refused.
-// A dialog that opens right after a change may preview a stale version (412), and then reads the quota again.
-const OPTIONS = { expected: /status of 4(00|01|04|09|12|22)/ };
+const OPTIONS = { expected: /status of 4(00|01|04|09|22)/ };
 
 const row = (page: Page, name: string, hasText: string) => card(page, name).getByRole("row").filter({ hasText });
 
@@ -118,8 +117,8 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.confirm("monthly, version 1");
     await button(card(page, "monthly"), "Edit").click();
     await fill(admin.dialog.getByRole("group", { name: "cost_usd" }), { Limit: "400" });
-    await admin.confirm("monthly, version 2", "cost_usd: limit 300 → 400");
-    await sees(card(page, "monthly"), "limit 400, period year", "unused tokens refunded");
+    await admin.confirm("monthly, version 2", "cost_usd: limit $300.00 → $400.00");
+    await sees(card(page, "monthly"), "limit $400.00, period year", "$100.00/day", "unused tokens refunded");
     await admin.go("Rules");
     const rule = { "Below scope": "llm", Name: "default", Template: "monthly", "Path pattern": "*" };
     await admin.change("New rule", { ...rule, Priority: "7", "Auto-create up to": "5000" });
@@ -148,7 +147,7 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.go("Overview");
     await page.getByRole("list", { name: "Denials per hour" }).getByTitle(/: 1$/).waitFor();
     await page
-      .getByRole("list", { name: "Newly spent or held per hour" })
+      .getByRole("list", { name: "Spent per hour, including held estimates" })
       .getByTitle(/: 24,012,345$/)
       .waitFor();
     await admin.go("Cost");

@@ -155,6 +155,9 @@ scenario(
       await page.getByRole("heading", { name, level: 1 }).waitFor();
       await fits(name);
     }
+    await page.goto("/#/tree?open=demo-gpus&open=demo-llm");
+    await sees(card(page, "Scopes"), "support-bot");
+    assert.equal(await page.locator(".scroll").evaluate((box) => box.scrollWidth - box.clientWidth), 0);
   },
 );
 
