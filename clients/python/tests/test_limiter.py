@@ -8,7 +8,7 @@ from contextlib import ExitStack, suppress
 import pytest
 from scripted import DENIED, PROXY
 
-from quorate import AsyncClient, Denied, OutcomeUnknown, Rejected, rpc, v1
+from quorate import AsyncClient, Denied, Fault, OutcomeUnknown, Rejected, rpc, v1
 
 BUDGET = 50_000
 # No lease may expire, however slow the machine is.
@@ -172,6 +172,34 @@ def test_a_failed_close_is_reported_and_later_spends_go_singly(node):
     with pytest.raises(KeyError, match="was not closed"), node.client.limiter("acme", "api_calls", ttl=TTL) as limiter:
         spend_until_leased(node, limiter)
         raise KeyError
+
+
+def test_a_client_closes_its_limiters_and_connections_even_if_one_fails(node):
+    node.answers = ANSWERS | {"ReportLease": [PROXY, *ANSWERS["ReportLease"]]}
+    limiters = [node.client.limiter("acme", "api_calls", ttl=TTL) for _ in range(2)]
+    for limiter in limiters:
+        node.requests.clear()
+        spend_until_leased(node, limiter)
+    with pytest.raises(OutcomeUnknown):
+        node.client.close()
+    assert [(report.used, report.close) for report in node.requests["ReportLease"]] == [("1", True)] * 2
+    for limiter in limiters:
+        with limiter, pytest.raises(Fault, match="closed"):
+            limiter.spend()
+
+
+def test_an_async_client_closes_its_limiter(node, run_async):
+    async def main():
+        async with AsyncClient(node.address) as client:
+            limiter = client.limiter("acme", "api_calls", ttl=TTL)
+            while not node.requests["Reserve"]:
+                await limiter.spend()
+        assert node.requests["ReportLease"][-1].close
+        with pytest.raises(Fault, match="closed"):
+            await limiter.spend()
+
+    node.answers = ANSWERS
+    run_async(main())
 
 
 def test_below_version_14_spends_go_singly(node):

@@ -1,7 +1,7 @@
 // The public client: the generated services behind a circuit breaker, holds, limiters and watches.
 import type { DescService, MessageInitShape } from "@bufbuild/protobuf";
 import { Breaker, type BreakerState, isOutage } from "./breaker.js";
-import { HoldLostError } from "./errors.js";
+import { FaultError, HoldLostError } from "./errors.js";
 import { Mode } from "./gen/quorate/v1/command_pb.js";
 import { type Event, WatchRequestSchema, type WatchResponse } from "./gen/quorate/v1/events_pb.js";
 import { Ledger, Outcome } from "./gen/quorate/v1/ledger_pb.js";
@@ -19,7 +19,7 @@ import { watch } from "./watch.js";
 type WatchInit = MessageInitShape<typeof WatchRequestSchema>;
 
 /** A client of one cluster. It connects on first use, and is meant to be shared. */
-export class Client implements Disposable {
+export class Client implements Disposable, AsyncDisposable {
   readonly ledger: Methods<typeof Ledger> = this.service(Ledger);
   readonly quotas: Methods<typeof Quotas> = this.service(Quotas);
   readonly query: Methods<typeof Query> = this.service(Query);
@@ -29,6 +29,9 @@ export class Client implements Disposable {
   readonly #failOpen: boolean;
   // Granted holds and leases bypass the breaker, whose cooldown could outlast them.
   readonly #holdLedger = bind(Ledger, (method, request) => this.#caller.call(method, request));
+  // Only limiters with a lease, so that idle ones can be collected.
+  readonly #leasing = new Set<Limiter>();
+  #closing?: Promise<void>;
 
   constructor(options: ClientOptions) {
     this.#breaker = new Breaker(options.breaker);
@@ -44,7 +47,7 @@ export class Client implements Disposable {
   /** The unary methods of any generated service, with failover and retries. */
   service<Service extends DescService>(service: Service): Methods<Service> {
     return bind(service, (method, request) => {
-      this.#nodes.closed.throwIfAborted();
+      if (this.#closing) throw new FaultError("CLIENT_CLOSED", "the client is closed");
       return this.#breaker.run(() => this.#caller.call(method, request));
     });
   }
@@ -109,9 +112,9 @@ export class Client implements Disposable {
     return result;
   }
 
-  /** Spends a budget locally, from a lease. It sends nothing yet, and must be closed before the client. */
+  /** Spends a budget locally, from a lease. It sends nothing yet. */
   limiter(options: LimiterOptions): Limiter {
-    return new Limiter(this.ledger, this.#holdLedger, options);
+    return new Limiter(this.ledger, this.#holdLedger, this.#leasing, options);
   }
 
   /** Every message of a watch, resumed across failovers. It begins when the first one is awaited. */
@@ -126,12 +129,29 @@ export class Client implements Disposable {
     }
   }
 
-  /** Closes the connections. Watches fail, and open holds are lost and left to expire. */
+  /**
+   * Refuses new calls, and closes the limiters, then the connections. Watches fail, and open holds are lost and left to
+   * expire. Leases close in the background, where a failure is a process warning.
+   */
   close(): void {
-    this.#nodes.close();
+    if (this.#closing) return;
+    this[Symbol.asyncDispose]().catch((error) => process.emitWarning(`a lease was not closed: ${error}`));
   }
 
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  /** As `close`, but waits for the leases, and throws the first failure. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return (this.#closing ??= this.#finish());
+  }
+
+  async #finish(): Promise<void> {
+    const closes = [...this.#leasing].map((limiter) => limiter.close());
+    // Without a lease, closing is synchronous.
+    if (closes.length > 0) await Promise.allSettled(closes);
+    this.#nodes.close();
+    await Promise.all(closes);
   }
 }

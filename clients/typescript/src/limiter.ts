@@ -36,6 +36,7 @@ export class Limiter implements AsyncDisposable {
   constructor(
     private readonly ledger: Methods<typeof Ledger>,
     private readonly holdLedger: Methods<typeof Ledger>,
+    private readonly leasing: Set<Limiter>,
     { scope, resource, ttlMs = 5000, job, consumer, labels }: LimiterOptions,
   ) {
     if (!(Number.isInteger(ttlMs) && ttlMs >= 100 && ttlMs <= DAY_MS))
@@ -59,7 +60,7 @@ export class Limiter implements AsyncDisposable {
     const [whole, now] = [BigInt(amount), performance.now()];
     if (whole === 0n) return;
     this.#balance.countDemand(whole, now);
-    const isTaken = this.#balance.take(whole, now);
+    const isTaken = !this.#closing && this.#balance.take(whole, now);
     if (this.#balance.wantsMore(now)) this.#manageLease();
     if (isTaken) return;
     const consume = () => this.ledger.consume({ ...this.#tags, lines: [{ ...this.#budget, amount: `${whole}` }] });
@@ -80,11 +81,16 @@ export class Limiter implements AsyncDisposable {
   /** Reports the use, and returns the rest of the lease. Later spends go singly. */
   close(): Promise<void> {
     clearTimeout(this.#timer);
-    return (this.#closing ??= Promise.resolve(this.#inFlight).then(() => this.#closeLease()));
+    return (this.#closing ??= this.#finish().finally(() => this.leasing.delete(this)));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  async #finish(): Promise<void> {
+    while (this.#inFlight) await this.#inFlight;
+    await this.#closeLease();
   }
 
   #manageLease(): void {
@@ -93,9 +99,12 @@ export class Limiter implements AsyncDisposable {
     const now = performance.now();
     const action = this.#balance.next(now);
     if (action) {
+      this.leasing.add(this);
       void this.#start(action);
     } else if (this.#balance.dueAt !== undefined) {
       this.#timer = setTimeout(() => this.#manageLease(), this.#balance.dueAt - now).unref();
+    } else {
+      this.leasing.delete(this);
     }
   }
 

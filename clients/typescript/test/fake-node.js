@@ -51,5 +51,5 @@ export async function fakeNode(t, script, options = {}) {
     client.close();
     server.forceShutdown();
   });
-  return { client, requests };
+  return { client, requests, server };
 }

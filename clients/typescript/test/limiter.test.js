@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { EventEmitter, once } from "node:events";
-import { execPath } from "node:process";
+import process, { execPath } from "node:process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { failure, fakeNode } from "./fake-node.js";
@@ -14,7 +14,7 @@ async function leased(t, script) {
   const { client, requests } = await fakeNode(t, { ...SCRIPT, ...script });
   const limiter = client.limiter(OPTIONS);
   for (let spends = 0; requests.consume.length === spends; spends++) await limiter.spend();
-  return { limiter, requests };
+  return { client, limiter, requests };
 }
 
 test("a limiter reports exact amounts, and spends singly once it is closed", async (t) => {
@@ -34,6 +34,23 @@ test("a limiter reports exact amounts, and spends singly once it is closed", asy
 test("a limiter reports a failed close", async (t) => {
   const { limiter } = await leased(t, { reportLease: [failure("NOT_FOUND")] });
   await assert.rejects(limiter.close(), { name: "UnknownOutcomeError" });
+});
+
+test("a client closes its limiter, which stops at once", async (t) => {
+  const { client, limiter, requests } = await leased(t);
+  client.close();
+  await assert.rejects(limiter.spend(), { reason: "CLIENT_CLOSED" });
+  await client[Symbol.asyncDispose]();
+  assert.deepEqual([requests.reportLease[0].used, requests.reportLease[0].close], ["1", true]);
+});
+
+test("a client reports a limiter's failed close, and still disconnects", async (t) => {
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  const { client } = await leased(t, { reportLease: [failure("NOT_FOUND")] });
+  client.close();
+  await assert.rejects(client[Symbol.asyncDispose](), { name: "UnknownOutcomeError" });
+  assert.match(warn.mock.calls[0].arguments[0], /lease was not closed/);
+  await assert.rejects(client.watch({}).next(), { reason: "CLIENT_CLOSED" });
 });
 
 test("a limiter waits for its lease in flight after a denial", async (t) => {
@@ -74,12 +91,11 @@ test("a limiter closes its lease at the deadline without a further spend", async
 test("a limiter does not keep the process alive", async () => {
   const program = `
     import { fakeNode } from "./test/fake-node.js";
-    let stop;
     const script = { getTime: [{ clusterVersion: 14 }], reserve: [{ granted: ["1000"], ttlMs: 600000n }] };
-    const { client, requests } = await fakeNode({ after: (cleanup) => (stop = cleanup) }, script);
+    const { client, requests, server } = await fakeNode({ after() {} }, script);
     const limiter = client.limiter(${JSON.stringify(OPTIONS)});
     for (let spends = 0; requests.consume.length === spends; spends++) await limiter.spend();
-    stop();`;
+    server.forceShutdown();`;
   await promisify(execFile)(execPath, ["--input-type=module", "--eval", program], { timeout: 60_000 });
 });
 

@@ -147,8 +147,13 @@ class Client:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, kind: object = None, raised: BaseException | None = None, *_: object) -> None:
+        try:
+            self.close()
+        except QuorateError as error:
+            if raised is None:
+                raise
+            raised.add_note(f"a lease was not closed: {error}")
 
     def call(self, method: Method[Request, Response], request: Request) -> Response:
         """Calls any method of `quorate.rpc`, with failover and retries."""

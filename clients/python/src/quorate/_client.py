@@ -1,12 +1,15 @@
 """The asyncio client: turns arguments into messages."""
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Self, TypedDict, Unpack
+from weakref import WeakSet
 
 from . import rpc, v1
 from ._amounts import Line, Usage, encode
 from ._breaker import CircuitBreaker
 from ._caller import Caller
+from ._errors import QuorateError
 from ._hold import AsyncHold
 from ._limiter import AsyncLimiter
 from ._method import Method, Request, Response
@@ -55,16 +58,33 @@ class AsyncClient:
         self._transport = Transport(endpoints, options)
         self._caller = Caller(self._transport)
         self._tracker = Tracker(self._transport, self._caller)
+        # Weak, since the loop keeps a limiter alive for as long as it has a lease.
+        self._leasing: WeakSet[AsyncLimiter] = WeakSet()
 
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
+    async def __aexit__(self, kind: object = None, raised: BaseException | None = None, *_: object) -> None:
+        try:
+            await self.close()
+        except QuorateError as error:
+            if raised is None:
+                raise
+            raised.add_note(f"a lease was not closed: {error}")
 
     async def close(self) -> None:
-        """Closes the connections. Calls in flight fail."""
-        await self._transport.close()
+        """Closes the limiters, then the connections, and raises the first failure. Calls in flight fail."""
+        errors: list[BaseException] = []
+        try:
+            # Another limiter may open a lease meanwhile.
+            while limiters := set(self._leasing):
+                results = await asyncio.gather(*(limiter.close() for limiter in limiters), return_exceptions=True)
+                errors += filter(None, results)
+                self._leasing -= limiters
+        finally:
+            await self._transport.close()
+        if errors:
+            raise errors[0]
 
     async def call(self, method: Method[Request, Response], request: Request) -> Response:
         """Calls any method of `quorate.rpc`, with failover and retries."""
@@ -162,7 +182,7 @@ class AsyncClient:
             consumer=consumer,
             labels=labels,
         )
-        return AsyncLimiter(self._caller, self.breaker, request)
+        return AsyncLimiter(self._caller, self.breaker, request, self._leasing)
 
     def watch(
         self,

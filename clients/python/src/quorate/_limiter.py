@@ -8,6 +8,7 @@ import time
 from contextlib import suppress
 from decimal import Decimal
 from typing import Self
+from weakref import WeakSet
 
 from . import rpc, v1
 from ._balance import Balance, Close, Grant, Open, Report
@@ -23,11 +24,14 @@ class AsyncLimiter:
     `last_error` says why the last command of a lease failed, unless one has succeeded since.
     """
 
-    def __init__(self, caller: Caller, breaker: CircuitBreaker, request: v1.ReserveRequest) -> None:
+    def __init__(
+        self, caller: Caller, breaker: CircuitBreaker, request: v1.ReserveRequest, leasing: WeakSet["AsyncLimiter"]
+    ) -> None:
         self.last_error: Exception | None = None
         self._caller = caller
         self._breaker = breaker
         self._request = request
+        self._leasing = leasing
         self._balance = Balance(request.ttl_ms / 1000)
         self._is_awake = False
         # Guards the balance and `_is_awake`, since the blocking limiter spends on its callers' threads.
@@ -148,6 +152,7 @@ class AsyncLimiter:
     async def _carry_out(self, action: Open | Report | Close) -> None:
         sent_at = time.monotonic()
         if isinstance(action, Open):
+            self._leasing.add(self)
             self._request.lines[0].amount = str(action.amount)
             with self._breaker.guard():
                 opened = await self._caller.call(rpc.Ledger.Reserve, self._request)
