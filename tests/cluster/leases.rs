@@ -174,6 +174,9 @@ async fn a_lease_is_reported_closed_and_forfeited_on_the_command_line() {
     assert_eq!([&report["total"], &report["charged"]], ["150", "30"]);
     shell.failure(&format!("commit {lease}"), 4, &["is a lease"]).await;
     shell.failure(&format!("lease close {lease} --used 151"), 4, &["150"]).await;
+    shell.answer("quota lock acme api_calls --reason audit").await;
+    shell.failure(&format!("lease report {lease} --used 65"), 3, &["close the lease"]).await;
+    shell.answer("quota unlock acme api_calls").await;
     assert!(
         shell
             .answer("lease close --hold-key edge --used 70 --preview")
@@ -182,9 +185,10 @@ async fn a_lease_is_reported_closed_and_forfeited_on_the_command_line() {
     );
     assert!(shell.answer("lease close --hold-key edge --used 70").await.starts_with("closed"));
 
-    shell.answer("reserve acme:api_calls=30 --lease --ttl 100ms").await;
+    shell.answer("reserve acme:api_calls=30 --lease --ttl 100ms --key late").await;
     let client = cluster.client(0);
     eventually("it is forfeited", async || (counters(&client).await == (100, 0)).then_some(())).await;
+    shell.failure("lease close --hold-key late --used 3", 4, &["not recorded", "charged in full"]).await;
     assert!(shell.answer("events list --kind consumed").await.contains("forfeited"));
     let events = client.list_events(1, 1_000).await.expect("events").events;
     let forfeit = events.iter().rfind(|event| event.itemization.is_some()).expect("a forfeit");

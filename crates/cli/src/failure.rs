@@ -290,25 +290,40 @@ fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> Str
     }
     let reasons = describe::reasons_at(rejection, Some(now_ms));
     let reasons: Vec<String> = reasons.iter().map(|reason| one_line(reason)).collect();
-    let has = |word: &str| invocation.iter().any(|given| given == word);
-    match &rejection.reason {
+    let text = match &rejection.reason {
         Some(Reason::Denied(denied)) => {
             let lines: String = reasons.iter().map(|reason| format!("  {reason}\n")).collect();
             format!("{label}: {}\n{lines}", one_line(&describe::denial_headline(denied)))
         }
-        Some(Reason::HoldClosed(closed))
+        _ => reasons.iter().map(|reason| format!("{label}: {reason}\n")).collect(),
+    };
+    match rejection.reason.as_ref().and_then(|reason| hint(reason, invocation)) {
+        Some(hint) => format!("{text}{hint}\n"),
+        None => text,
+    }
+}
+
+fn hint(reason: &Reason, invocation: &[String]) -> Option<&'static str> {
+    let has = |word: &str| invocation.iter().any(|given| given == word);
+    let is_lease = has("lease") && (has("report") || has("close"));
+    Some(match reason {
+        Reason::HoldClosed(_) if is_lease => {
+            "this use was not recorded; a lease that expired was charged in full, see: quorate history hold ID"
+        }
+        Reason::Denied(_) if is_lease => {
+            "the rest of the lease does not fit at the current price; close it before it expires, or it is charged in full"
+        }
+        Reason::Locked(_) if is_lease => "close the lease before it expires, or it is charged in full",
+        Reason::HoldClosed(closed)
             if closed.state() == v1::HoldState::Expired && has("commit") && !has("--actual") =>
         {
-            format!(
-                "{label}: {}\nto record budget that was used all the same, commit its lines with --actual\n",
-                reasons.concat()
-            )
+            "to record budget that was used all the same, commit its lines with --actual"
         }
-        Some(Reason::PreconditionFailed(failed)) if failed.reason == "UNKNOWN_HOLD_KEY" => {
-            format!("{label}: {}\nkeys are per principal: name another's hold by its id\n", reasons.concat())
+        Reason::PreconditionFailed(failed) if failed.reason == "UNKNOWN_HOLD_KEY" => {
+            "keys are per principal: name another's hold by its id"
         }
-        _ => reasons.iter().map(|reason| format!("{label}: {reason}\n")).collect(),
-    }
+        _ => return None,
+    })
 }
 
 /// Of several exit codes the one that matters most: an error hides what happened, a usage error

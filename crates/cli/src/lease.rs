@@ -11,7 +11,8 @@ use super::times::{span, utc_and_distance};
 use super::{Context, Failure, arguments};
 
 pub(super) const HELP: &str = "\
-A lease is a slice of a budget that a client spends locally. It counts as spent if it expires.";
+A lease is a slice of a budget that a client spends locally. It counts as spent if it expires.
+`quorate reserve --lease` opens one, and `quorate hold list` shows those that are open.";
 
 #[derive(Debug, Subcommand)]
 pub enum LeaseCommand {
@@ -25,7 +26,7 @@ pub enum LeaseCommand {
 pub struct UseArgs {
     #[command(flatten)]
     name: HoldName,
-    /// All that was spent of it so far, earlier reports included
+    /// The cumulative use, as a plain number; an earlier, higher report stands
     #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount)]
     used: String,
     #[command(flatten)]
@@ -36,7 +37,7 @@ pub struct UseArgs {
 pub struct ReportArgs {
     #[command(flatten)]
     usage: UseArgs,
-    /// The most to add; near the end of the budget it gets less, or nothing
+    /// The most to add, as a plain number; near the end of the budget it gets less, or nothing
     #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount)]
     top_up: Option<String>,
     /// Renew it for so long from now, such as 30s

@@ -110,6 +110,10 @@ impl<'a> Permit<'a> {
             Permission::Reserve,
             scopes().take(if planted(Bug::OnlyFirstLinePermitted) { 1 } else { usize::MAX }),
         )?;
+        // A lease that cannot be reported is forfeited.
+        if command.flags.lease {
+            self.at(Permission::Settle, scopes())?;
+        }
         // A cost that is never started evades every budget.
         if command.mode == Mode::Force || command.flags.defer_cost {
             self.at(Permission::Force, scopes())

@@ -48,7 +48,7 @@ impl Reserve {
     #[doc(hidden)]
     pub fn into_lease(mut self) -> Result<Self, Malformed> {
         if self.lines().len() > 1 {
-            return Err(Malformed::new("lines", "has several; a lease is a slice of one budget"));
+            return Err(Malformed::new("lines", "must be a single line: a lease is a slice of one budget"));
         }
         if self.commit || self.mode == Mode::Force || self.flags.any() {
             let problem = "does not go with commit, force, lasting or a deferred cost";
