@@ -34,9 +34,15 @@ def test_the_help_shows_the_session_and_no_other_example(node: Nodes) -> None:
 def test_the_examples_run_in_order(node: Nodes, tmp_path: Path) -> None:
     (tmp_path / "train.py").touch()
     (tmp_path / "prices.csv").write_text("model,input_tokens\nlarge,2.50\n")
+    (tmp_path / "small_team.yaml").write_text("name: small_team\nquotas: [{resource: vcpus, policy: {limit: 8}}]\n")
+    amounts = '[{"scope": "acme/ml", "resource": "memory_gb", "amount": "1"}]'
+    (tmp_path / "commands.jsonl").write_text(f'{{"reserve": {{"lines": {amounts}}}}}\n')
+    (tmp_path / "inventory.yaml").write_text(f"revision: 1\nitems: [{{key: vm-1, lines: {amounts}}}]\n")
     lines = [line for line in SESSION if line not in BENCHES]
     script = "\n".join(lines).replace("--count 30", "--count 30 --output json >booking.json")
     script = re.sub(r"(?<= )17\b", lambda _: r"""$(grep -oP '"booking_id":\K\d+' booking.json)""", script)
+    script = script.replace("--reason launch", "--reason launch --output json >override.json")
+    script = script.replace(" 23 ", r""" $(grep -oP '"revision":\K\d+' override.json) """)
     run_script(script, node.env | {"QUORATE_TOKEN": node.json("auth", "init")["token"]}, tmp_path)
 
 

@@ -72,6 +72,9 @@ impl Verb {
     /// `--until` for `end_ms`, `LIMIT` for `policy.limit.amount`, the line itself for `lines[1].amount`.
     fn name_of(&self, field: &str) -> Option<String> {
         let field = field.trim_start_matches('.');
+        if field == "per_hour" {
+            return Some("--per hour".to_owned());
+        }
         let (path, index, rest) = match field.split_once('[') {
             Some((path, rest)) => rest.rsplit_once(']').map(|(index, rest)| (path, Some(index), rest))?,
             None => (field, None, ""),
@@ -135,6 +138,7 @@ mod tests {
             ("quota transfer gpu a/b a/c 1 --until +1h", "until_ms", "--until"),
             ("reserve a:gpu=1 a:cpu=0.5", "lines[1].amount", "the amount in a:cpu=0.5"),
             ("reserve a:gpu=1 --label a.b=c", "labels[\"a.b\"]", "--label \"a.b\""),
+            ("price set gpu 2", "per_hour", "--per hour"),
             ("renew 5 1h", "ttl_ms", "DURATION 1h"),
             ("scope move a/b a/c", "path", "FROM a/b"),
             ("events list --kind reserved --kind x", "filter.kinds[1]", "--kind x"),

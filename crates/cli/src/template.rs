@@ -27,8 +27,8 @@ A template is a document like:
         burst: 96
         max_burst: 1h
 
-The fields are those of the message PlannedTemplate in proto/quorate/v1/policy.proto. Scopes to which
-the template was applied stay as they are; `quorate template drift` shows them.";
+The fields are those of the message PlannedTemplate in proto/quorate/v1/policy.proto.
+Scopes to which the template was applied stay as they are; `quorate template drift` shows them.";
 
 #[derive(Debug, Subcommand)]
 pub enum TemplateCommand {
