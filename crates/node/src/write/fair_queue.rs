@@ -97,7 +97,7 @@ impl FairQueue {
         let time = Instant::now();
         let tick = |group| Part { group, requests: VecDeque::new() };
         let mut parts: Vec<_> = self.ticks.drain(..).map(tick).collect();
-        let mut room = DiskSpace::default();
+        let mut room = EntryFill::default();
         while !room.is_full
             && let Some(((mut turn, came), mut line)) = self.lines.pop_first()
         {
@@ -145,13 +145,13 @@ impl FairQueue {
 
 /// How much of an entry is taken.
 #[derive(Clone, Copy, Default)]
-struct DiskSpace {
+struct EntryFill {
     work: usize,
     bytes: usize,
     is_full: bool,
 }
 
-impl DiskSpace {
+impl EntryFill {
     /// How many commands of a group there is room for, and what is taken then.
     fn with(&self, group: &Pending) -> (usize, Self) {
         let (mut count, mut after) = (0, *self);
