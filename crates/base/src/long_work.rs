@@ -6,11 +6,14 @@
 
 use std::any::Any;
 use std::cell::Cell;
+use std::future::pending;
+use std::panic::resume_unwind;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::JoinError;
 
 /// So many threads of a process do long work for the node itself, and so many for its clients, beside those
 /// that do everything else: more would not be done sooner, and would take the processors from heartbeats.
@@ -48,9 +51,7 @@ impl Places {
     }
 
     fn aside<T>(&self, work: impl FnOnce() -> T) -> T {
-        let has_threads = Handle::try_current()
-            .is_ok_and(|handle| matches!(handle.runtime_flavor(), RuntimeFlavor::MultiThread));
-        let place = if has_threads && !IS_ASIDE.get() { self.take() } else { None };
+        let place = if has_threads() && !IS_ASIDE.get() { self.take() } else { None };
         let Some(_place) = place else {
             return work();
         };
@@ -73,6 +74,25 @@ struct Back;
 impl Drop for Back {
     fn drop(&mut self) {
         IS_ASIDE.set(false);
+    }
+}
+
+fn has_threads() -> bool {
+    Handle::try_current().is_ok_and(|handle| matches!(handle.runtime_flavor(), RuntimeFlavor::MultiThread))
+}
+
+/// Runs `work` on the blocking pool, to its end even if the future is dropped. On saturated cores this delays other tasks
+/// less than [`aside`], under which they wait for the kernel to schedule their new thread. The caller bounds the threads.
+pub async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    if !has_threads() {
+        return work();
+    }
+    #[allow(clippy::disallowed_methods)] // A simulation has returned above.
+    match tokio::task::spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
+        Ok(result) => result,
+        Err(Ok(panic)) => resume_unwind(panic),
+        // The runtime is shutting down, and drops this task.
+        Err(Err(_)) => pending().await,
     }
 }
 
@@ -159,6 +179,14 @@ mod tests {
             tokio::spawn(async move { say.send(()).expect("somebody listens") });
             OWN.aside(|| heard.recv().expect("the other task goes on"));
         });
+    }
+
+    #[test]
+    fn offloaded_work_leaves_the_worker_except_in_a_simulation() {
+        let id = || std::thread::current().id();
+        let stays = move || async move { id() == offload(id).await };
+        assert!(!on_one_worker(stays()));
+        assert!(tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(stays()));
     }
 
     #[test]

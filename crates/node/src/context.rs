@@ -51,6 +51,11 @@ impl Context {
         self.replica.compacted_at()
     }
 
+    /// Of the last applied entry, without the state's lock.
+    pub(super) fn log_time(&self) -> LogTime {
+        self.progress.borrow().time
+    }
+
     pub(super) fn applied_index(&self) -> u64 {
         self.progress.borrow().index.unwrap_or(0)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::{Stream, TryStreamExt as _};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, Snapshot};
-use quorate_base::long_work::{aside, aside_if};
+use quorate_base::long_work::{aside, offload};
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::{Corrupt, packed};
 use quorate_ledger::Outcome;
@@ -94,14 +94,20 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 self.0.publish_early(entry.log_id.index);
                 self.0.store().flush().await?;
             }
-            let is_long = is_long(&entry);
-            let (outcomes, has_many_changes) = aside_if(is_long, || self.apply_entry(entry))?;
+            // Offloading yields, so waiting reads get the state's lock before the next entry does.
+            let (outcomes, has_many_changes) = if is_long(&entry) {
+                let machine = Self(Arc::clone(&self.0));
+                offload(move || machine.apply_entry(entry)).await?
+            } else {
+                self.apply_entry(entry)?
+            };
             if let Some(responder) = responder {
                 responder.send(Reply { outcomes });
             }
             // Whoever asked does not wait for this.
             if has_many_changes {
-                self.0.checkpoint()?;
+                let replica = Arc::clone(&self.0);
+                offload(move || replica.checkpoint()).await?;
             }
             // There may be many short ones, one after the other.
             since_pause += 1;

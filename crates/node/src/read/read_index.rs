@@ -1,6 +1,7 @@
 //! Linearizable reads: the log index that a read must have applied, asked of the leader once for
 //! all who wait.
 
+use std::iter::{from_fn, once};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use openraft::errors::RaftError;
 use quorate_base::planted::{Bug, planted};
 use quorate_proto::peer::v1 as peer;
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::yield_now;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::context::Context;
@@ -23,6 +24,12 @@ const UNCONFIRMED: &str =
 
 /// How many reads may wait.
 const QUEUE: usize = 65_536;
+
+/// The next round starts after this long at the latest. Faster rounds are serial, which batches more reads.
+const SLOW_ROUND: Duration = Duration::from_millis(2);
+
+/// The most rounds in flight.
+const MAX_ROUNDS: usize = 8;
 
 /// How long one question to the leader may take; then it is asked anew, of whoever leads then.
 const ATTEMPT: Duration = Duration::from_secs(1);
@@ -80,6 +87,19 @@ impl ReadIndex {
         QUEUE - self.waiting.capacity()
     }
 
+    async fn round(self: Arc<Self>, batch: Vec<Waiting>) {
+        let (relayed, own): (Vec<_>, Vec<_>) = batch.into_iter().partition(|waiting| waiting.relayed);
+        if self.context.leading_term().is_some() {
+            let index = self.read_index_as_leader().await;
+            return own.into_iter().chain(relayed).for_each(|waiting| waiting.answer(index.clone()));
+        }
+        relayed.into_iter().for_each(|waiting| waiting.answer(Err(self.context.no_leader())));
+        if !own.is_empty() {
+            let index = self.ask_read_index(Instant::now() + ATTEMPT).await;
+            own.into_iter().for_each(|waiting| waiting.answer(index.clone()));
+        }
+    }
+
     /// Confirms by a majority that this node still leads.
     async fn read_index_as_leader(&self) -> Result<ReadPoint, Error> {
         let asked = Instant::now();
@@ -116,27 +136,26 @@ impl ReadIndex {
     }
 }
 
-/// Asks once for all reads that came while the last question was under way.
-pub(crate) async fn run(reads: Weak<ReadIndex>, mut waiting: mpsc::Receiver<Waiting>) {
-    let mut gathered = Vec::new();
-    while waiting.recv_many(&mut gathered, QUEUE).await > 0 {
+/// Runs rounds until the node is gone.
+pub(crate) async fn run(reads: Weak<ReadIndex>, waiting: mpsc::Receiver<Waiting>) {
+    pipeline(waiting, |batch| Some(reads.upgrade()?.round(batch))).await;
+}
+
+/// Starts one round for all waiting reads. A read cannot join a round that began before it, so slow rounds overlap.
+async fn pipeline<T, F>(mut waiting: mpsc::Receiver<T>, round: impl Fn(Vec<T>) -> Option<F>)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let mut rounds = JoinSet::new();
+    while let Some(first) = waiting.recv().await {
         // The first read may have woken this task ahead of others that are about to ask too.
         yield_now().await;
-        let room = QUEUE - gathered.len();
-        gathered.extend(std::iter::from_fn(|| waiting.try_recv().ok()).take(room));
-        let Some(reads) = reads.upgrade() else {
-            return;
-        };
-        let (relayed, own): (Vec<_>, Vec<_>) = gathered.drain(..).partition(|waiting| waiting.relayed);
-        if reads.context.leading_term().is_some() {
-            let index = reads.read_index_as_leader().await;
-            own.into_iter().chain(relayed).for_each(|waiting| waiting.answer(index.clone()));
-            continue;
-        }
-        relayed.into_iter().for_each(|waiting| waiting.answer(Err(reads.context.no_leader())));
-        if !own.is_empty() {
-            let index = reads.ask_read_index(Instant::now() + ATTEMPT).await;
-            own.into_iter().for_each(|waiting| waiting.answer(index.clone()));
+        let batch = once(first).chain(from_fn(|| waiting.try_recv().ok())).take(QUEUE / MAX_ROUNDS);
+        let Some(round) = round(batch.collect()) else { return };
+        rounds.spawn(round);
+        drop(timeout(SLOW_ROUND, async { while rounds.join_next().await.is_some() {} }).await);
+        if rounds.len() == MAX_ROUNDS {
+            rounds.join_next().await;
         }
     }
 }
@@ -145,5 +164,28 @@ impl Waiting {
     fn answer(self, index: Result<ReadPoint, Error>) {
         // A caller whose deadline has passed no longer listens.
         drop(self.reply.send(index));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_rounds_overlap_up_to_a_bound_and_later_reads_share_one() {
+        let (reads, waiting) = mpsc::channel(QUEUE);
+        let (start, mut started) = mpsc::unbounded_channel();
+        tokio::spawn(pipeline(waiting, move |batch| {
+            let (finish, finished) = oneshot::channel::<()>();
+            start.send((batch, finish)).ok().map(|()| async { drop(finished.await) })
+        }));
+        let mut in_flight = Vec::new();
+        for read in 0..MAX_ROUNDS + 2 {
+            reads.try_send(read).unwrap();
+            in_flight.extend(timeout(ATTEMPT, started.recv()).await);
+        }
+        assert_eq!(in_flight.len(), MAX_ROUNDS);
+        in_flight.pop();
+        assert_eq!(started.recv().await.unwrap().0, [MAX_ROUNDS, MAX_ROUNDS + 1]);
     }
 }

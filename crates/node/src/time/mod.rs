@@ -128,7 +128,7 @@ impl LeaderClock {
     pub(super) async fn report(&self) -> Option<TimeReport> {
         let term = self.context.leading_term()?;
         let mut keeper = self.keeper.lock().await;
-        if !keeper.reigns(term, self.context.replica.log_time()) {
+        if !keeper.reigns(term, self.context.log_time()) {
             return None;
         }
         let (times, _, moment) = self.read_time(&mut keeper).await?;
@@ -141,7 +141,7 @@ impl LeaderClock {
     /// While the own clock is refused or log time is ahead, asks the voters again: clocks may have been corrected.
     /// Followers only note the last log time.
     pub(super) async fn recheck(&self) {
-        self.keeper.lock().await.observe(self.moment(), self.context.replica.log_time());
+        self.keeper.lock().await.observe(self.moment(), self.context.log_time());
         let Some(term) = self.context.leading_term() else { return };
         if !self.report().await.is_some_and(|report| report.is_clock_refused || report.ahead_ms > 0) {
             return;
@@ -153,7 +153,7 @@ impl LeaderClock {
         let moment = self.moment();
         let mut clocks = clocks_at(moment, &others);
         clocks.push(self.context.clock_ms());
-        if keeper.reigns(term, self.context.replica.log_time())
+        if keeper.reigns(term, self.context.log_time())
             && let Some(day) = keeper.reconsider(moment, &mut clocks, self.context.voters().len())
         {
             tracing::warn!(time_of_day_ms = day, ?clocks, "a quorum of clocks was set, and is followed");
@@ -163,11 +163,11 @@ impl LeaderClock {
     /// The times, the own clock, and the monotonic moment at which it was read.
     async fn read_time(&self, keeper: &mut Timekeeper) -> Option<(Times, LogTime, Duration)> {
         let term = self.context.leading_term()?;
-        if !keeper.reigns(term, self.context.replica.log_time()) && !self.begin_reign(keeper, term).await {
+        if !keeper.reigns(term, self.context.log_time()) && !self.begin_reign(keeper, term).await {
             return None;
         }
         let (own, moment) = (self.context.clock_ms(), self.moment());
-        let Reading { time, day, news } = keeper.read(moment, self.context.replica.log_time(), own);
+        let Reading { time, day, news } = keeper.read(moment, self.context.log_time(), own);
         match news {
             Some(News::Refused) => tracing::warn!(
                 clock_ms = own,
@@ -197,7 +197,7 @@ impl LeaderClock {
         };
         let moment = self.moment();
         let others = clocks_at(moment, &others);
-        let (own, last) = (self.context.clock_ms(), self.context.replica.log_time());
+        let (own, last) = (self.context.clock_ms(), self.context.log_time());
         let day = keeper.begin(term, moment, last, own, &others);
         tracing::info!(term, clock_ms = own, ?others, "this node begins to stamp entries");
         if last > day.saturating_add(keeper.bound()) {
