@@ -94,9 +94,12 @@ fn no_module_uses_what_its_layer_bans() {
 
 #[test]
 fn no_crate_makes_the_state_unpack_its_holds() {
-    let calls = ["state.hold(", "state().hold(", "self.hold(id)", ".holds_from("];
+    let calls = [".hold(", ".holds_from("];
+    let namesakes =
+        [".hold()", ".hold(Permission", "may.hold(", "request.hold(", "sight.hold(", "access/redact.rs"];
     for member in fs::read_dir("crates").expect("the members") {
-        let found = violations(&member.expect("a member").path().join("src"), &calls);
+        let mut found = violations(&member.expect("a member").path().join("src"), &calls);
+        found.retain(|line| !namesakes.iter().any(|other| line.contains(other)));
         assert!(found.is_empty(), "that copies all holds; use live_hold or live_holds_from: {found:#?}");
     }
 }

@@ -87,6 +87,11 @@ pub async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stati
     if !has_threads() {
         return work();
     }
+    let work = || {
+        IS_ASIDE.set(true);
+        let _back = Back;
+        work()
+    };
     #[allow(clippy::disallowed_methods)] // A simulation has returned above.
     match tokio::task::spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
         Ok(result) => result,

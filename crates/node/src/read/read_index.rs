@@ -25,8 +25,8 @@ const UNCONFIRMED: &str =
 /// How many reads may wait.
 const QUEUE: usize = 65_536;
 
-/// The next round starts after this long at the latest. Faster rounds are serial, which batches more reads.
-const SLOW_ROUND: Duration = Duration::from_millis(2);
+/// The next round overlaps one that takes longer. Faster rounds are serial, which batches more reads.
+const SLOW_ROUND: Duration = Duration::from_millis(4);
 
 /// The most rounds in flight.
 const MAX_ROUNDS: usize = 8;
