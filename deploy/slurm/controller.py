@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any
 
-from squeue import Job, SlurmError, cluster_name, list_jobs
+from squeue import Job, SlurmError, cluster_name, list_jobs, read_throttle
 
 # Amounts by SCOPE:RESOURCE.
 Lines = dict[str, Decimal]
@@ -123,12 +123,17 @@ class Controller:
 
         by_user = Counter(gang[0].fields["UserName"] for name, gang in pending.items() if holds[name])
         by_array = Counter(gang[0].id.split("_")[0] for name, gang in gangs.items() if holds[name])
-        throttles = {job.id.split("_")[0]: job.throttle for job, *_ in gangs.values() if job.throttle}
+        throttles: dict[str, int] = {}
         for name, gang in pending.items():
             user, array = gang[0].fields["UserName"], gang[0].id.split("_")[0]
-            may_queue = by_user[user] < self.depth and by_array[array] < throttles.get(array, sys.maxsize)
             with self.isolated(name):
-                if self.admit(gang, holds[name]) and may_queue:
+                if not self.admit(gang, holds[name]) or by_user[user] >= self.depth:
+                    continue
+                if array not in throttles:
+                    # After a failure, the array waits for the next pass.
+                    throttles[array] = 0
+                    throttles[array] = read_throttle(gang[0].id) or sys.maxsize
+                if by_array[array] < throttles[array]:
                     if self.enqueue(name, gang):
                         by_user[user] += 1
                         by_array[array] += 1

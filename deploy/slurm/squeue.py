@@ -4,10 +4,9 @@ import os
 import re
 import subprocess
 import time
-from collections.abc import Iterator
+from collections import Counter
 from dataclasses import dataclass
 from decimal import Decimal
-from itertools import islice
 
 from allocation import NODE_FORMAT, SIZE_FIELDS, NodeType, reported_size, upper_bound
 
@@ -17,7 +16,7 @@ SHAPE = ["Account", "Partition", "tres-alloc", "tres-per-job", "tres-per-node", 
 FIELDS = [
     *SHAPE,
     *SIZE_FIELDS,
-    *["JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency"],
+    *["JobID", "JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency"],
     *["Requeue", "BatchFlag", "admin_comment"],
 ]
 # Slurm calls a job that is requeued and held by these names.
@@ -45,8 +44,6 @@ class Job:
     id: str
     fields: dict[str, str]
     amounts: dict[str, Decimal]
-    # The N of --array=…%N, or 0. Slurm shows it only for tasks that have no record of their own yet.
-    throttle: int
 
     @property
     def has_started(self) -> bool:
@@ -105,10 +102,12 @@ def cluster_name() -> str:
     return config["ClusterName"]
 
 
-def task_ids(ranges: str) -> Iterator[int]:
-    """Expands a list such as 1,4-10:2."""
-    for first, last, step in re.findall(r"(\d+)(?:-(\d+))?(?::(\d+))?", ranges):
-        yield from range(int(first), int(last or first) + 1, int(step or 1))
+def read_throttle(job_id: str) -> int:
+    """The N of --array=…%N of a task's array, or 0."""
+    array, _, task = job_id.partition("_")
+    records = run("scontrol", "--all", "show", "job", array) if task else ""
+    found = re.search(r"(?m)^JobId=\d+ ArrayJobId=\d+ ArrayTaskId=\S+ ArrayTaskThrottle=(\d+)", records)
+    return int(found[1]) if found else 0
 
 
 def list_jobs(array_depth: int | None) -> list[Job]:
@@ -119,19 +118,17 @@ def list_jobs(array_depth: int | None) -> list[Job]:
     # Users choose some of the fields, so they must not be able to guess the separator.
     separator = f"@{os.urandom(8).hex()}@"
     layout = ",".join(f"{name}:0{separator}" for name in FIELDS)
-    output = run("squeue", "--all", "--local", "--noheader", "--noconvert", f"--Format={layout}")
+    # Without --array, squeue merges pending tasks into their array's row, which hides their own fields.
+    output = run("squeue", "--all", "--array", "--local", "--noheader", "--noconvert", f"--Format={layout}")
     values = ["" if value in ("N/A", "(null)") else value for value in re.split(f"{separator}\n?", output)]
     if values.pop() or len(values) % len(FIELDS):
         raise SlurmError(f"squeue: unexpected output: {output[:200]}")
     jobs = []
+    by_record: Counter[str] = Counter()
     for start in range(0, len(values), len(FIELDS)):
         fields = dict(zip(FIELDS, values[start : start + len(FIELDS)]))
-        ids, throttle = [fields["JobArrayID"]], 0
-        if array := re.fullmatch(r"(\d+)_\[(.*?)(?:%(\d+))?\]", ids[0]):
-            ids, throttle = (
-                [f"{array[1]}_{task}" for task in islice(task_ids(array[2]), array_depth)],
-                int(array[3] or 0),
-            )
-        size = upper_bound(fields, node_types) if fields["State"] in PENDING else reported_size(fields)
-        jobs += [Job(job_id, fields, size.amounts(), throttle) for job_id in ids]
+        by_record[fields["JobID"]] += 1
+        if array_depth is None or by_record[fields["JobID"]] <= array_depth:
+            size = upper_bound(fields, node_types) if fields["State"] in PENDING else reported_size(fields)
+            jobs.append(Job(fields["JobArrayID"], fields, size.amounts()))
     return sorted(jobs, key=lambda job: [int(number) for number in re.findall(r"\d+", job.id)])

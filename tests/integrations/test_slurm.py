@@ -122,6 +122,16 @@ def test_the_tasks_of_an_array_queue_one_by_one_within_the_throttle_and_the_dept
     slurm.settles({"1_3": "1", "2_1": "2", "2_2": "2", "2_3": "waiting", "2_4": "waiting"})
 
 
+def test_a_waiting_task_keeps_its_own_size_and_the_throttle_of_its_array(slurm: Slurm) -> None:
+    slurm.submit("-c3")
+    slurm.submit("-n2 --array=1-9%1")
+    # The second pass sees a pending task with a record of its own.
+    for _ in range(2):
+        slurm.settles({"1": "3", "2_1": "waiting"})
+    slurm.user("scontrol update JobId=2_1 NumCPUs=1 NumTasks=1")
+    slurm.settles({"1": "3", "2_1": "1"})
+
+
 def test_a_change_of_a_whole_array_holds_its_granted_tasks_and_spares_the_running_ones(slurm: Slurm) -> None:
     slurm.submit("--mem=5000 -c2 --array=1-3")
     slurm.settles({"1_1": "2", "1_2": "2", "1_3": "waiting"}, {"1_1"})

@@ -40,7 +40,7 @@ class Stubs:
 
 
 def job(job_id: str, cpus: int, **fields: str) -> dict[str, str]:
-    return HELD | {"JobArrayID": job_id, "tres-alloc": f"cpu={cpus},mem=100M,node=1"} | fields
+    return HELD | {"JobID": job_id, "JobArrayID": job_id, "tres-alloc": f"cpu={cpus},mem=100M,node=1"} | fields
 
 
 @pytest.fixture
@@ -48,8 +48,15 @@ def stubs(node: Nodes, tmp_path: Path) -> Stubs:
     return Stubs(node, tmp_path)
 
 
+def test_the_depth_cuts_only_tasks_that_share_a_record(stubs: Stubs) -> None:
+    tasks = [job(f"1_{task}", 1, State="RUNNING") for task in range(2)]
+    stubs.controller.set(QUEUE_DEPTH="1")
+    assert stubs.released(*tasks, job("1_2", 1, JobID="1"), job("1_3", 1, JobID="1")) == ["1_2"]
+    assert stubs.controller.holds() == {"1_0": "1", "1_1": "1", "1_2": "1"}
+
+
 def test_only_granted_jobs_are_released_and_a_job_that_is_gone_leaks_nothing(stubs: Stubs) -> None:
-    assert stubs.released(job("1", 5), job("2_[0-1]", 3), job("3", 1, PriorityLong="0")) == ["2_0"]
+    assert stubs.released(job("1", 5), job("2_0", 3), job("2_1", 3), job("3", 1, PriorityLong="0")) == ["2_0"]
     (stubs.directory / "squeue.json").unlink()
     assert "squeue" in stubs.controller.run(code=1)
     assert stubs.controller.holds() == {"2_0": "3", "2_1": "waiting"}
