@@ -37,12 +37,14 @@ def test_the_examples_run_in_order(node: Nodes, tmp_path: Path) -> None:
     (tmp_path / "small_team.yaml").write_text("name: small_team\nquotas: [{resource: vcpus, policy: {limit: 8}}]\n")
     amounts = '[{"scope": "acme/ml", "resource": "memory_gb", "amount": "1"}]'
     (tmp_path / "commands.jsonl").write_text(f'{{"reserve": {{"lines": {amounts}}}}}\n')
-    (tmp_path / "inventory.yaml").write_text(f"revision: 1\nitems: [{{key: vm-1, lines: {amounts}}}]\n")
+    (tmp_path / "inventory.yaml").write_text(f"items: [{{key: vm-1, lines: {amounts}}}]\n")
     lines = [line for line in SESSION if line not in BENCHES]
     script = "\n".join(lines).replace("--count 30", "--count 30 --output json >booking.json")
     script = re.sub(r"(?<= )17\b", lambda _: r"""$(grep -oP '"booking_id":\K\d+' booking.json)""", script)
     script = script.replace("--reason launch", "--reason launch --output json >override.json")
     script = script.replace(" 23 ", r""" $(grep -oP '"revision":\K\d+' override.json) """)
+    revision = """quorate scope get acme --output json | grep -oP '"revision":\\K\\d+' | sort -n | tail -n 1"""
+    script = script.replace("quorate reconcile", f"echo revision: $({revision}) >>inventory.yaml\nquorate reconcile")
     run_script(script, node.env | {"QUORATE_TOKEN": node.json("auth", "init")["token"]}, tmp_path)
 
 
