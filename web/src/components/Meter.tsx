@@ -86,8 +86,10 @@ export function Meter({ usage, label }: { usage: Usage; label: string }) {
   );
 }
 
-export function StatusBadge({ quota }: { quota: QuotaSummary & { cap_windows?: CapWindow[] } }) {
-  const { status, cap_windows, obtainable, utilization = 0 } = quota;
+export function StatusBadge({ quota }: { quota: QuotaSummary & { cap_windows?: CapWindow[]; read?: QuotaSummary } }) {
+  const { status, cap_windows } = quota;
+  // Live updates lack `obtainable`, and both figures must be of one revision.
+  const { obtainable, utilization = 0 } = quota.read ?? quota;
   if (status === "locked")
     return (
       <Badge tone="warning">

@@ -18,7 +18,7 @@ export function useFollow(scope: string | undefined, resource?: string): void {
 export const summarize = (quota: Quota): At<QuotaSummary> => ({ ...quota, limit: quota.effective_limit });
 
 /** A quota as it was read, or with the counters of a newer live update. */
-export function useLiveUsage(quota: At<QuotaSummary>): At<QuotaSummary> {
+export function useLiveUsage(quota: At<QuotaSummary>): At<QuotaSummary> & { read?: QuotaSummary } {
   const [, rerender] = useState(0);
   useEffect(() => {
     rerender(usages.get(quota.id)?.revision ?? 0);
@@ -31,5 +31,5 @@ export function useLiveUsage(quota: At<QuotaSummary>): At<QuotaSummary> {
   if (!live || live.revision <= quota.revision) return quota;
   const { used = quota.used, held = quota.held, limit, available, utilization, revision } = live;
   const status = quota.status === "locked" ? "locked" : (utilization ?? 0) > 100 ? "exceeded" : "active";
-  return { ...quota, used, held, limit, available, utilization, status, revision };
+  return { ...quota, used, held, limit, available, utilization, status, revision, read: quota };
 }
