@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
+import type { Page } from "playwright-core";
 import { button, card, field, gone, link, meter, sees } from "./support/browser";
 import { acme, allocate, noise } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
-scenario("the bars of the tree follow the socket", {}, async (page, node) => {
-  await acme(node);
+async function followOnlyTheSocket(page: Page) {
   const following = page
     .waitForEvent("websocket", (socket) => socket.url().includes("usage_updated"))
     .then((socket) => socket.waitForEvent("framereceived"));
@@ -13,12 +13,26 @@ scenario("the bars of the tree follow the socket", {}, async (page, node) => {
   await following;
   // Polling gets no more answers.
   await page.route(/api\/v1\/tree\?/, () => undefined);
+}
 
+scenario("the bars of the tree follow the socket", {}, async (page, node) => {
+  await acme(node);
+  await followOnlyTheSocket(page);
   const { id } = await allocate(node, "acme/ml", "15", "train-1");
   await meter(page, "acme/ml vcpus", "75%").waitFor();
   await meter(page, "acme vcpus", "15%").waitFor();
   await node.call("DELETE", `/allocations/${id}`);
   await meter(page, "acme/ml vcpus", "0%").waitFor();
+});
+
+scenario("a live update does not make a freed quota look blocked", {}, async (page, node) => {
+  await acme(node);
+  const { id } = await allocate(node, "acme/web", "40", "shop");
+  await followOnlyTheSocket(page);
+  await meter(page, "acme/web vcpus", "100%").waitFor();
+  await node.call("DELETE", `/allocations/${id}`);
+  await meter(page, "acme/web vcpus", "0%").waitFor();
+  assert.equal(await page.getByText("No headroom").count(), 0);
 });
 
 scenario("the tree opens, pages and searches, and its links can be shared", {}, async (page, node) => {

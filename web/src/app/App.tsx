@@ -6,6 +6,7 @@ import { OpenDialog, closeDialog } from "../components/Dialog";
 import { PageHeader } from "../components/Layout";
 import { Empty, Notice } from "../components/States";
 import { Toast } from "../components/Toast";
+import { useResources } from "../hooks/useResources";
 import { useStore } from "../lib/store";
 import { Banners } from "./Banners";
 import { KeyHelp, onKey } from "./keys";
@@ -29,6 +30,8 @@ function Shell() {
   const current = useStore(route);
   const page = pageAt(current.page);
   const main = useRef<HTMLElement>(null);
+  // Each page is drawn again when the units arrive.
+  useResources();
 
   useLayoutEffect(() => {
     // Following a link behaves like loading a page; changing a filter fires no hashchange.

@@ -26,6 +26,8 @@ export const lastScope = tabValue("scope");
 
 export const hasAuth = () => identity.value?.auth_enabled === true;
 
+export const hasGrant = () => !hasAuth() || identity.value?.permissions.length !== 0;
+
 /** Empty on an open cluster, and for anonymous. */
 export function principal(): string {
   const name = hasAuth() ? (identity.value?.principal ?? "") : "";

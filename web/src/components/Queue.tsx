@@ -6,8 +6,10 @@ import { briefly } from "../events/Explanation";
 import { EARMARKS } from "../events/queue";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
-import { amount, count, plural, words } from "../lib/format";
+import { count, plural, words } from "../lib/format";
+import { unitOf } from "../lib/money";
 import { DialogButton } from "./Dialog";
+import { Figure } from "./Figure";
 import { Preemption } from "./HoldTable";
 import { Badge, Card, Table } from "./Layout";
 import { HoldLink, JobLink, QuotaLink } from "./Links";
@@ -43,7 +45,7 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
       <td>
         {hold.lines.map((line) => (
           <div key={`${line.scope}:${line.resource}`}>
-            {amount(line.held)} of <QuotaLink quota={line} />
+            <Figure value={line.held} unit={unitOf(line.resource)} /> of <QuotaLink quota={line} />
           </div>
         ))}
         {waiter.entitled && <Badge tone="ok">Entitled</Badge>} <Preemption hold={hold} />{" "}

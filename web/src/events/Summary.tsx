@@ -3,7 +3,7 @@ import type { BookingCreated, Event, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
 import { count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { labelText } from "../lib/labels";
-import { exactFigure, figure, quantity, quoted, unitOf } from "../lib/money";
+import { exactFigure, quantity, quoted, unitOf } from "../lib/money";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
@@ -183,7 +183,7 @@ function describeBooking({ lines, windows: [first, ...later] }: BookingCreated):
 function describePrice({ resource, budget, amount: price, labels }: PriceSet, isListed: boolean): string {
   const only = labelText(labels);
   if (isListed && !only) return `${resource}: a price is ${price ? "required" : "optional"}`;
-  return `${resource}${only && ` (${only})`}: ${price ? quoted(price, budget, unitOf(budget)) : "inherit"}`;
+  return `${resource}${only && ` (${only})`}: ${price ? quoted(price, budget) : "inherit"}`;
 }
 
 const until = (end: string | undefined) => (end ? ` until ${dateTime(end)}` : "");
@@ -191,7 +191,7 @@ const until = (end: string | undefined) => (end ? ` until ${dateTime(end)}` : ""
 function quotaDetail(event: Event): string | undefined {
   const unit = unitOf(event.touched[0]?.resource ?? "");
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
-  if (credit) return `${credit.name} of ${figure(credit.amount, unit)}${until(credit.until)}`;
+  if (credit) return `${credit.name} of ${exactFigure(credit.amount, unit)}${until(credit.until)}`;
   if (event.quota_set) return describePolicy(unit, event.quota_set.policy, event.quota_set.previous);
   if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item, unit);
   const transfer = event.quota_transferred;

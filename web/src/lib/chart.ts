@@ -1,11 +1,12 @@
 import type uPlot from "uplot";
+import { isMoney } from "./money";
 
 /** A canvas cannot use CSS variables. */
 export const colorsOf = (container: HTMLElement) => (name: string) =>
   getComputedStyle(container).getPropertyValue(name).trim();
 
 /** The size, scales and axes of a chart of amounts over time. */
-export function frame(container: HTMLElement, height: number): Omit<uPlot.Options, "series"> {
+export function frame(container: HTMLElement, height: number, unit: string): Omit<uPlot.Options, "series"> {
   const color = colorsOf(container);
   const axis = {
     stroke: color("--muted"),
@@ -30,8 +31,8 @@ export function frame(container: HTMLElement, height: number): Omit<uPlot.Option
       {
         ...axis,
         grid: { stroke: color("--line"), width: 1 },
-        size: 48,
-        values: (_plot, splits) => splits.map((value) => compact.format(value)),
+        size: isMoney(unit) ? 56 : 48,
+        values: (_plot, splits) => splits.map((value) => (isMoney(unit) ? "$" : "") + compact.format(value)),
       },
     ],
   };

@@ -1,5 +1,5 @@
 // Intl takes a decimal as text, so no figure here passes through a float.
-import { amount } from "./format";
+import { amount, estimate } from "./format";
 
 const currency = { style: "currency", currency: "USD" } as const;
 const CENTS = new Intl.NumberFormat("en-US", { ...currency, signDisplay: "negative" });
@@ -31,18 +31,28 @@ export const exactFigure = (value: string | undefined, unit: string) =>
 /** The unit beside a figure: money has its sign instead. */
 export const unitText = (unit: string) => (isMoney(unit) ? "" : unit);
 
-/** Events name a resource without its unit. That of the built-in budget is known. */
-export const unitOf = (resource: string) => (resource === "cost_usd" ? "USD" : "");
+/** A floating-point estimate in its unit. Money keeps at least two significant digits. */
+export const estimatedFigure = (value: number, unit: string) =>
+  !isMoney(unit)
+    ? estimate(value)
+    : Math.abs(value) < 0.1
+      ? EXACT.format(Number(value.toPrecision(2)))
+      : CENTS.format(value);
 
-/** "8 vcpus", or "$4.57". */
+/** Events, templates and alerts name a resource without its unit. `useResources` fills this in. */
+export const units = new Map([["cost_usd", "USD"]]);
+export const unitOf = (resource: string) => units.get(resource) ?? "";
+
+/** "8 vcpus", "$4.57 travel", or "$4.57" of the built-in budget. */
 export const quantity = (value: string, resource: string) =>
-  unitOf(resource) ? money(value) : `${amount(value)} ${resource}`;
+  resource === "cost_usd" ? money(value) : `${exactFigure(value, unitOf(resource))} ${resource}`;
 
 /** Prices below a cent are quoted per million units. */
 export const isTiny = (price: string | undefined) => Number(price) > 0 && Number(price) < 0.01;
 
-/** "$2.50 per million", "$2.40" or "1 gpu_hours". */
-export function quoted(price: string, budget: string, unit: string | undefined): string {
-  if (!isMoney(unit)) return `${amount(price)} ${budget}`;
-  return isTiny(price) ? `${exactMoney(price, 6)} per million` : exactMoney(price);
+/** "$2.50 per million", "$2.40 into travel" or "1 gpu_hours". */
+export function quoted(price: string, budget: string): string {
+  if (!isMoney(unitOf(budget))) return `${amount(price)} ${budget}`;
+  const text = isTiny(price) ? `${exactMoney(price, 6)} per million` : exactMoney(price);
+  return budget === "cost_usd" ? text : `${text} into ${budget}`;
 }

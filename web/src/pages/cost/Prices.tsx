@@ -6,21 +6,19 @@ import { DialogButton } from "../../components/Dialog";
 import { Badge, Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
 import { useList } from "../../hooks/useList";
-import { useResources } from "../../hooks/useResources";
 import { now } from "../../lib/clock";
 import { dayAndTime } from "../../lib/format";
 import { labelText } from "../../lib/labels";
 import { quoted } from "../../lib/money";
 
-function describe(price: Price, unit: string | undefined): string {
+function describe(price: Price): string {
   if (price.required !== undefined) return price.required ? "required" : "optional";
   if (!price.amount) return "inherited";
-  return quoted(price.amount, price.into, unit) + (price.per_hour ? ", per hour" : "");
+  return quoted(price.amount, price.into) + (price.per_hour ? ", per hour" : "");
 }
 
 export function Prices({ scope }: { scope: string }) {
   const list = useList(scope, prices(scope), 50);
-  const resources = useResources();
   const maySet = may("resources", "");
   return (
     <Card title="Prices" aside={maySet && <DialogButton dialog={<PriceDialog />}>Set a price</DialogButton>}>
@@ -32,7 +30,7 @@ export function Prices({ scope }: { scope: string }) {
                 <th scope="row">
                   <code>{price.resource}</code> <span class="muted">{labelText(price.labels)}</span>
                 </th>
-                <td>{describe(price, resources.find(price.into)?.unit)}</td>
+                <td>{describe(price)}</td>
                 <td>{price.scope || "Everywhere"}</td>
                 <td class="muted">{price.effective_at && dayAndTime(price.effective_at)}</td>
                 <td>

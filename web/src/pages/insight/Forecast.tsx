@@ -5,8 +5,8 @@ import { Badge, Card, Table } from "../../components/Layout";
 import { QuotaLink } from "../../components/Links";
 import { Empty, Excerpt, Loaded, Warnings } from "../../components/States";
 import { useQuery } from "../../hooks/useQuery";
-import { dayAndTime, estimate } from "../../lib/format";
-import { figure, unitText } from "../../lib/money";
+import { dayAndTime } from "../../lib/format";
+import { estimatedFigure, figure, unitText } from "../../lib/money";
 import { ForecastChart } from "./ForecastChart";
 import { ChartLink, days, horizon, SLOWLY } from "./view";
 
@@ -34,8 +34,8 @@ export function Forecast({ name }: { name: QuotaName }) {
               {quota.back_test && (
                 <p class="padded muted">
                   Method: {quota.method}. Its mean error in the back-test is{" "}
-                  {estimate(quota.back_test.mean_absolute_error)}, and that of repeating the last day{" "}
-                  {estimate(quota.back_test.seasonal_naive_error)}.
+                  {estimatedFigure(quota.back_test.mean_absolute_error, quota.unit)}, and that of repeating the last day{" "}
+                  {estimatedFigure(quota.back_test.seasonal_naive_error, quota.unit)}.
                 </p>
               )}
             </>

@@ -3,7 +3,8 @@ import uPlot from "uplot";
 import type { QuotaForecast, Time, UsageAnomaly } from "../../api/types";
 import { dark } from "../../app/theme";
 import { colorsOf, frame } from "../../lib/chart";
-import { amount, dayAndTime, estimate } from "../../lib/format";
+import { dayAndTime } from "../../lib/format";
+import { estimatedFigure, exactFigure } from "../../lib/money";
 import { useStore } from "../../lib/store";
 
 const HEIGHT = 280;
@@ -33,7 +34,7 @@ export function ForecastChart({ quota, anomalies, pastHours }: Props) {
     const { data, ...look } = curves({ ...quota, history }, colorsOf(container));
     const highest = Math.max(0, ...marks.map(({ value }) => value));
     const options: uPlot.Options = {
-      ...frame(container, HEIGHT),
+      ...frame(container, HEIGHT, quota.unit),
       ...look,
       scales: {
         x: { range: (_plot, min, max) => [min, max + 3600] },
@@ -85,13 +86,13 @@ export function ForecastChart({ quota, anomalies, pastHours }: Props) {
   );
 }
 
-function curves({ history, points, measure, limit }: QuotaForecast, color: (name: string) => string) {
+function curves({ history, points, measure, limit, unit }: QuotaForecast, color: (name: string) => string) {
   const times = [...history, ...points].map(({ time }) => secondsOf(time));
   const ahead = (name: "value" | "low" | "high") => [...history.map(() => null), ...points.map((point) => point[name])];
   const line: uPlot.Series = {
     width: 1.5,
     points: { show: false },
-    value: (_plot, value: number | null) => (value === null ? "–" : estimate(value)),
+    value: (_plot, value: number | null) => (value === null ? "–" : estimatedFigure(value, unit)),
   };
   const edge = { ...line, width: 0.5, stroke: `${color("--burst")}66` };
   const values = [
@@ -110,7 +111,7 @@ function curves({ history, points, measure, limit }: QuotaForecast, color: (name
   // The limit of a budget compares with the sum of a period, and not with an hour.
   if (measure === "peak" && limit !== undefined) {
     values.push(times.map(() => Number(limit)));
-    series.push({ ...line, label: "Limit", stroke: color("--danger-fill"), value: () => amount(limit) });
+    series.push({ ...line, label: "Limit", stroke: color("--danger-fill"), value: () => exactFigure(limit, unit) });
   }
   const bands: uPlot.Band[] = [{ series: [4, 3], fill: `${color("--burst")}33` }];
   const data: uPlot.AlignedData = [times, ...values];

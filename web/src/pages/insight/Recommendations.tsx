@@ -7,8 +7,8 @@ import { DialogButton } from "../../components/Dialog";
 import { Badge, Card } from "../../components/Layout";
 import { HoldLink, QuotaLink } from "../../components/Links";
 import { Excerpt } from "../../components/States";
-import { amount, words } from "../../lib/format";
-import { money, unitOf } from "../../lib/money";
+import { words } from "../../lib/format";
+import { exactFigure, money, unitOf } from "../../lib/money";
 import { describePolicy } from "../../lib/policy";
 
 export function Recommendations({ recommendations }: { recommendations: Recommendation[] }) {
@@ -53,11 +53,11 @@ function Advice({ advice }: { advice: Recommendation }) {
   );
 }
 
-function describeSaving({ saving, monthly_saving }: Recommendation): string {
+function describeSaving({ resource, saving, monthly_saving }: Recommendation): string {
   const signed = (value: string | undefined, gain: string, loss: string, show: (value: string) => string) =>
     value && Number(value) !== 0 ? [`${value.startsWith("-") ? loss : gain} ${show(value.replace("-", ""))}`] : [];
   return [
-    ...signed(saving, "frees", "needs another", amount),
+    ...signed(saving, "frees", "needs another", (value) => exactFigure(value, unitOf(resource))),
     ...signed(monthly_saving, "saves up to", "costs up to", (value) => `${money(value)} a month`),
   ].join(", ");
 }

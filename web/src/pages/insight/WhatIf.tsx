@@ -7,7 +7,8 @@ import { Card, Table } from "../../components/Layout";
 import { Excerpt, Loaded, Notice, Warnings } from "../../components/States";
 import { useForm } from "../../hooks/useForm";
 import type { Query } from "../../hooks/useQuery";
-import { amount, count, plural } from "../../lib/format";
+import { count, plural } from "../../lib/format";
+import { exactFigure, unitOf } from "../../lib/money";
 import { days } from "./view";
 
 /** A replay is costly, so it runs once for each press of the button and is never refreshed. */
@@ -47,7 +48,7 @@ function Outcome({ trial, answer }: { trial: Trial; answer: GetWhatIfResponse })
   return (
     <>
       <p class="padded" role="status">
-        With {amount(trial.limit)} <code>{trial.resource}</code> at {trial.scope}, of{" "}
+        With {exactFigure(trial.limit, unitOf(trial.resource))} <code>{trial.resource}</code> at {trial.scope}, of{" "}
         {plural(answer.requests, "request")} in {plural(trial.days, "day")}:{" "}
         <strong>
           {count(answer.newly_denied)} newly denied, {count(answer.newly_admitted)} newly admitted

@@ -1,8 +1,8 @@
 import type { GetAnalyticsResponse, QuotaName, UsageAnomaly, UsageTrend } from "../../api/types";
 import { Badge, Card, Table } from "../../components/Layout";
 import { Excerpt } from "../../components/States";
-import { count, dayAndTime, estimate, percent, plural, words } from "../../lib/format";
-import { figure, isMoney, money } from "../../lib/money";
+import { count, dayAndTime, percent, plural, words } from "../../lib/format";
+import { estimatedFigure, figure } from "../../lib/money";
 import { ChartLink } from "./view";
 
 const keyOf = ({ scope, resource }: QuotaName) => `${scope}:${resource}`;
@@ -47,7 +47,7 @@ export function Trends({ report }: { report: GetAnalyticsResponse }) {
                 </td>
                 {[quota.average, quota.peak].map((value, index) => (
                   <td key={index} class="number">
-                    {isMoney(quota.unit) ? money(value.toFixed(6)) : estimate(value)}
+                    {estimatedFigure(value, quota.unit)}
                     {quota.measure === "spend" && "/h"}
                   </td>
                 ))}

@@ -11,8 +11,7 @@ import { Loaded } from "../../components/States";
 import { toast } from "../../components/Toast";
 import { useQuery } from "../../hooks/useQuery";
 import { now, seconds } from "../../lib/clock";
-import { amount } from "../../lib/format";
-import { figure } from "../../lib/money";
+import { exactFigure, figure } from "../../lib/money";
 import { useStore } from "../../lib/store";
 import { type Sample, UsageChart } from "./UsageChart";
 
@@ -58,7 +57,8 @@ export function UsageCard({ quota, usage }: { quota: Quota; usage: QuotaSummary 
       <Loaded query={stored}>
         {({ points, period }) => (
           <UsageChart
-            samples={combine(points, period === "minute" ? live : live.slice(-1), now() - span, connected)}
+            samples={combine(points, period === "minute" ? live : live.slice(-1), now() - span, connected, quota.unit)}
+            unit={quota.unit}
             limits={lifetime ? {} : { limit: usage.limit, soft: quota.soft, burst: quota.burst }}
           />
         )}
@@ -77,7 +77,7 @@ function useLiveSamples({ used, held, unit }: QuotaSummary, connected: boolean):
   useEffect(() => {
     if (!connected) return;
     const parts = [Number(used) > 0 && `${figure(used, unit)} used`, Number(held) > 0 && `${figure(held, unit)} held`];
-    const text = parts.filter(Boolean).join(" + ") || "0";
+    const text = parts.filter(Boolean).join(" + ") || figure("0", unit);
     const value = Number(used) + Number(held);
     setSamples((old) => [
       ...old.slice(-MAX_LIVE_SAMPLES),
@@ -87,10 +87,14 @@ function useLiveSamples({ used, held, unit }: QuotaSummary, connected: boolean):
   return samples;
 }
 
-function combine(points: UsagePoint[], live: Sample[], from: number, connected: boolean): Sample[] {
-  const exact = (text: string) => ({ value: Number(text), text: amount(text) });
+function combine(points: UsagePoint[], live: Sample[], from: number, connected: boolean, unit: string): Sample[] {
+  const exact = (text: string) => ({ value: Number(text), text: exactFigure(text, unit) });
   const stored = points
-    .map(({ start, average, peak }) => ({ time: Date.parse(start ?? ""), usage: exact(average), peak: exact(peak) }))
+    .map(({ start, average, peak }) => ({
+      time: Date.parse(start ?? ""),
+      usage: exact(average),
+      peak: exact(peak),
+    }))
     .filter(({ time }) => time < (live[0]?.time ?? Infinity));
   const all = [...stored, ...live];
   // The time before the first use would squeeze a young quota against the right edge.

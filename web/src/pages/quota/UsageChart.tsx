@@ -3,7 +3,7 @@ import uPlot from "uplot";
 import type { Amount } from "../../api/types";
 import { dark } from "../../app/theme";
 import { colorsOf, frame, tick } from "../../lib/chart";
-import { amount } from "../../lib/format";
+import { exactFigure } from "../../lib/money";
 import { useStore } from "../../lib/store";
 
 /** A number to draw, and the exact amount to show. */
@@ -20,6 +20,7 @@ export interface Sample {
 
 interface Props {
   samples: Sample[];
+  unit: string;
   limits: { limit?: Amount; soft?: Amount; burst?: Amount };
 }
 
@@ -30,7 +31,7 @@ const LINES = [
   { name: "burst", label: "Burst", color: "--burst", dash: [2, 4] },
 ] as const;
 
-export function UsageChart({ samples, limits }: Props) {
+export function UsageChart({ samples, unit, limits }: Props) {
   const element = useRef<HTMLDivElement>(null);
   const chart = useRef<uPlot | null>(null);
   const shown = useRef(samples);
@@ -45,7 +46,7 @@ export function UsageChart({ samples, limits }: Props) {
     const container = element.current;
     if (!container) return;
     const plot = new uPlot(
-      options(container, lines, () => shown.current),
+      options(container, unit, lines, () => shown.current),
       [[]],
       container,
     );
@@ -56,7 +57,7 @@ export function UsageChart({ samples, limits }: Props) {
       observer.disconnect();
       plot.destroy();
     };
-  }, [isDark, JSON.stringify(lines)]);
+  }, [isDark, unit, JSON.stringify(lines)]);
 
   useLayoutEffect(() => {
     chart.current?.setData([
@@ -76,6 +77,7 @@ export function UsageChart({ samples, limits }: Props) {
 
 function options(
   container: HTMLElement,
+  unit: string,
   lines: ((typeof LINES)[number] & { at: Amount })[],
   samples: () => Sample[],
 ): uPlot.Options {
@@ -83,7 +85,7 @@ function options(
   const stepped = { paths: uPlot.paths.stepped?.({ align: 1 }), points: { show: false } };
   const at = (index: number | null) => samples().at(index ?? -1);
   return {
-    ...frame(container, HEIGHT),
+    ...frame(container, HEIGHT, unit),
     series: [
       {
         label: "Time",
@@ -110,7 +112,7 @@ function options(
         stroke: color(line.color),
         dash: [...line.dash],
         points: { show: false },
-        value: () => amount(line.at),
+        value: () => exactFigure(line.at, unit),
       })),
     ],
   };
