@@ -1,5 +1,6 @@
 //! The calling side of Raft between nodes.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +50,8 @@ pub struct Factory {
     snapshots: Snapshots,
     log_end: watch::Receiver<Option<u64>>,
     kept_from: KeptFrom,
+    /// Kept across terms, because a slow link causes elections.
+    heartbeats: BTreeMap<NodeId, Heartbeats>,
 }
 
 impl Factory {
@@ -61,10 +64,11 @@ impl Factory {
         snapshots: Snapshots,
         kept_from: KeptFrom,
     ) -> Self {
-        Self { peers, faults, acknowledged: Acknowledged::default(), snapshots, log_end, kept_from }
+        let (acknowledged, heartbeats) = Default::default();
+        Self { peers, faults, acknowledged, snapshots, log_end, kept_from, heartbeats }
     }
 
-    fn client(&self, target: NodeId, node: &Member, purpose: Purpose) -> Network {
+    fn client(&mut self, target: NodeId, node: &Member, purpose: Purpose) -> Network {
         Network {
             peers: Arc::clone(&self.peers),
             faults: self.faults.clone(),
@@ -75,7 +79,7 @@ impl Factory {
             target,
             member: node.clone(),
             purpose,
-            heartbeats: Heartbeats::default(),
+            heartbeats: self.heartbeats.entry(target).or_default().clone(),
             transfer: None,
         }
     }

@@ -30,6 +30,7 @@ pub(super) struct Heartbeats(Arc<Mutex<Lateness>>);
 struct Lateness {
     /// The first late answer since one came in time, or none came.
     since: Option<Instant>,
+    latest: Option<Instant>,
     warned: Option<Instant>,
 }
 
@@ -66,6 +67,10 @@ impl Heartbeats {
 impl Lateness {
     /// Notes a late answer. Returns whether to warn.
     fn note_late(&mut self, now: Instant) -> bool {
+        // A late answer of a term long past says nothing about the link now.
+        if self.latest.replace(now).is_some_and(|latest| now - latest >= REPEAT) {
+            self.since = None;
+        }
         let is_sustained = now - *self.since.get_or_insert(now) >= SUSTAINED;
         let is_due = is_sustained && self.warned.is_none_or(|warned| now - warned >= REPEAT);
         if is_due {
@@ -94,5 +99,6 @@ mod tests {
         let (mut lateness, begin) = (Lateness::default(), Instant::now());
         let warned = (0..100).filter(|second| lateness.note_late(begin + Duration::from_secs(*second)));
         assert_eq!(warned.collect::<Vec<_>>(), [2, 62]);
+        assert!(!lateness.note_late(begin + 10 * REPEAT), "one late answer after a long gap");
     }
 }

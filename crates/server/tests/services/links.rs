@@ -149,11 +149,7 @@ async fn a_round_trip_below_the_heartbeat_serves_reads_and_one_above_is_warned_o
     assert_eq!(warnings(), 0);
 
     linked.change(|wires| wires.round_trip = Duration::from_millis(120));
-    // Election timeouts are random, and an election starts the count anew.
-    for _ in 0..120 {
-        if warnings() < 2 {
-            sleep(Duration::from_secs(1)).await;
-        }
-    }
+    // Leadership now changes every second or two, and a node warns by its second term.
+    sleep(Duration::from_secs(20)).await;
     assert!(warnings() >= 2, "one for each follower");
 }
