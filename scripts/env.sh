@@ -4,7 +4,7 @@
 #   QUORATE_ROOT       the repository
 #   CARGO_TARGET_DIR   where the build goes, outside the repository, so that a fresh checkout
 #                      finds RocksDB compiled; choose with QUORATE_TARGET_DIR
-#   QUORATE_BIN        the program
+#   QUORATE_BIN        the program; by default that of the quick profile
 #   QUORATE_TOOLS      the directory in which scripts/tools.sh leaves the programs that tests run
 #   QUORATE_ROCKSDB    where scripts/rocksdb.sh leaves RocksDB, which cargo is then told; empty where cargo
 #                      compiles it by itself
@@ -12,6 +12,8 @@
 # and the functions
 #
 #   set_up                   what the build needs is there afterwards
+#   set_up_quick             likewise, for the quick profile alone: RocksDB may be a prebuilt shared library
+#   build_quick              builds debug/quorate in the target directory; build_release, release/quorate
 #   die MESSAGE…             says what is wrong and exits with 1
 #   config_of NODE           the configuration of a node of the local cluster, from QUORATE_ROOT
 #   listen_of NODE SECTION   the address that it listens on: for `client`, `peer` or `http`
@@ -53,10 +55,10 @@ rocksdb_versions() { grep -A 1 -E '^name = "(librocksdb|lz4|zstd)-sys"' "$QUORAT
 
 # What it is made of is in the name of the folder, so that it is compiled when that changes, and only then.
 # One that was named with ROCKSDB_LIB_DIR is taken as it is.
-use_rocksdb() {
+use_rocksdb() { # [--quick]
     QUORATE_ROCKSDB=""
     [[ $(uname -s) == Linux ]] || return 0
-    [[ -z ${ROCKSDB_LIB_DIR:-} || $ROCKSDB_LIB_DIR =~ /rocksdb/[0-9a-f]{16}$ ]] || return 0
+    [[ -z ${ROCKSDB_LIB_DIR:-} || $ROCKSDB_LIB_DIR =~ /rocksdb/[0-9a-f]{16}(/prebuilt)?$ ]] || return 0
     local made_of
     made_of=$({
         uname -m
@@ -64,15 +66,22 @@ use_rocksdb() {
         sed -n '/^flags=(/,$p' "$QUORATE_ROOT/scripts/rocksdb.sh"
     } | sha256sum)
     QUORATE_ROCKSDB=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}/rocksdb/${made_of:0:16}
-    if [[ -f $QUORATE_ROCKSDB/librocksdb.a ]]; then
+    unset ROCKSDB_LIB_DIR ROCKSDB_STATIC
+    if [[ ${1:-} == --quick && -f $QUORATE_ROCKSDB/prebuilt/versions ]]; then
+        export ROCKSDB_LIB_DIR=$QUORATE_ROCKSDB/prebuilt
+    elif [[ -f $QUORATE_ROCKSDB/librocksdb.a ]]; then
         export ROCKSDB_LIB_DIR=$QUORATE_ROCKSDB ROCKSDB_STATIC=1
-    else
-        unset ROCKSDB_LIB_DIR ROCKSDB_STATIC
     fi
 }
 use_rocksdb
 
 set_up() { "$QUORATE_ROOT/scripts/setup.sh" && use_rocksdb; }
+set_up_quick() { "$QUORATE_ROOT/scripts/setup.sh" --quick && use_rocksdb --quick; }
+
+# Naming a test, here a small one, makes cargo resolve the features as for `cargo test --workspace`, which then
+# compiles nothing again.
+build_quick() { set_up_quick && cargo build --locked --workspace --bin quorate --test store "$@"; }
+build_release() { set_up && cargo build --locked --release --bin quorate "$@"; }
 
 # A toolchain that was just installed is not on the PATH of the shell it was installed from.
 if ! command -v cargo >/dev/null && [[ -x ${CARGO_HOME:-${HOME:-}/.cargo}/bin/cargo ]]; then
@@ -80,6 +89,6 @@ if ! command -v cargo >/dev/null && [[ -x ${CARGO_HOME:-${HOME:-}/.cargo}/bin/ca
     export PATH
 fi
 
-QUORATE_BIN=${QUORATE_BIN:-$CARGO_TARGET_DIR/release/quorate}
+QUORATE_BIN=${QUORATE_BIN:-$CARGO_TARGET_DIR/debug/quorate}
 [[ $QUORATE_BIN == /* ]] || QUORATE_BIN=$PWD/$QUORATE_BIN
 export QUORATE_ROOT QUORATE_BIN

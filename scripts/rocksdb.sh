@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compiles RocksDB, which cargo then takes from where scripts/env.sh looks for it. Says nothing when it is
-# there already.
+# there already. With --quick it first tries the prebuilt library of scripts/rocksdb-prebuilt.sh.
 #
 # cargo would compile it by itself, one file after the other, and read the same headers more than 300 times.
 # Here some twenty files at a time are one, as in RocksDB's own `unity` build: a quarter of the time.
@@ -15,6 +15,8 @@ exec {lock}>"$QUORATE_ROCKSDB/lock"
 flock "$lock"
 # Another script may have made it meanwhile.
 [[ ! -f $QUORATE_ROCKSDB/librocksdb.a ]] || exit 0
+
+if [[ ${1:-} == --quick ]] && "$QUORATE_ROOT/scripts/rocksdb-prebuilt.sh"; then exit; fi
 
 # Where cargo has the sources of a package.
 sources_of() { # PACKAGE

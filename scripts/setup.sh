@@ -111,4 +111,4 @@ if ((${#packages[@]} > 0)); then
     ((${#packages[@]} == 0)) || die "installed, but not found afterwards: ${packages[*]}; install them by hand"
 fi
 
-"$QUORATE_ROOT/scripts/rocksdb.sh" || echo "cargo will compile RocksDB by itself, which takes longer" >&2
+"$QUORATE_ROOT/scripts/rocksdb.sh" "$@" || echo "cargo will compile RocksDB by itself, which takes longer" >&2
