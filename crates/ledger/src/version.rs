@@ -17,9 +17,9 @@ pub type Version = u32;
 pub const OLDEST: Version = 12;
 
 /// The newest version that this release supports.
-pub const NEWEST: Version = 14;
+pub const NEWEST: Version = 15;
 
-/// The first version with the corrected rules that docs/upgrades.md lists.
+/// The first version with the corrected rules that CHANGELOG.md lists.
 pub(super) const EXACT_SINCE: Version = 14;
 
 /// Raises the cluster version.

@@ -334,16 +334,22 @@ scripts! {
     actual_use_caps_credits_and_prices_by_label_need_version_14: "credits_need_14",
 }
 
-/// Cluster version 13 is released, so its decisions stay as they are. A script of changed rules shows its upgrade.
+/// Cluster versions 13 and 14 are released, so their decisions stay as they are. A script of changed rules shows its upgrade.
 #[test]
-fn the_scripts_of_a_new_ledger_have_the_same_outcomes_at_version_13() -> std::io::Result<()> {
+fn the_scripts_of_a_new_ledger_have_the_same_outcomes_at_version_13_and_the_newest() -> std::io::Result<()> {
     let mut ran = 0;
     for name in SCRIPTS {
         let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
-        let at_13 = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
-        if at_13 != script {
-            assert_eq!(goldenscript::generate(&mut Script::default(), &at_13)?, at_13, "{name}");
-            ran += 1;
+        for version in [13, quorate_ledger::version::NEWEST] {
+            let other = script.replace("(upgrade 14 new)", &format!("(upgrade {version} new)"));
+            if other != script {
+                assert_eq!(
+                    goldenscript::generate(&mut Script::default(), &other)?,
+                    other,
+                    "{name} at {version}"
+                );
+                ran += 1;
+            }
         }
     }
     assert!(ran > 0);

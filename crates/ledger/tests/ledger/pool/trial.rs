@@ -140,7 +140,7 @@ impl Trial {
         let resources =
             RESOURCES.map(|name| format!("(resource {name} unit=unit decimals=0 kind=capacity)\n")).concat();
         let script =
-            format!("(upgrade 14 new)\n(scope acme)\n{resources}itemize\n{}\n---\n", steps.join("\n"));
+            format!("(upgrade 15 new)\n(scope acme)\n{resources}itemize\n{}\n---\n", steps.join("\n"));
         format!("{failure}\n{}", goldenscript::generate(&mut Script::default(), &script).unwrap_or(script))
     }
 }

@@ -117,7 +117,7 @@ struct Gateway {
 impl Gateway {
     fn new(now: LogTime) -> Self {
         let mut ledger = Ledger { state: State::default(), now, actor: "".into() };
-        ledger.grant("upgrade 14 new");
+        ledger.grant("upgrade 15 new");
         ledger.grant("scope acme");
         for (kind, resource) in TOKENS.into_iter().enumerate() {
             ledger.grant(&format!("resource {resource} unit=token decimals=0 kind=budget"));
