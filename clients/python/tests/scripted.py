@@ -41,6 +41,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def service(self, details):
         name = details.method.rpartition("/")[2]
+        if name == "GetTime":
+            self.answers = {name: [v1.GetTimeResponse()]} | self.answers
         if name not in self.answers:
             return None
 

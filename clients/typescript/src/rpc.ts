@@ -20,7 +20,7 @@ import { ReconcileRequestSchema } from "./gen/quorate/v1/reconcile_pb.js";
 import type { Nodes } from "./nodes.js";
 import { numberedId, refusesTimestamp, RequestIds } from "./request-id.js";
 import { send } from "./retry.js";
-import { newField, VERSION } from "./version.js";
+import { newestField, OLDEST } from "./version.js";
 
 /** The unary methods of a service. */
 export type Methods<Service extends DescService> = {
@@ -57,13 +57,13 @@ export function validated<Schema extends DescMessage>(schema: Schema, init: Mess
 
 export class Caller {
   readonly #ids = new RequestIds();
-  #clusterVersion = 0;
+  #clusterVersion = OLDEST;
 
   constructor(private readonly nodes: Nodes) {}
 
   async call(method: DescMethod, request: Request): Promise<Message> {
-    const field = this.#clusterVersion < VERSION && newField(reflect(method.input, request));
-    if (field) await this.#requireVersion(field);
+    const { version, name } = newestField(reflect(method.input, request));
+    if (version > this.#clusterVersion) await this.#requireVersion(version, name);
     const onlyLists = isMessage(request, ReconcileRequestSchema) && !request.apply;
     const read = READ.test(method.name) || onlyLists || request.validateOnly;
     if (read || request.requestId === undefined) {
@@ -95,16 +95,17 @@ export class Caller {
     return this.#ids.next();
   }
 
-  async #requireVersion(field: string): Promise<void> {
+  async #requireVersion(version: number, field: string): Promise<void> {
     await this.#synchronize();
-    if (this.#clusterVersion >= VERSION) return;
-    const message = `${field} needs cluster version ${VERSION}`;
+    if (this.#clusterVersion >= version) return;
+    const message = `${field} needs cluster version ${version}`;
     throw new RejectionError("UPGRADE_REQUIRED", message, undefined, {});
   }
 
   async #synchronize(): Promise<void> {
     const time = (await send(this.nodes, Cluster.method.getTime, new Uint8Array(), "read")) as GetTimeResponse;
     this.#ids.synchronize(time);
-    this.#clusterVersion = time.clusterVersion;
+    // The version 13 release reports 0, and the one before it lacks this call.
+    this.#clusterVersion = Math.max(this.#clusterVersion, time.clusterVersion || 13);
   }
 }

@@ -1,41 +1,39 @@
 // The request fields that an older node would silently ignore.
+import { type DescEnumValue, type DescField, getOption } from "@bufbuild/protobuf";
 import { isReflectList, isReflectMessage, type ReflectMessage } from "@bufbuild/protobuf/reflect";
+import { since, value_since } from "./gen/quorate/v1/options_pb.js";
 
-export const VERSION = 14;
+export const OLDEST = 12;
 
-const NEW_FIELDS: Record<string, string[] | undefined> = {
-  CommitRequest: ["actual", "labels"],
-  ReserveRequest: [
-    "wait_ms",
-    "priority",
-    "preemptible",
-    "confirm_release",
-    "lasting",
-    "defer_cost",
-    "lease",
-    "if_unchanged",
-  ],
-  ReportLeaseRequest: ["hold_id", "hold_key"],
-  ReleaseRequest: ["if_unchanged"],
-  ResizeRequest: ["if_unchanged"],
-  ReconcileRequest: ["subkeys", "owner_labels", "skip_invalid"],
-  InventoryItem: ["defer_cost"],
-  CheckAllocationRequest: ["preemptible"],
-  CheckPlacementRequest: ["preemptible"],
-  Policy: ["guarantee", "lend", "weight", "notice_ms"],
-  ClusterSettings: ["waiter_limit", "backfill_window_ms"],
-};
+// getOption decodes the option at every call.
+const versions = new Map<DescField | DescEnumValue, number>();
 
-/** The first field, at any depth, that is set and needs VERSION. */
-export function newField(message: ReflectMessage): string | undefined {
+function versionOf(desc: DescField | DescEnumValue): number {
+  let version = versions.get(desc);
+  if (version === undefined) {
+    version = desc.kind === "field" ? getOption(desc, since) : getOption(desc, value_since);
+    versions.set(desc, version);
+  }
+  return version;
+}
+
+interface Requirement {
+  version: number;
+  name: string;
+}
+
+/** The newest field that is set, at any depth. */
+export function newestField(message: ReflectMessage, newest: Requirement = { version: OLDEST, name: "" }): Requirement {
   for (const field of message.fields) {
     if (!message.isSet(field)) continue;
-    if (NEW_FIELDS[message.desc.name]?.includes(field.name)) return `${message.desc.name}.${field.name}`;
+    const version = versionOf(field);
+    if (version > newest.version) newest = { version, name: `${message.desc.name}.${field.name}` };
     const value = message.get(field);
     for (const item of isReflectList(value) ? value : [value]) {
-      const name = isReflectMessage(item) && newField(item);
-      if (name) return name;
+      if (isReflectMessage(item)) newest = newestField(item, newest);
+      const known = field.enum?.values.find(({ number }) => number === item);
+      if (known && versionOf(known) > newest.version) newest = { version: versionOf(known), name: known.name };
     }
   }
-  return undefined;
+  return newest;
 }

@@ -5,10 +5,13 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Metadata, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { Client } from "@quorate/client";
+import { Auth } from "@quorate/client/v1/auth";
+import { Automation } from "@quorate/client/v1/automation";
 import { Cluster } from "@quorate/client/v1/cluster";
 import { Events } from "@quorate/client/v1/events";
 import { Ledger } from "@quorate/client/v1/ledger";
 import { Query } from "@quorate/client/v1/query";
+import { Quotas } from "@quorate/client/v1/quotas";
 
 const field = (number, value) =>
   new BinaryWriter().tag(number, WireType.LengthDelimited).bytes(Buffer.from(value)).finish();
@@ -28,7 +31,8 @@ export function failure(code, reason, { rejection = false } = {}) {
 export async function fakeNode(t, script, options = {}) {
   const server = new Server();
   const requests = {};
-  for (const method of [Cluster, Ledger, Query, Events].flatMap((service) => service.methods)) {
+  const services = [Auth, Automation, Cluster, Events, Ledger, Query, Quotas];
+  for (const method of services.flatMap((service) => service.methods)) {
     const received = (requests[method.localName] = []);
     const handle = async (call, reply) => {
       const answers = script[method.localName] ?? [{}];

@@ -15,7 +15,7 @@ from ._method import Method, Request, Response
 from ._retry import retry
 from ._status import AttemptError, Kind
 from ._transport import Transport
-from ._version import VERSION, new_field
+from ._version import OLDEST, newer_fields
 
 
 def uuid7(time_ms: int) -> str:
@@ -26,7 +26,7 @@ class Caller:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._clock_offset_ms = 0
-        self._cluster_version = 0
+        self._cluster_version = OLDEST
 
     async def call(
         self, method: Method[Request, Response], request: Request, attempt_timeout: float = float("inf")
@@ -62,10 +62,13 @@ class Caller:
         return True
 
     async def _check_version(self, request: Message) -> None:
-        if self._cluster_version < VERSION and (field := new_field(request)):
-            self._cluster_version = (await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())).cluster_version
-            if self._cluster_version < VERSION:
-                raise Rejected(f"{field} needs cluster version {VERSION}", "UPGRADE_REQUIRED")
+        if newest := max(newer_fields(request, self._cluster_version), default=None):
+            needed, field = newest
+            # The version 13 release reports 0, and the one before it lacks this call.
+            version = (await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())).cluster_version or 13
+            self._cluster_version = max(self._cluster_version, version)
+            if self._cluster_version < needed:
+                raise Rejected(f"{field} needs cluster version {needed}", "UPGRADE_REQUIRED")
 
     async def _synchronize_clock(self) -> None:
         answer = await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())

@@ -1,41 +1,30 @@
 """The request fields that an older node would silently ignore."""
 
+from collections.abc import Iterator
+from functools import cache
+from typing import Any
+
 from google.protobuf.message import Message
 
-from . import v1
+from .v1.options_pb2 import since, value_since
 
-VERSION = 14
-NEW_FIELDS: dict[type[Message], set[str]] = {
-    v1.CommitRequest: {"actual", "labels"},
-    v1.ReserveRequest: {
-        "wait_ms",
-        "priority",
-        "preemptible",
-        "confirm_release",
-        "lasting",
-        "defer_cost",
-        "lease",
-        "if_unchanged",
-    },
-    v1.ReportLeaseRequest: {"hold_id", "hold_key"},
-    v1.ReleaseRequest: {"if_unchanged"},
-    v1.ResizeRequest: {"if_unchanged"},
-    v1.ReconcileRequest: {"subkeys", "owner_labels", "skip_invalid"},
-    v1.InventoryItem: {"defer_cost"},
-    v1.CheckAllocationRequest: {"preemptible"},
-    v1.CheckPlacementRequest: {"preemptible"},
-    v1.Policy: {"guarantee", "lend", "weight", "notice_ms"},
-    v1.ClusterSettings: {"waiter_limit", "backfill_window_ms"},
-}
+OLDEST = 12
 
 
-def new_field(message: Message) -> str | None:
-    """The first field, at any depth, that is set and needs `VERSION`."""
+@cache
+def _option(descriptor: Any, option: Any) -> int:
+    return int(descriptor.GetOptions().Extensions[option])
+
+
+def newer_fields(message: Message, version: int) -> Iterator[tuple[int, str]]:
+    """The version and name of each field, at any depth, that is set and needs more than `version`."""
     for field, value in message.ListFields():
-        if field.name in NEW_FIELDS.get(type(message), ()):
-            return f"{message.DESCRIPTOR.name}.{field.name}"
-        if field.message_type:
-            for item in [value] if isinstance(value, Message) else value:
-                if isinstance(item, Message) and (name := new_field(item)):
-                    return name
-    return None
+        if (needed := _option(field, since)) > version:
+            yield needed, f"{message.DESCRIPTOR.name}.{field.name}"
+        for item in value if field.is_repeated else [value]:
+            if isinstance(item, Message):
+                yield from newer_fields(item, version)
+            elif field.enum_type:
+                known = field.enum_type.values_by_number.get(item)
+                if known and (needed := _option(known, value_since)) > version:
+                    yield needed, known.name

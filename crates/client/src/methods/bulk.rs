@@ -1,14 +1,15 @@
 //! Many commands in one call, and commands for as long as a stream is open.
 
 use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 use prost::Message as _;
 use quorate_proto::v1::*;
+use tokio::sync::mpsc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Status, Streaming};
 use uuid::Uuid;
 
-use super::{call, encoded, version};
+use super::{call, encoded};
 use crate::identity::number_commands;
 use crate::retry::{Repeat, was_not_reached, words};
 use crate::{Client, ClientError, rejection_of};
@@ -28,11 +29,7 @@ impl Client {
         if message.atomic && message.validate_only {
             return call!(self, Repeat::Read, ledger.batch, message);
         }
-        let commands = message.commands.iter_mut().filter_map(|command| command.command.as_mut());
-        let key = (!message.key.is_empty()).then_some(version::KEY);
-        if let Some(what) = key.max(commands.filter_map(version::newer_field_in_batch).max()) {
-            Box::pin(self.check_is_supported(what)).await?;
-        }
+        self.check_version(&message).await?;
         if message.atomic {
             message.request_id = request_id.to_string();
         } else {
@@ -42,7 +39,8 @@ impl Client {
     }
 
     /// [`Client::batch`] for a message that is encoded already: a `BatchRequest` that is no question, with
-    /// a request id wherever one belongs. `request_id` is the one that an unknown outcome is told with.
+    /// a request id wherever one belongs. `request_id` is the one that an unknown outcome is told with. Its
+    /// fields are not checked against the cluster version.
     pub async fn batch_encoded(
         &self,
         request_id: Uuid,
@@ -64,9 +62,12 @@ impl Client {
     ) -> Result<Submission, ClientError> {
         let nodes = &self.inner.nodes;
         let node = self.node_to_ask();
-        let request = self.request_without_deadline(commands);
+        let (sender, checks) = mpsc::unbounded_channel();
+        let request = self.request_without_deadline(checked(commands.boxed(), self.clone(), sender));
         match super::ledger(nodes.channel(node)).submit(request).await {
-            Ok(response) => Ok(Submission { results: response.into_inner(), client: self.clone(), node }),
+            Ok(response) => {
+                Ok(Submission { results: response.into_inner(), checks, client: self.clone(), node })
+            }
             Err(status) => Err(self.broken(node, status)),
         }
     }
@@ -86,10 +87,32 @@ impl Client {
     }
 }
 
+type VersionCheck = Result<(), Box<ClientError>>;
+
+/// The commands, each after its version check. The stream ends at the first check that gets no answer.
+fn checked(
+    commands: BoxStream<'static, BatchCommand>,
+    client: Client,
+    checks: mpsc::UnboundedSender<VersionCheck>,
+) -> impl Stream<Item = BatchCommand> + Send + 'static {
+    stream::unfold((commands, client, checks), |(mut commands, client, checks)| async move {
+        let mut command = commands.next().await?;
+        let check = client.check_version(&command).await.map_err(Box::new);
+        let is_outage = check.as_ref().is_err_and(|error| refusal(error).is_none());
+        if check.is_err() {
+            // The node refuses an empty command, which keeps the results in order.
+            command.command = None;
+        }
+        checks.send(check).ok()?;
+        (!is_outage).then_some((command, (commands, client, checks)))
+    })
+}
+
 /// The results of a stream of commands, in the order of the commands.
 #[derive(Debug)]
 pub struct Submission {
     results: Streaming<BatchResult>,
+    checks: mpsc::UnboundedReceiver<VersionCheck>,
     client: Client,
     node: usize,
 }
@@ -102,6 +125,24 @@ impl Submission {
     /// [`ClientError::Unknown`] when the stream broke: what became of the commands without a result
     /// is learned by sending them again.
     pub async fn next(&mut self) -> Result<Option<BatchResult>, ClientError> {
-        self.results.message().await.map_err(|status| self.client.broken(self.node, status))
+        let result = self.results.message().await.map_err(|status| self.client.broken(self.node, status))?;
+        let Ok(Err(error)) = self.checks.try_recv() else { return Ok(result) };
+        match result.zip(refusal(&error)) {
+            Some((result, refusal)) => Ok(Some(BatchResult { tag: result.tag, ..refusal })),
+            None => Err(*error),
+        }
     }
+}
+
+/// The result of a command that is too new for the cluster, as a node that knows its fields would give it.
+fn refusal(error: &ClientError) -> Option<BatchResult> {
+    let ClientError::Rejected { status, rejection: Some(rejection) } = error else { return None };
+    let Some(rejection::Reason::PreconditionFailed(failed)) = &rejection.reason else { return None };
+    Some(BatchResult {
+        code: status.code().into(),
+        message: status.message().to_owned(),
+        reason: failed.reason.clone(),
+        result: Some(batch_result::Result::Rejection(rejection.clone())),
+        ..Default::default()
+    })
 }

@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 
-use super::{call, command, command_or_question, guarded_read};
+use super::{call, command, command_or_question};
 use crate::retry::Repeat;
 use crate::{Client, ClientError};
 

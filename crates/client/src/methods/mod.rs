@@ -74,37 +74,26 @@ fn cluster(channel: Channel) -> ClusterClient<Channel> {
     ClusterClient::new(channel).max_decoding_message_size(DECODE_LIMIT_BYTES)
 }
 
-/// Sends a message with one method of one stub.
+/// Sends a message with one method of one stub, unless the cluster would ignore one of its fields.
 macro_rules! call {
-    ($client:expr, $repeat:expr, $stub:ident.$method:ident, $message:expr) => {
-        $client
-            .call($repeat, $message, |channel, request| async move {
-                super::$stub(channel).$method(request).await
-            })
+    ($client:expr, $repeat:expr, $stub:ident.$method:ident, $message:expr) => {{
+        let (client, message) = (&$client, $message);
+        client.check_version(&message).await?;
+        client
+            .call(
+                $repeat,
+                message,
+                |channel, request| async move { super::$stub(channel).$method(request).await },
+            )
             .await
-    };
+    }};
 }
 
 /// Sends a command that takes effect once however often it is sent.
 macro_rules! command {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
-        let key = (!$message.key.is_empty()).then_some(super::version::KEY);
-        if let Some(what) = key.max(super::version::newer_field(&$message)) {
-            Box::pin($client.check_is_supported(what)).await?;
-        }
         $message.request_id = $request_id.to_string();
         call!($client, Repeat::Command($request_id), $stub.$method, $message)
-    }};
-}
-
-/// Sends a query or a dry run, unless the cluster would ignore one of its fields.
-macro_rules! guarded_read {
-    ($client:expr, $stub:ident.$method:ident, $message:ident) => {{
-        // Dry runs with the fields of version 13 were released without this check.
-        if let Some(what) = super::version::newer_field(&$message).filter(|(since, _)| *since > 13) {
-            Box::pin($client.check_is_supported(what)).await?;
-        }
-        call!($client, Repeat::Read, $stub.$method, $message)
     }};
 }
 
@@ -113,7 +102,7 @@ macro_rules! command_or_question {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
         if $message.validate_only {
             $message.request_id = String::new();
-            super::guarded_read!($client, $stub.$method, $message)
+            call!($client, Repeat::Read, $stub.$method, $message)
         } else {
             command!($client, $request_id, $stub.$method, $message)
         }
@@ -123,4 +112,3 @@ macro_rules! command_or_question {
 use call;
 use command;
 use command_or_question;
-use guarded_read;

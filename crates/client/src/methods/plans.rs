@@ -11,7 +11,6 @@ use tonic::{Code, Status};
 use uuid::Uuid;
 
 use super::call;
-use super::version::{newer_field_in_plan, supplement_items};
 use crate::retry::{Repeat, words};
 use crate::v1::rejection::Reason;
 use crate::{Client, ClientError, Read, numbered_request_id, rejection_of, v1};
@@ -226,10 +225,7 @@ impl Client {
         diff: bool,
         parts: &mut VecDeque<v1::PlanPart>,
     ) -> Result<v1::PreparePlanResponse, ClientError> {
-        // Every node that has this call knows the fields of version 13.
-        if let Some(field) = newer_field_in_plan(plan).filter(|(since, _)| *since > 13) {
-            Box::pin(self.check_is_supported(field)).await?;
-        }
+        self.check_version(plan).await?;
         let pieces: Arc<[v1::Plan]> = pieces(plan).into();
         let upload = |channel, request: tonic::Request<Arc<[v1::Plan]>>| async move {
             let request = request.map(|pieces| {
@@ -282,7 +278,9 @@ fn items(plan: &v1::Plan) -> usize {
         + scopes
         + plan.grants.len()
         + plan.rules.len()
-        + supplement_items(plan)
+        + plan.prices.len()
+        + plan.absent_quotas.len()
+        + plan.oversubscribed_quotas.len()
 }
 
 fn may_fit(plan: &v1::Plan) -> bool {

@@ -29,18 +29,6 @@ impl Client {
         call!(self, Repeat::Read, quotas.list_resources, message)
     }
 
-    /// The cost of a subtree: a report, or with `group_by` one page of an invoice.
-    pub async fn get_cost_report(
-        &self,
-        mut message: GetCostReportRequest,
-    ) -> Result<GetCostReportResponse, ClientError> {
-        if let Some(field) = super::version::newer_field(&message) {
-            Box::pin(self.check_is_supported(field)).await?;
-        }
-        message.read = message.read.or(self.read());
-        call!(self, Repeat::Read, query.get_cost_report, message)
-    }
-
     /// Reads one template.
     pub async fn get_template(&self, name: &str) -> Result<GetTemplateResponse, ClientError> {
         let message = GetTemplateRequest { name: name.to_owned(), read: self.read() };

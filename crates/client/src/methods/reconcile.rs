@@ -11,9 +11,6 @@ impl Client {
         &self,
         message: v1::ReconcileRequest,
     ) -> Result<v1::ReconcileResponse, ClientError> {
-        if let Some(field) = super::version::newer_field(&message) {
-            Box::pin(self.check_is_supported(field)).await?;
-        }
         let repeat = if message.apply { Repeat::Change } else { Repeat::Read };
         call!(self, repeat, ledger.reconcile, message)
     }

@@ -3,8 +3,8 @@
 use super::rpc::{Kind, Rpc};
 use super::{lines, snake_case};
 
-/// These have methods with another name, other arguments or a version check, in the client's `methods`.
-const HAND_WRITTEN: [&str; 19] = [
+/// These have methods with another name or other arguments, in the client's `methods`.
+const HAND_WRITTEN: [&str; 18] = [
     "Renew",
     "Resize",
     "GetScope",
@@ -16,7 +16,6 @@ const HAND_WRITTEN: [&str; 19] = [
     "GetQuota",
     "ListQuotas",
     "GetHold",
-    "GetCostReport",
     "ListProjections",
     "GetCheckpoint",
     "GetProof",
@@ -34,7 +33,7 @@ pub fn generate(rpcs: &[Rpc]) -> String {
 fn method(rpc: &Rpc) -> Option<String> {
     let (function, request, response) = (rpc.function(), rpc.request(), rpc.response());
     let stub = format!("{}.{function}", snake_case(rpc.method.parent_service().name()));
-    let read = format!("guarded_read!(self, {stub}, message)");
+    let read = format!("call!(self, Repeat::Read, {stub}, message)");
     let (arguments, body) = match rpc.kind {
         Kind::Ledger(_) => {
             let send = if rpc.has_field("validate_only") { "command_or_question" } else { "command" };

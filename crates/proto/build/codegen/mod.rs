@@ -11,6 +11,7 @@
 //! | `grpc_routes` | `api::grpc::dispatch` | the operation of each gRPC path |
 //! | `http_handlers` | `api::http::rpc` | the HTTP handler of each RPC |
 //! | `client_methods` | `client::methods` | the plain methods of the client |
+//! | `request_versions` | `client::methods::version` | the cluster version that a request needs |
 
 mod client;
 pub mod descriptors;
@@ -20,6 +21,7 @@ mod server;
 mod stubs;
 mod tables;
 mod texts;
+mod versions;
 
 use std::error::Error;
 use std::path::Path;
@@ -40,6 +42,7 @@ pub fn generate(public: &[u8], out: &Path) -> Result<(), Box<dyn Error>> {
         ("grpc_routes", server::grpc_routes(&rpcs)),
         ("http_handlers", server::http_handlers(&rpcs)),
         ("client_methods", client::generate(&rpcs)),
+        ("request_versions", versions::generate(&rpcs)),
     ];
     let macros = lines(macros, |(name, code)| {
         format!("#[doc(hidden)]\n#[macro_export]\nmacro_rules! {name} {{ () => {{\n{code}}} }}")

@@ -13,8 +13,15 @@ pub(super) fn of(file: &FileDescriptor, path: &[i32]) -> String {
     paragraphs.collect::<Vec<_>>().join("\n\n")
 }
 
+/// With the cluster version that the option `since` asks for.
 pub(super) fn of_field(field: &FieldDescriptor) -> String {
-    of(&field.parent_file(), field.path())
+    let (comment, options) = (of(&field.parent_file(), field.path()), field.options());
+    let since =
+        options.extensions().find(|(option, _)| option.name() == "since").and_then(|(_, it)| it.as_u32());
+    match since.filter(|since| *since > quorate_ledger::version::OLDEST) {
+        Some(since) => format!("{comment} Needs cluster version {since}.").trim_start().to_owned(),
+        None => comment,
+    }
 }
 
 /// The description, and the body in a last paragraph "Example: `{…}`"; `{}` without one.
