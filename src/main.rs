@@ -13,7 +13,7 @@ use quorate::cli::Command;
 use quorate_base::clock::{Clock, SystemClock};
 use quorate_base::net::{Net, TcpNet};
 use quorate_base::rng::SystemRng;
-use quorate_base::{panics, planted};
+use quorate_base::{build_info, panics, planted};
 use quorate_config as config;
 use quorate_config::{Config, Settings, StartArgs, telemetry};
 use quorate_server::server;
@@ -24,7 +24,14 @@ use signal_hook::flag::register_conditional_shutdown;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
+/// A build from sources without git, such as the container's, is given `QUORATE_COMMIT`.
+const COMMIT: &str = match option_env!("QUORATE_COMMIT") {
+    Some(commit) => commit,
+    None => git_version::git_version!(args = ["--always", "--abbrev=8", "--exclude=*"], fallback = ""),
+};
+
 fn main() -> ExitCode {
+    build_info::set_commit(COMMIT);
     if planted::POSSIBLE {
         return fail(
             "this program was built with planted bugs, for the simulation; build it without: cargo build --release",

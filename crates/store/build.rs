@@ -1,5 +1,5 @@
 //! Checks that a RocksDB that `scripts/rocksdb.sh` has compiled is the one of `Cargo.lock`: a shell may have been told
-//! of it before that was changed.
+//! of it before that was changed. Keeps the prebuilt shared library out of the release profile.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -12,6 +12,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let Some(folder) = std::env::var_os("ROCKSDB_LIB_DIR").map(PathBuf::from) else { return Ok(()) };
     // One that somebody else has made says nothing of itself.
     let Ok(versions) = std::fs::read_to_string(folder.join("versions")) else { return Ok(()) };
+    if folder.ends_with("prebuilt") && std::env::var("PROFILE")? == "release" {
+        return Err(
+            "the prebuilt RocksDB is for the quick profile; run: source scripts/env.sh && set_up".into()
+        );
+    }
     let lock = std::fs::read_to_string(LOCK)?;
     if versions.split("--\n").all(|package| lock.contains(package)) {
         return Ok(());

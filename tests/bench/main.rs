@@ -73,6 +73,8 @@ fn measured(words: &str) -> Value {
     let output = directory.command(&words).output().expect("it runs");
     assert_eq!(output.status.code(), Some(0), "{}", ended(&words, &output));
     assert_eq!((directory.nodes(), directory.entries()), (0, 0), "{}", ended(&words, &output));
+    let warns = String::from_utf8_lossy(&output.stderr).contains("warning: this is a quick build");
+    assert_eq!(warns, cfg!(debug_assertions), "{}", ended(&words, &output));
     let report: Value = serde_json::from_slice(&output.stdout).expect("one JSON object");
     assert!(report["problem"].is_null(), "{report}");
     report

@@ -284,6 +284,7 @@ fn nodes(nodes: &[v1::NodeStatus]) -> String {
         "#version",
         "#supports",
         "release",
+        "commit",
         "problem",
     ];
     // One that was cut off may think that it still leads, at an older term.
@@ -338,6 +339,7 @@ fn node_row(node: &v1::NodeStatus, leader: Option<&v1::NodeStatus>, problems: &s
         or_dash(Some(node.cluster_version).filter(|version| *version > 0)),
         or_dash(Some(node.max_cluster_version).filter(|version| *version > 0)),
         text_or_dash(&node.version),
+        text_or_dash(&node.commit),
         text_or_dash(problems),
     ]
 }
@@ -388,26 +390,7 @@ mod tests {
         let text = nodes(&all);
         assert_eq!(row(&text, 1)[7], "30");
         assert_eq!(row(&text, 2)[7], "0");
-        assert_eq!(
-            row(&text, 3),
-            [
-                "3",
-                "host3:7101",
-                "follower",
-                "4",
-                "0",
-                "117",
-                "117",
-                "3",
-                "0",
-                "5120",
-                "-",
-                "-",
-                "-",
-                "-",
-                "-"
-            ]
-        );
+        assert_eq!(row(&text, 3).join(" "), "3 host3:7101 follower 4 0 117 117 3 0 5120 - - - - - -");
     }
 
     #[test]

@@ -109,7 +109,7 @@ a command under an id of your own, give it --key TEXT.";
 
 /// A replicated quota ledger: reserve before you use.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, after_help = EXIT_CODES)]
+#[command(name = "quorate", version, long_version = quorate_base::build_info::long_version(), after_help = EXIT_CODES)]
 struct CommandLine {
     #[command(flatten)]
     global: Global,

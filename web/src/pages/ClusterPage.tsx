@@ -112,7 +112,7 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
                   <td class="number">
                     <Ago time={node.last_backup} />
                   </td>
-                  <td class="number">{node.version}</td>
+                  <td class="number">{node.commit ? `${node.version} (${node.commit})` : node.version}</td>
                   {hasTls && (
                     <td class="number">
                       <In time={node.certificate_expires_at} />

@@ -9,7 +9,7 @@ mod plot;
 mod progress;
 mod show;
 
-use std::io::IsTerminal as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -240,6 +240,11 @@ impl BenchArgs {
             && (options.credentials.has_token() || options.credentials.use_tls(&global.endpoints))
         {
             return Err(Failure::Usage("--protocol http measures open clusters only".to_owned()));
+        }
+        if quorate_base::build_info::IS_QUICK {
+            // Also beside JSON, whose figures would mislead as much.
+            let warning = "this is a quick build, several times slower than that of `cargo build --release`";
+            drop(writeln!(std::io::stderr(), "warning: {warning}"));
         }
         let bar = Arc::new(Bar::new(std::io::stderr().is_terminal()));
         let observer: Arc<dyn Observer> = Arc::<Bar>::clone(&bar);

@@ -188,6 +188,7 @@ impl ClusterStatus {
             digest: told,
             voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            commit: quorate_base::build_info::commit().unwrap_or_default().to_owned(),
             problem: [
                 fault,
                 unformed,

@@ -356,6 +356,7 @@ fn announce(config: &Config, clients: &dyn Listener, peers: &dyn Listener, http:
         cluster = config.cluster,
         node_id = config.node_id,
         version = env!("CARGO_PKG_VERSION"),
+        commit = quorate_base::build_info::commit(),
         clients = address(clients),
         peers = address(peers),
         http = http.map(address),
