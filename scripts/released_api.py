@@ -3,16 +3,18 @@
 
 The gate compiles it against today's crate. In a checkout of the release, with a target directory of its own:
 
-    RUSTC_BOOTSTRAP=quorate cargo rustdoc --lib -- -Z unstable-options --output-format json --document-hidden-items
-    scripts/released_api.py target/doc/quorate.json >tests/compat/api_COMMIT.rs
+    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS="-Z unstable-options --output-format json" cargo doc --lib --no-deps
+    scripts/released_api.py target/doc/quorate*.json >tests/compat/api_COMMIT.rs
 
+Items marked `#[doc(hidden)]` are left out, since they are public only for sibling crates.
 It permits what docs/upgrades.md announces: new variants, and new fields in messages and in `NewPolicy`.
 """
 
 import json
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 Node = dict[str, Any]
@@ -79,6 +81,9 @@ IGNORED_TRAITS = {
     "Drop",
 }
 
+# The keys of rustdoc's JSON whose numbers refer to items.
+ID_KEYS = {"id", "items", "fields", "tuple", "variants", "impls"}
+
 
 class UnnameableError(Exception):
     """A type that a program cannot write down."""
@@ -88,11 +93,32 @@ def kind_of(tagged: Node | str) -> tuple[str, Any]:
     return (tagged, None) if isinstance(tagged, str) else next(iter(tagged.items()))
 
 
+def renumber(node: Any, numbers: Callable[[int], int], key: str = "") -> Any:
+    if isinstance(node, dict):
+        return {name: renumber(value, numbers, name) for name, value in node.items()}
+    if isinstance(node, list):
+        return [renumber(value, numbers, key) for value in node]
+    return numbers(node) if isinstance(node, int) and key in ID_KEYS else node
+
+
 class Api:
-    def __init__(self, document: Node) -> None:
-        self.index: Node = document["index"]
-        self.foreign: Node = document["paths"]
-        self.exports = list(self.walk(self.item(document["root"]), "quorate"))
+    """The API of the crate `quorate`. rustdoc numbers the items of each crate apart, so they are joined by path."""
+
+    def __init__(self, documents: list[Node]) -> None:
+        self.index: Node = {}
+        self.foreign: Node = {}
+        numbers: dict[tuple[Any, ...], int] = {}
+        for document in documents:
+
+            def joined(number: int, document: Node = document) -> int:
+                known = document["paths"].get(str(number))
+                key = (known["kind"], *known["path"]) if known else (id(document), number)
+                return numbers.setdefault(key, len(numbers))
+
+            own = (item for item in document["index"].values() if item["crate_id"] == 0)
+            self.index |= {str(joined(item["id"])): renumber(item, joined) for item in own}
+            self.foreign |= {str(joined(int(number))): known for number, known in document["paths"].items()}
+        self.exports = list(self.walk(self.item(numbers["module", "quorate"]), "quorate"))
         longest_first = sorted(self.exports, key=lambda export: -len(export[0]))
         self.paths = {item["id"]: path for path, item in longest_first if item}
 
@@ -116,7 +142,7 @@ class Api:
         if number in self.paths:
             return self.paths[number]
         known = self.foreign.get(str(number))
-        if not known or known["crate_id"] == 0:
+        if not known or known["path"][0].startswith("quorate"):
             raise UnnameableError
         crate, *modules, name = known["path"]
         defined = "::".join([crate, *modules])
@@ -358,10 +384,9 @@ class Program:
 
 
 def main() -> None:
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
-    with open(sys.argv[1], encoding="utf-8") as file:
-        api = Api(json.load(file))
+    api = Api([json.loads(Path(name).read_bytes()) for name in sys.argv[1:]])
     program = Program(api)
     for number, path in sorted(api.paths.items(), key=lambda entry: entry[1]):
         program.add_item(path, api.item(number))

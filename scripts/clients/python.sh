@@ -57,5 +57,5 @@ python3 -m venv --without-pip "$empty"
 # From a copy of the sources alone, as a user without the checkout would.
 mkdir "$empty/source"
 tar -c --exclude=./{dist,src/quorate/v1,src/quorate/rpc.py} . | tar -x -C "$empty/source"
-"$tools/pip" --python "$empty/bin/python" install "${offline[@]}" --no-compile "$empty/source" pytest
+"$tools/pip" --python "$empty/bin/python" install "${offline[@]}" --no-compile "$empty/source" pytest griffelib
 "$empty/bin/python" -m pytest --quiet -p no:cacheprovider -m "$markers" "$@"

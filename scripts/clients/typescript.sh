@@ -32,6 +32,7 @@ build_package() { # DIRECTORY
 code_of() { awk '/^```/ { code = /^```ts$/; next } code' "$1"; }
 
 test_package() { # DIRECTORY
+    local api
     # The lock file pins the indirect dependencies; npm drops the tools from it.
     cp -r .npmrc package-lock.json test examples "$1"
     cd "$1"
@@ -39,7 +40,11 @@ test_package() { # DIRECTORY
     npm install --prefer-offline --ignore-scripts --loglevel=error "$CLIENT"/build/*.tgz >/dev/null
     code_of "$QUORATE_ROOT/docs/typescript.md" >examples/guide.ts
     code_of node_modules/@quorate/client/README.md >examples/readme.ts
-    tsc --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable examples/*.ts
+    # A type error in one of these is a breaking change.
+    for api in "$QUORATE_ROOT"/tests/compat/format-*/api.ts; do
+        cp "$api" "examples/released-$(basename "${api%/*}").ts"
+    done
+    tsc --pretty --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable examples/*.ts
     # In one process: loading the package takes longer than most tests.
     printf 'import "./%s";\n' test/*.test.js >tests.js
     node --test --test-reporter=spec --test-timeout=180000 tests.js

@@ -8,7 +8,7 @@ use tokio::process::Command;
 use tokio::runtime::Runtime;
 
 use crate::nodes::{Nodes, quorate, text, unpack, with_nodes};
-use crate::{FORMAT_12, FORMAT_13, RELEASES, Release};
+use crate::{FORMAT_12, FORMAT_13, FORMAT_14, RELEASES, Release};
 
 /// 40 days: holds accrue meanwhile, and a monthly period turns.
 const OUTAGE_MS: u64 = 40 * 24 * 3_600_000;
@@ -28,7 +28,7 @@ async fn check(nodes: &Nodes, release: &Release) {
             let words: Vec<String> = serde_json::from_value(recorded["args"].take()).expect("arguments");
             let words: Vec<_> = words.iter().map(String::as_str).collect();
             let mut printed = Value::from(nodes.ask(node, &words).await);
-            if words[0] == "usage" {
+            if matches!(words[0], "usage" | "cost") {
                 // A projection answers as of now.
                 assert!(printed[0]["revision"].as_u64() >= Some(release.revision), "{printed}");
                 printed[0]["revision"] = release.revision.into();
@@ -64,13 +64,11 @@ fn state_digest(release: &Release) -> String {
     checkpoint.lines().find_map(|line| line.strip_prefix("state ")).expect("a digest").to_owned()
 }
 
-fn gives_the_recorded_answers(release: &Release) {
+fn gives_the_recorded_answers(release: &Release, revision: u64, digest: &str) {
     let folder = unpack(&release.file("cluster.tar.gz"));
     with_nodes(folder.path(), release.stopped_ms, async |nodes| {
         check(nodes, release).await;
-        let digest = state_digest(release);
-        let stored =
-            json!({"revision": release.revision, "cluster_version": release.format, "digest": digest});
+        let stored = json!({"revision": revision, "cluster_version": release.format, "digest": digest});
         for node in nodes.ask(0, &["cluster", "status"]).await[0]["nodes"].as_array().expect("nodes") {
             assert_extends(node, &stored, "the status");
         }
@@ -90,37 +88,62 @@ fn gives_the_recorded_answers(release: &Release) {
 
 #[test]
 fn data_of_format_12_gives_the_recorded_answers_before_and_after_the_upgrade() {
-    gives_the_recorded_answers(&FORMAT_12);
+    gives_the_recorded_answers(&FORMAT_12, FORMAT_12.revision, &state_digest(&FORMAT_12));
 }
 
 #[test]
 fn data_of_format_13_gives_the_recorded_answers_before_and_after_the_upgrade() {
-    gives_the_recorded_answers(&FORMAT_13);
+    gives_the_recorded_answers(&FORMAT_13, FORMAT_13.revision, &state_digest(&FORMAT_13));
+}
+
+#[test]
+fn data_of_format_14_gives_the_recorded_answers_before_and_after_the_upgrade() {
+    // Its backup left an event after the checkpoint. The release reports this digest for that revision.
+    let digest = "1078be39df3cc39cc4106602c7dbc8b3738edb56ebe990924c545f2344940d60";
+    gives_the_recorded_answers(&FORMAT_14, 1_380, digest);
+}
+
+#[tokio::test]
+async fn the_released_archive_verifies() {
+    let folder = unpack(&FORMAT_14.file("cluster.tar.gz"));
+    let (archive, checkpoint) = (folder.path().join("archive"), FORMAT_14.file("checkpoint.txt"));
+    let report = quorate(&["verify", text(&archive), "--checkpoint", text(&checkpoint)]).await;
+    assert!(report.contains("1380"), "{report}");
 }
 
 #[test]
 fn a_released_api_key_and_idempotency_key_work_before_and_after_the_upgrade() {
-    let folder = unpack(&FORMAT_13.file("cluster.tar.gz"));
+    keys_work(&FORMAT_13, 1348);
+    keys_work(&FORMAT_14, 1327);
+}
+
+fn keys_work(release: &Release, hold_id: u64) {
+    let folder = unpack(&release.file("cluster.tar.gz"));
     let token = fs::read_to_string(folder.path().join("token")).expect("the token");
-    with_nodes(folder.path(), FORMAT_13.stopped_ms, async |nodes| {
-        for version in [13, NEWEST] {
+    with_nodes(folder.path(), release.stopped_ms, async |nodes| {
+        for version in [release.format, NEWEST] {
             if version == NEWEST {
-                nodes.upgrade_from(13).await;
+                nodes.upgrade_from(release.format).await;
             }
             let caller = nodes.ask(1, &["--token", token.as_str(), "auth", "whoami"]).await.remove(0);
             assert_eq!(caller["principal"], "lead");
             nodes.command(&format!("--token {token} scope create gw/b/at-{version}"), 0).await;
             nodes.command(&format!("--token {token} resource delete floating_ips"), 6).await;
             let again = nodes.command("reserve gw/c:vcpus=7 --commit --key pod-1", 0).await;
-            assert_extends(&again, &json!({"hold_id": 1348, "replayed": true}), "the retry");
+            assert_extends(&again, &json!({"hold_id": hold_id, "replayed": true}), "the retry");
         }
     });
 }
 
 #[test]
-fn the_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
+fn a_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
+    backup_restores(&FORMAT_13, 1350);
+    backup_restores(&FORMAT_14, 1329);
+}
+
+fn backup_restores(release: &Release, accruing_hold: u64) {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
-    let (backup, config) = (FORMAT_13.file("ledger.backup"), folder.path().join("node1.toml"));
+    let (backup, config) = (release.file("ledger.backup"), folder.path().join("node1.toml"));
     let settings = format!(
         "cluster = 'released'\nnode_id = 11\ndata_dir = {:?}\n\
          client.listen = '127.0.0.1:17101'\npeer.listen = '127.0.0.1:17201'\n\
@@ -131,19 +154,19 @@ fn the_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
     Runtime::new().expect("a runtime").block_on(async {
         let report = quorate(&["backup", "verify", text(&backup), "--output", "json"]).await;
         let report: Value = serde_json::from_str(&report).expect("JSON");
-        let digest = state_digest(&FORMAT_13);
-        let stored = json!({"revision": FORMAT_13.revision, "cluster_version": 13, "state_digest": digest});
+        let digest = state_digest(release);
+        let stored =
+            json!({"revision": release.revision, "cluster_version": release.format, "state_digest": digest});
         assert_extends(&report, &stored, "the backup");
         quorate(&["backup", "restore", text(&backup), "--config", text(&config)]).await;
     });
-    with_nodes(folder.path(), FORMAT_13.stopped_ms + OUTAGE_MS, async |nodes| {
+    with_nodes(folder.path(), release.stopped_ms + OUTAGE_MS, async |nodes| {
         nodes.command("release --hold-key pod-1", 0).await;
         assert!(!nodes.ask(0, &["events", "list", "--kind", "accrued"]).await.is_empty());
-        check(nodes, &FORMAT_13).await;
-        nodes.upgrade_from(13).await;
-        // The hold that accrues.
-        nodes.command("release 1350", 0).await;
-        check(nodes, &FORMAT_13).await;
+        check(nodes, release).await;
+        nodes.upgrade_from(release.format).await;
+        nodes.command(&format!("release {accruing_hold}"), 0).await;
+        check(nodes, release).await;
     });
 }
 

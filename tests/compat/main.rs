@@ -1,14 +1,18 @@
-//! Everything that the released commits 57ea054 (format 12) and f3a006c (format 13) stored and promised still holds.
-//! `client/` is a program written against the first, `api_f3a006c` uses the whole Rust API of the second, and
-//! `tests/cluster/upgrade.rs` runs nodes of both beside ours.
+//! Everything that the released commits 57ea054 (format 12), f3a006c (13) and fb89f828 (14) stored and promised still
+//! holds. `client/` is a program written against the first, each `api_…` uses the whole Rust API of its commit, and
+//! `tests/cluster/upgrade.rs` runs their nodes beside ours.
 
 #[rustfmt::skip]
 mod api_f3a006c;
+#[rustfmt::skip]
+mod api_fb89f828;
 mod data;
+mod dependencies;
 #[path = "../cluster/free_port.rs"]
 mod free_port;
 mod nodes;
 mod protos;
+mod since;
 mod stuck;
 
 use std::path::{Path, PathBuf};
@@ -24,9 +28,9 @@ fn fixture(name: &str) -> PathBuf {
 /// The ledger that a release left in `format-N/`.
 struct Release {
     format: u32,
-    /// The revision of its last event.
+    /// The revision of its checkpoint and its backup.
     revision: u64,
-    /// A minute after that event. No timer is due within half an hour of it.
+    /// Shortly after its last event. No timer is due within four minutes of it.
     stopped_ms: u64,
     /// The key that signed its checkpoint.
     verifier_key: &'static str,
@@ -46,9 +50,20 @@ const FORMAT_13: Release = Release {
     verifier_key: "quorate/released/1+d9966274+AZcgehHuh0Qnv0oAd+1MnjJGF0y/tn9dTuAWeynu1d3c",
 };
 
-const RELEASES: [Release; 2] = [FORMAT_12, FORMAT_13];
+const FORMAT_14: Release = Release {
+    format: 14,
+    revision: 1_379,
+    stopped_ms: 1_798_729_910_000,
+    verifier_key: "quorate/released/1+dafed47c+AXM7nLH8e+JMUpVwqGTWg/Lh26Io3NiUQ8iavUpB3vVB",
+};
+
+const RELEASES: [Release; 3] = [FORMAT_12, FORMAT_13, FORMAT_14];
 
 impl Release {
+    fn descriptors(&self) -> Vec<u8> {
+        std::fs::read(self.file("descriptors.binpb")).expect("the released descriptors")
+    }
+
     fn file(&self, name: &str) -> PathBuf {
         fixture(&format!("format-{}/{name}", self.format))
     }

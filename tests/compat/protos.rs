@@ -53,7 +53,7 @@ fn promises(descriptors: &[u8]) -> Vec<String> {
 
 fn broken_by(descriptors: &[u8], release: &Release) -> Vec<String> {
     let now = promises(descriptors);
-    let then = promises(&std::fs::read(release.file("descriptors.binpb")).expect("the released descriptors"));
+    let then = promises(&release.descriptors());
     then.into_iter().filter(|promise| !now.contains(promise)).collect()
 }
 
