@@ -14,7 +14,7 @@ usage() {
 Usage: scripts/planted.sh [--bug NAME]... [--seeds N] [--jobs N] [--seconds N] [--quick] [--list]
 
 A check that has never failed proves nothing. This plants known bugs in the program and runs the
-simulation on it, seed after seed, until it finds something wrong.
+simulation on it, seed after seed, until it reports a violation of an invariant that the bug breaks.
 
 First it is shown that
   - the ordinary program has no trace of the bugs, and the one with them refuses to run;
@@ -47,6 +47,8 @@ bugs() {
     sed -nE '/^ *[A-Z][A-Za-z]+, "[a-z-]+", "[^"]+",$/ {
         s/^ *[A-Za-z]+, "([a-z-]+)", "([^"]+)",$/\1\t\2/; N; s/\n *"(.*)";$/\t\1/; p }' "$SOURCE"
 }
+
+breaks() { bugs | awk -F'\t' -v name="$1" '$1 == name { print $2 }'; }
 
 seeds=100 jobs=$(nproc) seconds=300 quick="" chosen=()
 while (($# > 0)); do
@@ -91,7 +93,7 @@ trap finish EXIT
 
 build() {
     local said
-    set_up
+    set_up_quick
     said=$(cargo test --workspace --features "$FEATURE" --test "$SIMULATION" --no-run 2>&1) || die "$said"
     local path
     path=$(sed -nE 's/^ *Executable .*\((.*)\)$/\1/p' <<<"$said")
@@ -131,22 +133,20 @@ said_first() {
 
 # Tries a bug, and leaves a line: its name, the seed or "-", and what was said.
 try_bug() {
-    local bug=$1 seed code ended=0
+    local bug=$1 seed code said other="" expected
+    expected=$(breaks "$bug" | sed 's/, /|/g')
     for ((seed = 0; seed < seeds; seed++)); do
         code=0
         run_seed "$bug" "$seed" || code=$?
-        case $code in
-            0) ;;
-            101)
-                printf '%s\t%s\t%s\n' "$bug" "$seed" "$(said_first "$folder/$bug.$seed")" >"$folder/$bug.result"
-                return
-                ;;
-            *) ended=$((ended + 1)) ;;
-        esac
+        said=$(said_first "$folder/$bug.$seed")
+        if ((code == 101)) && [[ $said =~ violates\ ([SL][0-9]+,\ )*($expected)[,:] ]]; then
+            printf '%s\t%s\t%s\n' "$bug" "$seed" "$said" >"$folder/$bug.result"
+            return
+        fi
+        ((code == 0)) || other="; seed $seed failed otherwise, with code $code: $said"
         rm -f "$folder/$bug.$seed"
     done
-    printf '%s\t-\tnot caught; of %s seeds %s were ended early, the last code is %s\n' \
-        "$bug" "$seeds" "$ended" "$code" >"$folder/$bug.result"
+    printf '%s\t-\tnot caught in %s seeds%s\n' "$bug" "$seeds" "$other" >"$folder/$bug.result"
 }
 
 pass_without() {
@@ -185,13 +185,12 @@ in_turn try_bug "${chosen[@]}"
 caught=0
 printf '\n%-28s %-7s %5s  %s\n' bug breaks seeds "what the simulation said first"
 for name in "${chosen[@]}"; do
-    breaks=$(bugs | awk -F'\t' -v name="$name" '$1 == name { print $2 }')
     IFS=$'\t' read -r _ seed said <"$folder/$name.result"
     if [[ $seed != - ]]; then
         caught=$((caught + 1))
         seed=$((seed + 1))
     fi
-    printf '%-28s %-7s %5s  %s\n' "$name" "$breaks" "$seed" "$said"
+    printf '%-28s %-7s %5s  %s\n' "$name" "$(breaks "$name")" "$seed" "$said"
 done
 printf '\n%s of %s planted bugs were caught (%s s)\n' "$caught" "${#chosen[@]}" "$SECONDS"
 ((caught == ${#chosen[@]}))

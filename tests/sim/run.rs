@@ -16,7 +16,7 @@ use crate::archive::Archive;
 use crate::check::agreement::Observations;
 use crate::check::forward::Forward;
 use crate::check::proofs::check_proofs;
-use crate::check::{check_history, heals, linear, permission, progress};
+use crate::check::{check_history, heals, linear, permission, progress, violates};
 use crate::cluster::{Cluster, HOSTS, MAX_CLOCK_STEP, Members, Restarts, Work};
 use crate::deadlines::check_time;
 use crate::deadlines::spans::{Installs, Spans};
@@ -176,19 +176,19 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
         clocks.step(now, &mut cluster, shared.leader.get());
         shared.faults_over.set(faults.are_over() && now >= LEAST);
         let is_finished = cluster.sim.step()?;
-        cluster.reap()?;
+        cluster.reap().map_err(violates("S8"))?;
         note_ends(&mut cluster, &shared);
         if now.as_millis().is_multiple_of(LOOK_AT_DISKS.as_millis()) {
-            cluster.look_at_disks()?;
+            cluster.look_at_disks().map_err(violates("S6"))?;
         }
         if is_finished {
             break;
         }
     }
     let answered = shared.history.borrow().iter().map(|operation| operation.returned).collect::<Vec<_>>();
-    progress::check(answered.into_iter(), faults.with_majority())?;
+    progress::check(answered.into_iter(), faults.with_majority()).map_err(violates("L2"))?;
     let histories = shared.histories.borrow();
-    histories.iter().try_for_each(|history| linear::check(history))?;
+    histories.iter().try_for_each(|history| linear::check(history)).map_err(violates("S1"))?;
     assert_eq!(quorate_base::panics::isolated_count(), 0, "a read or a projection panicked");
     Ok(Summary {
         nodes: shape.nodes,
@@ -315,11 +315,11 @@ async fn audit(seed: u64, version: Version, shape: Shape, shared: Shared) -> tur
     let flood = Flood::send(seed + 90, shared.leader.get()).await?;
     auditor.leave_deadlines().await;
     sleep(OVER).await;
-    flood.check_counted().await?;
+    flood.check_counted().await.map_err(violates("S4"))?;
     let deadline = tokio::time::Instant::now() + CONVERGE;
     while !heals::have_converged(&observe(&nodes, &shared).await?, shared.members.borrow().len()) {
         if tokio::time::Instant::now() > deadline {
-            return Err(format!("no convergence within {CONVERGE:?}").into());
+            return Err(format!("violates L1: no convergence within {CONVERGE:?}").into());
         }
         sleep(OBSERVE).await;
     }
@@ -327,21 +327,21 @@ async fn audit(seed: u64, version: Version, shape: Shape, shared: Shared) -> tur
     shared.done.set(true);
     let mut streams = Vec::new();
     for node in nodes.present() {
-        streams.push(shared.archive.whole(&node).await?);
+        streams.push(shared.archive.whole(&node).await.map_err(violates("S7"))?);
     }
     if streams.iter().any(|stream| stream != &streams[0]) {
-        return Err("the nodes have different events".into());
+        return Err("violates S5, S7: the nodes have different events".into());
     }
     shared.events.set(streams[0].len() as u64);
     shared.watchers.end_at(streams[0].len() as u64);
     let deadline = tokio::time::Instant::now() + CONVERGE;
     while !shared.watchers.are_done() {
         if tokio::time::Instant::now() > deadline {
-            return Err(format!("some watchers have not seen all within {CONVERGE:?}").into());
+            return Err(format!("violates S7: some watchers have not seen all within {CONVERGE:?}").into());
         }
         sleep(OBSERVE).await;
     }
-    shared.watchers.check(&streams[0])?;
+    shared.watchers.check(&streams[0]).map_err(violates("S7"))?;
     let mut checkpoints = Vec::new();
     for node in nodes.present() {
         checkpoints.push(node.checkpoint().await?);
@@ -349,17 +349,20 @@ async fn audit(seed: u64, version: Version, shape: Shape, shared: Shared) -> tur
     if shape.has_tenants {
         permission::check(&streams[0], &shared.tenants.acknowledged())?;
     }
-    check_proofs(&streams[0], &checkpoints)?;
+    check_proofs(&streams[0], &checkpoints).map_err(violates("S5, S7"))?;
     check_history(&streams[0], &shared.history.borrow())?;
-    check_reads(&streams[0], &shared.history.borrow(), &shared.replies.borrow())?.trace();
-    let deadlines = check_time(&streams[0], &shared.history.borrow(), &shared.archive.looks())?;
+    check_reads(&streams[0], &shared.history.borrow(), &shared.replies.borrow())
+        .map_err(violates("S1"))?
+        .trace();
+    let deadlines =
+        check_time(&streams[0], &shared.history.borrow(), &shared.archive.looks()).map_err(violates("S4"))?;
     Spans::count(&deadlines, &streams[0], &shared.restarts.borrow(), &shared.installs.borrow()).trace();
     for node in nodes.present() {
-        check_usage(&streams[0], &node).await?;
-        check_views(&streams[0], &node).await?;
+        check_usage(&streams[0], &node).await.map_err(violates("S4"))?;
+        check_views(&streams[0], &node).await.map_err(violates("S4, S7"))?;
     }
     let members = shared.members.borrow().clone();
-    check_parts(seed, &members).await?;
+    check_parts(seed, &members).await.map_err(violates("S4"))?;
     Ok(())
 }
 
@@ -368,7 +371,7 @@ async fn leave_alone(nodes: &Nodes, shared: &Shared) -> turmoil::Result {
     let before = observe(nodes, shared).await?;
     sleep(IDLE).await;
     let after = observe(nodes, shared).await?;
-    heals::check_idle(&before, &after)?;
+    heals::check_idle(&before, &after).map_err(violates("L1"))?;
     Ok(())
 }
 
@@ -426,8 +429,8 @@ async fn observe(nodes: &Nodes, shared: &Shared) -> Result<Vec<NodeStatus>, Box<
             node.revision,
             node.digest,
         ));
-        shared.seen.borrow_mut().add(&node)?;
-        shared.forward.borrow_mut().add(number, ends, &node)?;
+        shared.seen.borrow_mut().add(&node).map_err(violates("S5"))?;
+        shared.forward.borrow_mut().add(number, ends, &node).map_err(violates("S6"))?;
         shared.installs.borrow_mut().note(&node);
         if node.role() == Role::Leader {
             shared.leader.set(number);

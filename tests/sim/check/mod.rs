@@ -60,28 +60,35 @@ use crate::workload::{Asked, Operation};
 /// What is wrong, in words.
 pub type Verdict = Result<(), String>;
 
+/// Puts the codes of the violated invariants in front of a problem. `scripts/planted.sh` reads them.
+pub fn violates<E: std::fmt::Display>(invariants: &'static str) -> impl Fn(E) -> String {
+    move |problem| format!("violates {invariants}: {problem}")
+}
+
 /// Checks events against what clients asked and were told. Every operation must have been
 /// answered, so nothing may be left over on either side.
 pub fn check_history(events: &[Event], history: &[Operation]) -> Verdict {
-    stream::check(events)?;
-    once::check(events, history)?;
-    real_time::check(events, history)?;
-    rate::check(events)?;
-    calendar::check(events)?;
-    counted::check(events, history)?;
-    prepaid::check(events)?;
-    sharing::check(events)?;
-    bookings::check(events)?;
+    stream::check(events).map_err(violates("S7"))?;
+    once::check(events, history).map_err(violates("S2, S3"))?;
+    real_time::check(events, history).map_err(violates("S1"))?;
+    rate::check(events).map_err(violates("S4"))?;
+    calendar::check(events).map_err(violates("S4"))?;
+    counted::check(events, history).map_err(violates("S4"))?;
+    prepaid::check(events).map_err(violates("S4"))?;
+    sharing::check(events).map_err(violates("S4"))?;
+    bookings::check(events).map_err(violates("S4"))?;
     automation::check(events)?;
     let mut ledger = Ledger::default();
     let by_id = operations(history);
     let elsewhere = elsewhere(events, &by_id);
-    events.iter().filter(|event| !elsewhere.contains(&event.revision)).try_for_each(|event| {
-        match by_id.get(event.request_id.as_str()) {
+    events
+        .iter()
+        .filter(|event| !elsewhere.contains(&event.revision))
+        .try_for_each(|event| match by_id.get(event.request_id.as_str()) {
             Some(operation) => ledger.replay(event, operation),
             None => ledger.replay_time(event),
-        }
-    })
+        })
+        .map_err(violates("S4"))
 }
 
 /// Lets an event happen, as it stands in the stream, to the state before it.

@@ -18,7 +18,9 @@ pub fn check(events: &[Event], acknowledged: &[(Uuid, u64)]) -> Verdict {
     let mut directory = Directory::default();
     let mut done = BTreeMap::new();
     for event in events.iter().filter(|event| is_by_tenant(event)) {
-        directory.judge(event).map_err(|problem| format!("S9: revision {}: {problem}", event.revision))?;
+        directory
+            .judge(event)
+            .map_err(|problem| format!("violates S9: revision {}: {problem}", event.revision))?;
         if directory.follow(event) && done.insert(event.request_id.as_str(), event.revision).is_some() {
             return Err(format!("revision {}: {} took effect twice", event.revision, event.request_id));
         }

@@ -64,8 +64,11 @@ impl User {
         };
         trace::line(format_args!("{name} is told once more: {:?} {request_id}", again.told));
         let (first, last) = (answer.decided(), again.decided());
-        assert_eq!(first, last, "{name}: {asked:?} {request_id} has another answer now");
-        assert!(again.replayed, "{name}: {asked:?} {request_id} was answered, and decided only now");
+        assert_eq!(first, last, "violates S3: {name}: {asked:?} {request_id} has another answer now");
+        assert!(
+            again.replayed,
+            "violates S3: {name}: {asked:?} {request_id} was answered, and decided only now"
+        );
     }
 
     /// A client that asks one node only, and not for long.

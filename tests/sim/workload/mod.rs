@@ -325,7 +325,7 @@ impl User {
                 let (one, other) = (self.told(asked, request_id, one), self.told(asked, request_id, other));
                 if let (Some(one), Some(other)) = (&one, &other) {
                     let (one, other, name) = (one.decided(), other.decided(), self.name);
-                    assert_eq!(one, other, "{name}: {asked:?} {request_id} has two answers");
+                    assert_eq!(one, other, "violates S3: {name}: {asked:?} {request_id} has two answers");
                 }
                 one.or(other)
             } else {

@@ -24,7 +24,7 @@ pub fn check(events: &[Event]) -> Verdict {
     events.iter().enumerate().try_for_each(|(at, event)| {
         model
             .step(event, events.get(at + 1))
-            .map_err(|problem| format!("S10: revision {}: {problem}", event.revision))
+            .map_err(|problem| format!("violates S10: revision {}: {problem}", event.revision))
     })
 }
 
