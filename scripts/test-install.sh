@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
-# Installs Quorate in each supported way into a temporary directory, and runs the README's first session against
-# `quorate dev` of the installed program.
+# Installs Quorate in each supported way into a temporary directory, and uses it there. An installed program runs the
+# README's first session against its own `quorate dev`.
 #
-#   scripts/test-install.sh [--binary PROGRAM] [STEP…]
+#   scripts/test-install.sh [--binary PROGRAM | --packages DIR] [STEP…]
 #
-#   tar, deb           unpack a package of scripts/package.sh
+#   tar, deb           unpack a package of scripts/package.sh, after verifying the checksums
+#   wheel, npm         install a client, and get a grant and a denial from the program of the .tar.gz
+#   chart              install the chart on a kube-apiserver, and run its pods as processes of that program
 #   path               cargo install --path CHECKOUT --locked
 #   git                cargo install --git file://CHECKOUT --locked; this installs the last commit
 #   --binary PROGRAM   package this program instead of building the release one
+#   --packages DIR     test these packages instead of making them
 #
-# Without a step it runs all four. `path` makes a release build, `git` an unoptimised one.
+# Without a step it runs them all. `path` makes a release build, `git` an unoptimised one.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -18,13 +21,18 @@ readonly WAIT_SECONDS=120 EMPTY_NODE_KB=48000
 
 usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "${BASH_SOURCE[0]}"; }
 
-steps=() package_options=()
+steps=() package_options=() packages=""
 while (($# > 0)); do
     case $1 in
-    tar | deb | path | git) steps+=("$1") ;;
+    tar | deb | wheel | npm | chart | path | git) steps+=("$1") ;;
     --binary)
         [[ -n ${2:-} ]] || die "$1 needs a path"
         package_options=(--binary "$(realpath -m -- "$2")")
+        shift
+        ;;
+    --packages)
+        [[ -f ${2:-}/SHA256SUMS ]] || die "$1 needs a folder with SHA256SUMS"
+        packages=$(realpath -- "$2")
         shift
         ;;
     -h | --help)
@@ -38,7 +46,7 @@ while (($# > 0)); do
     esac
     shift
 done
-((${#steps[@]} > 0)) || steps=(tar deb path git)
+((${#steps[@]} > 0)) || steps=(tar deb wheel npm chart path git)
 
 mapfile -t session < <(awk '
     /^<!-- first-session -->/ { marked = 1 }
@@ -129,15 +137,26 @@ check_program() {
 
 # ---- Packages
 
-make_packages() {
-    [[ -d packages ]] || "$QUORATE_ROOT/scripts/package.sh" "${package_options[@]}" --out packages
+# Leaves the verified packages in packages/, and the archive, which most steps need, unpacked in tar/.
+get_packages() {
+    [[ ! -d packages ]] || return 0
+    local kinds file
+    if [[ -z $packages ]]; then
+        packages=$work/made
+        mapfile -t kinds < <(printf '%s\n' tar "${steps[@]}" | grep -vxE 'path|git' | sort -u)
+        "$QUORATE_ROOT/scripts/package.sh" "${package_options[@]}" --out "$packages" "${kinds[@]}"
+    fi
+    (cd "$packages" && sha256sum --check --strict SHA256SUMS) || die "the packages do not match SHA256SUMS"
+    mkdir packages tar
+    while read -r _ file; do cp "$packages/$file" packages; done <"$packages/SHA256SUMS"
+    tar -xzf packages/*.tar.gz --strip-components=1 -C tar
 }
 
 check_package() { # PREFIX CONFIGURATION FILE…
     local file
     for file in share/man/man1/quorate{,-dev,-quota-set}.1.gz share/bash-completion/completions/quorate \
         share/fish/vendor_completions.d/quorate.fish lib/systemd/system/quorate.service \
-        share/doc/quorate/docs/configuration.md "${@:3}"; do
+        share/doc/quorate/{CHANGELOG.md,docs/configuration.md} "${@:3}"; do
         [[ -s $1/$file ]] || die "the package lacks $file"
     done
     new_user "$1"
@@ -149,21 +168,72 @@ check_package() { # PREFIX CONFIGURATION FILE…
 }
 
 step_tar() {
-    make_packages
-    mkdir -p tar
-    tar -xzf packages/*.tar.gz --strip-components=1 -C tar
+    get_packages
     check_package "$work/tar" tar/share/doc/quorate/quorate.toml \
         share/zsh/site-functions/_quorate share/doc/quorate/LICENSE
 }
 
 step_deb() {
-    make_packages
+    get_packages
     dpkg -x packages/*.deb deb
     [[ $(dpkg-deb --info packages/*.deb conffiles) == /etc/quorate/quorate.toml ]] ||
         die "the configuration is not a conffile"
     [[ $(dpkg-deb --field packages/*.deb Depends) == *libc6* ]] || die "the package declares no dependencies"
     check_package "$work/deb/usr" deb/etc/quorate/quorate.toml \
         share/zsh/vendor-completions/_quorate share/doc/quorate/copyright
+}
+
+# The command reserves 16 of 20 twice.
+check_client() { # COMMAND
+    new_user "$work/tar"
+    start_node "ready at " dev
+    expect "quorate scope create acme && quorate quota set acme memory_gb 20"
+    expect "$1 # granted, denied: short by 12"
+    stop_node
+}
+
+step_wheel() {
+    get_packages
+    python3 -m venv wheel
+    wheel/bin/pip install --quiet --disable-pip-version-check --only-binary :all: packages/*.whl
+    cat >wheel/reserve.py <<'PYTHON'
+import os
+
+from quorate import Client, Denied, Line
+
+line = Line("acme", "memory_gb", 16)
+with Client(os.environ["QUORATE_ENDPOINTS"]) as client, client.hold(line):
+    print("granted")
+    try:
+        client.reserve(line)
+    except Denied as denial:
+        print("denied: short by", denial.blocking[0].shortfall)
+PYTHON
+    check_client "wheel/bin/python wheel/reserve.py"
+}
+
+step_npm() {
+    get_packages
+    npm install --prefix npm --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error \
+        "$work"/packages/quorate-client-*.tgz
+    cat >npm/reserve.mjs <<'JAVASCRIPT'
+import { Client } from "@quorate/client";
+
+const client = new Client({ endpoints: [process.env.QUORATE_ENDPOINTS] });
+const request = { lines: [{ scope: "acme", resource: "memory_gb", amount: "16" }] };
+await client.ledger.reserve(request);
+console.log("granted");
+await client.ledger.reserve(request).catch((denial) => console.log("denied: short by", denial.blocking[0].shortfall));
+client.close();
+JAVASCRIPT
+    # The new user's PATH may lack Node.js.
+    check_client "$(printf %q "$(node --print process.execPath)") npm/reserve.mjs"
+}
+
+step_chart() {
+    get_packages
+    QUORATE_CHART=$(echo "$work"/packages/quorate-[0-9]*.tgz) "$QUORATE_ROOT/scripts/test-integrations.sh" \
+        tar/bin/quorate -m full tests/integrations/test_packaging.py -k packaged_chart
 }
 
 # ---- cargo install
@@ -194,4 +264,4 @@ for step in "${steps[@]}"; do
     printf '\n== %s\n' "$step"
     "step_$step"
 done
-printf '\nInstalled, and ran the first session: %s\n' "${steps[*]}"
+printf '\nInstalled and used: %s\n' "${steps[*]}"

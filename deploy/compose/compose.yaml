@@ -3,7 +3,7 @@
 name: quorate
 
 x-quorate: &quorate
-  image: quorate:0.1.0
+  image: quorate:0.1.1
   # node1 builds it. No image is published, so one of this name in a registry is somebody else's.
   pull_policy: never
   read_only: true
@@ -25,6 +25,7 @@ services:
     build:
       context: ../..
       dockerfile: deploy/Containerfile
+      args: [QUORATE_COMMIT]
     ports: ["127.0.0.1:7101:7101", "127.0.0.1:7301:7301"]
     volumes:
       - ./node1.toml:/etc/quorate/quorate.toml:ro

@@ -1,0 +1,13 @@
+name: Set up
+description: Adds the tools that the scripts expect to the Rust image.
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-node@v6
+      with:
+        node-version: 20
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - run: scripts/setup-container.sh
+      shell: bash
