@@ -4,27 +4,29 @@
 #
 #   scripts/build-commit.sh [--dev] COMMIT
 #
-#   --dev   with the tests' profile instead: several times faster to build, and not for measurements
+#   --dev   with the quick profile, and our crates unoptimised: several times faster to build, and not for measurements
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
-name=release folder=release tables=release
+name=release folder=release tables=release set_up=set_up targets=(--bin quorate)
 if [[ ${1:-} == --dev ]]; then
-    name=dev folder=debug tables='dev[a-z.-]*'
+    name=dev folder=debug tables='dev[a-z.-]*' set_up=set_up_quick
+    # With a test, the dependencies get the features that they were already compiled with.
+    targets+=(--workspace --test store)
     shift
 fi
 (($# == 1)) || die "usage: scripts/build-commit.sh [--dev] COMMIT"
 commit=$(git rev-parse --verify --quiet "$1^{commit}") ||
     die "there is no commit $1 here; a shallow clone needs: git fetch --unshallow"
-profile=$(sed -n "/^\[profile\.$tables\]/,/^$/p" Cargo.toml)
+profile=$(sed -n "/^\[profile\.$tables\]/,/^$/p" Cargo.toml | grep -v '^quorate-.*opt-level = 1')
 cache=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}
 made_with=$({ echo "$profile ${RUSTFLAGS:-}" && rustc -V; } | cksum | cut -d ' ' -f 1)
 program=$cache/commits/$commit-$made_with/quorate
 
 if [[ ! -x $program ]]; then
-    set_up >&2
+    "$set_up" >&2
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
     git archive "$commit" | tar -x -C "$work"
@@ -37,7 +39,7 @@ if [[ ! -x $program ]]; then
     cargo update --workspace --quiet
     echo "Building ${commit:0:7}." >&2
     CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target \
-        cargo build --profile "$name" --locked --quiet --bin quorate >&2
+        cargo build --profile "$name" --locked --quiet "${targets[@]}" >&2
     mkdir -p "${program%/*}"
     cp "target/$folder/quorate" "$program.new"
     mv "$program.new" "$program"

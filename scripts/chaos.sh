@@ -78,7 +78,7 @@ if [[ -n $other && -n ${QUORATE_CHAOS_POWER:-} ]]; then
 fi
 
 cd "$QUORATE_ROOT"
-set_up
+set_up_quick
 [[ -n ${QUORATE_CHAOS_LOOPBACK:-} ]] || scripts/setup.sh --faults
 
 if [[ -n $other ]]; then

@@ -11,7 +11,7 @@ readonly DOWN_SECONDS=10
 
 usage() {
     cat <<'HELP'
-usage: scripts/cluster.sh COMMAND
+usage: scripts/cluster.sh COMMAND [--release]
 
   up         build if needed, start the nodes that do not run, form the cluster, wait for a leader
   down       stop all nodes: asked first (SIGTERM), killed after 10 seconds
@@ -24,7 +24,7 @@ usage: scripts/cluster.sh COMMAND
 
 Node N serves clients at the port 7100 + N. Its data is in data/nodeN, its log in data/nodeN.log.
 
-`up` and `start` run `cargo build --release` first, which takes minutes after a change of the source.
+`up` and `start` first build the quick program, or with --release the tuned one.
 QUORATE_BIN names a program to run instead, such as an installed one.
 HELP
 }
@@ -90,12 +90,7 @@ require_running() {
 }
 
 build() {
-    # One that was named with QUORATE_BIN is taken as it is; the built one must be of this checkout.
-    if [[ $QUORATE_BIN == "$CARGO_TARGET_DIR/release/quorate" ]]; then
-        set_up
-        [[ -x $QUORATE_BIN ]] || echo "Building the optimised program; the first time takes tens of minutes on two cores."
-        cargo build --release --locked --quiet --bin quorate
-    fi
+    build_program --quiet
     [[ -x $QUORATE_BIN ]] || die "the build left no $QUORATE_BIN; unset QUORATE_BIN to use the one that was built"
 }
 
@@ -276,6 +271,21 @@ status() {
         timeout 10 "$QUORATE_BIN" --endpoints "${endpoints[*]}" cluster status
     fi
 }
+
+words=()
+for word in "$@"; do
+    if [[ $word == --release ]]; then QUORATE_BIN=$CARGO_TARGET_DIR/release/quorate; else words+=("$word"); fi
+done
+set -- ${words[@]+"${words[@]}"}
+# A running cluster keeps its profile, so that `start` and `status` need neither the flag nor a second build.
+if [[ $QUORATE_BIN == "$CARGO_TARGET_DIR/debug/quorate" ]]; then
+    for node in "${NODES[@]}"; do
+        program=$(readlink "/proc/$(pid_of "$node")/exe") || continue
+        if [[ ${program% (deleted)} -ef $CARGO_TARGET_DIR/release/quorate ]]; then
+            QUORATE_BIN=$CARGO_TARGET_DIR/release/quorate
+        fi
+    done
+fi
 
 command=${1:-}
 case $command in

@@ -76,12 +76,29 @@ use_rocksdb() { # [--quick]
 use_rocksdb
 
 set_up() { "$QUORATE_ROOT/scripts/setup.sh" && use_rocksdb; }
-set_up_quick() { "$QUORATE_ROOT/scripts/setup.sh" --quick && use_rocksdb --quick; }
+set_up_quick() {
+    export RUSTC_WRAPPER=${RUSTC_WRAPPER-$QUORATE_ROOT/scripts/rustc-quick.sh}
+    "$QUORATE_ROOT/scripts/setup.sh" --quick && use_rocksdb --quick
+}
 
 # Naming a test, here a small one, makes cargo resolve the features as for `cargo test --workspace`, which then
 # compiles nothing again.
-build_quick() { set_up_quick && cargo build --locked --workspace --bin quorate --test store "$@"; }
+build_quick() { set_up_quick && cargo build --locked --workspace --bin quorate --test architecture "$@"; }
 build_release() { set_up && cargo build --locked --release --bin quorate "$@"; }
+
+# Builds QUORATE_BIN if it is one of those two, so that it is of this checkout. Another is taken as it is.
+build_program() {
+    case $QUORATE_BIN in
+    "$CARGO_TARGET_DIR/debug/quorate")
+        [[ -x $QUORATE_BIN ]] || echo "Building the quick program; the first time takes about ten minutes on two cores."
+        build_quick "$@"
+        ;;
+    "$CARGO_TARGET_DIR/release/quorate")
+        [[ -x $QUORATE_BIN ]] || echo "Building the tuned program; the first time takes half an hour or more on two cores."
+        build_release "$@"
+        ;;
+    esac
+}
 
 # A toolchain that was just installed is not on the PATH of the shell it was installed from.
 if ! command -v cargo >/dev/null && [[ -x ${CARGO_HOME:-${HOME:-}/.cargo}/bin/cargo ]]; then

@@ -2,24 +2,27 @@
 # From nothing to a running cluster and a short story that shows what it is for. Can be repeated;
 # every time the story has a project of its own.
 #
-# usage: scripts/quickstart.sh [--once]
+# usage: scripts/quickstart.sh [--once] [--release]
 #
-#   --once   stop the cluster afterwards and remove what this run made, also after a failure
+#   --once      stop the cluster afterwards and remove what this run made, also after a failure
+#   --release   build the tuned program, for measurements; that takes several times as long
 #
-# It builds the optimised program, unless QUORATE_BIN names another one.
+# It builds the quick program, which the tests share, unless QUORATE_BIN names another one.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
 once=no
-case ${1:-} in
-"") ;;
---once) once=yes ;;
-*)
-    echo "usage: scripts/quickstart.sh [--once]" >&2
-    exit 2
-    ;;
-esac
+for option in "$@"; do
+    case $option in
+    --once) once=yes ;;
+    --release) QUORATE_BIN=$CARGO_TARGET_DIR/release/quorate ;;
+    *)
+        echo "usage: scripts/quickstart.sh [--once] [--release]" >&2
+        exit 2
+        ;;
+    esac
+done
 
 readonly WAIT_SECONDS=60
 work=$(mktemp -d)
@@ -135,18 +138,6 @@ has_leader() { [[ -n $(leader) ]]; }
 
 # ---- The story
 
-build() {
-    # One that was named with QUORATE_BIN is taken as it is.
-    [[ $QUORATE_BIN == "$CARGO_TARGET_DIR/release/quorate" ]] || return 0
-    set_up
-    if [[ -x $QUORATE_BIN ]]; then
-        tell "Building the optimised program; after a change of the source this takes minutes."
-    else
-        tell "Building the optimised program; the first time takes tens of minutes on two cores."
-    fi
-    cargo build --release --locked --bin quorate
-}
-
 reserve_at() { # NODE ACTOR
     local code=0
     "$QUORATE_BIN" --endpoints "$(listen_of "$1" client)" --actor "$2" reserve "$project:memory_gb=16" \
@@ -180,7 +171,7 @@ two_at_once() {
     tell "One was granted. The other was told what blocks it and by how much: 16 + 16 is 12 more than 20."
 }
 
-build
+build_program
 running=0
 scripts/cluster.sh status >/dev/null 2>&1 || running=$?
 # 3 says that no node runs.

@@ -3,7 +3,7 @@
 # and make, for the allocator. Then it has scripts/rocksdb.sh compile RocksDB.
 # Says nothing and changes nothing when all is there. Rust itself is left to you. With --faults it
 # installs what scripts/chaos.sh can do without, but with fewer kinds of fault, and never fails. --tests adds
-# what scripts/test.sh needs.
+# what scripts/check.sh needs. With --quick, RocksDB may be a prebuilt one.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 

@@ -53,7 +53,7 @@ if [[ -n $replay ]]; then seed=$replay trace=$PWD/sim-$replay.trace; fi
 
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
-set_up
+set_up_quick
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 if ! cargo test --workspace --test sim --no-run 2>"$log"; then

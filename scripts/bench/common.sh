@@ -14,10 +14,10 @@ select_rows() { # KNOWN…
 
 # Sets $program, building it unless one was chosen, and describes it in $build.
 find_program() {
-    if [[ -z $program && $QUORATE_BIN == "$CARGO_TARGET_DIR/release/quorate" ]]; then
+    if [[ -z $program && $QUORATE_BIN == "$CARGO_TARGET_DIR/debug/quorate" ]]; then
         echo "cargo build --release" >&2
-        (cd "$QUORATE_ROOT" && set_up && cargo build --release --locked --quiet --bin quorate) >&2 ||
-            die "the program could not be built"
+        (cd "$QUORATE_ROOT" && build_release --quiet) >&2 || die "the program could not be built"
+        program=$CARGO_TARGET_DIR/release/quorate
         build="\`cargo build --release\`"
     else
         build="a program chosen with \`--program\` or \`QUORATE_BIN\`"

@@ -79,9 +79,9 @@ async fn what_it_suggests_works_as_it_says() {
     }
     assert_eq!(codes, [0, 0, 0, 3, 0].map(Some));
     let url = dev.greeting.lines().find_map(|line| line.strip_prefix("Or over HTTP: curl ")).unwrap();
-    let fetched =
-        tokio::process::Command::new("curl").args(["-s", "--noproxy", "*", url]).output().await.unwrap();
-    assert!(String::from_utf8_lossy(&fetched.stdout).contains("\"held\":\"16\""), "{fetched:?}");
+    let http = crate::security::api::http_client(Vec::new()).build().unwrap();
+    let fetched = http.get(url).send().await.unwrap().text().await.unwrap();
+    assert!(fetched.contains("\"held\":\"16\""), "{fetched}");
     dev.stops_quietly_on("INT").await;
 }
 

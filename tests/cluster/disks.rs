@@ -215,20 +215,24 @@ impl Drop for SmallDisk {
     }
 }
 
+/// No script can install user namespaces, so only CI insists on them.
+fn skip() {
+    let reason = "the test of a full disk needs user namespaces";
+    assert!(std::env::var_os("CI").is_none(), "{reason}");
+    // Not with eprintln: the harness would capture it, and show only "ok".
+    writeln!(std::io::stderr(), "skipped: {reason}").expect("it is said");
+}
+
 fn reserve_one() -> v1::ReserveRequest {
     v1::ReserveRequest { lines: vec![line("acme", RESOURCE, 1)], ..Default::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_refuses_early_admits_releases_stops_when_its_disk_is_full_and_comes_back() {
+#[ignore = "needs user namespaces; scripts/check.sh runs it"]
+async fn with_tools_a_node_refuses_early_admits_releases_stops_when_its_disk_is_full_and_comes_back() {
     let directory = Directory::new();
     let mut node = Node::new(directory.path(), 1);
-    let Some(disk) = SmallDisk::at(&node.data_dir, 384) else {
-        // Not with eprintln: the harness would capture it, and show only "ok".
-        writeln!(std::io::stderr(), "skipped: the test of a full disk needs user namespaces")
-            .expect("it is said");
-        return;
-    };
+    let Some(disk) = SmallDisk::at(&node.data_dir, 384) else { return skip() };
     let raft = "checkpoint_interval_ms = 100\n[disk]\nreserve_bytes = 67108864";
     let settings = Settings { nodes: 1, raft, ..Settings::default() };
     node.write_config("test", &[node.member()], &settings);
@@ -330,13 +334,11 @@ async fn a_node_with_a_damaged_file_does_not_start_and_does_when_the_file_is_as_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compacting_events_frees_a_nearly_full_disk_without_further_writes() {
+#[ignore = "needs user namespaces; scripts/check.sh runs it"]
+async fn with_tools_compacting_events_frees_a_nearly_full_disk_without_further_writes() {
     let directory = Directory::new();
     let mut node = Node::new(directory.path(), 1);
-    let Some(disk) = SmallDisk::at(&node.data_dir, 384) else {
-        return writeln!(std::io::stderr(), "skipped: the test of a full disk needs user namespaces")
-            .expect("it is said");
-    };
+    let Some(disk) = SmallDisk::at(&node.data_dir, 384) else { return skip() };
     node.write_config(
         "test",
         &[node.member()],

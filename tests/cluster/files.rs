@@ -7,7 +7,7 @@ use quorate::proto::v1;
 
 use crate::command_line::Shell;
 use crate::harness::{Cluster, Directory};
-use crate::standard_clients::tool;
+use crate::tools;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
 
@@ -125,7 +125,8 @@ async fn an_export_verifies_in_another_encoding_and_a_change_is_still_found() {
 }
 
 #[tokio::test]
-async fn pyyaml_reads_what_we_write_as_we_mean_it() {
+#[ignore = "needs PyYAML; scripts/check.sh runs it"]
+async fn with_tools_pyyaml_reads_what_we_write_as_we_mean_it() {
     let texts = "no|NO|on|Off|y|null|~||1e3|1_000|0o7|0x1f|017|12:30|2026-01-01|<<|=|.inf|0.10|1.000000000000000000001|\
                  a: b|a #b|- a|it's| a|a |*a|4h|Müller|🦀|\u{85}|\u{2028}|a\n\"b\"\\";
     let texts = texts.split('|').map(str::to_owned).chain(["k".repeat(2_000)]);
@@ -138,7 +139,7 @@ async fn pyyaml_reads_what_we_write_as_we_mean_it() {
     fs::write(&file, text).expect("written");
     let script = "import json, sys, yaml; print(json.dumps(yaml.safe_load(open(sys.argv[1], 'rb'))))";
     let (is_done, json) =
-        tool("python", &["-c".to_owned(), script.to_owned(), file.display().to_string()]).await;
+        tools::run("python", &["-c".to_owned(), script.to_owned(), file.display().to_string()]).await;
     assert!(is_done, "{json}");
     let read: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     assert_eq!(read["scopes"][0]["labels"], serde_json::json!(labels.labels));

@@ -68,6 +68,7 @@ mod security;
 mod sharing;
 mod snapshots;
 mod standard_clients;
+mod tools;
 mod upgrade;
 mod values;
 #[path = "../../crates/store/tests/store/wal.rs"]

@@ -1,34 +1,17 @@
 //! Clients that are not ours: Python's grpcio, with the cases in `standard_clients.py`, and grpcurl.
 
-use std::path::{Path, PathBuf};
-
 use quorate::client::new_request_id;
 use serde_json::{Value, json};
-use tokio::process::Command;
 
 use crate::harness::{Cluster, Node, Settings, eventually};
-
-/// Runs a program that `scripts/tools.sh` has installed. Returns whether it succeeded, and all that it said.
-pub async fn tool(name: &str, arguments: &[String]) -> (bool, String) {
-    let beside = || Path::new(env!("CARGO_TARGET_TMPDIR")).join("../tools/bin");
-    let program = std::env::var_os("QUORATE_TOOLS").map_or_else(beside, PathBuf::from).join(name);
-    assert!(
-        program.exists(),
-        "{} is missing: source scripts/env.sh, run scripts/tools.sh",
-        program.display()
-    );
-    let mut command = Command::new(program);
-    command.args(arguments).env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
-    let output = command.kill_on_drop(true).output().await.expect("it runs");
-    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
-}
+use crate::tools;
 
 /// Runs a case against a node. It may send signals to the nodes in `signalled`.
 async fn python(case: &str, node: &Node, signalled: &[&Node]) {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/standard_clients.py");
     let mut arguments = vec![script.to_owned(), case.to_owned(), node.client_address()];
     arguments.extend(signalled.iter().map(|node| node.process().id().to_string()));
-    let (passed, said) = tool("python", &arguments).await;
+    let (passed, said) = tools::run("python", &arguments).await;
     assert!(passed, "{case}: {said}");
 }
 
@@ -37,28 +20,33 @@ async fn of_one() -> Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_finds_every_service_and_error_type_by_reflection() {
+#[ignore = "needs grpcio; scripts/check.sh runs it"]
+async fn with_tools_python_finds_every_service_and_error_type_by_reflection() {
     python("reflection", &of_one().await.nodes[0], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_reads_the_details_of_every_refusal() {
+#[ignore = "needs grpcio; scripts/check.sh runs it"]
+async fn with_tools_python_reads_the_details_of_every_refusal() {
     python("statuses", &of_one().await.nodes[0], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_sends_gzip() {
+#[ignore = "needs grpcio; scripts/check.sh runs it"]
+async fn with_tools_python_sends_gzip() {
     python("gzip", &of_one().await.nodes[0], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_outlives_the_calls_that_time_out_while_its_node_is_paused() {
+#[ignore = "needs grpcio; scripts/check.sh runs it"]
+async fn with_tools_a_watch_outlives_the_calls_that_time_out_while_its_node_is_paused() {
     let cluster = of_one().await;
     python("pause", &cluster.nodes[0], &[&cluster.nodes[0]]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn health_follows_the_quorum_and_the_shutdown() {
+#[ignore = "needs grpcio; scripts/check.sh runs it"]
+async fn with_tools_health_follows_the_quorum_and_the_shutdown() {
     let cluster = Cluster::of_three().await;
     let leader = cluster.leader().await;
     let [leader, one, other] = [0, 1, 2].map(|step| &cluster.nodes[(leader + step) % 3]);
@@ -67,12 +55,13 @@ async fn health_follows_the_quorum_and_the_shutdown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn grpcurl_needs_no_proto_files() {
+#[ignore = "needs grpcurl; scripts/check.sh runs it"]
+async fn with_tools_grpcurl_needs_no_proto_files() {
     let cluster = of_one().await;
     let address = cluster.nodes[0].client_address();
     let call = async |method: &str, request: Value| {
         let words = ["-plaintext", "-format-error", "-d", &request.to_string(), &address, method];
-        let (passed, said) = tool("grpcurl", &words.map(str::to_owned)).await;
+        let (passed, said) = tools::run("grpcurl", &words.map(str::to_owned)).await;
         (passed, serde_json::from_str::<Value>(&said).unwrap_or_else(|_| panic!("{method}: {said}")))
     };
     eventually("the node serves", async || {
@@ -97,6 +86,6 @@ async fn grpcurl_needs_no_proto_files() {
     assert!(details.iter().any(|detail| detail["reason"] == "DENIED"), "{status}");
     assert!(details.iter().any(|detail| detail["denied"]["blocking"][0]["shortfall"] == "1"), "{status}");
     let words = ["-plaintext", &address, "describe", "google.rpc.Status"];
-    let (passed, said) = tool("grpcurl", &words.map(str::to_owned)).await;
+    let (passed, said) = tools::run("grpcurl", &words.map(str::to_owned)).await;
     assert!(passed && said.contains("repeated .google.protobuf.Any details"), "{said}");
 }

@@ -159,6 +159,43 @@ async fn a_node_that_joins_by_snapshot_learns_the_version_from_it() {
     history.check(&client, &end).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_program_and_the_status_name_the_release_and_its_commit() {
+    let git = std::process::Command::new("git").args(["rev-parse", "--short=8", "HEAD"]).output();
+    let head = git.map(|git| String::from_utf8_lossy(&git.stdout).trim().to_owned()).unwrap_or_default();
+    let commit = option_env!("QUORATE_COMMIT").unwrap_or(&head);
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    let node = cluster.nodes[0].told().await;
+    // Not compared with HEAD, which may have moved since the build.
+    assert_eq!((node.version.as_str(), node.commit.len()), (env!("CARGO_PKG_VERSION"), commit.len()));
+    assert!(shell.answer("cluster status").await.contains(&node.commit));
+    let version = shell.answer("--version").await;
+    assert!(version.starts_with(&format!("quorate {} ({}", node.version, node.commit)), "{version}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_client_refuses_a_newer_field_in_a_stream_and_sends_the_other_commands() {
+    let cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(13).await;
+    let delete = v1::DeleteScopeRequest { path: "a".into(), if_idle: true, ..Default::default() };
+    let mut commands = batch(false, vec![create_scope("a"), create_scope("a/b")]).commands;
+    commands.insert(
+        1,
+        v1::BatchCommand { tag: 7, command: Some(v1::batch_command::Command::DeleteScope(delete)) },
+    );
+    quorate::client::number_commands(new_request_id(), 0, &mut commands);
+    let mut stream = cluster.client(0).submit(futures_util::stream::iter(commands)).await.expect("a stream");
+    let mut results = Vec::new();
+    while let Some(result) = stream.next().await.expect("a result") {
+        results.push(result);
+    }
+    let outcomes: Vec<_> = results.iter().map(|result| (result.code, result.reason.as_str())).collect();
+    assert_eq!(outcomes, [(0, ""), (9, "UPGRADE_REQUIRED"), (0, "")]);
+    assert_eq!(results[1].tag, 7);
+    // The node's own refusal does not name the field.
+    assert!(results[1].message.starts_with("DeleteScopeRequest.if_idle needs"), "{results:?}");
+}
+
 /// Restarts a node as another program, and waits until it has caught up and the cluster has gone on.
 async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf) {
     assert!(cluster.nodes[at].stop("TERM").await.success());

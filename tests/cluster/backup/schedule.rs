@@ -75,7 +75,6 @@ const IDENTITIES: &str = r#"{"identities": [{"name": "quorate", "actions": ["Adm
 
 impl S3 {
     async fn start(folder: &Path) -> Self {
-        let tools = std::env::var("QUORATE_TOOLS").expect("run: source scripts/env.sh && scripts/tools.sh");
         let (identities, log) = (folder.join("identities.json"), folder.join("weed.log"));
         fs::write(&identities, IDENTITIES).expect("written");
         let mut line: Vec<_> = "server -s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false \
@@ -83,7 +82,7 @@ impl S3 {
             .split(' ')
             .map(str::to_owned)
             .collect();
-        line.insert(0, format!("{tools}/weed"));
+        line.insert(0, crate::tools::path("weed"));
         line.extend([format!("-dir={}", text(folder)), format!("-s3.config={}", text(&identities))]);
         let mut endpoint = String::new();
         for flag in ["master", "volume", "filer", "s3"]

@@ -6,20 +6,16 @@ use super::receiver::{Post, certify};
 use super::*;
 use crate::harness::{Port, Process};
 use crate::security::api::http_client;
+use crate::tools;
 
 const NEXT_SECRET: &str = "whsec_ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4";
 const ROUTING_KEY: &str = "0123456789abcdef0123456789abcdef";
-
-fn tool(name: &str) -> String {
-    let tools = std::env::var("QUORATE_TOOLS").expect("run: source scripts/env.sh && scripts/tools.sh");
-    format!("{tools}/{name}")
-}
 
 /// By the reference library of Standard Webhooks, which also checks the timestamp.
 async fn verifies(post: &Post, secret: &str) -> bool {
     let script = "import sys, standardwebhooks; _, secret, body, *rest = sys.argv; \
                   standardwebhooks.Webhook(secret).verify(body, dict(zip(rest[::2], rest[1::2])))";
-    let mut python = tokio::process::Command::new(tool("python"));
+    let mut python = tokio::process::Command::new(tools::path("python"));
     python.args(["-c", script, secret, post.request.body().as_str()]);
     for name in ["webhook-id", "webhook-timestamp", "webhook-signature"] {
         python.args([name, post.header(name)]);
@@ -28,7 +24,8 @@ async fn verifies(post: &Post, secret: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_webhook_is_signed_with_each_secret_and_needs_a_trusted_certificate() {
+#[ignore = "needs standardwebhooks; scripts/check.sh runs it"]
+async fn with_tools_a_webhook_is_signed_with_each_secret_and_needs_a_trusted_certificate() {
     let directory = Directory::new();
     let receiver = Receiver::start(Some(certify(directory.path())), |_| 204).await;
     let (ca, secrets) = (directory.path().join("cert.pem"), directory.path().join("secrets"));
@@ -104,7 +101,8 @@ async fn pagerduty_resolves_what_it_triggered_and_a_wrong_key_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mail_reaches_a_server_that_requires_tls_and_a_password() {
+#[ignore = "needs Mailpit; scripts/check.sh runs it"]
+async fn with_tools_mail_reaches_a_server_that_requires_tls_and_a_password() {
     for (tls, flag) in [("starttls", "--smtp-require-starttls"), ("implicit", "--smtp-require-tls")] {
         let directory = Directory::new();
         drop(certify(directory.path()));
@@ -112,7 +110,7 @@ async fn mail_reaches_a_server_that_requires_tls_and_a_password() {
         fs::write(directory.path().join("users"), "quorate:letmein\n").unwrap();
         let [smtp, web] = [Port::find(), Port::find()].map(|port| port.address());
         let line = [
-            tool("mailpit"),
+            tools::path("mailpit"),
             format!("--smtp={smtp}"),
             format!("--listen={web}"),
             format!("--database={folder}/mail.db"),
