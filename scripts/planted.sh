@@ -9,6 +9,13 @@ readonly FEATURE=planted-bugs SOURCE=crates/base/src/planted.rs SIMULATION=sim T
 # One of the store, one of the node, one of the rules.
 readonly QUICK=(state-in-two-batches read-without-read-index ancestor-unchecked)
 
+# These trip an assertion in the node before a check of the simulation sees them.
+declare -rA ASSERTIONS=(
+    [batch-not-atomic]="every command of a batch is a part"
+    [release-twice]="a capped cost is countable"
+    [vote-not-synced]="must be greater than the leader id of last_log_id"
+)
+
 usage() {
     cat <<EOF
 Usage: scripts/planted.sh [--bug NAME]... [--seeds N] [--jobs N] [--seconds N] [--quick] [--list]
@@ -134,12 +141,12 @@ said_first() {
 # Tries a bug, and leaves a line: its name, the seed or "-", and what was said.
 try_bug() {
     local bug=$1 seed code said other="" expected
-    expected=$(breaks "$bug" | sed 's/, /|/g')
+    expected="violates ([SL][0-9]+, )*($(breaks "$bug" | sed 's/, /|/g'))[,:]${ASSERTIONS[$bug]:+|${ASSERTIONS[$bug]}}"
     for ((seed = 0; seed < seeds; seed++)); do
         code=0
         run_seed "$bug" "$seed" || code=$?
         said=$(said_first "$folder/$bug.$seed")
-        if ((code == 101)) && [[ $said =~ violates\ ([SL][0-9]+,\ )*($expected)[,:] ]]; then
+        if ((code == 101)) && [[ $said =~ $expected ]]; then
             printf '%s\t%s\t%s\n' "$bug" "$seed" "$said" >"$folder/$bug.result"
             return
         fi

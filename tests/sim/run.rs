@@ -362,7 +362,7 @@ async fn audit(seed: u64, version: Version, shape: Shape, shared: Shared) -> tur
         check_views(&streams[0], &node).await.map_err(violates("S4, S7"))?;
     }
     let members = shared.members.borrow().clone();
-    check_parts(seed, &members).await.map_err(violates("S4"))?;
+    check_parts(seed, &members).await.map_err(violates("S1, S4"))?;
     Ok(())
 }
 

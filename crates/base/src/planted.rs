@@ -27,13 +27,13 @@ macro_rules! bugs {
 
 bugs! {
     // The store.
-    AcknowledgeBeforeSync, "acknowledge-before-sync", "S2",
+    AcknowledgeBeforeSync, "acknowledge-before-sync", "S2, S6",
         "What the log is told to be durable becomes so with the next batch only.";
-    SyncFailureHidden, "sync-failure-hidden", "S2, S8",
+    SyncFailureHidden, "sync-failure-hidden", "S6, S8",
         "Now and then a sync fails, what it was to write is lost, and everyone is told that it went well.";
     TornBatch, "torn-batch", "S2, S8",
         "Of the batch that a power failure meets the first change stays, without the others.";
-    HalfInstalledSnapshot, "half-installed-snapshot", "S7",
+    HalfInstalledSnapshot, "half-installed-snapshot", "S7, S8",
         "An installed snapshot is on disk without its events: there the old ones stay.";
 
     // What connects the stores with the consensus engine.
@@ -43,13 +43,13 @@ bugs! {
         "A vote is remembered and not synced: a power failure takes it back.";
     TruncationTakesMore, "truncation-takes-more", "S2, S6",
         "With the entries that are taken back the last one that stays is removed from the disk.";
-    PurgePastFlushed, "purge-past-flushed", "S2",
+    PurgePastFlushed, "purge-past-flushed", "S2, S8",
         "The log is purged up to a snapshot that is not flushed.";
     CommittedAhead, "committed-ahead", "S6",
         "The last entry of the log is saved as the last that is committed.";
     StandsAtOnce, "stands-at-once", "L2",
         "A node that has just started stands for election like any other.";
-    StateInTwoBatches, "state-in-two-batches", "S2",
+    StateInTwoBatches, "state-in-two-batches", "S2, S8",
         "Events are written in one batch, and how far the log is applied in another.";
     SnapshotWithoutRequests, "snapshot-without-requests", "S3, S5",
         "A snapshot comes without what was decided about requests.";
@@ -127,7 +127,7 @@ bugs! {
         "Holds that are loaded from rows never expire.";
 
     // What is made of the events.
-    LeafOutOfOrder, "leaf-out-of-order", "S7",
+    LeafOutOfOrder, "leaf-out-of-order", "S7, S8",
         "The leaves of the event tree are not in the order of the events.";
     CheckpointOfAnotherSize, "checkpoint-of-another-size", "S7",
         "A checkpoint is signed with the root of the tree before the last event.";
@@ -139,9 +139,9 @@ bugs! {
         "What a hold gives back stays with its holder.";
     RebuildOnTop, "rebuild-on-top", "S4",
         "A projection that is made anew begins with what it had.";
-    RemovedTooFar, "removed-too-far", "S7",
+    RemovedTooFar, "removed-too-far", "S7, S8",
         "With the events that are let go of the first block of those that stay is removed.";
-    HorizonForgotten, "horizon-forgotten", "S5, S7",
+    HorizonForgotten, "horizon-forgotten", "S5, S8",
         "Up to where events were let go of is not among the rows of the state.";
 }
 

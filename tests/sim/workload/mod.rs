@@ -360,6 +360,9 @@ impl User {
                     Some(Reason::ScheduleConflict(_)) => Told::TooLate,
                     // That the end is past the ledger says: it stands in the events.
                     Some(Reason::Malformed(found)) if found.field.ends_with("_ms") => Told::TooLate,
+                    Some(Reason::RequestIdExpired(_)) => {
+                        panic!("violates S4: {}: log time has run ahead of {request_id}", self.name)
+                    }
                     reason => panic!("{}: {asked:?} {request_id}: {reason:?}", self.name),
                 };
                 Some(Answer::rejected(told, &status))
