@@ -56,8 +56,9 @@ fn misdeclared(descriptors: &[u8], release: &Release) -> Vec<String> {
         for (name, since) in &now[&parent] {
             let is_right = match released.contains_key(name) {
                 true => since.is_none_or(|since| since <= release.format),
-                false => since
-                    .is_some_and(|since| since == OLDEST || (release.format + 1..=NEWEST).contains(&since)),
+                // Released clients sent some fields unchecked, and such calls must keep working.
+                false if *since == Some(OLDEST) => release.format < 14,
+                false => since.is_some_and(|since| (release.format + 1..=NEWEST).contains(&since)),
             };
             wrong.extend((!is_right).then(|| format!("{parent}.{name}")));
         }

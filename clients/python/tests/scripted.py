@@ -42,7 +42,7 @@ class ScriptedNode(grpc.GenericRpcHandler):
     def service(self, details):
         name = details.method.rpartition("/")[2]
         if name == "GetTime":
-            self.answers = {name: [v1.GetTimeResponse()]} | self.answers
+            self.answers = {name: [v1.GetTimeResponse(cluster_version=13)]} | self.answers
         if name not in self.answers:
             return None
 

@@ -14,7 +14,7 @@ import {
 } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
 import { RejectionError } from "./errors.js";
-import { Cluster, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
+import { Cluster, type GetClusterSettingsResponse, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
 import { BatchRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import { ReconcileRequestSchema } from "./gen/quorate/v1/reconcile_pb.js";
 import type { Nodes } from "./nodes.js";
@@ -43,9 +43,23 @@ export function bind<Service extends DescService>(
   return Object.fromEntries(entries) as Methods<Service>;
 }
 
+/** `create` drops an unknown key such as `per_million`, which would change the request's meaning. */
+function refuseProtoNames(schema: DescMessage, init: unknown): void {
+  if (typeof init !== "object" || init === null) return;
+  const given = init as Record<string, { case?: string; value?: unknown } | undefined>;
+  for (const { name, localName, oneof, message } of schema.fields) {
+    if (given[name] !== undefined && given[localName] === undefined)
+      throw new TypeError(`${schema.name}.${name} is spelled ${localName}`);
+    const chosen = oneof && given[oneof.localName];
+    const value = chosen?.case === localName ? chosen.value : given[localName];
+    if (message) for (const item of [value].flat()) refuseProtoNames(message, item);
+  }
+}
+
 /** Returns a copy, so that the caller's message never gets an id. */
 export function validated<Schema extends DescMessage>(schema: Schema, init: MessageInitShape<Schema>) {
   try {
+    refuseProtoNames(schema, init);
     const message = create(schema, init);
     // Unlike the binary encoder this checks types, so a floating-point amount is refused.
     toJson(schema, message);
@@ -96,16 +110,29 @@ export class Caller {
   }
 
   async #requireVersion(version: number, field: string): Promise<void> {
-    await this.#synchronize();
+    const reported = (await this.#synchronize()) || (version === 13 ? await this.#versionInSettings() : 0);
+    this.#clusterVersion = Math.max(this.#clusterVersion, reported);
     if (this.#clusterVersion >= version) return;
     const message = `${field} needs cluster version ${version}`;
     throw new RejectionError("UPGRADE_REQUIRED", message, undefined, {});
   }
 
-  async #synchronize(): Promise<void> {
+  /** The version 13 release does not report the cluster version with the time. */
+  async #versionInSettings(): Promise<number> {
+    try {
+      const settings = await send(this.nodes, Cluster.method.getClusterSettings, new Uint8Array(), "read");
+      return (settings as GetClusterSettingsResponse).clusterVersion;
+    } catch (error) {
+      // Permissions exist from version 13 on.
+      if (error instanceof RejectionError && error.reason === "PERMISSION_DENIED") return 13;
+      throw error;
+    }
+  }
+
+  /** Returns the cluster version that came with the time. */
+  async #synchronize(): Promise<number> {
     const time = (await send(this.nodes, Cluster.method.getTime, new Uint8Array(), "read")) as GetTimeResponse;
     this.#ids.synchronize(time);
-    // The version 13 release reports 0, and the one before it lacks this call.
-    this.#clusterVersion = Math.max(this.#clusterVersion, time.clusterVersion || 13);
+    return time.clusterVersion;
   }
 }

@@ -1575,6 +1575,7 @@ export interface components {
       idempotency?: components["schemas"]["IdempotencyStatus"];
       security_warnings: string[];
       certificate_expires_at?: string;
+      commit: string;
     };
     Notification: {
       revision: number;
