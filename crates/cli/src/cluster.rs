@@ -191,6 +191,9 @@ impl ClusterCommand {
             Self::Upgrade { to } => {
                 let response = client.upgrade_cluster(to.unwrap_or(0)).await?;
                 context.output.show(&response, upgraded)?;
+                if to.is_none() && response.version < quorate_ledger::version::NEWEST {
+                    context.output.note("warning: the node asked runs an older release than this program");
+                }
                 return Ok(());
             }
             Self::Snapshot => {
@@ -284,7 +287,6 @@ fn nodes(nodes: &[v1::NodeStatus]) -> String {
         "#version",
         "#supports",
         "release",
-        "commit",
         "problem",
     ];
     // One that was cut off may think that it still leads, at an older term.
@@ -338,8 +340,8 @@ fn node_row(node: &v1::NodeStatus, leader: Option<&v1::NodeStatus>, problems: &s
         text_or_dash(digest),
         or_dash(Some(node.cluster_version).filter(|version| *version > 0)),
         or_dash(Some(node.max_cluster_version).filter(|version| *version > 0)),
-        text_or_dash(&node.version),
-        text_or_dash(&node.commit),
+        // One word, so that the columns stay where scripts expect them.
+        text_or_dash(format!("{}+{}", node.version, node.commit).trim_end_matches('+')),
         text_or_dash(problems),
     ]
 }
@@ -390,7 +392,7 @@ mod tests {
         let text = nodes(&all);
         assert_eq!(row(&text, 1)[7], "30");
         assert_eq!(row(&text, 2)[7], "0");
-        assert_eq!(row(&text, 3).join(" "), "3 host3:7101 follower 4 0 117 117 3 0 5120 - - - - - -");
+        assert_eq!(row(&text, 3).join(" "), "3 host3:7101 follower 4 0 117 117 3 0 5120 - - - - -");
     }
 
     #[test]
