@@ -334,22 +334,20 @@ scripts! {
     actual_use_caps_credits_and_prices_by_label_need_version_14: "credits_need_14",
 }
 
-/// Cluster versions 13 and 14 are released, so their decisions stay as they are. A script of changed rules shows its upgrade.
+/// Released decisions stay as they are. A script hides its upgrade if its rules are also those of version 13.
 #[test]
-fn the_scripts_of_a_new_ledger_have_the_same_outcomes_at_version_13_and_the_newest() -> std::io::Result<()> {
+fn the_scripts_of_version_14_have_the_same_outcomes_at_13_and_the_newest() -> std::io::Result<()> {
+    let newest = quorate_ledger::version::NEWEST;
     let mut ran = 0;
     for name in SCRIPTS {
         let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
-        for version in [13, quorate_ledger::version::NEWEST] {
-            let other = script.replace("(upgrade 14 new)", &format!("(upgrade {version} new)"));
-            if other != script {
-                assert_eq!(
-                    goldenscript::generate(&mut Script::default(), &other)?,
-                    other,
-                    "{name} at {version}"
-                );
-                ran += 1;
-            }
+        let older = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
+        let newer = script
+            .replace("upgrade 14", &format!("upgrade {newest}"))
+            .replace("cluster version 12 → 14", &format!("cluster version 12 → {newest}"));
+        for other in [older, newer].into_iter().filter(|other| *other != script) {
+            assert_eq!(goldenscript::generate(&mut Script::default(), &other)?, other, "{name}");
+            ran += 1;
         }
     }
     assert!(ran > 0);
