@@ -47,7 +47,6 @@ client_only() { CC=false CXX=false cargo clippy --locked --package quorate-relea
 # At the lowest priority, on the core that the suites leave idle.
 lints() {
     renice -n 19 -p "$BASHPID" >/dev/null
-    step "format" cargo fmt --all --check
     step "shell scripts and workflows" lint_scripts
     step "python" lint_python
     step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
@@ -55,6 +54,7 @@ lints() {
 }
 
 step "set-up" prepare
+step "format" cargo fmt --all --check
 step "dashboard: lints and build" scripts/web.sh check
 step "build" build
 check "Rust tests with tools" cargo test --locked --workspace --test cluster -- --ignored with_tools_

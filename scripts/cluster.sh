@@ -278,14 +278,16 @@ for word in "$@"; do
 done
 set -- ${words[@]+"${words[@]}"}
 # A running cluster keeps its profile, so that `start` and `status` need neither the flag nor a second build.
-if [[ $QUORATE_BIN == "$CARGO_TARGET_DIR/debug/quorate" ]]; then
-    for node in "${NODES[@]}"; do
-        program=$(readlink "/proc/$(pid_of "$node")/exe") || continue
-        if [[ ${program% (deleted)} -ef $CARGO_TARGET_DIR/release/quorate ]]; then
-            QUORATE_BIN=$CARGO_TARGET_DIR/release/quorate
-        fi
-    done
-fi
+quick=$CARGO_TARGET_DIR/debug/quorate tuned=$CARGO_TARGET_DIR/release/quorate
+for node in "${NODES[@]}"; do
+    program=$(readlink "/proc/$(pid_of "$node")/exe") || continue
+    program=${program% (deleted)}
+    if [[ $QUORATE_BIN == "$quick" && $program -ef $tuned ]]; then
+        QUORATE_BIN=$tuned
+    elif [[ ${1:-} == up && $QUORATE_BIN == "$tuned" && $program -ef $quick ]]; then
+        die "node $node runs the quick build; first run: scripts/cluster.sh down"
+    fi
+done
 
 command=${1:-}
 case $command in

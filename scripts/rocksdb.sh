@@ -9,6 +9,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
 [[ -n $QUORATE_ROCKSDB && ! -f $QUORATE_ROCKSDB/librocksdb.a ]] || exit 0
+[[ ${1:-} != --quick || ! -f $QUORATE_ROCKSDB/prebuilt/versions ]] || exit 0
 
 mkdir -p "$QUORATE_ROCKSDB"
 exec {lock}>"$QUORATE_ROCKSDB/lock"

@@ -256,7 +256,7 @@ fn who_interrupts_it_finds_no_node_left() {
         assert!(running.0.try_wait().expect("its state").is_none(), "it ended by itself");
         std::thread::yield_now();
     }
-    let killed = Command::new("kill").args(["-INT", &running.0.id().to_string()]).status();
+    let killed = Command::new("sh").args(["-c", &format!("kill -INT {}", running.0.id())]).status();
     assert!(killed.expect("kill runs").success());
     let ended = running.0.wait().expect("it ends");
     assert_eq!(ended.code(), Some(1));

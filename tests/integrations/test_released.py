@@ -19,7 +19,7 @@ HIDDEN = [
     "quota show",
     "rule put --pattern a",
     "place --at 1",
-    "alert put --when utilisation",
+    "alert put --on utilisation",
     *(f"run --notice-signal SIG{name}" for name in ("HUP", "INT", "TERM", "USR1", "USR2", "URG")),
     "quota list --output JSON",
 ]
