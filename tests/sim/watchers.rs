@@ -61,7 +61,7 @@ impl Watchers {
     async fn watch(self, mut watch: Watch, begin: Duration) -> Result<(), String> {
         sleep(begin).await;
         while self.end.get().is_none_or(|end| watch.revision().is_none_or(|revision| revision < end)) {
-            if let Some(through) = watch.step().await? {
+            if let Some(through) = watch.step().await.map_err(crate::check::violates("S1, S7"))? {
                 trace::line(format_args!("watchers: one goes on behind what was removed, up to {through}"));
             }
         }

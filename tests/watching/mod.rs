@@ -98,7 +98,7 @@ impl Watch {
 
     /// Goes on behind what was removed, if that is what stands in the way.
     fn skip(&mut self, error: &ClientError) -> Result<u64, String> {
-        let failed = || format!("violates S1, S7: watcher {}: {error}", self.number);
+        let failed = || format!("watcher {}: {error}", self.number);
         let through = removed_through(error).ok_or_else(failed)?;
         let seen = self.watcher.revision().filter(|seen| *seen < through).ok_or_else(failed)?;
         self.removed.push((seen, through));
