@@ -2,6 +2,8 @@
 # The compiler wrapper of the quick profile. Cargo gives a crate's tests the crate's opt-level, although optimising them
 # takes longer than running them.
 case " $* " in
+# The model runs long, and unoptimised its generators overflow the stack.
+*" --crate-name ledger_model "*) ;;
 *" opt-level=1 "*" --test "*) set -- "$@" -C opt-level=0 ;;
 esac
 exec "$@"
