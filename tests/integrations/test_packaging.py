@@ -34,7 +34,8 @@ VERSION = PACKAGE["version"]
 def test_files_name_the_version_of_the_workspace(files: str, before: str) -> None:
     found = [
         (str(path.relative_to(ROOT)), version)
-        for path in tracked(files, ":!CHANGELOG.md", ":!tests/compat")
+        for path in tracked(files)
+        if path.name != "CHANGELOG.md" and not path.is_relative_to(ROOT / "tests/compat")
         for version in re.findall(rf"(?:{before})(\d+\.\d+\.\d+)", path.read_text())
     ]
     assert found
@@ -56,12 +57,14 @@ def test_workflows_only_call_our_scripts_with_the_oldest_supported_rust() -> Non
                 assert os.access(ROOT / command.split()[0], os.X_OK), path
 
 
-@pytest.mark.parametrize("linking", ["-Wl,-soname,{}/libother.so", "-Wl,-rpath,{}", "-Wl,-soname,libother.so"])
-def test_a_program_that_needs_a_library_outside_the_system_is_not_packaged(tmp_path: Path, linking: str) -> None:
+@pytest.mark.parametrize(("soname", "rpath"), [("{}/libother.so", "/"), ("libother.so", "{}"), ("libother.so", "/")])
+def test_a_program_with_a_foreign_library_is_not_packaged(tmp_path: Path, soname: str, rpath: str) -> None:
     env, program = isolated_env(tmp_path), tmp_path / "program"
-    cc = ["cc", "-xc", "-", linking.format(tmp_path), f"-L{tmp_path}", "-o"]
-    execute([*cc, tmp_path / "libother.so", "-shared"], env, stdin="void other(void) {}")
-    execute([*cc, program, "-lother"], env, stdin="void other(void); int main(void) { other(); }")
+    cc = ["cc", "-xc", "-", f"-L{tmp_path}", "-o"]
+    shared = ["-shared", f"-Wl,-soname,{soname.format(tmp_path)}"]
+    execute([*cc, tmp_path / "libother.so", *shared], env, stdin="void other(void) {}")
+    source = "void other(void); int main(void) { other(); }"
+    execute([*cc, program, "-lother", f"-Wl,-rpath,{rpath.format(tmp_path)}"], env, stdin=source)
     refusal = execute([ROOT / "scripts/package.sh", "--binary", program, "tar"], env, code=1).stderr
     assert re.search(r"outside the system: \S*libother\.so;", refusal)
 

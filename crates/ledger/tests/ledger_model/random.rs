@@ -63,8 +63,9 @@ fn resource() -> impl Strategy<Value = &'static str> {
     prop_oneof![40 => select(&RESOURCES[..2]), 12 => select(&RESOURCES[2..5]), 1 => Just(RESOURCES[5])]
 }
 
+// Large strategies are boxed: nested in place, their value trees overflow the stack.
 fn target() -> impl Strategy<Value = Target> {
-    (at(), resource())
+    (at(), resource()).boxed()
 }
 
 fn guess() -> impl Strategy<Value = Guess> {
@@ -139,7 +140,7 @@ fn policy() -> impl Strategy<Value = PolicyWish> {
     });
     let plain = (limit(), prop::bool::weighted(0.6))
         .prop_map(|(limit, allow_transfer)| PolicyWish { allow_transfer, ..PolicyWish::plain(limit) });
-    prop_oneof![1 => plain, 2 => full]
+    prop_oneof![1 => plain, 2 => full].boxed()
 }
 
 fn child_policy() -> impl Strategy<Value = ChildPolicy> {
@@ -167,6 +168,7 @@ fn scope() -> impl Strategy<Value = ScopeWish> {
             template,
             quotas,
         })
+        .boxed()
 }
 
 fn hold_lines() -> impl Strategy<Value = HoldLines> {
@@ -195,15 +197,15 @@ fn reserve() -> impl Strategy<Value = Wish> {
     let lines =
         prop_oneof![3 => prop::collection::vec(line.clone(), 1), 4 => prop::collection::vec(line, 1..4)];
     let commit = prop::bool::weighted(0.15);
-    (lines, mode, commit, some(0.5, duration()), prop::bool::weighted(0.1)).prop_map(
-        |(lines, mode, commit, ttl_ms, tagged)| Wish::Reserve {
+    (lines, mode, commit, some(0.5, duration()), prop::bool::weighted(0.1))
+        .prop_map(|(lines, mode, commit, ttl_ms, tagged)| Wish::Reserve {
             lines,
             mode,
             commit,
             ttl_ms: ttl_ms.filter(|_| !commit),
             tagged,
-        },
-    )
+        })
+        .boxed()
 }
 
 fn hold_wish() -> impl Strategy<Value = Wish> {
@@ -215,6 +217,7 @@ fn hold_wish() -> impl Strategy<Value = Wish> {
         5 => (pick(), duration()).prop_map(|(hold, ttl_ms)| Wish::Renew { hold, ttl_ms }),
         8 => (pick(), hold_lines()).prop_map(|(hold, lines)| Wish::Resize { hold, lines }),
     ]
+    .boxed()
 }
 
 fn tree_wish() -> impl Strategy<Value = Wish> {
@@ -238,7 +241,7 @@ fn tree_wish() -> impl Strategy<Value = Wish> {
         1 => any::<bool>().prop_map(Wish::ClaimKey),
         1 => select(&RESOURCES[2..]).prop_map(Wish::DeleteResource),
         1 => prop_oneof![2 => Just(Wish::DeleteResource(SPARE)), 1 => Just(Wish::Register(SPARE, false))],
-    ]
+    ].boxed()
 }
 
 fn policy_wish() -> impl Strategy<Value = Wish> {
@@ -270,17 +273,16 @@ fn policy_wish() -> impl Strategy<Value = Wish> {
         5 => (at(), prop_oneof![9 => select(&TEMPLATES[..3]), 1 => Just(TEMPLATES[3])], guess())
             .prop_map(|(at, name, guess)| Wish::ApplyTemplate { at, name, guess }),
     ]
+    .boxed()
 }
 
 fn plan() -> impl Strategy<Value = Wish> {
     let resource = some(0.3, (select(&RESOURCES[..5]), prop::bool::weighted(0.2)));
     let template = some(0.3, (select(&TEMPLATES[1..3]), policy()));
     let scopes = prop::collection::vec(scope(), 0..4);
-    (resource, template, scopes).prop_map(|(resource, template, scopes)| Wish::Plan {
-        resource,
-        template,
-        scopes,
-    })
+    (resource, template, scopes)
+        .prop_map(|(resource, template, scopes)| Wish::Plan { resource, template, scopes })
+        .boxed()
 }
 
 fn spend_wish() -> impl Strategy<Value = Wish> {
