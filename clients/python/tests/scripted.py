@@ -41,8 +41,6 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def service(self, details):
         name = details.method.rpartition("/")[2]
-        if name == "GetTime":
-            self.answers = {name: [v1.GetTimeResponse(cluster_version=13)]} | self.answers
         if name not in self.answers:
             return None
 

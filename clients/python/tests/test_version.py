@@ -1,7 +1,6 @@
 """A field that an older node would ignore is not sent to it."""
 
 import pytest
-from scripted import failure
 
 from quorate import Rejected, rpc, v1
 
@@ -27,16 +26,3 @@ def test_a_newer_field_is_sent_only_after_the_upgrade(node, method, message, nam
     assert node.requests[call] == []
     node.client.call(method, message)
     assert len(node.requests[call]) == 1
-
-
-@pytest.mark.parametrize(
-    "upgraded",
-    [v1.GetClusterSettingsResponse(cluster_version=13), failure("PERMISSION_DENIED", "PERMISSION_DENIED")],
-)
-def test_the_version_13_release_is_asked_for_its_settings(node, upgraded):
-    settings = [v1.GetClusterSettingsResponse(cluster_version=12), upgraded]
-    node.answers = {"GetTime": [v1.GetTimeResponse()], "GetClusterSettings": settings, "Commit": [v1.CommitResponse()]}
-    with pytest.raises(Rejected, match="close needs cluster version 13"):
-        node.client.call(rpc.Ledger.Commit, v1.CommitRequest(close=True))
-    node.client.call(rpc.Ledger.Commit, v1.CommitRequest(close=True))
-    assert len(node.requests["Commit"]) == 1

@@ -14,7 +14,7 @@ import {
 } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
 import { RejectionError } from "./errors.js";
-import { Cluster, type GetClusterSettingsResponse, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
+import { Cluster, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
 import { BatchRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import { ReconcileRequestSchema } from "./gen/quorate/v1/reconcile_pb.js";
 import type { Nodes } from "./nodes.js";
@@ -110,29 +110,15 @@ export class Caller {
   }
 
   async #requireVersion(version: number, field: string): Promise<void> {
-    const reported = (await this.#synchronize()) || (version === 13 ? await this.#versionInSettings() : 0);
-    this.#clusterVersion = Math.max(this.#clusterVersion, reported);
+    await this.#synchronize();
     if (this.#clusterVersion >= version) return;
     const message = `${field} needs cluster version ${version}`;
     throw new RejectionError("UPGRADE_REQUIRED", message, undefined, {});
   }
 
-  /** The version 13 release does not report the cluster version with the time. */
-  async #versionInSettings(): Promise<number> {
-    try {
-      const settings = await send(this.nodes, Cluster.method.getClusterSettings, new Uint8Array(), "read");
-      return (settings as GetClusterSettingsResponse).clusterVersion;
-    } catch (error) {
-      // Permissions exist from version 13 on.
-      if (error instanceof RejectionError && error.reason === "PERMISSION_DENIED") return 13;
-      throw error;
-    }
-  }
-
-  /** Returns the cluster version that came with the time. */
-  async #synchronize(): Promise<number> {
+  async #synchronize(): Promise<void> {
     const time = (await send(this.nodes, Cluster.method.getTime, new Uint8Array(), "read")) as GetTimeResponse;
     this.#ids.synchronize(time);
-    return time.clusterVersion;
+    this.#clusterVersion = Math.max(this.#clusterVersion, time.clusterVersion);
   }
 }

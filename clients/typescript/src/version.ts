@@ -3,7 +3,8 @@ import { type DescEnumValue, type DescField, getOption } from "@bufbuild/protobu
 import { isReflectList, isReflectMessage, type ReflectMessage } from "@bufbuild/protobuf/reflect";
 import { since, value_since } from "./gen/quorate/v1/options_pb.js";
 
-export const OLDEST = 12;
+/** The oldest cluster version that this client supports. */
+export const OLDEST = 13;
 
 // getOption decodes the option at every call.
 const versions = new Map<DescField | DescEnumValue, number>();

@@ -4,7 +4,7 @@ import { AlertKind } from "@quorate/client/v1/alert";
 import { Auth } from "@quorate/client/v1/auth";
 import { Automation } from "@quorate/client/v1/automation";
 import { Quotas } from "@quorate/client/v1/quotas";
-import { failure, fakeNode } from "./fake-node.js";
+import { fakeNode } from "./fake-node.js";
 
 for (const [service, method, request, name] of [
   [Quotas, "setPrice", { perMillion: true }, "SetPriceRequest.per_million"],
@@ -24,15 +24,6 @@ for (const [service, method, request, name] of [
     assert.equal(requests[method].length, 1);
   });
 }
-
-test("the version 13 release is asked for its settings", async (t) => {
-  for (const upgraded of [{ clusterVersion: 13 }, failure("PERMISSION_DENIED", "PERMISSION_DENIED")]) {
-    const { client, requests } = await fakeNode(t, { getClusterSettings: [{ clusterVersion: 12 }, upgraded] });
-    await assert.rejects(client.ledger.commit({ close: true }), { reason: "UPGRADE_REQUIRED" });
-    await client.ledger.commit({ close: true });
-    assert.equal(requests.commit.length, 1);
-  }
-});
 
 test("a field under its proto name is refused, not dropped", async (t) => {
   const { client } = await fakeNode(t, {});

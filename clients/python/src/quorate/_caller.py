@@ -65,21 +65,9 @@ class Caller:
         if newest := max(newer_fields(request, self._cluster_version), default=None):
             needed, field = newest
             version = (await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())).cluster_version
-            if not version and needed == 13:
-                version = await self._version_in_settings()
             self._cluster_version = max(self._cluster_version, version)
             if self._cluster_version < needed:
                 raise Rejected(f"{field} needs cluster version {needed}", "UPGRADE_REQUIRED")
-
-    async def _version_in_settings(self) -> int:
-        """The version 13 release does not report the cluster version with the time."""
-        try:
-            return (await self.call(rpc.Cluster.GetClusterSettings, v1.GetClusterSettingsRequest())).cluster_version
-        except Rejected as error:
-            if error.reason != "PERMISSION_DENIED":
-                raise
-            # Permissions exist from version 13 on.
-            return 13
 
     async def _synchronize_clock(self) -> None:
         answer = await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())

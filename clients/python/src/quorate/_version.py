@@ -8,7 +8,8 @@ from google.protobuf.message import Message
 
 from .v1.options_pb2 import since, value_since
 
-OLDEST = 12
+# The oldest cluster version that this client supports.
+OLDEST = 13
 
 
 @cache
