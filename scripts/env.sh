@@ -90,7 +90,7 @@ build_release() { set_up && cargo build --locked --release --bin quorate "$@"; }
 build_program() {
     case $QUORATE_BIN in
     "$CARGO_TARGET_DIR/debug/quorate")
-        [[ -x $QUORATE_BIN ]] || echo "Building the quick program; the first time takes about ten minutes on two cores."
+        [[ -x $QUORATE_BIN ]] || echo "Building the quick program; the first time takes 10 to 20 minutes on two cores."
         build_quick "$@"
         ;;
     "$CARGO_TARGET_DIR/release/quorate")
