@@ -18,7 +18,7 @@ use quorate_engine::raft::identity::IdentityError;
 use quorate_server::server::ServerError;
 use tonic::Code;
 
-use crate::demo::{Demo, LaggingClock};
+use crate::demo::{Demo, LaggingClock, Size};
 
 const HTTP_PORT: u16 = 7301;
 
@@ -48,15 +48,20 @@ pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
     let greeting = greeting(&config, web_address, endpoints, arguments.demo);
     let mut settings = Settings::from(config);
     settings.http = Some(HttpSettings::new(web_address.to_string()));
-    crate::node_runtime(&settings.node)?.block_on(serve(settings, net, greeting, arguments.demo))
+    let demo = arguments.demo.then(Size::of_environment).transpose()?;
+    crate::node_runtime(&settings.node)?.block_on(serve(settings, net, greeting, demo))
 }
 
-async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: bool) -> Result<(), String> {
+async fn serve(
+    settings: Settings,
+    net: PreboundNet,
+    greeting: String,
+    demo: Option<Size>,
+) -> Result<(), String> {
     let (address, data_dir) = (settings.node.client.listen.clone(), settings.node.data_dir.clone());
     // Log time never goes back, so only new data can get a history.
-    let has_history = demo && !has_store(&data_dir);
-    let clock =
-        Arc::new(if has_history { LaggingClock::at_start_of_history() } else { LaggingClock::default() });
+    let history = demo.filter(|_| !has_store(&data_dir));
+    let clock = Arc::new(history.map(LaggingClock::at_start_of_history).unwrap_or_default());
     let signal = crate::stop_signal()?;
     let startup = async {
         let is_closed = match form(&address).await {
@@ -70,13 +75,13 @@ async fn serve(settings: Settings, net: PreboundNet, greeting: String, demo: boo
             Err(error) => return Err(format!("form the cluster: {error}")),
         };
         let greeting = if is_closed { format!("{CLOSED}\n{greeting}") } else { greeting };
-        let demo = match demo && !is_closed {
-            true => Some(
-                Demo::begin(&address, Arc::clone(&clock))
+        let demo = match demo.filter(|_| !is_closed) {
+            Some(size) => Some(
+                Demo::begin(&address, Arc::clone(&clock), size)
                     .await
                     .map_err(|error| format!("set up the demo: {error}"))?,
             ),
-            false => None,
+            None => None,
         };
         // The node is of use even if nobody reads this.
         drop(io::stdout().write_all(greeting.as_bytes()));

@@ -1,4 +1,4 @@
-//! Six applications behind an LLM gateway.
+//! Six applications, and any number of users, behind an LLM gateway.
 
 use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
@@ -33,6 +33,36 @@ pub(super) fn set_up() -> Vec<Command> {
         alert(ROOT, "monthly-budget", v1::AlertKind::Budget, budget),
         alert(&format!("{ROOT}/{PREPAID}"), "low-balance", v1::AlertKind::Balance, balance),
     ]
+}
+
+/// Each user calls about three times a day: a hold of the estimate, and a commit of the actual use.
+pub(super) fn user_calls(users: u64, step: &mut Step<'_>) -> Vec<Command> {
+    let calls = if users == 0 { 0 } else { step.arrivals(users as f64 / 5.0) };
+    let call = |number| {
+        let scope = format!("{ROOT}/user-{}", step.random.random_range(0..users));
+        let (key, model) =
+            (format!("call-{}-{number}", step.now_ms), if step.random.random() { "large" } else { "small" });
+        let estimates = [("input_tokens", 2_000), ("output_tokens", 600)];
+        let line = |(resource, tokens): (&str, u64)| v1::Line {
+            scope: scope.clone(),
+            resource: resource.to_owned(),
+            amount: tokens.to_string(),
+            ..Default::default()
+        };
+        let hold = v1::ReserveRequest {
+            lines: estimates.map(line).into(),
+            labels: [("model".to_owned(), model.to_owned())].into(),
+            key: key.clone(),
+            ttl_ms: Some(HOUR_MS),
+            ..Default::default()
+        };
+        let lines = estimates
+            .map(|(resource, most)| amount(scope.clone(), resource, step.random.random_range(1..most)));
+        let actual =
+            v1::CommitRequest { hold_key: key, lines: lines.into(), actual: true, ..Default::default() };
+        [Command::Reserve(hold), Command::Commit(actual)]
+    };
+    (0..calls).flat_map(call).collect()
 }
 
 impl Gateway {

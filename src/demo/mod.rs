@@ -4,6 +4,7 @@
 
 mod gateway;
 mod pool;
+mod size;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,10 +20,10 @@ use tokio::time::MissedTickBehavior;
 use uuid::Uuid;
 
 use self::gateway::Gateway;
+pub use self::size::Size;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
-const HISTORY_MS: u64 = 28 * DAY_MS;
 const TICK_MS: u64 = 1_000;
 
 /// The system's clock, less a lag that only shrinks.
@@ -30,8 +31,8 @@ const TICK_MS: u64 = 1_000;
 pub struct LaggingClock(AtomicU64);
 
 impl LaggingClock {
-    pub fn at_start_of_history() -> Self {
-        Self(AtomicU64::new(HISTORY_MS))
+    pub fn at_start_of_history(size: Size) -> Self {
+        Self(AtomicU64::new(size.days * DAY_MS))
     }
 
     /// Whether it was behind.
@@ -74,15 +75,21 @@ pub struct Demo {
     clock: Arc<LaggingClock>,
     random: SmallRng,
     gateway: Gateway,
+    users: u64,
 }
 
 impl Demo {
     /// Creates the trees, unless an earlier run has, and brings the clock to the present.
-    pub async fn begin(address: &str, clock: Arc<LaggingClock>) -> Result<Self, ClientError> {
+    pub async fn begin(address: &str, clock: Arc<LaggingClock>, size: Size) -> Result<Self, ClientError> {
         let options = ClientOptions { actor: Some("simulated".to_owned()), ..ClientOptions::default() };
         let client = Client::new(&[address.to_owned()], options)?;
-        let mut demo =
-            Self { client, clock, random: SmallRng::seed_from_u64(1), gateway: Gateway::default() };
+        let mut demo = Self {
+            client,
+            clock,
+            random: SmallRng::seed_from_u64(1),
+            gateway: Gateway::default(),
+            users: size.users,
+        };
         let root =
             v1::CreateScopeRequest { path: pool::ROOT.to_owned(), validate_only: true, ..Default::default() };
         match demo.client.create_scope(demo.request_id(), root).await {
@@ -122,6 +129,7 @@ impl Demo {
         let (apps, mut commands): (Vec<_>, Vec<_>) = self.gateway.calls(&mut step).into_iter().unzip();
         commands.extend(self.gateway.payment(now_ms));
         commands.extend(pool::jobs(&mut step));
+        commands.extend(gateway::user_calls(self.users, &mut step));
         let results = self.send(commands).await?;
         for (app, _) in apps.into_iter().zip(results).filter(|(_, result)| result.code != 0) {
             self.gateway.back_off(app, now_ms);

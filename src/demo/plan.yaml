@@ -65,6 +65,6 @@ prices:
   - {scope: demo-llm, resource: input_tokens, amount: 0.15, per_million: true, labels: {model: small}}
   - {scope: demo-llm, resource: output_tokens, amount: 0.60, per_million: true, labels: {model: small}}
 rules:
-  - {scope: demo-llm, name: default, pattern: "*", template: demo-free, auto_create: 1000}
+  - {scope: demo-llm, name: default, pattern: "*", template: demo-free, auto_create: 11000}
   - {scope: demo-llm, name: pro, selector: tier=pro, template: demo-pro}
   - {scope: demo-llm, name: prepaid, selector: tier=prepaid, template: demo-prepaid}

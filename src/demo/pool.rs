@@ -65,6 +65,7 @@ pub(super) fn jobs(step: &mut Step<'_>) -> Vec<Command> {
             let name = format!("{name}-{:04x}", step.random.random::<u16>());
             let request = v1::ReserveRequest {
                 ttl_ms: Some(step.random.random_range(2 * HOUR_MS..6 * HOUR_MS)),
+                labels: [("uid".to_owned(), format!("{:x}-{}", step.now_ms, commands.len()))].into(),
                 wait_ms: (team != "notebooks").then_some(3 * HOUR_MS),
                 ..job(team, name, gpus, preemptible)
             };

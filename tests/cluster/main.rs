@@ -14,6 +14,7 @@
 //! broken system reaches. No test measures how long anything takes.
 
 mod addresses;
+mod aged;
 mod allocator;
 mod automation;
 mod backup;

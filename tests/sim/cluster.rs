@@ -327,6 +327,14 @@ impl Cluster {
         }
     }
 
+    /// Messages between nodes take exactly so long.
+    pub fn fix_latency(&mut self, latency: Duration) {
+        trace::line(format_args!("messages take {latency:?}"));
+        for (one, other) in self.links() {
+            self.sim.set_link_latency(HOSTS[one], HOSTS[other], latency);
+        }
+    }
+
     /// Messages between one node and the others take up to so long.
     pub fn slow_links_of(&mut self, node: usize, slowest: Duration) {
         trace::line(format_args!("messages from and to {} take up to {slowest:?}", HOSTS[node]));

@@ -33,6 +33,8 @@ pub struct Shape {
     pub pause_ms: std::ops::Range<u64>,
     /// How many of a hundred commands are sent twice, at two nodes at once.
     pub twice: u32,
+    /// How long clients wait for one attempt.
+    pub try_timeout: Duration,
     /// How many work.
     pub clients: usize,
     pub watchers: usize,
@@ -76,6 +78,7 @@ impl Shape {
             faults: faults(nodes, &mut random),
             pause_ms: fastest..random.random_range(40..90),
             twice: random.random_range(0..15),
+            try_timeout: Duration::from_millis(700),
             clients: random.random_range(2..=5),
             watchers: random.random_range(8..=50),
             lets_go: random.random_ratio(3, 4),

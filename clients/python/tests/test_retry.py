@@ -101,3 +101,17 @@ def test_overload_is_no_outage_even_if_a_later_attempt_breaks(node):
         with pytest.raises(QuorateError) as raised:
             client.reserve(LINE)
     assert not raised.value.is_outage
+
+
+def test_a_long_running_read_gets_the_whole_timeout_in_one_attempt(node):
+    remaining = []
+
+    def answer(context):
+        remaining.append(context.time_remaining())
+        return b""
+
+    node.answers.update(GetCostReport=[answer], ListHolds=[answer])
+    with Client(node.address, timeout=1000) as client:
+        client.call(rpc.Query.GetCostReport, v1.GetCostReportRequest())
+        client.call(rpc.Query.ListHolds, v1.ListHoldsRequest())
+    assert [seconds > 100 for seconds in remaining] == [True, False]

@@ -1,8 +1,9 @@
 // Sends the same bytes to one node after another, until one answers or the deadline passes.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DescMethod, Message } from "@bufbuild/protobuf";
+import { type DescMethod, getOption, type Message } from "@bufbuild/protobuf";
 import { FaultError, UnknownOutcomeError } from "./errors.js";
 import { Failure } from "./failure.js";
+import { long_running } from "./gen/quorate/v1/options_pb.js";
 import type { Nodes } from "./nodes.js";
 
 /** A read changes nothing, a command has an id that makes repeats safe, and anything else is sent at most once. */
@@ -28,7 +29,8 @@ export async function send(
 ): Promise<Message> {
   const deadline = performance.now() + nodes.timeoutMs;
   const remainingMs = () => Math.max(0, deadline - performance.now());
-  const limitMs = () => Math.min(remainingMs(), repeat === "once" ? Infinity : nodes.attemptTimeoutMs);
+  const attemptMs = repeat === "once" || getOption(method, long_running) ? Infinity : nodes.attemptTimeoutMs;
+  const limitMs = () => Math.min(remainingMs(), attemptMs);
   const backoff = new Backoff();
   let maybeApplied = false;
   let reported: Failure | undefined;

@@ -64,3 +64,15 @@ test("a floating-point amount is never sent", async (t) => {
   await assert.rejects(client.ledger.consume({ lines: [{ amount: 0.1 }] }), TypeError);
   assert.deepEqual(requests.consume, []);
 });
+
+test("a long-running read gets the whole timeout in one attempt", async (t) => {
+  const isLong = [];
+  const answer = (call) => {
+    isLong.push(call.getDeadline() - Date.now() > 100_000);
+    return {};
+  };
+  const { client } = await fakeNode(t, { getCostReport: [answer], listHolds: [answer] }, { timeoutMs: 1_000_000 });
+  await client.query.getCostReport({});
+  await client.query.listHolds({});
+  assert.deepEqual(isLong, [true, false]);
+});

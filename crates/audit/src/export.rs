@@ -93,6 +93,8 @@ pub enum Parsed {
     Header(v1::ExportHeader),
     /// One of those between.
     Event(Box<Exported>),
+    /// A piece of the state before the next event.
+    State(v1::StatePart),
     /// The last.
     Trailer(v1::ExportTrailer),
 }
@@ -188,6 +190,7 @@ fn parse_message(message: v1::ExportRecord) -> Result<Parsed, String> {
         Record::Event(event) => {
             exported(event.encode_to_vec(), message.leaf_hash).map_err(|corrupt| corrupt.to_string())
         }
+        Record::State(part) => Ok(Parsed::State(part)),
         Record::Trailer(trailer) => Ok(Parsed::Trailer(trailer)),
     }
 }

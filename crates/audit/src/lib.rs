@@ -5,6 +5,7 @@
 //! | `compliance` | the compliance report of a subtree, as HTML, JSON and CSV |
 //! | `export` | the records of an export, as JSON lines or protobuf |
 //! | `replay` | decides everything again, from the first event on |
+//! | `state` | a signed state, from which an audit can begin |
 //! | `verify` | whether an export is what was decided, and signed |
 //!
 //! It uses the ledger and the codec, and no store or network. Start with `verify`.
@@ -16,6 +17,7 @@
 pub mod compliance;
 pub mod export;
 pub mod replay;
+pub mod state;
 #[cfg(test)]
 mod tests;
 pub mod verify;

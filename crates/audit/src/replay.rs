@@ -157,6 +157,12 @@ impl Replay {
         Self { state, ..Self::default() }
     }
 
+    /// Replaces its state, before it has taken any event.
+    #[doc(hidden)]
+    pub fn resume(&mut self, state: State) {
+        self.state = state;
+    }
+
     /// The state after the last log entry that is complete.
     pub fn state(&self) -> &State {
         &self.state

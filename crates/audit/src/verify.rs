@@ -11,11 +11,12 @@ use quorate_codec::event::Recorded;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_codec::proof::signed_note::{Checkpoint, NoteError, NoteVerifier, SignedNote};
-use quorate_ledger::{LogTime, Revision};
+use quorate_ledger::{LogTime, Revision, State};
 use quorate_proto::v1;
 
 use super::export::{Exported, Parsed};
 use super::replay::Replay;
+use super::state::{SignedState, StateReader, unfit};
 use super::{AuditError, export, replay};
 
 /// The format of exports that this program writes and reads.
@@ -38,8 +39,8 @@ pub struct Report {
     pub to: Revision,
     /// The root over all events up to the last.
     pub root: Hash,
-    /// The digest of the state after it; `None` when the export does not begin with the first event, so
-    /// that nothing could be decided again.
+    /// The digest of the state after it; `None` when the export has neither the first event nor a complete state,
+    /// so that nothing could be decided again.
     pub state: Option<StateDigest>,
     /// What was signed, and by whom.
     pub checkpoint: Checkpoint,
@@ -95,24 +96,36 @@ pub fn follow_to_trailer(
     Ok((verification.finish()?, trailer))
 }
 
+/// A piece of an export, for [`entries`].
+pub(super) enum Step {
+    /// The signed state with which it begins, and whether decisions are replayed on that.
+    State(Box<State>, bool),
+    Entry(Vec<v1::Event>),
+}
+
 /// Verifies an export, which may be a part, and shows `visit` the events of each log entry. Returns the signed note
 /// too. Nothing that was shown is authentic until this returns; but of an export that begins with event 1, an entry
 /// is shown only once it is known to follow from the rules, so that it can be folded into a state.
 pub(super) fn entries(
     reader: impl BufRead,
     keys: &[NoteVerifier],
-    mut visit: impl FnMut(Vec<v1::Event>) -> Result<(), AuditError>,
+    mut visit: impl FnMut(Step) -> Result<(), AuditError>,
 ) -> Result<(Report, String), AuditError> {
     let mut verification = Verification::new(keys, &[], true, Some(Replay::default()))?;
     let (mut entry, mut position) = (Vec::new(), None);
     export::read(reader, |parsed| {
+        if let (Parsed::State(part), None) = (&parsed, position) {
+            return verification.state(part, |signed| {
+                visit(Step::State(Box::new(signed.state.clone()), signed.is_complete))
+            });
+        }
         let Parsed::Event(exported) = &parsed else { return verification.take(parsed) };
         let (revision, at) = (exported.event.revision, exported.event.position);
         let event = block::event(&exported.event.bytes);
         // The first event of an entry has the one before it decided and compared.
         verification.take(parsed)?;
         if position.replace(at).is_some_and(|before| before != at) {
-            visit(std::mem::take(&mut entry))?;
+            visit(Step::Entry(std::mem::take(&mut entry)))?;
         }
         if entry.len() == replay::MOST_OF_AN_ENTRY {
             return Err(AuditError::event(
@@ -125,7 +138,7 @@ pub(super) fn entries(
     })?;
     let note = verification.trailer.as_ref().map(|trailer| trailer.checkpoint.clone());
     let report = verification.finish()?;
-    visit(entry)?;
+    visit(Step::Entry(entry))?;
     Ok((report, note.expect("an export that verifies has a trailer")))
 }
 
@@ -133,7 +146,7 @@ struct Begun {
     origin: String,
     from: Revision,
     edge: Edge,
-    /// Only of an export from the first event on.
+    /// From the first event on, or from a complete state.
     replay: Option<Replay>,
 }
 
@@ -145,8 +158,11 @@ struct Verification<'a> {
     /// Those of which root and state are still to be compared, by size.
     roots: BTreeMap<u64, Vec<Checkpoint>>,
     states: BTreeMap<u64, Vec<Checkpoint>>,
-    /// Until it is known where the export begins.
+    /// Until it has a state to begin with.
     replay: Option<Replay>,
+    state: StateReader,
+    /// Of the state in the export: its revision, its note, and the key that came with it.
+    state_note: Option<(Revision, SignedNote, String)>,
     begun: Option<Begun>,
     trailer: Option<v1::ExportTrailer>,
 }
@@ -178,6 +194,8 @@ impl<'a> Verification<'a> {
             roots: by_size,
             states,
             replay,
+            state: StateReader::default(),
+            state_note: None,
             begun: None,
             trailer: None,
         })
@@ -190,6 +208,7 @@ impl<'a> Verification<'a> {
         match parsed {
             Parsed::Header(header) => self.begin(header),
             Parsed::Event(exported) => self.event(*exported),
+            Parsed::State(part) => self.state(&part, |_| Ok(())),
             Parsed::Trailer(trailer) => {
                 self.trailer = Some(trailer);
                 Ok(())
@@ -218,10 +237,30 @@ impl<'a> Verification<'a> {
             .zip(hashes.collect::<Result<Vec<_>, _>>().ok())
             .and_then(|(before, hashes)| Edge::new(before, hashes))
             .ok_or_else(|| bad("does not say what the tree before its first event is".to_owned()))?;
-        let replay = self.replay.take().filter(|_| header.from_revision == 1);
+        let replay = self.replay.take_if(|_| header.from_revision == 1);
         let from = header.from_revision;
         self.begun = Some(Begun { origin: header.origin, from, edge, replay });
         self.compare_roots()?;
+        self.compare_states()
+    }
+
+    fn state(
+        &mut self,
+        part: &v1::StatePart,
+        look: impl FnOnce(&SignedState) -> Result<(), AuditError>,
+    ) -> Result<(), AuditError> {
+        let fits = |begun: &&mut Begun| begun.from > 1 && begun.edge.size() == part.revision;
+        let Some(begun) = self.begun.as_mut().filter(fits).filter(|_| self.state_note.is_none()) else {
+            return Err(unfit(part.revision, "it is out of place"));
+        };
+        let Some(signed) = self.state.take(part)? else { return Ok(()) };
+        compare_root(&begun.origin, &signed.checkpoint, &begun.edge.root())?;
+        look(&signed)?;
+        self.state_note = Some((part.revision, signed.note, part.verifier_key.clone()));
+        if let Some(replay) = self.replay.take_if(|_| signed.is_complete) {
+            begun.replay.insert(replay).resume(signed.state);
+            self.states = self.states.split_off(&part.revision);
+        }
         self.compare_states()
     }
 
@@ -307,6 +346,10 @@ impl<'a> Verification<'a> {
         }
         let keys = believed(&trailer, self.keys)?;
         self.notes.iter().try_for_each(|note| note.verify(&keys).map(drop).map_err(checkpoint_error))?;
+        if let Some((revision, note, key)) = self.state_note {
+            let own = v1::ExportTrailer { verifier_keys: vec![key], ..Default::default() };
+            note.verify(&believed(&own, self.keys)?).map_err(|error| unfit(revision, error))?;
+        }
         let (checkpoint, signer) = signed(&trailer, &keys)?;
         if to < checkpoint.size && !self.is_part {
             let problem = format!(

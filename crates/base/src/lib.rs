@@ -20,6 +20,8 @@ pub mod net;
 #[cfg(feature = "runtime")]
 pub mod panics;
 #[cfg(feature = "runtime")]
+pub mod read_pool;
+#[cfg(feature = "runtime")]
 pub mod rng;
 
 #[cfg(feature = "text")]

@@ -77,7 +77,7 @@ impl Drop for Back {
     }
 }
 
-fn has_threads() -> bool {
+pub(crate) fn has_threads() -> bool {
     Handle::try_current().is_ok_and(|handle| matches!(handle.runtime_flavor(), RuntimeFlavor::MultiThread))
 }
 

@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use quorate_audit::export::{Form, Parsed};
+use quorate_audit::state::StateReader;
 use quorate_audit::verify::Report;
 use quorate_audit::{AuditError, export, replay, verify};
 use quorate_base::text_file;
@@ -20,26 +21,21 @@ use quorate_client::v1::get_proof_request::Of;
 use quorate_client::{Client, v1};
 use quorate_codec::block;
 use quorate_codec::proof::merkle;
-use quorate_codec::proof::merkle::Hash;
+use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_codec::proof::signed_note::{Checkpoint, NoteError, NoteVerifier, SignedNote};
-use quorate_config::archive::ArchiveSettings;
 use quorate_describe::escape;
-use quorate_engine::archive;
-use quorate_engine::backup::roll_forward::{OpenExport, Target};
 use serde_json::json;
 use tokio::task::JoinHandle;
 
+use super::event_source::{Events, LineageArg};
 use super::event_text::line;
 use super::output::{Output, fields};
 use super::preview::{Preview, Told};
-use super::times::utc;
-use super::{Context, Failure};
+use super::times::{Bound, utc};
+use super::{Context, Failure, progress};
 
 /// So many pages of an export are put into words while others come.
 const PAGES_UNDER_WAY: usize = 2;
-
-/// How much of an export is read at a time.
-const READ_BYTES: usize = 1 << 20;
 
 /// Far more than a checkpoint with all its signatures.
 const CHECKPOINT_MIB: usize = 1;
@@ -105,9 +101,17 @@ pub struct CompactArgs {
     pub(super) preview: Preview,
 }
 
+/// Declare that the archive may lose its oldest events; this deletes nothing, and cannot be undone
+#[derive(Debug, Args)]
+pub struct ExpireArgs {
+    /// The last event that may be missing
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    through: u64,
+}
+
 const VERIFY_HELP: &str = "\
 Every event must be the next one and what its hash says; every decision must follow from the rules
-(of an export that begins with event 1); and the tree and the state must be what was signed. Without
+(from event 1 or from a snapshot on); and the tree and the state must be what was signed. Without
 --key the keys in the export are believed: it may then be whole and still be somebody else's. The keys
 of the nodes are shown by `quorate cluster status --output json` (verifier_key).
 
@@ -125,9 +129,14 @@ pub struct VerifyArgs {
     /// The verifier key of a node whose signature is believed; may be given more than once
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
-    /// It may end before its checkpoint: it was exported with --to
+    /// It may end before its checkpoint: it was exported with --to. An archive may have lost its oldest events
     #[arg(long)]
     part: bool,
+    /// Begin at the last snapshot of an archive before this time: a time, a date, or how long ago
+    #[arg(long, value_name = "TIME")]
+    since: Option<Bound>,
+    #[command(flatten)]
+    lineage: LineageArg,
 }
 
 /// Rebuild the state from an export of events, without any node
@@ -142,6 +151,8 @@ pub struct ReplayArgs {
     /// Show each decision: what was asked, what came of it, and every counter it touched
     #[arg(long)]
     step: bool,
+    #[command(flatten)]
+    lineage: LineageArg,
 }
 
 impl ExportEventsArgs {
@@ -171,14 +182,17 @@ impl ExportEventsArgs {
                         "the protobuf form is binary: name a file with --out, or redirect the output";
                     return Err(Failure::Usage(problem.to_owned()));
                 }
-                self.write(context, &checkpoint, to, stdout).await
+                if stdout.is_terminal() {
+                    progress::end();
+                }
+                self.write(context, &checkpoint, to, Vec::new(), stdout).await
             }
             // Under another name until it is whole: nobody takes a part for it.
             Some(path) => {
                 let mut part = path.clone().into_os_string();
                 part.push(".part");
                 let file = File::create(&part).map_err(|error| named(&part, &error))?;
-                if let Err(failure) = self.write(context, &checkpoint, to, file).await {
+                if let Err(failure) = self.write(context, &checkpoint, to, Vec::new(), file).await {
                     // A part is of no use to anybody.
                     std::fs::remove_file(&part).map_err(|error| named(&part, &error))?;
                     return Err(failure);
@@ -193,6 +207,7 @@ impl ExportEventsArgs {
         context: &mut Context<'_>,
         checkpoint: &v1::GetCheckpointResponse,
         to: u64,
+        state: Vec<v1::StatePart>,
         mut sink: impl Write,
     ) -> Result<(), Failure> {
         let form = match self.form {
@@ -201,35 +216,63 @@ impl ExportEventsArgs {
         };
         let mut page = context.client.export_events(self.from, to).await?;
         let (from, end) = (page.first_revision, page.end_revision);
-        let mut buffer = export::beginning(form).to_vec();
-        export::write(form, &header(context, checkpoint, from).await?, &mut buffer)?;
-        sink.write_all(&buffer)?;
-        buffer.clear();
+        let header = header(context, checkpoint, from).await?;
+        let mut tree = Edge::new(from - 1, hashes(&header.edge)?).ok_or_else(spliced)?;
+        sink.write_all(export::beginning(form))?;
+        for record in [Record::Header(header)].into_iter().chain(state.into_iter().map(Record::State)) {
+            sink.write_all(&encoded(form, record)?)?;
+        }
         // The next pages come while those before are put into words.
         let mut under_way = VecDeque::new();
         loop {
+            let is_last = page.next_revision == 0;
             under_way.push_back(in_words(form, page.block));
-            if under_way.len() > PAGES_UNDER_WAY || page.next_revision == 0 {
-                let written = under_way.pop_front().expect("one was added just now");
-                sink.write_all(&written.await.map_err(io::Error::other)??)?;
+            while under_way.len() > if is_last { 0 } else { PAGES_UNDER_WAY } {
+                let (records, leaves) =
+                    under_way.pop_front().expect("it is not empty").await.map_err(io::Error::other)??;
+                leaves.into_iter().for_each(|leaf| tree.push(leaf));
+                sink.write_all(&records)?;
+                progress::tell(format_args!("event {} of {end}", tree.size()));
             }
-            if page.next_revision == 0 {
+            if is_last {
                 break;
             }
             page = context.client.export_events(page.next_revision, end).await?;
         }
-        for written in under_way {
-            sink.write_all(&written.await.map_err(io::Error::other)??)?;
+        let (trailer, signed) =
+            (trailer(context, checkpoint, end).await?, signed_checkpoint(checkpoint, Vec::new())?);
+        if !merkle::extends(
+            (&tree.root(), tree.size()),
+            (&signed.root, signed.size),
+            &hashes(&trailer.consistency)?,
+        ) {
+            return Err(spliced().into());
         }
-        export::write(form, &trailer(context, checkpoint, end).await?, &mut buffer)?;
-        sink.write_all(&buffer)?;
+        sink.write_all(&encoded(form, Record::Trailer(trailer))?)?;
         Ok(sink.flush()?)
     }
 }
 
-/// Writes an export of all events that the cluster has.
-pub(super) async fn export_all(
+fn spliced() -> AuditError {
+    let problem =
+        "the events that the cluster sent are not those that it signed; see: quorate cluster status";
+    AuditError::Checkpoint(problem.to_owned())
+}
+
+fn hashes(encoded: &[Vec<u8>]) -> io::Result<Vec<Hash>> {
+    encoded.iter().map(|hash| hash.as_slice().try_into().map(Hash).map_err(io::Error::other)).collect()
+}
+
+fn encoded(form: Form, record: Record) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    export::write(form, &v1::ExportRecord { record: Some(record), leaf_hash: Vec::new() }, &mut bytes)?;
+    Ok(bytes)
+}
+
+/// Writes an export of a state and the events after it; without a state, of all events that the cluster has.
+pub(super) async fn export_after(
     context: &mut Context<'_>,
+    state: Vec<v1::StatePart>,
     form: ExportForm,
     sink: impl Write,
 ) -> Result<(), Failure> {
@@ -237,14 +280,15 @@ pub(super) async fn export_all(
     if checkpoint.size == 0 {
         return Err(Failure::Usage("there are no events yet".to_owned()));
     }
-    let all = ExportEventsArgs { from: 0, to: None, form, out: None, local: false };
-    all.write(context, &checkpoint, checkpoint.size, sink).await
+    let from = state.first().map_or(0, |part| part.revision + 1);
+    let rest = ExportEventsArgs { from, to: None, form, out: None, local: false };
+    rest.write(context, &checkpoint, checkpoint.size, state, sink).await
 }
 
-/// Has the records of a page made on another thread.
+/// Has the records and the leaf hashes of a page made on another thread.
 #[expect(clippy::disallowed_methods, reason = "this is the program of a client: no simulation runs it")]
-fn in_words(form: Form, page: Bytes) -> JoinHandle<io::Result<Vec<u8>>> {
-    tokio::task::spawn_blocking(move || records(form, &page))
+fn in_words(form: Form, page: Bytes) -> JoinHandle<io::Result<(Vec<u8>, Vec<Hash>)>> {
+    tokio::task::spawn_blocking(move || Ok((records(form, &page)?, merkle::leaves(&block::sent(&page)?))))
 }
 
 /// The records of the events of a page.
@@ -283,7 +327,7 @@ async fn header(
     context: &Context<'_>,
     checkpoint: &v1::GetCheckpointResponse,
     from: u64,
-) -> Result<v1::ExportRecord, Failure> {
+) -> Result<v1::ExportHeader, Failure> {
     let edge = if from > 1 {
         let of = Some(Of::EdgeSize(from - 1));
         context.client.proof(v1::GetProofRequest { of, size: checkpoint.size }).await?.hashes
@@ -291,28 +335,26 @@ async fn header(
         Vec::new()
     };
     let origin = checkpoint.note.lines().next().unwrap_or_default().to_owned();
-    let header = v1::ExportHeader { format: verify::FORMAT, origin, from_revision: from, edge };
-    Ok(v1::ExportRecord { record: Some(Record::Header(header)), leaf_hash: Vec::new() })
+    Ok(v1::ExportHeader { format: verify::FORMAT, origin, from_revision: from, edge })
 }
 
 async fn trailer(
     context: &Context<'_>,
     checkpoint: &v1::GetCheckpointResponse,
     end: u64,
-) -> Result<v1::ExportRecord, Failure> {
+) -> Result<v1::ExportTrailer, Failure> {
     let consistency = if end < checkpoint.size {
         let of = Some(Of::OldSize(end));
         context.client.proof(v1::GetProofRequest { of, size: checkpoint.size }).await?.hashes
     } else {
         Vec::new()
     };
-    let trailer = v1::ExportTrailer {
+    Ok(v1::ExportTrailer {
         to_revision: end,
         checkpoint: checkpoint.note.clone(),
         consistency,
         verifier_keys: vec![checkpoint.verifier_key.clone()],
-    };
-    Ok(v1::ExportRecord { record: Some(Record::Trailer(trailer)), leaf_hash: Vec::new() })
+    })
 }
 
 impl CheckpointArgs {
@@ -337,8 +379,7 @@ impl ProveArgs {
         let event = block::event(bytes).map_err(io::Error::from)?;
         let of = Some(Of::Revision(revision));
         let proof = context.client.proof(v1::GetProofRequest { of, size: checkpoint.size }).await?;
-        let hashes = proof.hashes.iter().map(|hash| hash.as_slice().try_into().map(Hash));
-        let hashes: Vec<Hash> = hashes.collect::<Result<_, _>>().map_err(io::Error::other)?;
+        let hashes = hashes(&proof.hashes)?;
         let root = checkpoint.root;
         if !merkle::includes(&root, checkpoint.size, revision, bytes, &hashes) {
             let problem = "the proof does not show that it is in the tree that was signed";
@@ -377,30 +418,20 @@ impl CompactArgs {
     }
 }
 
-pub(super) fn open(file: &str) -> Result<Box<dyn io::BufRead>, Failure> {
-    if file == "-" {
-        return Ok(Box::new(BufReader::new(io::stdin())));
+impl ExpireArgs {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let response = context.client.expire_archive(self.through).await?;
+        Ok(context.output.show(&response, |response| {
+            format!(
+                "declared: the archive may lose the events up to {} (revision {})",
+                self.through, response.revision
+            )
+        })?)
     }
-    let opened = File::open(file).map_err(|error| Failure::Usage(format!("{file}: {error}")))?;
-    Ok(Box::new(BufReader::with_capacity(READ_BYTES, opened)))
-}
-
-/// An export, or an archive: a folder or `s3://BUCKET/PREFIX`.
-pub(super) fn events(source: &str) -> Result<OpenExport, Failure> {
-    if !source.starts_with("s3://") && !std::path::Path::new(source).is_dir() {
-        let file = open(source)?;
-        return Ok(Box::new(|_, _| Ok(file)));
-    }
-    let ArchiveSettings(settings) = ArchiveSettings::at(source).map_err(Failure::Usage)?;
-    Ok(Box::new(|from, target| Ok(Box::new(archive::export::open(settings, from, target)?))))
-}
-
-pub(super) fn all_events(source: &str) -> Result<Box<dyn io::BufRead>, Failure> {
-    Ok(events(source)?(0, Target::End)?)
 }
 
 impl VerifyArgs {
-    pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
+    pub(super) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
         let older = self.checkpoint.iter().map(|path| {
             let bad = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
             let text =
@@ -410,15 +441,21 @@ impl VerifyArgs {
             text.parse::<SignedNote>().map_err(|error| bad(error.to_string()))
         });
         let older = older.collect::<Result<Vec<_>, _>>()?;
-        let report = verify::verify(all_events(&self.file)?, &self.key, &older, self.part)?;
-        if output.is_json() {
-            return Ok(output.line(&report_json(&report).to_string())?);
+        let since = self.since.map_or(0, |since| since.ms(super::now_ms()));
+        let Events { export, lineage, snapshot } = self.lineage.events(&self.file, since, !self.part).await?;
+        if self.since.is_some() && lineage.is_none() {
+            return Err(Failure::Usage("--since is for reading an archive".to_owned()));
         }
-        Ok(output.raw(report_text(&report).as_bytes())?)
+        let snapshot = snapshot.map(|name| name.revision);
+        let report = verify::verify(export, &self.key, &older, self.part)?;
+        if output.is_json() {
+            return Ok(output.line(&report_json(&report, lineage, snapshot).to_string())?);
+        }
+        Ok(output.raw(report_text(&report, lineage, snapshot).as_bytes())?)
     }
 }
 
-fn report_json(report: &Report) -> serde_json::Value {
+fn report_json(report: &Report, lineage: Option<u64>, snapshot: Option<u64>) -> serde_json::Value {
     json!({
         "verifies": true,
         "origin": report.origin,
@@ -430,14 +467,24 @@ fn report_json(report: &Report) -> serde_json::Value {
         "signed_size": report.checkpoint.size,
         "key_was_given": report.is_trusted,
         "older_checkpoints": report.older,
+        "lineage": lineage,
+        "snapshot_revision": snapshot,
     })
 }
 
-fn report_text(report: &Report) -> String {
-    let events = format!("{} to {}: none is missing, changed or moved", report.from, report.to);
-    let decisions = match report.state {
-        Some(_) => "each was decided again by the rules, and came out the same".to_owned(),
-        None => "not decided again: that needs all events from the first on".to_owned(),
+fn report_text(report: &Report, lineage: Option<u64>, snapshot: Option<u64>) -> String {
+    let events = match (report.from, report.to) {
+        (1, to) => format!("1 to {to}: none is missing, changed or moved"),
+        (from, to) => {
+            format!("{from} to {to} are complete and unchanged; 1 to {} were not checked", from - 1)
+        }
+    };
+    let decisions = match report.state.map(|_| snapshot) {
+        Some(Some(snapshot)) => {
+            format!("each after the snapshot at {snapshot} was decided again, and came out the same")
+        }
+        Some(None) => "each was decided again by the rules, and came out the same".to_owned(),
+        None => "not decided again: that needs all events from the first on, or a snapshot".to_owned(),
     };
     let signed = format!(
         "{} over {} events at {}",
@@ -456,6 +503,7 @@ fn report_text(report: &Report) -> String {
         ("decisions", decisions),
         ("root", report.root.to_string()),
     ];
+    rows.extend(lineage.map(|id| ("lineage", id.to_string())));
     rows.extend(report.state.map(|state| ("state", state.to_string())));
     rows.extend([("signed by", signed), ("key", key.to_owned())]);
     rows.extend(report.older.iter().map(|size| ("older", format!("the checkpoint over {size} events fits"))));
@@ -463,24 +511,29 @@ fn report_text(report: &Report) -> String {
 }
 
 impl ReplayArgs {
-    pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let export = all_events(&self.from)?;
+    pub(super) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        let export = self.lineage.events(&self.from, 0, false).await?.export;
         let last = self.to_revision.unwrap_or(u64::MAX);
         let mut shown = Ok(());
-        let mut seen = 0;
+        let (mut seen, mut states) = (0, StateReader::default());
+        // The first event of the export, until there is a state to decide on.
+        let mut stateless = None;
         let end = replay::beside(|mut replay| {
             export::read(export, |parsed| {
                 let event = match parsed {
-                    Parsed::Header(header) if header.from_revision > 1 => {
-                        let problem =
-                            "the export does not begin with event 1, so that nothing can be decided";
-                        return Err(AuditError::Event {
-                            revision: header.from_revision,
-                            problem: problem.to_owned(),
-                        });
+                    Parsed::Header(header) => {
+                        stateless = Some(header.from_revision).filter(|first| *first > 1);
+                        return Ok(());
                     }
-                    Parsed::Event(exported) => exported.event,
-                    Parsed::Header(_) | Parsed::Trailer(_) => return Ok(()),
+                    Parsed::State(part) if stateless.is_some() && part.revision <= last => {
+                        if let Some(signed) = states.take(&part)?.filter(|signed| signed.is_complete) {
+                            (seen, stateless) = (part.revision, None);
+                            replay.resume(signed.state);
+                        }
+                        return Ok(());
+                    }
+                    Parsed::Event(exported) if stateless.is_none() => exported.event,
+                    Parsed::Event(_) | Parsed::State(_) | Parsed::Trailer(_) => return Ok(()),
                 };
                 let bad = |revision, problem| Err(AuditError::Event { revision, problem });
                 if event.revision != seen + 1 {
@@ -496,6 +549,10 @@ impl ReplayArgs {
                 // The rest of the log entry is needed to decide it; what comes after is not.
                 if seen <= last || replay.is_within_entry_of(&event) { replay.push(event) } else { Ok(()) }
             })?;
+            if let Some(revision) = stateless {
+                let problem = "the export does not begin with event 1, and has no earlier snapshot, so that nothing can be decided";
+                return Err(AuditError::Event { revision, problem: problem.to_owned() });
+            }
             replay.finish_at(last)?;
             Ok((replay.state().revision(), replay.state().time(), replay.digest()))
         });

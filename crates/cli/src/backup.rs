@@ -1,4 +1,4 @@
-//! The verbs of backups: making one online, and verifying and restoring one offline.
+//! The verbs of backups: making one online, and verifying one offline.
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Write};
@@ -6,19 +6,16 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::{Args, Subcommand};
-use quorate_base::rng::{Rng as _, SystemRng};
 use quorate_client::Backup;
 use quorate_codec::proof::signed_note::NoteVerifier;
-use quorate_config as config;
-use quorate_config::StartArgs;
-use quorate_engine::backup::restore::{Restored, restore};
-use quorate_engine::backup::roll_forward::{RollForward, Target};
 use quorate_engine::backup::verify::{Verified, verify};
 use serde_json::json;
 
-use super::audit::{events, named, open};
+use super::audit::named;
+use super::event_source::open;
 use super::output::{Output, fields};
-use super::times::{Bound, utc};
+use super::restore::RestoreArgs;
+use super::times::utc;
 use super::{Context, Failure};
 
 #[derive(Debug, Subcommand)]
@@ -27,7 +24,7 @@ pub enum BackupCommand {
     Create(CreateArgs),
     /// Check a backup, without any node
     Verify(VerifyArgs),
-    /// Fill the empty data directory of a node of a new cluster from a backup
+    /// Fill the empty data directory of a node of a new cluster from a backup or an archive
     Restore(Box<RestoreArgs>),
 }
 
@@ -56,32 +53,6 @@ pub struct VerifyArgs {
     /// The verifier key of a node whose signature is believed; may be given more than once
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
-}
-
-const RESTORE_HELP: &str = "\
-Run it once for each of the `members` in the configuration, with the same backup and the same
-target, and start the nodes: they form the cluster without `cluster init`, and begin a new epoch.
-The backup is verified on the way; if it does not verify, nothing is left behind.";
-
-#[derive(Debug, Args)]
-#[command(after_help = RESTORE_HELP)]
-pub struct RestoreArgs {
-    /// What `quorate backup create` wrote; - for standard input
-    file: String,
-    /// Roll forward with the later events of this `quorate events export`, or of this archive
-    #[arg(long, value_name = "EXPORT")]
-    events: Option<String>,
-    /// Roll forward up to this event [default: the last in the export]
-    #[arg(long, value_name = "N", requires = "events")]
-    to_revision: Option<u64>,
-    /// Roll forward up to this log time: 2026-11-21T12:00:00Z, 2026-11-21, or how long ago like 2h
-    #[arg(long, value_name = "TIME", requires = "events", conflicts_with = "to_revision")]
-    to_time: Option<Bound>,
-    /// The verifier key of a node whose signature is believed; may be given more than once
-    #[arg(long, value_name = "KEY")]
-    key: Vec<NoteVerifier>,
-    #[command(flatten)]
-    node: StartArgs,
 }
 
 impl CreateArgs {
@@ -130,7 +101,10 @@ impl CreateArgs {
 /// Writes on another thread: behind a slow pipe this one must still answer the node's keepalive pings.
 #[expect(clippy::disallowed_methods, reason = "this is the program of a client: no simulation runs it")]
 async fn copy<W: Write + Send + 'static>(mut backup: Backup, mut sink: W) -> Result<W, Failure> {
+    let mut bytes = 0;
     while let Some(chunk) = backup.next().await? {
+        bytes += chunk.len() as u64;
+        super::progress::tell(format_args!("{} received", indicatif::HumanBytes(bytes)));
         let written = tokio::task::spawn_blocking(move || sink.write_all(&chunk).map(|()| sink));
         sink = written.await.map_err(io::Error::other)??;
     }
@@ -153,6 +127,7 @@ fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Fa
             "revision": checkpoint.size,
             "log_time_ms": checkpoint.time,
             "epoch": backup.epoch,
+            "lineage": backup.lineage,
             "cluster_version": backup.version,
             "removed_through": backup.removed_through,
             "root": checkpoint.root.to_string(),
@@ -173,74 +148,11 @@ fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Fa
     let rows = [
         ("ledger", format!("{}, epoch {}", checkpoint.origin, backup.epoch)),
         ("revision", format!("{} at {}", checkpoint.size, utc(checkpoint.time))),
+        ("lineage", backup.lineage.to_string()),
         ("events", events),
         ("state", checkpoint.state.to_string()),
         ("signed by", format!("{}, by {key}", backup.signer.name())),
         ("bytes", backup.bytes.to_string()),
     ];
     Ok(output.raw(format!("{headline}\n{}", fields(&rows)).as_bytes())?)
-}
-
-impl RestoreArgs {
-    pub(super) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let config::Settings { node: config, archive, .. } =
-            config::load_settings(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
-        if self.file == "-" && self.events.as_deref() == Some("-") {
-            return Err(Failure::Usage(
-                "only one of the backup and the export can be standard input".to_owned(),
-            ));
-        }
-        let target = match (self.to_revision, self.to_time) {
-            (Some(revision), _) => Target::Revision(revision),
-            (None, Some(time)) => Target::Time(time.ms(super::now_ms())),
-            (None, None) => Target::End,
-        };
-        let forward =
-            self.events.as_deref().map(events).transpose()?.map(|export| RollForward { export, target });
-        let Restored { backup, reached } =
-            restore(&config, open(&self.file)?, &self.key, forward, SystemRng.secret()).await?;
-        if let Target::Time(time) = target
-            && reached.is_the_end
-        {
-            output
-                .note(&format!("the export has no event after {}: it may have been made before", utc(time)));
-        }
-        if let Some(archive) = archive {
-            output.note(&format!("warning: this node will append to the archive at {}; for a drill, remove [archive] before it starts", archive.0.destination));
-        }
-        if reached.has_auth {
-            output.note(&format!("warning: API keys and grants are as of {}: any that were revoked or rotated since work again; revoke them again", utc(reached.time)));
-        }
-        let (revision, epoch) = (reached.revision, reached.epoch + 1);
-        let others = config.members.iter().map(|member| member.node_id).filter(|id| *id != config.node_id);
-        let others: Vec<_> = others.collect();
-        if output.is_json() {
-            let shown = json!({
-                "node_id": config.node_id, "revision": revision, "backup_revision": backup.checkpoint.size,
-                "log_time_ms": reached.time, "epoch": epoch, "other_members": others,
-            });
-            return Ok(output.line(&shown.to_string())?);
-        }
-        let next = match &others[..] {
-            [] => "start it".to_owned(),
-            others => {
-                let ids: Vec<_> = others.iter().map(u64::to_string).collect();
-                let to = if self.events.is_some() {
-                    format!(" with --to-revision {revision}")
-                } else {
-                    String::new()
-                };
-                format!(
-                    "restore the other members ({}) from the same backup{to}, and start all",
-                    ids.join(", ")
-                )
-            }
-        };
-        Ok(output.line(&format!(
-            "restored: node {} at revision {revision} ({}), in {}\nnext: {next}; the cluster begins epoch {epoch}",
-            config.node_id,
-            utc(reached.time),
-            config.data_dir.display()
-        ))?)
-    }
 }

@@ -158,6 +158,10 @@ impl ClusterCommand {
                         .iter()
                         .for_each(|warning| context.output.note(&format!("warning: node {id}: {warning}")));
                 }
+                let mut answering = response.nodes.iter().filter(|node| node.role() != v1::Role::Unreachable);
+                if answering.all(|node| node.no_backup) {
+                    context.output.note("warning: this cluster has no backup schedule; give its nodes a [backup] section, see docs/backup.md");
+                }
                 if let Some(hint) = quorum_hint(&response.nodes).or_else(|| upgrade_hint(&response.nodes)) {
                     context.output.note(&hint);
                 }
@@ -248,13 +252,19 @@ fn quorum_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
     let voters = answering().filter(|node| node.voter).count();
     // Whether a node that does not answer has a vote is not known.
     let silent = nodes.len() - answering().count();
-    (silent > 0 && voters <= silent).then(|| {
-        format!(
-            "{silent} of {} members do not answer; if they are voters there is no quorum, and nothing is decided until \
+    if silent == 0 || voters > silent {
+        let leader = answering().filter(|node| node.role() == v1::Role::Leader).max_by_key(|node| node.term);
+        let is_lost =
+            leader.map_or_else(|| answering().any(|node| node.quorum_lost), |leader| leader.quorum_lost);
+        return is_lost.then(|| {
+            "there is no quorum, so nothing is decided; the problems above have the cause".to_owned()
+        });
+    }
+    Some(format!(
+        "{silent} of {} members do not answer; if they are voters there is no quorum, and nothing is decided until \
              more of them run",
-            nodes.len()
-        )
-    })
+        nodes.len()
+    ))
 }
 
 fn upgrade_hint(nodes: &[v1::NodeStatus]) -> Option<String> {

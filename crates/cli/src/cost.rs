@@ -117,6 +117,7 @@ async fn whole_invoice(
 ) -> Result<v1::GetCostReportResponse, Failure> {
     let mut whole = client.get_cost_report(message.clone()).await?;
     while !whole.next_page_token.is_empty() {
+        super::progress::tell(format_args!("{} lines", whole.lines.len()));
         message.page_token = whole.next_page_token;
         let page = client.get_cost_report(message.clone()).await?;
         whole.lines.extend(page.lines);

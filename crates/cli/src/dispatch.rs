@@ -9,6 +9,7 @@ use super::auth::AuthCommand;
 use super::backup::BackupCommand;
 use super::cluster::ClusterCommand;
 use super::credentials::CredentialArgs;
+use super::events::EventsCommand;
 use super::output::Output;
 use super::price::PriceCommand;
 use super::{Command, CompletionsArgs, Context, Failure, Format, Global, definition, hold, spelling};
@@ -42,6 +43,9 @@ pub(super) async fn carry_out(
         let message = "--request-id is for commands that change the ledger: this one has none, leave it out";
         return Err(Failure::Usage(message.to_owned()));
     }
+    if command.shows_progress() {
+        super::progress::begin();
+    }
     // These need no node.
     match &command {
         Command::Completions(arguments) => return completions(arguments, output),
@@ -52,13 +56,13 @@ pub(super) async fn carry_out(
             }
         }
         Command::Report(command) => {
-            if let Some(result) = command.run_offline(output) {
+            if let Some(result) = command.run_offline(output).await {
                 return result;
             }
         }
         Command::Run(arguments) if arguments.is_launcher() => return Box::pin(arguments.launch()).await,
-        Command::Verify(arguments) => return arguments.run(output),
-        Command::Replay(arguments) => return arguments.run(output),
+        Command::Verify(arguments) => return arguments.run(output).await,
+        Command::Replay(arguments) => return arguments.run(output).await,
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
         Command::Backup(BackupCommand::Restore(arguments)) => return arguments.run(output).await,
         Command::Cluster(ClusterCommand::New(arguments)) => return arguments.run(output),
@@ -177,6 +181,21 @@ pub(super) fn discovery_is_on() -> Result<bool, Failure> {
 }
 
 impl Command {
+    /// Whether its work grows with the data, and it prints only at the end.
+    fn shows_progress(&self) -> bool {
+        matches!(
+            self,
+            Self::Cost(_)
+                | Self::Insight(_)
+                | Self::Report(_)
+                | Self::Usage(_)
+                | Self::Verify(_)
+                | Self::Replay(_)
+                | Self::Backup(_)
+                | Self::Events(EventsCommand::Export(_))
+        )
+    }
+
     /// Whether members may come and go meanwhile. The other verbs end before they would have discovered any.
     fn runs_long(&self) -> bool {
         matches!(

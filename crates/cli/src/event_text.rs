@@ -425,6 +425,12 @@ fn signed(change: &str) -> String {
 fn audited(operation: &v1::AuditedOperation) -> String {
     let verb = match operation.kind() {
         v1::OperationKind::Backup => &format!("backed up revision {} from", operation.backup_revision),
+        v1::OperationKind::Archive => {
+            &format!("archived the events up to {} from", operation.backup_revision)
+        }
+        v1::OperationKind::ExpireArchive => {
+            &format!("let the archived events up to {} expire, on", operation.backup_revision)
+        }
         v1::OperationKind::AddNode => "added",
         v1::OperationKind::PromoteNode => "promoted",
         v1::OperationKind::RemoveNode => "removed",

@@ -25,6 +25,7 @@ pub enum EventsCommand {
     Checkpoint(audit::CheckpointArgs),
     Prove(audit::ProveArgs),
     Compact(audit::CompactArgs),
+    Expire(audit::ExpireArgs),
     /// Show events as they come, one per line, until it is interrupted
     Tail(TailEventsArgs),
 }
@@ -130,6 +131,7 @@ impl EventsCommand {
             Self::Checkpoint(arguments) => arguments.run(context).await,
             Self::Prove(arguments) => arguments.run(context).await,
             Self::Compact(arguments) => arguments.run(context).await,
+            Self::Expire(arguments) => arguments.run(context).await,
             Self::Tail(arguments) => arguments.run(context).await,
         }
     }

@@ -40,11 +40,16 @@ struct Condition {
     /// Only if the hold has not changed after this revision
     #[arg(long, value_name = "REVISION")]
     if_unchanged: Option<u64>,
+    /// The epoch in which that revision was read, after a restore or a recovery; 0 is the original one
+    #[arg(long, value_name = "ID", requires = "if_unchanged")]
+    epoch_id: Option<u64>,
 }
 
 impl Condition {
     fn message(self) -> Option<Box<v1::HoldCondition>> {
-        self.if_unchanged.map(|revision| Box::new(v1::HoldCondition { revision, ..Default::default() }))
+        self.if_unchanged.map(|revision| {
+            Box::new(v1::HoldCondition { revision, epoch_id: self.epoch_id, ..Default::default() })
+        })
     }
 }
 
@@ -293,10 +298,12 @@ impl ListHoldsArgs {
             ..Default::default()
         };
         let client = &read.client(context);
+        let first_epoch = &std::sync::OnceLock::new();
         let page = |page_size, page_token: String| async move {
             let message = v1::ListHoldsRequest { page_size, page_token, ..filters.clone() };
-            let v1::ListHoldsResponse { holds, next_page_token, revision } =
+            let v1::ListHoldsResponse { holds, next_page_token, revision, epoch_id } =
                 client.list_holds(message).await?;
+            first_epoch.get_or_init(|| epoch_id);
             Ok(Page { items: holds, next_token: next_page_token, revision })
         };
         let listing = extent.collect(page).await?;
@@ -305,6 +312,7 @@ impl ListHoldsArgs {
             holds: listing.items,
             next_page_token: listing.next_token,
             revision: listing.revision,
+            epoch_id: first_epoch.get().copied().unwrap_or_default(),
         };
         let now_ms = context.now_ms();
         context

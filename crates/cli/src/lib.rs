@@ -24,6 +24,7 @@ mod credentials;
 mod credit;
 mod dispatch;
 mod document;
+mod event_source;
 mod event_text;
 mod event_text_queue;
 mod event_text_time;
@@ -46,6 +47,7 @@ mod policy_sharing;
 mod policy_time;
 mod preview;
 mod price;
+mod progress;
 mod provision;
 mod queue;
 mod quota;
@@ -57,6 +59,7 @@ mod report;
 mod request;
 mod reserve;
 mod resource;
+mod restore;
 mod rollout;
 mod run;
 #[cfg(test)]
@@ -390,7 +393,9 @@ pub async fn run(global: Global, command: Command) -> ExitCode {
     let mut output = Output::new(global.output, Box::new(std::io::stdout()));
     let (mut hint, mut is_outage) = (None, false);
     let is_run = run::is_run(&command);
-    match dispatch::carry_out(&global, command, &mut output, &mut hint, &mut is_outage).await {
+    let result = dispatch::carry_out(&global, command, &mut output, &mut hint, &mut is_outage).await;
+    progress::end();
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             // The exit code tells what happened even when nobody listens.

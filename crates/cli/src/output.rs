@@ -70,6 +70,7 @@ impl Output {
 
     /// All of standard output passes here, and loses its unprintable characters but for line breaks and tabs.
     pub(super) fn raw(&mut self, bytes: &[u8]) -> io::Result<()> {
+        super::progress::end();
         if self.closed {
             return Ok(());
         }
@@ -96,6 +97,7 @@ impl Output {
 
     /// Advice on standard error, unless the output is for a script.
     pub(super) fn note(&self, advice: &str) {
+        super::progress::end();
         if !self.is_json() {
             // There is nowhere to report that standard error is closed.
             drop(writeln!(io::stderr(), "{}", escape::lines(advice)));

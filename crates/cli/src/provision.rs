@@ -5,6 +5,7 @@ use std::net::Ipv6Addr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_config::archive::ArchiveSettings;
 use quorate_config::auth::token;
 use quorate_config::is_loopback;
 use quorate_config::tls::authority;
@@ -30,6 +31,15 @@ pub struct NewArgs {
     /// The host of each node, as the others and clients reach it
     #[arg(long, required = true, value_name = "HOST,…", value_delimiter = ',', value_parser = seat)]
     nodes: Vec<(String, Option<u16>)>,
+    /// Back up every hour, to an absolute folder or s3://BUCKET/PREFIX
+    #[arg(long, value_name = "DESTINATION", value_parser = destination)]
+    backup: Option<String>,
+    /// Archive all events, in an absolute folder that the nodes share or in s3://BUCKET/PREFIX
+    #[arg(long, value_name = "DESTINATION", value_parser = destination)]
+    archive: Option<String>,
+    /// Keep archived events on the nodes for so long, such as 7d [default: for ever]
+    #[arg(long, value_name = "DURATION", requires = "archive", value_parser = retention)]
+    retention: Option<u64>,
     #[command(flatten)]
     common: Common,
 }
@@ -68,6 +78,23 @@ fn cluster_name(text: &str) -> Result<String, String> {
         true => Ok(text.to_owned()),
         false => Err("use 1 to 63 of a-z, 0-9 and '-', with no '-' at an end".to_owned()),
     }
+}
+
+fn destination(text: &str) -> Result<String, String> {
+    let is_bucket = ArchiveSettings::at(text)
+        .map_err(|problem| problem.replacen("the archive", "it", 1))?
+        .store
+        .bucket()
+        .is_some();
+    if is_bucket || Path::new(text).is_absolute() {
+        Ok(text.to_owned())
+    } else {
+        Err("write an absolute path".to_owned())
+    }
+}
+
+fn retention(text: &str) -> Result<u64, String> {
+    Some(super::times::span(text)?).filter(|ms| *ms >= 60_000).ok_or_else(|| "use at least 1m".to_owned())
 }
 
 /// An IPv6 address loses its brackets.
@@ -156,6 +183,25 @@ impl CertificateArgs {
 }
 
 impl NewArgs {
+    /// The sections for backups, the archive and retention.
+    fn sections(&self) -> Result<String, Failure> {
+        let out = std::path::absolute(&self.common.out)?;
+        let data_dirs =
+            (1..=self.nodes.len()).map(|id| out.join(format!("node{id}/data"))).chain([DATA_DIR.into()]);
+        let mut text = String::new();
+        for (section, destination) in [("backup", &self.backup), ("archive", &self.archive)] {
+            let Some(destination) = destination.as_deref() else { continue };
+            if data_dirs.clone().any(|data_dir| Path::new(destination).starts_with(data_dir)) {
+                return Err(Failure::Usage(format!(
+                    "--{section} lies within a data directory, and would be lost with it"
+                )));
+            }
+            text += &format!("\n[{section}]\ndestination = {}\n", toml::Value::from(destination));
+        }
+        text.extend(self.retention.map(|ms| format!("\n[events]\nmax_age_ms = {ms}\n")));
+        Ok(text)
+    }
+
     /// The host and the client port of each node.
     fn seats(&self) -> Result<Vec<(&str, u16)>, Failure> {
         let mut seats: Vec<(&str, u16)> = Vec::new();
@@ -175,7 +221,7 @@ impl NewArgs {
 
     pub(super) fn run(&self, output: &mut Output) -> Result<(), Failure> {
         let (seats, Common { out, name, .. }) = (self.seats()?, &self.common);
-        let name = name.as_deref().unwrap_or("quorate");
+        let (name, sections) = (name.as_deref().unwrap_or("quorate"), self.sections()?);
         if std::fs::read_dir(out).is_ok_and(|mut entries| entries.next().is_some()) {
             return Err(Failure::Usage(format!(
                 "{} is not empty, and a CA is never overwritten; name a new directory",
@@ -198,7 +244,7 @@ impl NewArgs {
             self.common.issue(&ca, (name, node_id), &hosts, &directory)?;
             write(
                 &directory.join("quorate.toml"),
-                &configuration(name, node_id, &seats, &directory, &token),
+                &(configuration(name, node_id, &seats, &directory, &token) + &sections),
             )?;
         }
         let endpoints: Vec<_> =

@@ -10,18 +10,21 @@ use std::{fs, io};
 use clap::{Args, Subcommand, ValueEnum};
 use quorate_audit::compliance;
 use quorate_audit::compliance::{Query, Report, ReportError};
+use quorate_client::{Client, ClientError, v1};
 use quorate_codec::proof::signed_note::NoteVerifier;
 
 use super::audit::ExportForm;
+use super::event_source::LineageArg;
 use super::output::{Output, fields, table};
 use super::times::Bound;
 use super::{Context, Failure, audit, now_ms};
 
 const COMPLIANCE_HELP: &str = "\
 The checks: every scope governed, time over a limit, forced grants, enforcement, changes of limits,
-grants of access, retention. Each is pass, fail, or unknown where events are missing. All events are
-fetched and verified, which needs the permission `export` at the top. The same export and arguments
-give the same bytes. The exit code is 0 whatever the verdicts are.";
+grants of access, retention. Each is pass, fail, or unknown where events are missing. It verifies a
+signed state from before the window and all later events, which needs the permission `export` at the
+top. The same export and arguments give the same bytes.
+The exit code is 0 whatever the verdicts are.";
 
 /// The verbs of `quorate report`.
 #[derive(Debug, Subcommand)]
@@ -48,7 +51,7 @@ pub struct ComplianceArgs {
     /// Where to [default: standard output]
     #[arg(long, short = 'o', value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Read this export of events, and ask no node; - for standard input
+    /// Read this export of events or this archive, and ask no node; - for standard input
     #[arg(long, value_name = "FILE")]
     export: Option<String>,
     /// Keep the export from which the report can be reproduced; it has the events of all trees
@@ -60,6 +63,11 @@ pub struct ComplianceArgs {
     /// List at most so many findings of each check, violations first; all are counted
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_findings: u32,
+    /// Decide every event again from the first, instead of beginning with a signed state before --from
+    #[arg(long)]
+    all_events: bool,
+    #[command(flatten)]
+    lineage: LineageArg,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -76,25 +84,56 @@ enum ReportFormat {
 
 impl ReportCommand {
     /// Runs it if it needs no node.
-    pub(super) fn run_offline(&self, output: &mut Output) -> Option<Result<(), Failure>> {
+    pub(super) async fn run_offline(&self, output: &mut Output) -> Option<Result<(), Failure>> {
         let Self::Compliance(arguments) = self;
-        arguments.export.as_deref().map(|file| {
+        let source = arguments.export.as_deref()?;
+        let run = async {
             let query = arguments.query()?;
-            arguments.write(&compliance::compute(audit::all_events(file)?, &arguments.key, &query)?, output)
-        })
+            let events = arguments.lineage.events(source, arguments.since(&query), false).await?;
+            arguments.write(&compliance::compute(events.export, &arguments.key, &query)?, output)
+        };
+        Some(run.await)
     }
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self::Compliance(arguments) = self;
         let query = arguments.query()?;
+        arguments.lineage.refuse()?;
+        let state = state_before(&context.client, arguments.since(&query)).await?;
         let mut copy = arguments.save_export.as_deref().map(PartFile::create).transpose()?;
-        let report = stream(context, query, arguments.key.clone(), copy.as_mut()).await?;
+        let report = stream(context, state, query, arguments.key.clone(), copy.as_mut()).await?;
         copy.map_or(Ok(()), PartFile::finish)?;
         arguments.write(&report, context.output)
     }
 }
 
+/// Empty if the cluster has none, or runs an older release.
+async fn state_before(client: &Client, time: u64) -> Result<Vec<v1::StatePart>, ClientError> {
+    let mut parts = Vec::new();
+    if time == 0 {
+        return Ok(parts);
+    }
+    let mut stream = match client.export_state(time).await {
+        Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::Unimplemented => {
+            return Ok(parts);
+        }
+        stream => stream?,
+    };
+    let cut = |status: tonic::Status| ClientError::Unavailable {
+        last: format!("the state was cut off: {}", status.message()),
+    };
+    while let Some(part) = stream.message().await.map_err(cut)? {
+        parts.push(part);
+    }
+    Ok(parts)
+}
+
 impl ComplianceArgs {
+    /// The time from which events are needed.
+    fn since(&self, query: &Query) -> u64 {
+        if self.all_events { 0 } else { query.start() }
+    }
+
     fn query(&self) -> Result<Query, Failure> {
         let export = self.export.as_deref().map(Path::new).or(self.save_export.as_deref());
         if let Some((export, out)) = export.zip(self.out.as_deref())
@@ -149,6 +188,7 @@ fn summary(report: &Report) -> String {
 #[expect(clippy::disallowed_methods, reason = "this is the program of a client: no simulation runs it")]
 async fn stream(
     context: &mut Context<'_>,
+    state: Vec<v1::StatePart>,
     query: Query,
     keys: Vec<NoteVerifier>,
     copy: Option<&mut PartFile>,
@@ -157,7 +197,7 @@ async fn stream(
     let computing =
         tokio::task::spawn_blocking(move || compliance::compute(BufReader::new(reader), &keys, &query));
     let form = if copy.is_some() { ExportForm::Jsonl } else { ExportForm::Protobuf };
-    let exported = Box::pin(audit::export_all(context, form, Tee { pipe, copy })).await;
+    let exported = Box::pin(audit::export_after(context, state, form, Tee { pipe, copy })).await;
     // The side that fails first makes the other one fail too.
     match (exported, computing.await.map_err(io::Error::other)?) {
         (Err(Failure::Output(error)), Err(cause)) if error.kind() == io::ErrorKind::BrokenPipe => {

@@ -80,7 +80,7 @@ pub struct ClientOptions {
     pub reason: Option<String>,
     /// How long one call may take with all its tries.
     pub timeout: Duration,
-    /// How long one node may take before the next is asked.
+    /// How long one node may take before the next is asked. It does not bound reports and reads of the past.
     pub try_timeout: Duration,
     /// Makes the jitter of the pauses repeatable; random when absent.
     pub seed: Option<u64>,
@@ -108,6 +108,8 @@ pub struct Client {
     read: Read,
     /// Whether it may fall back on members that it was not given.
     discovers: bool,
+    /// Whether one try may take all the time of a call.
+    is_long_running: bool,
     bearer: Option<bearer::Bearer>,
     /// Set for a call through a [`CircuitBreaker`].
     tries: Option<Arc<Mutex<breaker::Tries>>>,
@@ -194,7 +196,14 @@ impl Client {
             time: ClusterTime::default(),
             cluster_version: AtomicU32::new(0),
         });
-        Ok(Self { inner, read: Read::default(), discovers: true, bearer: None, tries: None })
+        Ok(Self {
+            inner,
+            read: Read::default(),
+            discovers: true,
+            is_long_running: false,
+            bearer: None,
+            tries: None,
+        })
     }
 
     /// The node that answered last, and that the next call asks first.

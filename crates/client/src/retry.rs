@@ -111,7 +111,8 @@ impl Client {
                 Repeat::Once => inner.nodes.current_given(),
                 _ => self.node_to_ask(),
             };
-            let limit = if self.read.is_past() { rest } else { rest.min(inner.try_timeout) };
+            let limit =
+                if self.is_long_running || self.read.is_past() { rest } else { rest.min(inner.try_timeout) };
             let mut request = self.request_without_deadline(());
             request.set_timeout(limit);
             // The channel keeps the deadline of the request too, but not while it waits for a
@@ -177,6 +178,11 @@ impl Client {
             }
             last = Some(said);
         }
+    }
+
+    /// For reads whose work grows with the data, which another try would start over.
+    pub(super) fn without_try_timeout(&self) -> Self {
+        Self { is_long_running: true, ..self.clone() }
     }
 
     /// For a stream, which lives as long as somebody has commands for it.

@@ -1,7 +1,7 @@
 //! Exact sums of any amounts, for counters and reports that outgrow the 28 digits of a `Decimal`.
 
 use std::fmt;
-use std::ops::AddAssign;
+use std::ops::{AddAssign, Neg};
 
 use ethnum::I256;
 use quorate_ledger::Amount;
@@ -65,6 +65,14 @@ impl From<Amount> for Sum {
 impl<T: Into<Self>> AddAssign<T> for Sum {
     fn add_assign(&mut self, other: T) {
         self.0 += other.into().0;
+    }
+}
+
+impl Neg for Sum {
+    type Output = Self;
+
+    fn neg(self) -> Self {
+        Self(-self.0)
     }
 }
 

@@ -200,6 +200,7 @@ pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
     let notice = terms.and_then(|terms| terms.notice);
     let (job, consumer, labels) = hold::encode_tags(live.tags());
     v1::Hold {
+        epoch_id: state.fencing_epoch().unwrap_or(0),
         hold_id: live.id,
         key: hold_key(state, live.id),
         state: hold::encode_state(live.state()).into(),

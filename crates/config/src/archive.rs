@@ -6,10 +6,18 @@ use serde::Deserialize;
 
 use super::BackupSettings;
 
-/// The keys of `[backup]`, without `keep`.
+const WEEK_MS: u64 = 7 * 24 * 3_600_000;
+
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "toml::Table")]
-pub struct ArchiveSettings(pub BackupSettings);
+pub struct ArchiveSettings {
+    /// The keys of `[backup]`, without `keep`.
+    pub store: BackupSettings,
+    /// Of log time; 0 for no snapshots.
+    pub snapshot_interval_ms: u64,
+    /// The age at which a lifecycle rule may delete files; 0 for never.
+    pub expire_after_ms: u64,
+}
 
 impl TryFrom<toml::Table> for ArchiveSettings {
     type Error = String;
@@ -19,7 +27,25 @@ impl TryFrom<toml::Table> for ArchiveSettings {
             return Err("an archive has no `keep`: no node deletes a segment".to_owned());
         }
         table.entry("interval_ms").or_insert(600_000.into());
-        table.try_into().map(Self).map_err(|error: toml::de::Error| error.to_string().replace(" `keep`,", ""))
+        let mut take = |key: &str| {
+            let ms = table
+                .remove(key)
+                .map(|value| value.try_into::<u64>().ok().filter(|ms| *ms == 0 || *ms >= 1_000));
+            ms.map(|ms| {
+                ms.ok_or_else(|| format!("`{key}` must be 0, or a number of milliseconds from 1000 on"))
+            })
+            .transpose()
+        };
+        let expire_after_ms = take("expire_after_ms")?.unwrap_or(0);
+        let longest = if expire_after_ms > 0 { expire_after_ms / 2 } else { u64::MAX };
+        let snapshot_interval_ms = take("snapshot_interval_ms")?.unwrap_or(WEEK_MS.min(longest));
+        if snapshot_interval_ms > longest {
+            return Err("`snapshot_interval_ms` must be at most half of `expire_after_ms`, or all snapshots may expire".to_owned());
+        }
+        let own_keys = |error: toml::de::Error| {
+            error.to_string().replace("`keep`", "`snapshot_interval_ms`, `expire_after_ms`")
+        };
+        Ok(Self { store: table.try_into().map_err(own_keys)?, snapshot_interval_ms, expire_after_ms })
     }
 }
 
@@ -35,7 +61,7 @@ impl ArchiveSettings {
     }
 
     pub(super) fn problems(&self, data_dir: &Path) -> Vec<(String, String)> {
-        self.0
+        self.store
             .problems(data_dir)
             .into_iter()
             .map(|(key, problem)| (key.replacen("backup", "archive", 1), problem))

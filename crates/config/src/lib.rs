@@ -35,7 +35,7 @@ pub use self::http::{HttpSettings, MetricsSettings};
 pub use self::security::{
     AuthSettings, OidcSettings, Security, TlsMode, TlsSettings, is_loopback, is_secure_url,
 };
-pub use self::usage::UsageSettings;
+pub use self::usage::{CostSettings, UsageSettings};
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -119,6 +119,8 @@ pub struct Settings {
     pub metrics: MetricsSettings,
     /// How long usage over time is kept.
     pub usage: UsageSettings,
+    #[doc(hidden)]
+    pub costs: CostSettings,
     /// TLS, and who may call.
     pub security: Security,
     /// Where notifications of alerts go.
@@ -142,6 +144,7 @@ impl From<Config> for Settings {
             http: None,
             metrics: MetricsSettings::default(),
             usage: UsageSettings::default(),
+            costs: CostSettings::default(),
             security: Security::default(),
             channels: Vec::new(),
             envoy: envoy::EnvoySettings::default(),
@@ -339,6 +342,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     })?;
     let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
     let (usage, archive, proofs) = (file.usage, file.archive.take(), file.proofs);
+    let costs = std::mem::take(&mut file.costs);
     let envoy = std::mem::take(&mut file.envoy);
     let proxy = std::mem::take(&mut file.proxy);
     if let Some(listen) = http_listen {
@@ -361,6 +365,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     problems.extend(http.iter().flat_map(|http| http.problems(&config)));
     problems.extend(metrics.problems());
     problems.extend(usage.problems());
+    problems.extend(costs.problems());
     problems.extend(archive.iter().flat_map(|archive| archive.problems(&config.data_dir)));
     problems.extend(envoy.problems());
     problems.extend(security.problems());
@@ -369,6 +374,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
         return Ok(Settings {
             node: config,
             usage,
+            costs,
             backup,
             archive,
             proofs,
@@ -443,6 +449,8 @@ struct File {
     http: HttpSettings,
     #[serde(default)]
     usage: UsageSettings,
+    #[serde(default)]
+    costs: CostSettings,
     #[serde(default)]
     metrics: MetricsSettings,
     tls: Option<TlsSettings>,

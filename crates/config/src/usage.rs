@@ -1,4 +1,4 @@
-//! The section `[usage]`: how long the usage projection keeps its periods.
+//! The sections `[usage]` and `[costs]`: how much detail the projections keep.
 
 use serde::Deserialize;
 
@@ -40,6 +40,26 @@ impl UsageSettings {
             check("days", self.days_max_age_ms, DAY_MS, 36_600 * DAY_MS);
         }
         problems
+    }
+}
+
+/// The section `[costs]`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct CostSettings {
+    /// The labels that sums of costs lose when they are rolled up.
+    pub drop_labels: Vec<String>,
+}
+
+impl CostSettings {
+    pub(super) fn problems(&self) -> impl Iterator<Item = (String, String)> {
+        let bad = self
+            .drop_labels
+            .iter()
+            .filter(|key| key.is_empty() || key.trim() != *key || key.starts_with("label:"));
+        bad.map(|key| {
+            ("costs.drop_labels".to_owned(), format!("has {key:?}; write the key of a label, like \"uid\""))
+        })
     }
 }
 

@@ -191,7 +191,9 @@ impl Kube {
 
     fn condition(&self, object: &Reference, found: &v1::ListHoldsResponse) -> Condition {
         let hold_ids = found.holds.iter().take(MAX_STEPS).map(|hold| hold.hold_id).collect();
-        let condition = v1::HoldCondition { revision: found.revision, hold_ids, key: self.key(object) };
+        let epoch_id = Some(found.epoch_id).filter(|id| *id > 0);
+        let condition =
+            v1::HoldCondition { revision: found.revision, hold_ids, key: self.key(object), epoch_id };
         self.has_version_14().then(|| Box::new(condition))
     }
 

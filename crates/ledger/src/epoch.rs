@@ -12,6 +12,9 @@ use super::{LogTime, Revision};
 /// The first cluster version with epochs.
 pub const SINCE: Version = 13;
 
+/// From this version on, epochs also fence conditions, template versions, and the ids of schedules and loans.
+pub const FENCED_SINCE: Version = 15;
+
 /// Hold ids per millisecond between two epochs. Ranges overlap only if the lost future averaged a million events a
 /// second; ids stay below 2^53, which JSON numbers hold exactly, until the year 2255.
 const HOLDS_PER_MS: u64 = 1_000;
@@ -72,6 +75,30 @@ impl State {
     #[inline]
     pub(super) fn next_hold(&self) -> HoldId {
         (self.revision + 1).saturating_add(self.epoch().hold_offset())
+    }
+
+    /// The id of the current epoch, if conditions and page tokens carry it.
+    #[doc(hidden)]
+    pub fn fencing_epoch(&self) -> Option<u64> {
+        Some(self.epoch().id).filter(|id| *id > 0 && self.version() >= FENCED_SINCE)
+    }
+
+    /// The id of a schedule or a loan that an event creates.
+    pub(super) fn schedule_id(&self, revision: Revision) -> u64 {
+        let offset = self.fencing_epoch().map_or(0, |_| self.epoch_at(revision).hold_offset());
+        revision.saturating_add(offset)
+    }
+
+    /// Whether a client means this schedule or loan. Clients that know no epochs name it by its revision.
+    pub(super) fn names_schedule(&self, named: u64, id: u64, now: LogTime) -> bool {
+        let epoch = self.epoch();
+        let is_trusted = now >= epoch.id.saturating_add(QUARANTINE_MS);
+        named == id || is_trusted && named.checked_add(epoch.hold_offset()) == Some(id)
+    }
+
+    /// The version of a template that follows one.
+    pub(super) fn next_template_version(&self, version: u64) -> u64 {
+        version.max(self.fencing_epoch().map_or(0, |_| self.floors().unknown)).saturating_add(1)
     }
 
     /// A lower bound of the ids of the holds that were made after a revision.

@@ -21,6 +21,7 @@
 //! | `key/` | idempotency keys |
 //! | `what_if/` | recorded requests, decided again under a plan |
 //! | `access/` | principals, roles and grants; the permission of each command |
+//! | `archive` | which events the archive must have |
 //! | `epoch` | restores and recoveries: hold ids and positions across them |
 //! | `floors`, `path_history` | versions and sequences never come twice for one path; nor is its past inherited |
 //! | `decide/` | one file per command family |
@@ -52,6 +53,7 @@
 pub mod access;
 pub mod amount;
 pub mod apply;
+pub mod archive;
 pub mod automation;
 pub mod billing;
 pub mod booking;

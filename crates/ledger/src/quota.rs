@@ -334,7 +334,7 @@ pub struct Clocks {
 /// Something that will happen to a quota by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scheduled {
-    /// The revision of the event that scheduled it.
+    /// The revision of the event that scheduled it, plus the offset of its epoch.
     pub id: Revision,
     /// When it takes effect.
     pub start: LogTime,

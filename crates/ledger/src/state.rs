@@ -8,6 +8,7 @@ use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
 use super::access::{Directory, Permissions};
+use super::archive::Archived;
 use super::automation::Automation;
 use super::billing::{Billing, Burn};
 use super::booking::timeline::{Place, Timeline};
@@ -134,6 +135,8 @@ pub struct Globals {
     pub roles: Option<BTreeMap<Name, Permissions>>,
     /// For a principal, by the hash of its name: the greatest request id that was evicted from its share.
     pub request_floors: BTreeMap<u64, RequestId>,
+    #[doc(hidden)]
+    pub archived: Archived,
 }
 
 impl Default for Globals {
@@ -147,6 +150,7 @@ impl Default for Globals {
             settings: Settings::default(),
             roles: None,
             request_floors: BTreeMap::new(),
+            archived: Archived::default(),
         }
     }
 }

@@ -175,6 +175,12 @@ impl Command {
             Self::Reserve(_) | Self::ReserveBooked(_) if self.since() > 13 => {
                 ("a lasting hold or a deferred cost".to_owned(), self.since())
             }
+            Self::RecordOperation(operation) if operation.is_of_archive() => {
+                ("a record of the archive".to_owned(), self.since())
+            }
+            Self::Conditional(conditional) if conditional.epoch_id.is_some() => {
+                ("the epoch of a condition".to_owned(), self.since())
+            }
             Self::Conditional(_) => ("a condition on holds".to_owned(), self.since()),
             Self::ReserveBooked(_) => ("drawing on a booking".to_owned(), self.since()),
             Self::Forced(_) => (format!("{} with force", self.verb()), self.since()),

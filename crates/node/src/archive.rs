@@ -3,13 +3,15 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use quorate_base::long_work::aside;
+use quorate_base::long_work::{aside, offload};
 use quorate_codec::block;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Hash;
+use quorate_engine::archive::export::History;
 use quorate_engine::archive::segment::Segment;
-use quorate_engine::archive::{Archive, ArchiveError, Listing, SegmentName};
+use quorate_engine::archive::{Archive, ArchiveError, ArchiveSettings, Listing, SegmentName};
 use quorate_ledger::Revision;
+use quorate_ledger::archive::Archived;
 use tokio::time::{Instant, timeout_at};
 
 use crate::Error;
@@ -17,9 +19,6 @@ use crate::read::events::{PAGE_BYTES, Page};
 
 /// An export needs the segments of its next and its last event.
 const CACHED: usize = 2;
-
-/// The key of the destination that had the events which were removed last. It tells a lost archive from a new one.
-pub(crate) const DESTINATION: &[u8] = b"archive";
 
 #[derive(Default)]
 pub(crate) struct ArchiveStatus {
@@ -34,7 +33,9 @@ pub(crate) struct ArchiveStatus {
 }
 
 pub(crate) struct ArchiveReader {
-    pub destination: String,
+    pub settings: ArchiveSettings,
+    /// Held while a snapshot is read.
+    pub download: Arc<tokio::sync::Mutex<()>>,
     status: Mutex<ArchiveStatus>,
     /// The most recently used last. The lock also bounds the memory of concurrent reads.
     cache: tokio::sync::Mutex<VecDeque<Arc<Segment>>>,
@@ -55,8 +56,13 @@ fn defective(problem: impl std::fmt::Display) -> Error {
 }
 
 impl ArchiveReader {
-    pub(crate) fn new(destination: String) -> Self {
-        Self { destination, status: Mutex::default(), cache: tokio::sync::Mutex::default() }
+    pub(crate) fn new(settings: ArchiveSettings) -> Self {
+        Self {
+            settings,
+            download: Arc::default(),
+            status: Mutex::default(),
+            cache: tokio::sync::Mutex::default(),
+        }
     }
 
     pub(crate) fn status(&self) -> MutexGuard<'_, ArchiveStatus> {
@@ -81,9 +87,17 @@ impl ArchiveReader {
         status.listed.as_ref().is_some_and(|(_, listing)| (1..=listing.reach(0)).contains(&status.verified))
     }
 
-    /// The oldest archived event.
-    pub(crate) fn first(&self) -> Result<Option<Revision>, Error> {
-        Ok(self.listed()?.1.from(0).first().map(|name| name.first))
+    pub(crate) fn history(&self) -> Result<History, Error> {
+        Ok(History { settings: self.settings.store.clone(), listing: self.listed()?.1 })
+    }
+
+    /// The first event of a whole export. By the ledger's record, it may be one that is missing.
+    pub(crate) fn first(&self, record: Archived) -> Result<Option<Revision>, Error> {
+        let (listing, Archived { through, expired_through }) = (self.listed()?.1, record);
+        let oldest = listing.first().filter(|first| {
+            through == 0 || *first <= expired_through && listing.reach(first - 1) >= expired_through
+        });
+        Ok(oldest.or((through > 0).then_some(expired_through + 1)))
     }
 
     async fn segment(&self, revision: Revision, deadline: Instant) -> Result<Arc<Segment>, Error> {
@@ -98,7 +112,7 @@ impl ArchiveReader {
                 Some(segment) => segment,
                 None => {
                     let frame = archive.get(name).await.map_err(unreadable)?;
-                    let decoded = aside(|| Segment::decode(name, &frame));
+                    let decoded = offload(move || Segment::decode(name, &frame)).await;
                     self.status().damaged.extend(decoded.is_err().then_some(name));
                     Arc::new(decoded.map_err(defective)?)
                 }

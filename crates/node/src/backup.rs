@@ -50,6 +50,8 @@ pub struct Backups {
     /// Clients get one at a time. The schedule does not wait for them.
     turn: Arc<Semaphore>,
     schedule: Mutex<ScheduleReport>,
+    /// Whether this node makes backups or archives snapshots by itself.
+    pub(super) is_scheduled: bool,
 }
 
 impl Backups {
@@ -59,9 +61,10 @@ impl Backups {
         projections: Arc<Projections>,
         tree: Arc<EventTree>,
         signer: Arc<NoteSigner>,
+        is_scheduled: bool,
     ) -> Self {
         let (turn, schedule) = (Arc::new(Semaphore::new(1)), Mutex::default());
-        Self { context, reads, projections, tree, signer, turn, schedule }
+        Self { context, reads, projections, tree, signer, turn, schedule, is_scheduled }
     }
 
     /// For a client. Unless it is `local`, it has everything that was acknowledged before the call.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_base::clock::Clock;
+use quorate_base::read_pool::ReadPool;
 use quorate_base::rng::Rng;
 use quorate_engine::raft::peers::{MAX_MESSAGE_BYTES, PeerChannel, Purpose};
 use quorate_engine::raft::{Faults, Member, NodeId, Peers, Raft};
@@ -36,7 +37,8 @@ pub(super) struct Context {
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub archive: Option<Arc<crate::archive::ArchiveReader>>,
-    /// The event tree is not pruned while this has a clone.
+    pub read_pool: ReadPool,
+    /// No events are removed, and the event tree is not pruned, while this has a clone.
     pub tree_pins: Arc<()>,
 }
 

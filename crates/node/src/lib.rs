@@ -2,7 +2,7 @@
 //! from its own state.
 //!
 //! [`Node`] is a facade: it wires the parts together and delegates to them. Each part owns its state and knows only
-//! parts above it in this table; `relay` alone knows the facade.
+//! parts above it in this table; only `relay` and `signed_state` know the facade.
 //!
 //! It uses the engine and the crates below it, and knows nothing of client transports or settings. Start with `write/`.
 //!
@@ -15,6 +15,7 @@
 //! | `read/` | the read path: consistency levels, earlier states, projections, stored events |
 //! | `watch/` | events as they come, for many readers |
 //! | `proofs` | signed checkpoints and Merkle proofs |
+//! | `signed_state` | an earlier state, signed, for audits |
 //! | `backup` | backups as streams |
 //! | `membership/` | status, membership changes, leadership transfer |
 //! | `archive` | reads from the archive |
@@ -46,6 +47,7 @@ pub mod proofs;
 mod read;
 pub mod relay;
 mod retry;
+mod signed_state;
 mod snapshot;
 mod time;
 pub mod watch;
@@ -55,6 +57,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::clock::Clock;
+use quorate_base::read_pool::ReadPool;
 use quorate_base::rng::Rng;
 use quorate_codec::batch::Prepared;
 use quorate_codec::proof::signed_note::{Checkpoint, NoteSigner};
@@ -143,7 +146,9 @@ pub struct Parts {
 #[derive(Default)]
 pub struct Keeping {
     pub usage: usage::Retention,
-    pub archive: Option<quorate_engine::archive::BackupSettings>,
+    pub archive: Option<quorate_engine::archive::ArchiveSettings>,
+    pub drop_labels: Vec<String>,
+    pub schedules_backups: bool,
     pub prunes_tree: Option<bool>,
 }
 
@@ -173,7 +178,7 @@ impl Node {
     /// As [`Node::start`], with the retention of projections and an archive.
     #[doc(hidden)]
     pub fn start_keeping(
-        Keeping { usage: usage_retention, archive, prunes_tree }: Keeping,
+        keeping: Keeping,
         parts: Parts,
         tasks: &mut JoinSet<()>,
     ) -> Result<Arc<Self>, ProjectionError> {
@@ -188,7 +193,8 @@ impl Node {
             faults: parts.faults,
             clock: parts.clock,
             rng: parts.rng,
-            archive: archive.as_ref().map(|it| Arc::new(ArchiveReader::new(it.destination.clone()))),
+            archive: keeping.archive.clone().map(|settings| Arc::new(ArchiveReader::new(settings))),
+            read_pool: ReadPool::default(),
             tree_pins: Arc::default(),
         });
         let clock = Arc::new(LeaderClock::new(context.clone(), parts.max_clock_step_ms));
@@ -206,8 +212,7 @@ impl Node {
         ));
         let watches = Arc::new(Watches::new(context.clone(), reads.clone()));
         let events = Arc::new(EventReader::new(context.clone(), reads.clone()));
-        let (projections, projector) =
-            read::projections::open(context.clone(), usage_retention, prunes_tree)?;
+        let (projections, projector) = read::projections::open(context.clone(), &keeping)?;
         let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));
 
         let verifier_key = parts.signer.verifier().to_string();
@@ -218,6 +223,8 @@ impl Node {
             projections.clone(),
             tree.clone(),
             signer.clone(),
+            keeping.schedules_backups
+                || keeping.archive.as_ref().is_some_and(|it| it.snapshot_interval_ms > 0),
         ));
         let prover =
             Arc::new(Prover::new(context.clone(), reads.clone(), projections.clone(), tree.clone(), signer));
@@ -248,11 +255,14 @@ impl Node {
                 events.clone(),
                 projections.clone(),
             )),
-            archiver: archive.zip(context.archive.clone()).map(|(settings, reader)| {
+            archiver: keeping.archive.zip(context.archive.clone()).map(|(settings, reader)| {
                 Arc::new(Archiver {
                     context: context.clone(),
                     settings,
                     reader,
+                    backups: backups.clone(),
+                    tree: tree.clone(),
+                    proposer: proposer.clone(),
                     prover: prover.clone(),
                     verifier_key,
                 })
@@ -302,7 +312,7 @@ impl Node {
             prover,
             backups,
             membership,
-            usage_retention,
+            usage_retention: keeping.usage,
             proposer,
             _background: background,
         }))
@@ -457,6 +467,11 @@ impl Node {
         self.context.clock_ms()
     }
 
+    #[doc(hidden)]
+    pub fn read_pool(&self) -> &ReadPool {
+        &self.context.read_pool
+    }
+
     /// How far the projections of this node are.
     pub fn projections(&self) -> Vec<Progress> {
         self.projections.progress()
@@ -479,14 +494,14 @@ impl Node {
         about: About,
         least: Revision,
         deadline: Instant,
-        read: impl Fn(&dyn StateStore) -> Result<T, ProjectionError>,
+        read: impl FnOnce(&dyn StateStore) -> Result<T, ProjectionError>,
     ) -> Result<(T, Revision), Error> {
         self.projections.read_views(about, least, deadline, read).await
     }
 
     /// Has this node make a projection anew.
     pub async fn rebuild(&self, name: &str) -> Result<(), Error> {
-        self.projections.rebuild(name).await
+        self.projections.rebuild(name, &self.prover).await
     }
 
     /// A page of the events from `from` (0 for the first there is) to the end of the log entry with
@@ -575,6 +590,12 @@ impl Node {
     #[doc(hidden)]
     pub fn epochs(&self) -> &SharedEpochs {
         self.context.replica.epochs()
+    }
+
+    /// Readable without the lock of the state.
+    #[doc(hidden)]
+    pub fn cluster_version(&self) -> u32 {
+        self.context.replica.shared_version().get()
     }
 
     /// Readable without the lock of the state: it rises whenever rights may have changed, and is 0 on an open cluster.

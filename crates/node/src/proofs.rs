@@ -55,7 +55,7 @@ pub(super) struct Prover {
     reads: Arc<ReadPath>,
     projections: Arc<Projections>,
     tree: Arc<EventTree>,
-    signer: Arc<NoteSigner>,
+    pub signer: Arc<NoteSigner>,
     /// The last checkpoint that was made; made one at a time.
     checkpoints: Arc<Mutex<Option<Checkpoint>>>,
 }

@@ -79,6 +79,19 @@ impl<'a> Retry<'a> {
     }
 }
 
+/// Gives up a call to the leader when another one is elected.
+pub(super) async fn under_one_leader<T>(
+    raft: &Raft,
+    call: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let known = leader_vote(raft);
+    tokio::select! {
+        biased;
+        answer = call => answer,
+        vote = another(raft, &known) => Err(Error::not_leading(Some(vote.leader_id.node_id))),
+    }
+}
+
 /// The vote of the leader that this node knows of.
 fn leader_vote(raft: &Raft) -> Option<VoteOf<TypeConfig>> {
     let metrics = raft.server_metrics();

@@ -11,6 +11,7 @@
 #![warn(unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+pub mod memory;
 pub mod rocks;
 pub mod simulated;
 mod transfer;
@@ -47,10 +48,6 @@ pub type Done = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 /// Is shown each key with its value.
 pub type VisitAll = Box<dyn FnMut(&[u8], &[u8]) + Send>;
-
-/// [`Read::scan`] of one space.
-#[doc(hidden)]
-pub type Scan<'a> = dyn Fn(&[u8], &[u8], &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StoreError> + 'a;
 
 /// A store failed. This is always a fault of this node: nothing may be served or acknowledged on
 /// top of it, so whoever gets one stops the process.
@@ -234,10 +231,10 @@ pub trait StateStore: Read {
     /// crash there is either the old content or the new.
     fn install(&self, received: Received) -> Result<(), StoreError>;
 
-    /// Lends `read` a scan whose calls all see the same writes. The default suits a store without concurrent writers.
+    /// A cheap read-only snapshot of the writes so far; `None` from a store that has none.
     #[doc(hidden)]
-    fn scan_consistently(&self, space: Space, read: &mut dyn FnMut(&Scan<'_>)) {
-        read(&|from, to, visit| self.scan(space, from, to, visit));
+    fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
+        Ok(None)
     }
 
     /// Frees the disk space of a deleted range, if that is worth a compaction. Older snapshots still pin it.

@@ -84,8 +84,10 @@ backup:
     size: ""
     className: ""
 
-# A backup in `volumeMounts`, from which initial nodes without data start. Unset it once they run.
+# A backup in `volumeMounts` or an archive, from which initial nodes without data start. Unset it once they run.
 restoreFrom: ""
+# The flags of `quorate backup restore`, such as --lineage=ID or --to-revision=N.
+restoreArgs: [--roll-forward]
 
 # For the pods of the nodes. Without `affinity` they prefer different machines.
 resources:

@@ -21,9 +21,19 @@ pub(super) async fn configure(cluster: &mut Cluster, sections: &str) {
     cluster.leader().await;
 }
 
-/// Returns the last revision, once every node has seen it in the archive.
+pub(super) fn section(folder: &str) -> String {
+    format!("[archive]\ndestination = {folder:?}\ninterval_ms = 1000\n")
+}
+
+/// Returns the last revision, once that is the ledger's record of all others, and every node has seen it in the archive.
 pub(super) async fn archived(cluster: &Cluster) -> u64 {
-    let (revision, _) = cluster.converge().await;
+    let revision = eventually("the archive is recorded", async || {
+        let (revision, _) = cluster.converge().await;
+        let last = cluster.client(0).list_events(revision, 1).await.ok()?.events.pop()?.body?;
+        matches!(last, v1::event::Body::OperationRecorded(record) if record.backup_revision + 1 == revision)
+            .then_some(revision)
+    })
+    .await;
     for node in &cluster.nodes {
         eventually("all events are archived", async || {
             node.status(false)
@@ -54,10 +64,11 @@ async fn removed_through(node: &Node, shell: &Shell) -> u64 {
         .unwrap_or_else(|| panic!("{made:?}"))
 }
 
-fn segments(folder: &str) -> Vec<String> {
+pub(super) fn segments(folder: &str) -> Vec<String> {
     let mut names: Vec<_> = fs::read_dir(folder)
         .expect("the folder")
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
+        .filter(|name| name.ends_with(".events.zst"))
         .collect();
     names.sort();
     names
@@ -68,8 +79,7 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
     let mut cluster = Cluster::of_three().await;
     let shell = Shell::new(&cluster);
     let (folder, backup) = (file(&shell, "archive"), file(&shell, "early.backup"));
-    let sections = format!("[archive]\ndestination = {folder:?}\ninterval_ms = 1000");
-    configure(&mut cluster, &sections).await;
+    configure(&mut cluster, &section(&folder)).await;
     plant(&cluster.client(0)).await;
     shell.answer(&format!("backup create -o {backup}")).await;
     let mut ends = Vec::new();
@@ -127,6 +137,12 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
         .collect();
     let places = |name: &String| (format!("{folder}/{name}"), file(&shell, name));
     expired.iter().map(places).for_each(|(inside, outside)| fs::rename(inside, outside).expect("moved"));
+    let remedy = format!("events expire --through {}", ends[0]);
+    reports(&cluster.nodes[0], &remedy).await;
+    shell.failure(&verify, 1, &["missing"]).await;
+    shell.answer(&remedy).await;
+    archived(&cluster).await;
+    shell.answer(&verify).await;
     eventually("the rest is exported", async || {
         shell.run(&format!("events export -o {part}")).await;
         (shell.json(&format!("verify {part} --part")).await["from_revision"] == ends[0] + 1).then_some(())
@@ -139,15 +155,10 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
         restore_all(&mut cluster, &shell, &format!("{backup} --events {folder} --to-revision {}", ends[1]))
             .await;
     assert_eq!(restored.json("quota get acme instances").await["quota"]["counters"]["held"], "1000");
-    configure(&mut cluster, &sections).await;
-    reports(&cluster.nodes[0], "another history").await;
-    for later in
-        segments(&folder).iter().filter(|name| name[16..31].parse::<u64>().expect("a revision") > ends[1])
-    {
-        fs::remove_file(format!("{folder}/{later}")).expect("removed");
-    }
-    let last = archived(&cluster).await;
-    assert_eq!(shell.json(&verify).await["to_revision"], last);
+    configure(&mut cluster, &section(&folder)).await;
+    let (last, lineage) = (archived(&cluster).await, cluster.nodes[0].told().await.epoch_id);
+    shell.failure(&verify, 1, &["--lineage"]).await;
+    assert_eq!(shell.json(&format!("{verify} --lineage {lineage}")).await["to_revision"], last);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -156,7 +167,7 @@ async fn events_stay_until_their_segment_is_read_back() {
     let shell = Shell::new(&cluster);
     let folder = file(&shell, "archive");
     fs::write(&folder, "a file is in the way").expect("written");
-    configure(&mut cluster, &format!("[archive]\ndestination = {folder:?}\ninterval_ms = 1000")).await;
+    configure(&mut cluster, &section(&folder)).await;
     let node = &cluster.nodes[0];
     reports(node, "is failing").await;
     furnish(&shell).await;
@@ -166,7 +177,8 @@ async fn events_stay_until_their_segment_is_read_back() {
         reserve(&shell, 1).await;
         ends.push(archived(&cluster).await);
     }
-    let name = segments(&folder).into_iter().nth_back(1).expect("a segment");
+    let name =
+        segments(&folder).into_iter().find(|name| name[..15].parse() == Ok(ends[0] + 1)).expect("a segment");
     fs::write(format!("{folder}/{name}"), "damaged").expect("written");
     shell.answer(&format!("events compact --through {}", ends[2])).await;
     reports(node, &name).await;

@@ -3,6 +3,7 @@
 mod archive;
 mod create;
 mod large;
+mod lineage;
 mod recover;
 mod restore;
 mod runbook;

@@ -75,7 +75,11 @@ async fn every_command_of_the_runbook_does_what_it_says() {
     book.run(symptom, &cluster, &[("OLD", "3")]).await;
     book.add(symptom, &mut cluster, 4).await;
     reserve(&Shell::new(&cluster), 2).await;
-    cluster.converge().await;
+    let archive = archive::section(text(&book.directory.path().join("archive")));
+    let plain = fs::read(&cluster.nodes[0].config).expect("the configuration");
+    archive::configure(&mut cluster, &archive).await;
+    archive::archived(&cluster).await;
+    fs::write(&cluster.nodes[0].config, plain).expect("written");
 
     cluster.nodes.truncate(1);
     assert!(book.run("There is no leader", &cluster, &[]).await.contains("unreachable"));
@@ -99,9 +103,13 @@ async fn every_command_of_the_runbook_does_what_it_says() {
 
     let symptom = "All nodes are lost";
     drop(renew(&mut cluster, &[7]));
+    let config = fs::read_to_string(&cluster.nodes[0].config).expect("the configuration");
+    fs::write(&cluster.nodes[0].config, format!("{config}\n{archive}")).expect("written");
     book.run(symptom, &cluster, &[("CONFIG", text(&cluster.nodes[0].config))]).await;
+    // The archiver's records would disturb the log indexes below.
+    fs::write(&cluster.nodes[0].config, config).expect("written");
     cluster.start_node(0);
-    assert_eq!(held(&settled(&cluster).await).await, "1");
+    assert_eq!(held(&settled(&cluster).await).await, "3");
     assert!(
         book.run("A watch fails with POSITION_LOST", &cluster, &[("REVISION", "5")])
             .await
@@ -127,7 +135,7 @@ async fn every_command_of_the_runbook_does_what_it_says() {
     let symptom = "A log entry stops the nodes";
     assert!(book.run(symptom, &cluster, &variables).await.contains("recorded in event"));
     cluster.start_node(0);
-    assert_eq!(held(&shell).await, "5");
+    assert_eq!(held(&shell).await, "7");
     assert!(book.run(symptom, &cluster, &[]).await.contains("left out log entries"));
 
     book.blocks.retain(|_, blocks| !blocks.is_empty());

@@ -134,3 +134,24 @@ impl Provisioned {
         finished
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_cluster_is_warned_until_it_has_the_backups_that_cluster_new_sets_up() {
+    let mut closed = Provisioned::write(1).await;
+    closed.start().await;
+    closed.init().await;
+    assert!(closed.run(&[], "cluster status").await.stderr.contains("no backup"));
+
+    let (folder, node) = (closed.directory.path().display().to_string(), &mut closed.cluster.nodes[0]);
+    let flags = format!("--backup {folder}/backups --archive {folder}/archive --retention 7d");
+    offline(&closed.directory, &format!("cluster new --nodes 127.0.0.1 -o {folder}/other {flags}")).await;
+    let other = fs::read_to_string(format!("{folder}/other/node1/quorate.toml")).unwrap();
+    assert!(other.contains("max_age_ms = 604800000"), "{other}");
+    node.stop("TERM").await;
+    edit(&node.config, |text| text + &other[other.find("\n[backup]").unwrap()..]);
+    closed.start().await;
+    for name in ["backups", "archive"] {
+        eventually(name, async || fs::read_dir(format!("{folder}/{name}")).ok()?.next()).await.unwrap();
+    }
+    assert!(!closed.run(&[], "cluster status").await.stderr.contains("no backup"));
+}

@@ -10,6 +10,9 @@ use crate::trace;
 /// have to notice that the leader is gone, elect another, and clients have to turn to it.
 const LONGEST: Duration = Duration::from_millis(4_500);
 
+/// On slow links and disks: the default timeout of a call.
+pub const LONGEST_WHEN_SLOW: Duration = Duration::from_secs(10);
+
 /// A fault, and from when to when it lasted.
 #[derive(Debug, Clone, Copy)]
 pub struct Lasted {
@@ -25,7 +28,8 @@ pub fn check(answered: impl Iterator<Item = Duration>, faults: &[Lasted]) -> Ver
     for lasted in faults {
         let gap = longest_gap(&answered, lasted);
         trace::line(format_args!("longest gap during {:?}: {} ms", lasted.fault, gap.as_millis()));
-        if gap > LONGEST {
+        let longest = if lasted.fault == Fault::AllIsSlow { LONGEST_WHEN_SLOW } else { LONGEST };
+        if gap > longest {
             return Err(format!("a majority could go on, but for {gap:?} nobody was answered: {lasted:?}"));
         }
     }

@@ -64,6 +64,9 @@ pub enum Fault {
     FollowerPauses,
     LinksLoseMessages,
     LinksAreSlow,
+    /// Round trips take 300 ms and syncs 250 ms on average, and then the leader is killed. Of scenarios alone: it needs
+    /// clients with the default timeouts.
+    AllIsSlow,
     LeaderDiskIsSlow,
     FollowerDiskIsSlow,
     /// A sync fails, and what it was for may be on the disk or not.
@@ -154,6 +157,8 @@ impl Fault {
             | Self::Split
             | Self::LeaderPauses
             | Self::FollowerPauses
+            | Self::LinksAreSlow
+            | Self::AllIsSlow
             | Self::LeaderDiskIsSlow
             | Self::FollowerDiskIsSlow
             | Self::FollowerFallsBehind
@@ -172,7 +177,6 @@ impl Fault {
             | Self::LogTailIsLost
             | Self::AllDisksAreNearlyFull
             | Self::LinksLoseMessages
-            | Self::LinksAreSlow
             | Self::CatchUpIsSlow
             | Self::MembersChange
             | Self::LeadershipMoves

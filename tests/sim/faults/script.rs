@@ -9,6 +9,7 @@ use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Fault, SLOW};
+use crate::check::progress::LONGEST_WHEN_SLOW;
 use crate::cluster::Cluster;
 use crate::operator::{Operator, Task};
 
@@ -37,7 +38,7 @@ const REBUILDING_MS: std::ops::Range<u64> = 0..400;
 /// The most that a message takes on slow links.
 const SLOW_LINKS: Duration = Duration::from_millis(45);
 
-/// … and from and to a node that is far away: no heartbeats but slow ones can be answered in time.
+/// … and from and to a node that is far away.
 const FAR: Duration = Duration::from_millis(180);
 
 /// How many times longer than usual a disk takes that cannot keep up: some seconds for each sync.
@@ -62,6 +63,7 @@ pub enum Action {
     Hold(usize),
     LoseMessages(f64),
     SlowLinks(Option<Duration>),
+    FixLatency(Duration),
     SlowLinksOf(usize, Duration),
     SlowDisk(usize, u32),
     SlowDisks(u32),
@@ -100,6 +102,7 @@ impl Action {
             Self::Hold(node) => cluster.hold(node),
             Self::LoseMessages(rate) => cluster.lose_messages(rate),
             Self::SlowLinks(latency) => cluster.slow_links(latency),
+            Self::FixLatency(latency) => cluster.fix_latency(latency),
             Self::SlowLinksOf(node, latency) => cluster.slow_links_of(node, latency),
             Self::SlowDisk(node, times) => cluster.slow_disk(node, times),
             Self::SlowDisks(times) => cluster.slow_disks(times),
@@ -126,6 +129,21 @@ impl Action {
             Self::AwaitOperator => {}
         }
     }
+}
+
+/// Both phases outlast the longest gap that `progress` allows.
+fn all_is_slow(leader: usize) -> VecDeque<(Duration, Action)> {
+    let phase = LONGEST_WHEN_SLOW + Duration::from_secs(2);
+    [
+        (Duration::ZERO, Action::FixLatency(Duration::from_millis(150))),
+        (Duration::ZERO, Action::SlowDisks(156)),
+        (phase, Action::Kill(leader)),
+        (phase, Action::Heal),
+        (Duration::ZERO, Action::FixLatency(Duration::from_millis(1))),
+        (Duration::ZERO, Action::SlowLinks(None)),
+        (Duration::ZERO, Action::SlowDisks(1)),
+    ]
+    .into()
 }
 
 /// Writes scripts.
@@ -205,6 +223,7 @@ impl Script<'_> {
                 script.push_back((Duration::ZERO, Action::SlowLinks(None)));
                 script
             }
+            Fault::AllIsSlow => all_is_slow(leader),
             Fault::LeaderDiskIsSlow => self.slow_disk(leader),
             Fault::FollowerDiskIsSlow => self.slow_disk(follower),
             Fault::LeaderSyncFails => self.lasting([Action::Break(leader, Defect::SyncFails)]),

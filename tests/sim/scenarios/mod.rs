@@ -178,6 +178,17 @@ pub const ALL: &[Scenario] = &[
         change: |shape| shape.raft.checkpoint_interval_ms = 200,
     },
     Scenario {
+        name: "slow_links_and_disks_elect_and_serve",
+        about: "with the default timeouts, a round trip and two syncs outlast the time that detects a dead leader",
+        seed: 28,
+        nodes: 3,
+        faults: &[Fault::AllIsSlow],
+        change: |shape| {
+            shape.raft = Default::default();
+            shape.try_timeout = quorate::client::ClientOptions::default().try_timeout;
+        },
+    },
+    Scenario {
         name: "who_breaks_as_a_leader_is_not_elected_again_and_again",
         about: "a node with a damaged entry in its log ended as soon as it led, was started again each time, and \
                 was the first to stand for election each time: nobody else could lead",

@@ -148,13 +148,14 @@ pub struct User {
     held: Vec<u64>,
     committed: Vec<u64>,
     late: Vec<Late>,
+    try_timeout: Duration,
 }
 
 impl User {
     /// Must be made on the simulated host on which it is used.
     pub fn new(name: &'static str, seed: u64, members: Members, shape: &Shape, history: History) -> Self {
         let nodes = members.borrow().clone();
-        let [client, other] = clients(name, seed, &nodes);
+        let [client, other] = clients(name, seed, &nodes, shape.try_timeout);
         Self {
             name,
             seed,
@@ -163,6 +164,7 @@ impl User {
             client,
             other,
             twice: shape.twice,
+            try_timeout: shape.try_timeout,
             random: SmallRng::seed_from_u64(seed),
             history,
             pause_ms: shape.pause_ms.clone(),
@@ -177,7 +179,7 @@ impl User {
         let members = self.members.borrow();
         if *members != self.nodes {
             self.nodes.clone_from(&members);
-            [self.client, self.other] = clients(self.name, self.seed, &self.nodes);
+            [self.client, self.other] = clients(self.name, self.seed, &self.nodes, self.try_timeout);
         }
     }
 
@@ -391,12 +393,12 @@ impl User {
 }
 
 /// Two clients of these nodes that begin at different ones.
-fn clients(name: &str, seed: u64, nodes: &[usize]) -> [Client; 2] {
+fn clients(name: &str, seed: u64, nodes: &[usize], try_timeout: Duration) -> [Client; 2] {
     let options = ClientOptions {
         actor: Some(name.to_owned()),
         reason: None,
         timeout: Duration::from_secs(4),
-        try_timeout: Duration::from_millis(700),
+        try_timeout,
         seed: Some(seed),
     };
     let mut elsewhere = channels(nodes);

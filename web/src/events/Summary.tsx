@@ -160,7 +160,8 @@ function subjectOf(event: Event): string | undefined {
   if (event.template_put) return `${event.template_put.name}, version ${event.template_put.version}`;
   if (event.resource_updated) return `${event.resource_updated.resource}: ${event.resource_updated.decimals} decimals`;
   if (event.operation_recorded) {
-    const { kind = "operation", node_id, unconfirmed } = event.operation_recorded;
+    const { kind = "operation", node_id, unconfirmed, backup_revision } = event.operation_recorded;
+    if (kind.endsWith("archive")) return `${kind.replace("_", " ")} through revision ${count(backup_revision ?? 0)}`;
     return `${kind.replace("_node", "")}: node ${String(node_id)}${unconfirmed ? ", unconfirmed" : ""}`;
   }
   if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;

@@ -91,5 +91,6 @@ class Caller:
             attempt,
             change=None if is_read else request,
             is_repeatable=method.is_command,
+            is_long_running=method.is_long_running,
             attempt_timeout=attempt_timeout,
         )

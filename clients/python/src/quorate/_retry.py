@@ -26,6 +26,7 @@ async def retry(
     *,
     change: Message | None = None,
     is_repeatable: bool = True,
+    is_long_running: bool = False,
     attempt_timeout: float = float("inf"),
 ) -> Result:
     """Calls `attempt(address, channel, timeout)` on one node after another. `change` is None for a read."""
@@ -44,7 +45,7 @@ async def retry(
             channel = await transport.connect(address, timeout())
             was_connected = True
             with translate_errors(address):
-                return await attempt(address, channel, timeout())
+                return await attempt(address, channel, deadline - time.monotonic() if is_long_running else timeout())
         except AttemptError as failure:
             kind, error, pause = failure.kind, failure.error, max(pause, failure.pause)
         if kind == Kind.FINAL:

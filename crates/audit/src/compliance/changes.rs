@@ -1,9 +1,11 @@
 //! Changes of limits, each with its author and reason. Needs no state, so it works after compaction too.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_describe::utc;
-use quorate_ledger::Revision;
+use quorate_ledger::access::Identity;
+use quorate_ledger::epoch::Epoch;
+use quorate_ledger::{Quota, Revision, State};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 use quorate_proto::v1::scheduled::Plan;
@@ -21,6 +23,8 @@ pub(super) struct Changes<'a> {
     pending: BTreeMap<Revision, Pending>,
     /// The last change of each template.
     templates: BTreeMap<String, Revision>,
+    /// The offsets of the ids of the known epochs.
+    offsets: BTreeSet<u64>,
 }
 
 struct Pending {
@@ -31,7 +35,38 @@ struct Pending {
 
 impl<'a> Changes<'a> {
     pub(super) fn new(query: &'a Query) -> Self {
-        Self { query, pending: BTreeMap::new(), templates: BTreeMap::new() }
+        Self { query, pending: BTreeMap::new(), templates: BTreeMap::new(), offsets: BTreeSet::new() }
+    }
+
+    /// Begins with the pending schedules and loans of a state.
+    pub(super) fn resume(&mut self, state: &State) {
+        self.offsets.extend(state.epochs().iter().map(|epoch| epoch.hold_offset()));
+        for scope in state.trees().flat_map(|tree| state.subtree(tree.id)) {
+            for account in scope.accounts() {
+                for item in account.quota.iter().flat_map(Quota::schedule) {
+                    let (actor, identity) = Identity::of(&item.actor);
+                    let [principal, actor, reason] =
+                        [identity.principal, actor, &item.reason].map(str::to_owned);
+                    let author = Author { source: "schedule", principal, actor, reason };
+                    let quota = Some((scope.id.0, account.resource.0));
+                    self.pending.insert(self.revision_of(item.id), Pending { author, quota });
+                }
+                // The state has no author of a loan; the report on its own window judges that.
+                for loan in state.loans(scope.id, account.resource) {
+                    let author = Author { source: "loan", ..Author::default() };
+                    self.pending.insert(self.revision_of(loan.id), Pending { author, quota: None });
+                }
+            }
+        }
+    }
+
+    fn revision_of(&self, id: u64) -> Revision {
+        id - self.offsets.range(..id).next_back().unwrap_or(&0)
+    }
+
+    /// The revision of the schedule or loan that an event carries out or ends.
+    fn scheduled_by(&self, body: &Body) -> Option<Revision> {
+        schedule_id(body).map(|id| self.revision_of(id))
     }
 
     /// Takes in an event, with those that follow it in its log entry.
@@ -52,7 +87,7 @@ impl<'a> Changes<'a> {
                     finding.author = author;
                     finding.revisions.extend(revisions);
                 } else {
-                    finding.revisions.extend(scheduled_by(body));
+                    finding.revisions.extend(self.scheduled_by(body));
                     findings.lack_evidence(Check::LimitChanges, "the cause of a change is not in the export");
                 }
                 findings.add(Check::LimitChanges, finding);
@@ -69,10 +104,10 @@ impl<'a> Changes<'a> {
         following: &[v1::Event],
     ) -> Option<(Author, Vec<Revision>)> {
         if !event.request_id.is_empty() {
-            return Some((requester(event, body), scheduled_by(body).into_iter().collect()));
+            return Some((requester(event, body), self.scheduled_by(body).into_iter().collect()));
         }
-        if let Some(id) = scheduled_by(body) {
-            return Some((Author { source: "schedule", ..self.pending.get(&id)?.author.clone() }, vec![id]));
+        if let Some(id) = self.scheduled_by(body) {
+            return Some((self.pending.get(&id)?.author.clone(), vec![id]));
         }
         // Rules and autoscaling explain themselves after their changes.
         let cause = following
@@ -97,9 +132,15 @@ impl<'a> Changes<'a> {
     }
 
     fn remember(&mut self, event: &v1::Event, body: &Body) {
-        let pending = |quota| Pending { author: requester(event, body), quota };
+        let pending =
+            |quota| Pending { author: Author { source: "schedule", ..requester(event, body) }, quota };
         match body {
+            Body::EpochStarted(started) => {
+                self.offsets.insert(Epoch { id: started.epoch_id, first: event.revision }.hold_offset());
+            }
             Body::QuotaScheduled(item) => {
+                self.offsets
+                    .extend(item.item.as_ref().and_then(|item| item.schedule_id.checked_sub(event.revision)));
                 self.pending.insert(event.revision, pending(Some((item.scope_id, item.resource_id))));
             }
             Body::QuotaTransferred(transfer) if transfer.until_ms > 0 => {
@@ -117,7 +158,7 @@ impl<'a> Changes<'a> {
             }),
             Body::OverrideSwitched(switched) if switched.active => {}
             _ => {
-                if let Some(id) = scheduled_by(body) {
+                if let Some(id) = self.scheduled_by(body) {
                     self.pending.remove(&id);
                 }
             }
@@ -138,8 +179,7 @@ fn requester(event: &v1::Event, body: &Body) -> Author {
     Author { reason: reasons.join("; "), ..Author::of(event) }
 }
 
-/// The revision of the schedule or loan that an event carries out or ends.
-fn scheduled_by(body: &Body) -> Option<Revision> {
+fn schedule_id(body: &Body) -> Option<u64> {
     match body {
         Body::QuotaSet(set) if set.schedule_id > 0 => Some(set.schedule_id),
         Body::OverrideSwitched(switched) => Some(switched.schedule_id),

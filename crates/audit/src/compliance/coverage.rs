@@ -18,6 +18,8 @@ pub(super) struct Coverage<'a> {
     names_scope: bool,
     has_moved: bool,
     was_restored: bool,
+    /// Of a signed state from before the window: whether decisions are replayed on it.
+    resumed: Option<bool>,
 }
 
 impl<'a> Coverage<'a> {
@@ -31,12 +33,17 @@ impl<'a> Coverage<'a> {
             names_scope: query.root.is_none(),
             has_moved: false,
             was_restored: false,
+            resumed: None,
         }
     }
 
     /// Whether the state can be rebuilt.
     pub(super) fn has_state(&self) -> bool {
-        self.first_revision == 1
+        self.first_revision == 1 || self.resumed.is_some()
+    }
+
+    pub(super) fn resume(&mut self, time: LogTime, is_replayed: bool) {
+        (self.last_time, self.resumed) = (time, Some(is_replayed));
     }
 
     pub(super) fn take(&mut self, event: &v1::Event, findings: &mut Findings) {
@@ -60,7 +67,8 @@ impl<'a> Coverage<'a> {
             // The one that cut this export counts, whenever it was.
             Some(Body::EventsCompacted(compacted))
                 if query.includes(time)
-                    || compacted.through_revision.saturating_add(1) == self.first_revision =>
+                    || !self.has_state()
+                        && compacted.through_revision.saturating_add(1) == self.first_revision =>
             {
                 let detail = format!("the events up to {} were removed", compacted.through_revision);
                 findings.add(Check::Retention, Finding::of(event, "events_compacted", "", detail));
@@ -101,6 +109,14 @@ impl<'a> Coverage<'a> {
                 utc(self.first_time)
             ));
         }
+        if let Some(is_replayed) = self.resumed {
+            notes.push(format!(
+                "The report begins with the signed state after event {}, and cites that event for the start of older \
+                 conditions. Later events were {}.",
+                self.first_revision - 1,
+                if is_replayed { "verified and decided again" } else { "verified by hashes and signature, and not decided again" },
+            ));
+        }
         if self.has_moved {
             notes.push(format!(
                 "{} or a scope above it was moved in the window; see the changes of limits. Time spent under \
@@ -115,7 +131,10 @@ impl<'a> Coverage<'a> {
         let is_cut = !self.has_state();
         let gaps = [
             (self.query.start() > self.last_time, "the window begins after the checkpoint"),
-            (!is_cut && self.query.end() <= self.first_time, "the window ends before the first event"),
+            (
+                self.first_revision == 1 && self.query.end() <= self.first_time,
+                "the window ends before the first event",
+            ),
             // A removed event may have the same time as the first one that is left.
             (
                 is_cut && self.query.start() <= self.first_time,

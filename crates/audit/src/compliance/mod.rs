@@ -20,6 +20,7 @@ mod report;
 mod timeline;
 
 use std::io::BufRead;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_describe::utc;
@@ -31,6 +32,7 @@ use self::coverage::Coverage;
 pub use self::report::Report;
 use self::report::{Findings, SignedCheckpoint};
 use self::timeline::Timeline;
+use super::verify::Step;
 use super::{AuditError, verify};
 
 /// The scope above all trees.
@@ -71,7 +73,7 @@ impl Query {
         self.root.as_ref().map_or(TOP, Path::as_str)
     }
 
-    fn start(&self) -> LogTime {
+    pub fn start(&self) -> LogTime {
         self.from.unwrap_or(0)
     }
 
@@ -118,7 +120,18 @@ pub fn compute(export: impl BufRead, keys: &[NoteVerifier], query: &Query) -> Re
     let mut coverage = Coverage::new(query);
     let mut changes = Changes::new(query);
     let mut timeline = Timeline::new(query);
-    let (verified, note) = verify::entries(export, keys, |entry| {
+    let (verified, note) = verify::entries(export, keys, |step| {
+        let entry = match step {
+            Step::Entry(entry) => entry,
+            Step::State(state, is_replayed) => {
+                if state.time() < query.start() {
+                    coverage.resume(state.time(), is_replayed);
+                    changes.resume(&state);
+                    timeline.resume(*state, &mut findings);
+                }
+                return Ok(());
+            }
+        };
         for (at, event) in entry.iter().enumerate() {
             coverage.take(event, &mut findings);
             changes.take(event, &entry[at + 1..], &mut findings);
@@ -126,7 +139,13 @@ pub fn compute(export: impl BufRead, keys: &[NoteVerifier], query: &Query) -> Re
                 actions::take(query, event, coverage.has_state().then(|| timeline.state()), &mut findings);
             }
         }
-        if coverage.has_state() { timeline.take(entry, &mut findings) } else { Ok(()) }
+        if !coverage.has_state() {
+            return Ok(());
+        }
+        // Events that were not decided again may be forged, and break the invariants of the state.
+        let next = timeline.state().revision() + 1;
+        catch_unwind(AssertUnwindSafe(|| timeline.take(entry, &mut findings)))
+            .map_err(|_| AuditError::event(next, "its log entry does not fit the state"))?
     })?;
     let checkpoint = verified.checkpoint;
     if verified.to < checkpoint.size {

@@ -66,7 +66,7 @@ impl Check {
 /// The author of a change. Empty texts were not recorded.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(super) struct Author {
-    /// "request", "schedule", "rule" or "autoscaling".
+    /// "request", "schedule", "loan", "rule" or "autoscaling".
     pub(super) source: &'static str,
     pub(super) principal: String,
     pub(super) actor: String,

@@ -94,6 +94,22 @@ impl<'a> Timeline<'a> {
         }
     }
 
+    /// Begins with the conditions of a state.
+    pub(super) fn resume(&mut self, state: State, findings: &mut Findings) {
+        let scopes =
+            state.trees().flat_map(|tree| state.subtree(tree.id)).map(|scope| Subject::Scope(scope.id));
+        let principals = state.principals_after("").map(|found| Subject::Principal(found.name.to_string()));
+        let subjects: Vec<_> = scopes.chain(principals).chain([Subject::Cluster]).collect();
+        let occasion = Occasion {
+            time: state.time(),
+            revision: state.revision(),
+            author: Author::default(),
+            entry: None,
+        };
+        (self.is_pristine, self.state) = (state.revision() == 1, state);
+        subjects.into_iter().for_each(|subject| self.examine(subject, &occasion, findings));
+    }
+
     pub(super) fn state(&self) -> &State {
         &self.state
     }
@@ -103,7 +119,7 @@ impl<'a> Timeline<'a> {
         self.had_scope || self.query.root.as_ref().is_none_or(|path| self.state.scope_at(path).is_some())
     }
 
-    /// Takes in a log entry that is known to follow from the rules.
+    /// Takes in a log entry.
     pub(super) fn take(&mut self, entry: Vec<v1::Event>, findings: &mut Findings) -> Result<(), AuditError> {
         let time = entry.first().map(|event| event.log_time_ms);
         let Some(now) = time.filter(|time| *time < self.query.end()) else { return Ok(()) };

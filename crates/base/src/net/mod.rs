@@ -85,7 +85,7 @@ pub trait Net: Send + Sync + 'static {
 
     /// How long that may take.
     fn connect_timeout(&self) -> Duration {
-        Duration::from_millis(300)
+        Duration::from_millis(600)
     }
 }
 

@@ -7,6 +7,7 @@
 //!
 //! Knows nothing of nodes, deadlines or failures.
 
+mod archive;
 mod backup;
 mod bulk;
 mod cluster;
@@ -17,7 +18,6 @@ mod ledger;
 mod plans;
 mod reads;
 mod reconcile;
-mod replay;
 mod version;
 mod watch;
 

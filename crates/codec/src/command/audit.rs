@@ -7,12 +7,14 @@ use quorate_proto::v1;
 use crate::automation::{choice, number_of};
 
 /// In the order of the protocol's enum.
-const KINDS: [OperationKind; 5] = [
+const KINDS: [OperationKind; 7] = [
     OperationKind::Backup,
     OperationKind::AddNode,
     OperationKind::PromoteNode,
     OperationKind::RemoveNode,
     OperationKind::MoveNode,
+    OperationKind::Archive,
+    OperationKind::ExpireArchive,
 ];
 
 pub(crate) fn decode(message: v1::AuditedOperation) -> Result<Box<AuditedOperation>, Malformed> {

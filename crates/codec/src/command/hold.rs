@@ -229,9 +229,9 @@ pub fn condition_mut(message: &mut Message) -> Option<&mut Option<Box<v1::HoldCo
 }
 
 pub(super) fn conditional(command: Command, condition: v1::HoldCondition) -> Result<Command, Malformed> {
-    let v1::HoldCondition { revision, hold_ids, key } = condition;
+    let v1::HoldCondition { revision, hold_ids, key, epoch_id } = condition;
     let key = (!key.is_empty()).then(|| idempotency::key("if_unchanged.key", &key)).transpose()?;
-    Conditional::new(command, revision, hold_ids, key).map(Box::new).map(Command::Conditional)
+    Ok(Command::Conditional(Conditional::new(command, revision, hold_ids, key)?.in_epoch(epoch_id).into()))
 }
 
 pub(super) fn encode_conditional(conditional: &Conditional) -> Message {
@@ -239,6 +239,7 @@ pub(super) fn encode_conditional(conditional: &Conditional) -> Message {
     *condition_mut(&mut message).expect("the command came with a condition") =
         Some(Box::new(v1::HoldCondition {
             revision: conditional.revision,
+            epoch_id: conditional.epoch_id,
             hold_ids: conditional.holds.clone(),
             key: conditional.key.as_ref().map(|key| key.as_str().to_owned()).unwrap_or_default(),
         }));

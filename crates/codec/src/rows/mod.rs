@@ -3,6 +3,7 @@
 
 mod abridged;
 mod idempotency;
+pub mod loader;
 mod lots;
 mod pool;
 
@@ -165,6 +166,8 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
                 .iter()
                 .map(|(owner, floor)| (*owner, floor.to_bytes().to_vec()))
                 .collect(),
+            archived_through: globals.archived.through,
+            archive_expired_through: globals.archived.expired_through,
             unknown_floor: globals.floors.unknown,
             version_floor: globals.floors.version,
             sequence_floor: globals.floors.sequence,
@@ -361,6 +364,8 @@ fn decode_globals(row: storage::GlobalsRow) -> Result<Globals, Corrupt> {
     globals.floors.unknown = row.unknown_floor;
     globals.floors.version = row.version_floor;
     globals.floors.sequence = row.sequence_floor;
+    globals.archived.through = row.archived_through;
+    globals.archived.expired_through = row.archive_expired_through;
     globals.recent_minutes = row.recent_minutes;
     globals.epochs =
         row.epochs.iter().map(|row| Epoch { id: row.epoch_id, first: row.first_revision }).collect();

@@ -93,8 +93,12 @@ pub(super) fn commands() -> Vec<Command> {
             ..Default::default()
         }),
         request(|message| {
-            message.if_unchanged =
-                Some(Box::new(v1::HoldCondition { revision: 9, hold_ids: vec![3], key: "vm".into() }));
+            message.if_unchanged = Some(Box::new(v1::HoldCondition {
+                revision: 9,
+                hold_ids: vec![3],
+                key: "vm".into(),
+                epoch_id: Some(0),
+            }));
         }),
     ]
     .map(|message| command::decode(message).expect("a command"));

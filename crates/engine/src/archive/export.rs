@@ -1,70 +1,170 @@
-//! Reads an archive as one export, without a node.
+//! Reads one history of an archive as an export. All of it blocks, and none of it needs a node.
 
 use std::io::{BufRead, BufReader, Cursor, Read};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::{io, thread};
 
-use quorate_codec::block;
+use object_store::ObjectStoreExt as _;
+use quorate_audit::state::StateWriter;
+use quorate_codec::counted::Counted;
+use quorate_codec::{block, keys};
 use quorate_config::BackupSettings;
 use quorate_ledger::Revision;
+use quorate_proto::v1;
+use quorate_proto::v1::export_record::Record;
 
 use super::segment::{Segment, Writer};
-use super::{Archive, ArchiveError};
+use super::{Archive, ArchiveError, Listing, SnapshotName};
 use crate::backup::roll_forward::Target;
+use crate::backup::verify;
+use crate::replica::records::WITH_REQUESTS;
+
+/// A snapshot is fetched in ranges, since one request would time out behind a slow reader.
+const RANGE_BYTES: u64 = 8 << 20;
 
 type Piece = Result<Vec<u8>, ArchiveError>;
 
-/// The export begins with the first segment that reaches `from`, and ends with the first that passes `target`. A missing or
-/// altered segment is an error of the reader.
-#[expect(clippy::disallowed_methods, reason = "only offline verbs call it: no simulation does")]
-pub fn open(settings: BackupSettings, from: Revision, target: Target) -> io::Result<impl BufRead> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (sender, pieces) = sync_channel(0);
-    thread::spawn(move || {
-        if let Err(error) = runtime.block_on(join(&settings, from, target, &sender)) {
-            // The reader may have stopped first.
-            drop(sender.send(Err(error)));
-        }
-    });
-    Ok(BufReader::new(Pieces { pieces, current: Cursor::default() }))
+#[derive(Clone)]
+pub struct History {
+    pub settings: BackupSettings,
+    pub listing: Arc<Listing>,
 }
 
-async fn join(
-    settings: &BackupSettings,
-    from: Revision,
-    target: Target,
-    sender: &SyncSender<Piece>,
-) -> Result<(), ArchiveError> {
-    let archive = Archive::open(settings)?;
-    let listing = archive.list().await?;
-    let names = listing.from(from);
-    let last = names
-        .last()
-        .ok_or_else(|| format!("{} has no segment from event {} on", settings.destination, from.max(1)))?;
-    let mut before: Option<Segment> = None;
-    for name in names {
-        let next = before.as_ref().map_or(name.first, |before| before.name.last + 1);
-        listing.find(next)?;
-        let segment = Segment::decode(*name, &archive.get(*name).await?)?;
-        let edge = segment.edge_before(next);
-        let mut piece = match before {
-            None => Writer::begin(&segment.origin, edge.nodes(), next),
-            Some(before) if before.root == edge.root() => Writer::default(),
-            Some(before) => {
-                return Err(
-                    format!("the segment {name} does not continue the history of {}", before.name).into()
-                );
-            }
-        };
-        segment.events_from(next).for_each(|event| piece.push(event));
-        let time = block::event(segment.events_from(name.last).next().unwrap_or_default())?.log_time_ms;
-        if name == last || !target.includes(name.last + 1, time) {
-            return Ok(sender.send(Ok(piece.end(segment.trailer).0))?);
-        }
-        sender.send(Ok(piece.0))?;
-        before = Some(segment);
+/// The contents of an export.
+#[derive(Clone, Copy)]
+pub struct Selection {
+    /// The first event, unless the archive begins later.
+    pub from: Revision,
+    /// The export ends with the first segment that passes it.
+    pub target: Target,
+    /// Its state stands before the event that follows it.
+    pub snapshot: Option<SnapshotName>,
+    /// Whether the events must declare the expiry of all that precede them.
+    pub checks_expiry: bool,
+}
+
+impl Selection {
+    pub fn events(from: Revision, target: Target) -> Self {
+        Self { from, target, snapshot: None, checks_expiry: false }
     }
-    Ok(())
+}
+
+impl History {
+    /// A missing or altered segment is an error of the reader.
+    pub fn export(&self, selection: Selection) -> io::Result<impl BufRead + use<>> {
+        let history = self.clone();
+        Ok(BufReader::new(
+            self.pipe(async move |archive, sender| history.join(archive, selection, sender).await)?,
+        ))
+    }
+
+    /// A snapshot, as the file of a backup.
+    pub fn snapshot(&self, name: SnapshotName) -> io::Result<impl BufRead + use<>> {
+        let pieces = self.pipe(async move |Archive(destination), sender| {
+            let (store, path) = (&destination.store, destination.path(name));
+            let size = store.head(&path).await?.size;
+            for start in (0..size.div_ceil(RANGE_BYTES)).map(|range| range * RANGE_BYTES) {
+                sender
+                    .send(Ok(store.get_range(&path, start..size.min(start + RANGE_BYTES)).await?.into()))?;
+            }
+            Ok(())
+        });
+        pieces.map(BufReader::new)
+    }
+
+    /// The signed state in a snapshot.
+    pub fn state(&self, name: SnapshotName) -> Result<Vec<v1::StatePart>, ArchiveError> {
+        let (mut counted, mut writer) = (Counted::default(), StateWriter::default());
+        let verified = verify::read(self.snapshot(name)?, &[], |space, records| {
+            for record in records.iter().filter(|_| WITH_REQUESTS.contains(&space)) {
+                if record.key.as_slice() < keys::COUNTED.1 {
+                    counted.add(&record.value)?;
+                } else {
+                    writer.push(counted.complete(&record.value)?.into_owned());
+                }
+            }
+            Ok(())
+        });
+        let verified = verified.map_err(|error| format!("the snapshot {name}: {error}"))?;
+        Ok(writer.finish(verified.checkpoint.size, verified.note, verified.signer.to_string()))
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "no simulation has an archive")]
+    fn pipe(
+        &self,
+        produce: impl AsyncFnOnce(&Archive, &SyncSender<Piece>) -> Result<(), ArchiveError> + Send + 'static,
+    ) -> io::Result<Pieces> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let ((sender, pieces), settings) = (sync_channel(0), self.settings.clone());
+        thread::spawn(move || {
+            if let Err(error) = runtime.block_on(async { produce(&Archive::open(&settings)?, &sender).await })
+            {
+                // The reader may have stopped first.
+                drop(sender.send(Err(error)));
+            }
+        });
+        Ok(Pieces { pieces, current: Cursor::default() })
+    }
+
+    async fn join(
+        &self,
+        archive: &Archive,
+        selection: Selection,
+        sender: &SyncSender<Piece>,
+    ) -> Result<(), ArchiveError> {
+        let Selection { from, target, snapshot, checks_expiry } = selection;
+        let first = from.max(self.listing.first().unwrap_or(1));
+        let (mut next, mut before, mut expired) = (first, None::<Segment>, None);
+        loop {
+            let name = self.listing.find(next)?;
+            let segment = Segment::decode(name, &archive.get(name).await?)?;
+            let edge = segment.edge_before(next);
+            let mut piece = match before {
+                None => Writer::begin(&segment.origin, edge.nodes(), next),
+                Some(before) if before.root == edge.root() => Writer::default(),
+                Some(before) => {
+                    return Err(format!(
+                        "the segment {name} does not continue the history of {}",
+                        before.name
+                    )
+                    .into());
+                }
+            };
+            for (event, revision) in segment.events_from(next).zip(next..) {
+                if let Some(snapshot) = snapshot.filter(|snapshot| snapshot.revision + 1 == revision) {
+                    piece = self.state(snapshot)?.into_iter().map(Record::State).fold(piece, Writer::with);
+                }
+                if checks_expiry && first > 1 {
+                    expired = expired.max(expiry_in(&block::event(event)?));
+                }
+                piece.push(event);
+            }
+            next = name.last + 1;
+            if next > self.listing.last() || !target.includes(next, segment.time()?) {
+                if let Some(expired) = expired.filter(|expired| *expired < first - 1) {
+                    return Err(format!(
+                        "the events {} to {} are missing, and their expiry was not declared; --part verifies the rest",
+                        expired + 1,
+                        first - 1
+                    ).into());
+                }
+                return Ok(sender.send(Ok(piece.end(segment.trailer).0))?);
+            }
+            sender.send(Ok(piece.0))?;
+            before = Some(segment);
+        }
+    }
+}
+
+/// The last event that may have expired, by a record of the archive. Older ledgers have no such records.
+fn expiry_in(event: &v1::Event) -> Option<Revision> {
+    let Some(v1::event::Body::OperationRecorded(operation)) = &event.body else { return None };
+    match operation.kind() {
+        v1::OperationKind::Archive => Some(0),
+        v1::OperationKind::ExpireArchive => Some(operation.backup_revision),
+        _ => None,
+    }
 }
 
 struct Pieces {

@@ -1,59 +1,113 @@
 //! The archive: events outside the nodes, in a folder or a bucket.
 //!
-//! It has no manifest. The name of a [`segment`] gives its revisions, and its checkpoint signs all events up to there.
+//! The name of a [`segment`] gives its revisions, and its checkpoint signs all events up to there. A snapshot is a
+//! backup. Each [`lineage`] writes both into a folder of its own.
 
 pub mod export;
+pub mod lineage;
+pub mod rebuild;
 pub mod segment;
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
-use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt as _};
+use futures_util::Stream;
+use object_store::ObjectStoreExt as _;
+pub use quorate_audit::state::{PARTIAL, StateWriter};
 pub use quorate_config::BackupSettings;
-use quorate_ledger::Revision;
+pub use quorate_config::archive::ArchiveSettings;
+use quorate_ledger::{LogTime, Revision};
 
+use self::lineage::{Folder, Lineage};
 use crate::backup::destination::Destination;
 pub use crate::backup::destination::DestinationError as ArchiveError;
 
 const SUFFIX: &str = ".events.zst";
+const SNAPSHOT_SUFFIX: &str = ".backup";
 
-/// The revisions of a segment. Displays as its file name.
+/// The key of the destination that had the events which a node removed last. It tells a lost archive from a new one.
+pub const DESTINATION: &[u8] = b"archive";
+
+/// The two numbers in the name of a file.
+fn numbers(name: &str, suffix: &str) -> Option<(u64, u64)> {
+    let (one, other) = name.strip_suffix(suffix)?.split_once('-')?;
+    let (one, other) = (one.parse().ok()?, other.parse().ok()?);
+    (one > 0 && one < 1 << 60 && other < 1 << 60 && name == format!("{one:015}-{other:015}{suffix}"))
+        .then_some((one, other))
+}
+
+/// The revisions of a segment. Displays as its path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SegmentName {
     pub first: Revision,
     pub last: Revision,
+    pub lineage: u64,
 }
 
 impl fmt::Display for SegmentName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:015}-{:015}{SUFFIX}", self.first, self.last)
+        write!(f, "{}{:015}-{:015}{SUFFIX}", Folder(self.lineage), self.first, self.last)
     }
 }
 
-impl SegmentName {
-    fn parse(text: &str) -> Option<Self> {
-        let (first, last) = text.strip_suffix(SUFFIX)?.split_once('-')?;
-        let name = Self { first: first.parse().ok()?, last: last.parse().ok()? };
-        ((1..=name.last).contains(&name.first) && name.last < 1 << 60 && name.to_string() == text)
-            .then_some(name)
+/// Displays as its path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SnapshotName {
+    pub revision: Revision,
+    /// None of its events is later.
+    pub time: LogTime,
+    pub lineage: u64,
+}
+
+impl fmt::Display for SnapshotName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{:015}-{:015}{SNAPSHOT_SUFFIX}", Folder(self.lineage), self.revision, self.time)
     }
 }
 
-/// The segments in order. Two leaders may have written the same events, so they can overlap; none lies within another.
+/// The files of one history.
 #[derive(Debug, Default)]
-pub struct Listing(Vec<SegmentName>);
+pub struct Listing {
+    /// In order. Two leaders may have written the same events, so they can overlap; none lies within another.
+    segments: Vec<SegmentName>,
+    written_at: BTreeMap<SegmentName, LogTime>,
+    /// In order.
+    pub snapshots: Vec<SnapshotName>,
+}
 
 impl Listing {
-    fn new(mut names: Vec<SegmentName>) -> Self {
-        names.sort_by_key(|name| (name.first, std::cmp::Reverse(name.last)));
-        names.dedup_by(|later, earlier| later.last <= earlier.last);
-        Self(names)
+    fn new(written_at: BTreeMap<SegmentName, LogTime>, mut snapshots: Vec<SnapshotName>) -> Self {
+        let mut segments: Vec<_> = written_at.keys().copied().collect();
+        segments.sort_by_key(|name| (name.first, std::cmp::Reverse(name.last)));
+        segments.dedup_by(|later, earlier| later.last <= earlier.last);
+        snapshots.sort();
+        Self { segments, written_at, snapshots }
+    }
+
+    /// The first event of the oldest segment.
+    pub fn first(&self) -> Option<Revision> {
+        self.segments.first().map(|name| name.first)
+    }
+
+    /// The last event of the newest segment; 0 for none.
+    pub fn last(&self) -> Revision {
+        self.segments.last().map_or(0, |name| name.last)
+    }
+
+    /// The last event in a file that was written before a time; 0 for none.
+    pub fn written_before(&self, time: LogTime) -> Revision {
+        self.written_at.iter().rfind(|(_, written)| **written < time).map_or(0, |(name, _)| name.last)
+    }
+
+    /// The snapshots that a segment continues.
+    pub fn continued_snapshots(&self) -> impl DoubleEndedIterator<Item = SnapshotName> {
+        self.snapshots.iter().copied().filter(|name| self.find(name.revision + 1).is_ok())
     }
 
     /// The segments that end at a revision or later.
     pub fn from(&self, revision: Revision) -> &[SegmentName] {
-        &self.0[self.0.partition_point(|name| name.last < revision)..]
+        &self.segments[self.segments.partition_point(|name| name.last < revision)..]
     }
 
     /// The segment with an event.
@@ -61,8 +115,13 @@ impl Listing {
         match self.from(revision).first() {
             Some(name) if name.first <= revision => Ok(*name),
             Some(next) => {
-                let first = self.0.iter().rfind(|name| name.last < revision).map_or(1, |name| name.last + 1);
-                Err(format!("the segment {} is missing", SegmentName { first, last: next.first - 1 }).into())
+                let first =
+                    self.segments.iter().rfind(|name| name.last < revision).map_or(1, |name| name.last + 1);
+                Err(format!(
+                    "the segment {} is missing",
+                    SegmentName { first, last: next.first - 1, ..*next }
+                )
+                .into())
             }
             None => Err(format!("no segment has event {revision}").into()),
         }
@@ -76,35 +135,50 @@ impl Listing {
     }
 }
 
-pub struct Archive {
-    store: Box<dyn ObjectStore>,
-    prefix: Path,
-}
+pub struct Archive(Destination);
 
 impl Archive {
     pub fn open(settings: &BackupSettings) -> Result<Self, ArchiveError> {
-        let Destination { store, prefix, .. } = Destination::open(settings, "")?;
-        Ok(Self { store, prefix })
+        Destination::open(settings, "").map(Self)
     }
 
-    pub async fn list(&self) -> Result<Listing, ArchiveError> {
-        let objects = self.store.list_with_delimiter(Some(&self.prefix)).await?.objects;
-        Ok(Listing::new(
-            objects.iter().filter_map(|object| SegmentName::parse(object.location.filename()?)).collect(),
-        ))
-    }
-
-    fn path(&self, name: SegmentName) -> Path {
-        self.prefix.parts().chain([name.to_string().into()]).collect()
+    /// Its own files, and those that it inherits.
+    pub async fn list(&self, of: &Lineage) -> Result<Listing, ArchiveError> {
+        let (mut segments, mut snapshots) = (BTreeMap::new(), Vec::new());
+        for (&lineage, &through) in of.inherits.iter().chain([(&of.id, &Revision::MAX)]) {
+            for object in self.0.store.list_with_delimiter(Some(&self.0.path(Folder(lineage)))).await?.objects
+            {
+                let name = object.location.filename().unwrap_or_default();
+                if let Some((first, last)) =
+                    numbers(name, SUFFIX).filter(|(first, last)| first <= last && *last <= through)
+                {
+                    let written_at = object.last_modified.timestamp_millis().max(0).cast_unsigned();
+                    segments.insert(SegmentName { first, last, lineage }, written_at);
+                } else if let Some((revision, time)) =
+                    numbers(name, SNAPSHOT_SUFFIX).filter(|(revision, _)| *revision <= through)
+                {
+                    snapshots.push(SnapshotName { revision, time, lineage });
+                }
+            }
+        }
+        Ok(Listing::new(segments, snapshots))
     }
 
     pub async fn get(&self, name: SegmentName) -> Result<Bytes, ArchiveError> {
-        Ok(self.store.get(&self.path(name)).await?.bytes().await?)
+        Ok(self.0.store.get(&self.0.path(name)).await?.bytes().await?)
     }
 
     pub async fn put(&self, name: SegmentName, bytes: Bytes) -> Result<(), ArchiveError> {
-        self.store.put(&self.path(name), bytes.into()).await?;
+        self.0.store.put(&self.0.path(name), bytes.into()).await?;
         Ok(())
+    }
+
+    pub async fn put_snapshot(
+        &self,
+        name: SnapshotName,
+        chunks: impl Stream<Item = Result<Bytes, ArchiveError>> + Unpin,
+    ) -> Result<(), ArchiveError> {
+        self.0.put(&name.to_string(), chunks).await
     }
 }
 
@@ -114,8 +188,11 @@ mod tests {
 
     #[test]
     fn overlaps_are_bridged_and_a_gap_is_named() {
-        let name = |(first, last)| SegmentName { first, last };
-        let listing = Listing::new([(6, 9), (1, 5), (1, 7), (2, 3), (13, 20)].map(name).into());
+        let name = |(first, last)| SegmentName { first, last, lineage: 0 };
+        let listing = Listing::new(
+            [(6, 9), (1, 5), (1, 7), (2, 3), (13, 20)].map(|it| (name(it), 0)).into(),
+            Vec::new(),
+        );
         assert_eq!([0, 9, 12].map(|after| listing.reach(after)), [9, 9, 20]);
         assert_eq!(listing.find(8).unwrap(), name((6, 9)));
         assert_eq!(

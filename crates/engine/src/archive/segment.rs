@@ -4,10 +4,10 @@ use bytes::Bytes;
 use quorate_audit::export::Form;
 use quorate_audit::{export, verify};
 use quorate_codec::event::Position;
-use quorate_codec::packed;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::{Edge, Hash};
-use quorate_ledger::Revision;
+use quorate_codec::{block, packed};
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
 use quorate_proto::v1::export_record::Record;
 
@@ -61,6 +61,11 @@ impl Segment {
         self.tail(revision).iter().map(|(_, event)| event.as_slice())
     }
 
+    /// Of its last event.
+    pub(super) fn time(&self) -> Result<LogTime, ArchiveError> {
+        Ok(block::event(self.events_from(self.name.last).next().unwrap_or_default())?.log_time_ms)
+    }
+
     pub fn edge_before(&self, revision: Revision) -> Edge {
         let mut edge = self.edge.clone();
         self.events
@@ -89,7 +94,7 @@ impl Writer {
         Self(export::beginning(Form::Protobuf).to_vec()).with(Record::Header(header))
     }
 
-    fn with(mut self, record: Record) -> Self {
+    pub(super) fn with(mut self, record: Record) -> Self {
         let record = v1::ExportRecord { record: Some(record), leaf_hash: Vec::new() };
         export::write(Form::Protobuf, &record, &mut self.0).expect("a Vec has room");
         self

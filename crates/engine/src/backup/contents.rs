@@ -4,7 +4,9 @@
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;
 use quorate_codec::proof::signed_note::Checkpoint;
-use quorate_codec::{Corrupt, block, keys, local};
+use quorate_codec::{Corrupt, block, keys, local, rows};
+use quorate_ledger::rows::{Row, RowKey};
+use quorate_ledger::state::Globals;
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{STATE_SPACES, Space};
 
@@ -33,17 +35,30 @@ pub(super) struct Contents {
     tree: Edge,
     applied: Option<storage::Applied>,
     pub has_principals: bool,
+    pub globals: Globals,
+    /// Whether its node has removed events because an archive had them.
+    pub relies_on_archive: bool,
+    globals_key: Vec<u8>,
 }
 
 impl Contents {
     /// `tree` is over the events that were removed.
     pub(super) fn new(tree: Edge) -> Self {
-        Self { rows: StoredRows::default(), tree, applied: None, has_principals: false }
+        Self {
+            rows: StoredRows::default(),
+            tree,
+            applied: None,
+            has_principals: false,
+            globals: Globals::default(),
+            relies_on_archive: false,
+            globals_key: keys::record(RowKey::Globals),
+        }
     }
 
     pub(super) fn add(&mut self, space: Space, key: &[u8], value: &[u8]) -> Result<(), Corrupt> {
         match space {
             Space::Meta if key == keys::APPLIED => self.applied = Some(local::message(WHAT, value)?),
+            Space::Meta if key == crate::archive::DESTINATION => self.relies_on_archive = true,
             Space::Events => {
                 let next = self.tree.size() + 1;
                 if keys::number(key) != Some(next) {
@@ -54,6 +69,11 @@ impl Contents {
             }
             _ if records::WITH_REQUESTS.contains(&space) => {
                 self.has_principals |= key.starts_with(keys::PRINCIPALS);
+                if key == self.globals_key
+                    && let Some(Row::Globals(globals)) = rows::decode(value, &|_| None)?.pop()
+                {
+                    self.globals = Globals::clone(&globals);
+                }
                 self.rows.add(key, value)?;
             }
             _ => {}

@@ -16,6 +16,8 @@ use quorate_config::backup::{is_endpoint, is_label};
 use quorate_describe::utc;
 use quorate_ledger::LogTime;
 
+use crate::archive::lineage::Folder;
+
 pub type DestinationError = Box<dyn Error + Send + Sync>;
 
 /// S3 takes 10,000 parts, so a backup may have 160 GiB.
@@ -27,7 +29,7 @@ const SUFFIX: &str = "Z.backup";
 
 pub struct Destination {
     pub(crate) store: Box<dyn ObjectStore>,
-    pub(crate) prefix: Path,
+    prefix: Path,
     cluster: String,
 }
 
@@ -64,6 +66,15 @@ impl Destination {
         Ok(Self { store: Box::new(s3.build()?), prefix: Path::parse(prefix)?, cluster })
     }
 
+    /// The folder of a lineage, so that a restored cluster neither replaces nor prunes the original's backups.
+    pub fn of_lineage(self, id: u64) -> Self {
+        Self { prefix: self.path(Folder(id)), ..self }
+    }
+
+    pub(crate) fn path(&self, relative: impl ToString) -> Path {
+        self.prefix.parts().chain(Path::from(relative.to_string()).parts()).collect()
+    }
+
     /// `main-20261226T120000Z.backup`: names sort by time.
     pub fn name(&self, due: LogTime) -> String {
         let time = utc(due).replace(['-', ':'], "");
@@ -90,7 +101,7 @@ impl Destination {
         name: &str,
         mut chunks: impl Stream<Item = Result<Bytes, DestinationError>> + Unpin,
     ) -> Result<(), DestinationError> {
-        let path: Path = self.prefix.parts().chain([name.into()]).collect();
+        let path = self.path(name);
         let mut upload =
             WriteMultipart::new_with_chunk_size(self.store.put_multipart(&path).await?, PART_BYTES);
         let copied = async {

@@ -35,7 +35,7 @@ pub async fn restore(
     config: &Config,
     file: impl Read,
     keys: &[NoteVerifier],
-    forward: Option<RollForward>,
+    forward: impl FnOnce(&Verified) -> Result<Option<RollForward>, BackupError>,
     secret: [u8; 32],
 ) -> Result<Restored, BackupError> {
     let members = members(config)?;
@@ -59,7 +59,7 @@ pub async fn restore(
             Ok(stores.state.write(batch)?)
         })?;
         stores.state.raise_format(backup.version)?;
-        let reached = match forward {
+        let reached = match forward(&backup)? {
             Some(forward) => forward.run(&*stores.state, &backup, keys)?,
             None => Reached::of(&backup),
         };

@@ -1,6 +1,5 @@
 //! Point-in-time recovery: adds exported events to a restored store. Each is decided again by the rules first.
 
-use std::io;
 use std::io::BufRead;
 
 use quorate_audit::AuditError;
@@ -27,11 +26,8 @@ pub enum Target {
     Time(LogTime),
 }
 
-/// Opens an export that may omit the events before a revision, and those after a target.
-pub type OpenExport = Box<dyn FnOnce(Revision, Target) -> io::Result<Box<dyn BufRead>>>;
-
 pub struct RollForward {
-    pub export: OpenExport,
+    pub export: Box<dyn BufRead>,
     pub target: Target,
 }
 
@@ -78,8 +74,7 @@ impl RollForward {
         let mut roller =
             Roller { store, backup, target: self.target, replay, reached, entry: Vec::new(), is_done: false };
         let mut own = None;
-        let export = (self.export)(backup.checkpoint.size, self.target).map_err(BackupError::failed)?;
-        let report = follow(export, keys, |tree, event| {
+        let report = follow(self.export, keys, |tree, event| {
             roller.take(tree, event).map_err(|error| {
                 own = Some(error);
                 AuditError::Checkpoint(String::new())
@@ -109,7 +104,7 @@ impl RollForward {
 }
 
 impl Target {
-    fn check_not_before(self, backup: &Verified) -> Result<(), BackupError> {
+    pub fn check_not_before(self, backup: &Verified) -> Result<(), BackupError> {
         let (size, time) = (backup.checkpoint.size, backup.checkpoint.time);
         if self.includes(size, time) {
             return Ok(());
@@ -120,7 +115,7 @@ impl Target {
         )))
     }
 
-    pub(crate) fn includes(self, revision: Revision, time: LogTime) -> bool {
+    pub fn includes(self, revision: Revision, time: LogTime) -> bool {
         match self {
             Self::End => true,
             Self::Revision(last) => revision <= last,

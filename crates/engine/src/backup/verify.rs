@@ -28,6 +28,10 @@ pub struct Verified {
     /// The events up to here are not in it.
     pub removed_through: Revision,
     pub bytes: u64,
+    /// Its place in the archive.
+    pub lineage: u64,
+    /// An archive had the events up to here, at least; 0 if none is known.
+    pub archived_through: Revision,
     pub(super) has_auth: bool,
     pub(super) applied: storage::Applied,
 }
@@ -38,7 +42,7 @@ pub fn verify(file: impl Read, keys: &[NoteVerifier]) -> Result<Verified, Backup
 }
 
 /// As [`verify`], and hands the records to `take`. They are not authentic until this returns.
-pub(super) fn read(
+pub(crate) fn read(
     file: impl Read,
     keys: &[NoteVerifier],
     mut take: impl FnMut(Space, Vec<storage::BackupRecord>) -> Result<(), BackupError>,
@@ -67,6 +71,9 @@ pub(super) fn read(
     let bytes = frames.finish()?;
     let (signed, signer) = signed(&trailer, &sealed, keys)?;
     let has_auth = contents.has_principals;
+    let relied_on = if contents.relies_on_archive { header.removed_through } else { 0 };
+    let archived_through = contents.globals.archived.through.max(relied_on);
+    let epoch = contents.globals.epochs.last().map_or(0, |epoch| epoch.id);
     let (checkpoint, applied) = contents.finish(signed.origin.clone())?;
     if checkpoint != signed {
         return Err(BackupError::damaged("its state or its events are not those of its signed checkpoint"));
@@ -80,6 +87,8 @@ pub(super) fn read(
         epoch: header.epoch,
         removed_through: header.removed_through,
         bytes,
+        lineage: if applied.lineage.is_some_and(|lineage| lineage.has_folder) { epoch } else { 0 },
+        archived_through,
         applied,
         has_auth,
     })

@@ -7,6 +7,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `runner` | folds events into all projections, and writes what they made of them |
+//! | `seed` | a projection that is rebuilt in memory, from the archive |
 //! | `views` | what a projection reads and writes |
 //! | `upkeep` | indexing, roll-ups and pruning in the background |
 //! | `backlog` | what happened to accounts and is not yet in their own records |
@@ -27,6 +28,7 @@ pub mod history;
 pub mod holders;
 pub mod proofs;
 pub mod runner;
+pub mod seed;
 #[cfg(test)]
 mod tests;
 pub mod upkeep;
@@ -135,17 +137,17 @@ pub trait Projection: Send {
 
 /// All projections.
 pub fn all() -> Vec<Box<dyn Projection>> {
-    all_keeping(usage::Retention::default())
+    all_keeping(usage::Retention::default(), &[])
 }
 
-pub fn all_keeping(retention: usage::Retention) -> Vec<Box<dyn Projection>> {
+pub fn all_keeping(retention: usage::Retention, drop_labels: &[String]) -> Vec<Box<dyn Projection>> {
     vec![
         Box::<proofs::Proofs>::default(),
         Box::new(usage::Usage::keeping(retention)),
         Box::<history::History>::default(),
         Box::<holders::Holders>::default(),
         Box::<denials::Denials>::default(),
-        Box::<costs::Costs>::default(),
+        Box::new(costs::Costs::dropping(drop_labels)),
     ]
 }
 

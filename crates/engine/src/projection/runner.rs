@@ -14,9 +14,11 @@ use quorate_base::panics::isolate;
 use quorate_codec::event::abridged::Reader;
 use quorate_codec::event::stored::{Gist, Stored, Touched};
 use quorate_codec::{Corrupt, block};
+use quorate_ledger::version::Version;
 use quorate_ledger::{LogTime, Revision};
 use quorate_store::Batch;
 
+use super::seed::Seed;
 use super::upkeep::Upkeep;
 use super::usage::Retention;
 use super::views::{ViewBatch, Views};
@@ -171,6 +173,35 @@ impl Runner {
         }
     }
 
+    /// Replaces a projection by a seed, and goes on from there. Gives the seed back if that has to wait.
+    #[doc(hidden)]
+    pub fn replace(&mut self, seed: Seed) -> Result<Option<Seed>, ProjectionError> {
+        let (about, head) = (seed.about, self.journal.head());
+        if !self.to_write.is_empty() || self.generation != self.journal.generation() || seed.revision > head {
+            return Ok(Some(seed));
+        }
+        // Only a Raft snapshot overtakes a seed, and that has brought another node's projection.
+        let is_current = seed.revision >= self.journal.horizon()?;
+        let Some(slot) = self.slots.iter_mut().find(|slot| is_current && slot.projection.about() == about)
+        else {
+            return Ok(None);
+        };
+        let mut batch = Batch::default();
+        ViewBatch::new(&mut batch, about).clear();
+        seed.store.copy_into(&mut batch);
+        ViewBatch::new(&mut batch, about).reached(seed.revision);
+        if !matches!(self.journal.write(self.generation, batch)?, Written::Done) {
+            return Ok(Some(seed));
+        }
+        tracing::info!(
+            name = about.name,
+            revision = seed.revision,
+            "a projection was rebuilt from the archive"
+        );
+        slot.is_catching_up = seed.revision < head;
+        slot.load(&Views::new(&**self.journal.store(), about), seed.revision).map(|()| None)
+    }
+
     /// Whether the next step takes longer than a moment.
     pub fn has_much_to_do(&self) -> bool {
         let head = self.journal.head();
@@ -246,12 +277,13 @@ impl Runner {
         &mut self,
         retention: Retention,
         prunes_tree: bool,
+        version: Version,
         now: LogTime,
     ) -> Result<bool, ProjectionError> {
         if !self.to_write.is_empty() || self.generation != self.journal.generation() {
             return Ok(true);
         }
-        let stepped = Upkeep::of(&*self.journal, retention, prunes_tree, now).and_then(|upkeep| {
+        let stepped = Upkeep::of(&*self.journal, retention, prunes_tree, version, now).and_then(|upkeep| {
             let mut has_more = false;
             for slot in self.slots.iter_mut().filter(|slot| !slot.has_failed && !slot.is_catching_up) {
                 let (about, mut batch) = (slot.projection.about(), Batch::default());

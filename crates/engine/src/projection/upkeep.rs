@@ -11,6 +11,7 @@ use super::{Journal, ProjectionError};
 
 /// Older releases cannot read the results.
 pub const SINCE: Version = 14;
+const AGGREGATES_SINCE: Version = 15;
 
 /// Most records of one step.
 pub(super) const STEP: usize = if cfg!(test) { 3 } else { 1_024 };
@@ -25,6 +26,7 @@ pub struct Upkeep {
     /// A whole day. Earlier sums are kept by the day.
     pub(super) days_before: LogTime,
     pub(super) prunes_tree: bool,
+    pub(super) aggregates_costs: bool,
 }
 
 impl Upkeep {
@@ -32,6 +34,7 @@ impl Upkeep {
         journal: &dyn Journal,
         Retention([minutes, hours, _]): Retention,
         prunes_tree: bool,
+        version: Version,
         now: LogTime,
     ) -> Result<Self, ProjectionError> {
         let (removed, mut oldest) = (journal.horizon()?, Ok(0));
@@ -52,6 +55,7 @@ impl Upkeep {
             hours_before: before(minutes, Period::Hour),
             days_before: before(hours.max(minutes), Period::Day),
             prunes_tree,
+            aggregates_costs: version >= AGGREGATES_SINCE,
         })
     }
 }

@@ -6,7 +6,7 @@ use quorate_codec::fields::Writer;
 use quorate_codec::keys::FORMAT;
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::Revision;
-use quorate_store::{Batch, Space, StateStore, StoreError};
+use quorate_store::{Batch, Read, Space, StateStore, StoreError};
 
 use super::{About, ProjectionError};
 
@@ -14,20 +14,21 @@ use super::{About, ProjectionError};
 const HEADER: &str = "the revision of a projection";
 
 /// Where that stands, wherever the records are: it changes with each write.
-const HEADERS: Space = Space::Views;
-
-pub(super) type TryScan<'a> = dyn Fn(&[u8], &[u8], &mut dyn FnMut(&[u8], &[u8]) -> Result<bool, Corrupt>) -> Result<(), ProjectionError>
-    + 'a;
+pub(super) const HEADERS: Space = Space::Views;
 
 /// The records of one projection.
 pub struct Views<'a> {
-    store: &'a dyn StateStore,
+    store: &'a dyn Read,
     about: About,
 }
 
 impl<'a> Views<'a> {
     /// Those of the projection with these properties.
     pub fn new(store: &'a dyn StateStore, about: About) -> Self {
+        Self { store, about }
+    }
+
+    pub(super) fn of(store: &'a dyn Read, about: About) -> Self {
         Self { store, about }
     }
 
@@ -83,25 +84,6 @@ impl<'a> Views<'a> {
             result == Ok(true)
         })?;
         Ok(result.map(drop)?)
-    }
-
-    /// Runs `read` with a scan whose calls all see the same records.
-    pub(super) fn consistently<T>(
-        &self,
-        read: impl Fn(&TryScan<'_>) -> Result<T, ProjectionError>,
-    ) -> Result<T, ProjectionError> {
-        let (mut result, skipped) = (None, self.key(&[]).len());
-        self.store.scan_consistently(self.about.space, &mut |scan| {
-            result = Some(read(&|from, to, visit| {
-                let mut visited = Ok(true);
-                scan(&self.key(from), &self.key(to), &mut |key, value| {
-                    visited = visit(&key[skipped..], value);
-                    visited == Ok(true)
-                })?;
-                Ok(visited.map(drop)?)
-            }));
-        });
-        result.expect("a store lends its scan")
     }
 
     /// The last record of `from..to`.

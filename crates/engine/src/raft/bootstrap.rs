@@ -85,8 +85,13 @@ impl Bootstrap {
         };
         let hash = sha256(&[&applied.encode_to_vec(), &history]);
         let fingerprint = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));
-        applied.lineage =
-            Some(storage::Lineage { epoch, fingerprint, cause: cause.into(), start: applied.log_id });
+        applied.lineage = Some(storage::Lineage {
+            epoch,
+            fingerprint,
+            cause: cause.into(),
+            start: applied.log_id,
+            has_folder: true,
+        });
         batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
         stores.state.write(batch)?;
         stores.state.flush().await?;

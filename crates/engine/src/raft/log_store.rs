@@ -5,20 +5,23 @@
 //! in memory: they are read again for applying and for every follower, and an entry must be
 //! readable before it is on disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 use quorate_base::long_work::aside;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::{Corrupt, keys, local};
-use quorate_store::{Batch, Durability, LogStore, Space, StoreError, WITHOUT_QUORUM};
+use quorate_store::{Batch, Done, Durability, LogStore, Space, StoreError, WITHOUT_QUORUM};
 use tokio::sync::{oneshot, watch};
+use tokio::time::Instant;
 
+use super::liveness::Liveness;
 use super::types::{Entry, LogId, TypeConfig, Vote};
 use super::wire;
 
@@ -27,6 +30,9 @@ const CACHE_BYTES: usize = 16 << 20;
 
 /// How many bytes one limited read returns at most, unless its first entry alone is larger.
 const READ_BYTES: usize = 4 << 20;
+
+/// A sync that takes longer may be the cause of a lost quorum.
+const SLOW_SYNC: Duration = Duration::from_millis(500);
 
 const WHAT: &str = "a log entry";
 
@@ -37,6 +43,8 @@ pub struct Log {
     shared: Arc<Mutex<Shared>>,
     /// Where it ended after the last append.
     end: watch::Sender<Option<u64>>,
+    /// Kept here because the peer service and the engine share only the log.
+    pub(super) liveness: Liveness,
 }
 
 struct Shared {
@@ -51,6 +59,9 @@ struct Shared {
     cached_bytes: usize,
     /// Entries up to here are on disk, so the cache may forget them.
     written: u64,
+    /// When each pending sync was submitted.
+    syncs: VecDeque<Instant>,
+    last_sync: Duration,
 }
 
 #[derive(Clone)]
@@ -83,7 +94,10 @@ impl Log {
                 cache: BTreeMap::new(),
                 cached_bytes: 0,
                 written: last.map_or(0, |last| last.index),
+                syncs: VecDeque::new(),
+                last_sync: Duration::ZERO,
             })),
+            liveness: Liveness::default(),
             end: watch::Sender::new(last.map(|last| last.index)),
         })
     }
@@ -91,6 +105,21 @@ impl Log {
     /// Where it ends, with what is not yet on disk.
     pub fn last_index(&self) -> Option<u64> {
         self.shared().last.map(|last| last.index)
+    }
+
+    pub(super) fn last_id(&self) -> Option<LogId> {
+        self.shared().last
+    }
+
+    /// The latency of the last or the pending sync, if it is slow.
+    pub(super) fn slow_sync(&self) -> Option<Duration> {
+        let shared = self.shared();
+        shared
+            .syncs
+            .front()
+            .map(Instant::elapsed)
+            .max(Some(shared.last_sync))
+            .filter(|time| *time > SLOW_SYNC)
     }
 
     pub(super) fn committed_index(&self) -> Option<u64> {
@@ -134,12 +163,23 @@ impl Log {
         self.shared.lock().expect("nothing panics while it holds the log")
     }
 
+    fn submit_synced(&self, batch: Batch, done: Done) {
+        self.shared().syncs.push_back(Instant::now());
+        let shared = Arc::clone(&self.shared);
+        let timed = move |result| {
+            let mut shared = shared.lock().expect("nothing panics while it holds the log");
+            shared.last_sync = shared.syncs.pop_front().map_or(Duration::ZERO, |began| began.elapsed());
+            drop(shared);
+            done(result);
+        };
+        self.store.submit(batch, Durability::Synced, Box::new(timed));
+    }
+
     /// Submits a batch and waits until it is durable.
-    async fn write(&self, batch: Batch, durability: Durability) -> Result<(), io::Error> {
+    async fn write(&self, batch: Batch) -> Result<(), io::Error> {
         let (sender, receiver) = oneshot::channel();
-        self.store.submit(
+        self.submit_synced(
             batch,
-            durability,
             Box::new(move |result| {
                 // Nobody waits any more when the node is shutting down.
                 drop(sender.send(result));
@@ -151,6 +191,8 @@ impl Log {
 
     /// Entries of `start..end` that the log has; stops after the one that reaches `budget` bytes.
     fn read(&self, start: u64, end: u64, budget: usize) -> Result<Vec<Entry>, io::Error> {
+        // A purge may still be on its way to the disk.
+        let start = self.shared().purged.map_or(start, |purged| start.max(purged.index + 1)).min(end);
         // One look at the cache: what is below `cached_from` is on disk, the rest is taken now.
         let (cached_from, cached) = {
             let shared = self.shared();
@@ -350,10 +392,11 @@ impl RaftLogStorage<TypeConfig> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        let _pause = self.liveness.pause();
         let mut batch = Batch::default();
         batch.put(Space::Meta, keys::VOTE, local::encode(vote));
         if !planted(Bug::VoteNotSynced) {
-            self.write(batch, Durability::Synced).await?;
+            self.write(batch).await?;
         }
         self.shared().vote = Some(*vote);
         Ok(())
@@ -410,7 +453,7 @@ impl RaftLogStorage<TypeConfig> for Log {
             }
             callback.io_completed(result.map_err(io::Error::from));
         };
-        self.store.submit(batch, Durability::Synced, Box::new(done));
+        self.submit_synced(batch, Box::new(done));
         self.end.send_replace(Some(last.index));
         Ok(())
     }
@@ -425,7 +468,7 @@ impl RaftLogStorage<TypeConfig> for Log {
         let mut batch = Batch::default();
         let first = keep.saturating_sub(u64::from(planted(Bug::TruncationTakesMore)));
         batch.delete_range(Space::Entries, keys::entry(first), keys::entry(u64::MAX));
-        self.write(batch, Durability::Synced).await?;
+        self.write(batch).await?;
         // Earlier appends have called back by now, so this is not raised again by one of them.
         let mut shared = self.shared();
         shared.written = shared.written.min(keep.saturating_sub(1));
@@ -444,8 +487,9 @@ impl RaftLogStorage<TypeConfig> for Log {
         let mut batch = Batch::default();
         batch.put(Space::Meta, keys::PURGED, local::encode(&log_id));
         batch.delete_range(Space::Entries, keys::entry(from), keys::entry(log_id.index + 1));
-        // A purge that a power failure undoes leaves entries that nobody needs.
-        self.write(batch, Durability::Lazy).await
+        // Not awaited: behind slow syncs it would hold up heartbeats. If it fails, so does the next write.
+        self.store.submit(batch, Durability::Lazy, Box::new(drop));
+        Ok(())
     }
 }
 

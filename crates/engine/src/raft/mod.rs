@@ -11,10 +11,12 @@ mod acknowledged;
 pub mod address_book;
 mod apply_backlog;
 pub mod bootstrap;
+pub mod election;
 pub mod fault;
 pub mod fence;
 pub mod identity;
 mod lineage;
+mod liveness;
 pub mod log_store;
 pub mod network;
 mod pace;
@@ -22,7 +24,6 @@ pub mod peers;
 mod purge;
 pub mod runtime;
 pub mod service;
-mod slow_link;
 pub mod snapshot;
 pub mod state_machine;
 pub mod types;
@@ -78,8 +79,8 @@ pub async fn start(
     let config = openraft::Config {
         cluster_name: cluster.to_owned(),
         heartbeat_interval: settings.heartbeat_ms,
-        election_timeout_min: settings.election_timeout_min_ms,
-        election_timeout_max: settings.election_timeout_max_ms,
+        election_timeout_min: settings.election_timeout_min_ms.saturating_add(election::SLACK_MS),
+        election_timeout_max: settings.election_timeout_max_ms.saturating_add(election::SLACK_MS),
         install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         max_payload_entries: MAX_ENTRIES_PER_APPEND,
         snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(settings.snapshot_after_entries),
@@ -91,8 +92,6 @@ pub async fn start(
         enable_elect: planted(Bug::StandsAtOnce),
         // A restarted leader would otherwise campaign at once, ahead of the election delay.
         enable_leader_restore: Some(false),
-        // A leader that can send but not receive must fall silent, or nobody replaces it.
-        quorum_loss_probe_interval: Some(settings.election_timeout_max_ms * 2),
         ..Default::default()
     };
     let config = config.validate().map_err(|error| StartError::Settings(error.to_string()))?;
@@ -100,11 +99,14 @@ pub async fn start(
     log.check_follows(applied).map_err(StartError::Fatal)?;
     let snapshots = purge::Snapshots::default();
     let (tell, kept_from) = watch::channel(0);
-    let network = network::Factory::new(peers, faults.clone(), log.end(), snapshots.clone(), kept_from);
+    let network =
+        network::Factory::new(Arc::clone(&peers), faults.clone(), &log, snapshots.clone(), kept_from);
     let raft: Raft = openraft::Raft::new(id, Arc::new(config), network, log.clone(), state_machine)
         .await
         .map_err(|fatal| StartError::Fatal(fatal.to_string()))?;
-    // It ends with the engine.
+    log.liveness.lock().lease = election::timeout(&raft);
+    // Both end with the engine.
+    tokio::spawn(election::run(raft.clone(), log.clone(), peers, settings.clone()));
     tokio::spawn(purge::run(raft.clone(), log, settings.into(), snapshots, tell, faults));
     Ok(raft)
 }

@@ -1,6 +1,5 @@
 //! The calling side of Raft between nodes.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,16 +25,13 @@ use tonic::Status;
 
 use super::acknowledged::Acknowledged;
 use super::fault::Faults;
+use super::liveness::{Liveness, NO_QUORUM};
 use super::pace::with_next_entry;
-use super::peers::{MAX_MESSAGE_BYTES, PeerChannel, Peers, Purpose};
+use super::peers::{MAX_MESSAGE_BYTES, PeerChannel, Peers, Purpose, explain};
 use super::purge::{KeptFrom, SentLog, Snapshots};
-use super::slow_link::Heartbeats;
 use super::snapshot::SnapshotData;
 use super::types::{LogId, Member, NodeId, SnapshotMeta, TypeConfig, Vote};
-use super::wire;
-
-/// How long opening an append stream may take. What comes after is guarded by keepalive.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+use super::{Log, election, wire};
 
 /// How much of a snapshot is sent at a time.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -50,8 +46,7 @@ pub struct Factory {
     snapshots: Snapshots,
     log_end: watch::Receiver<Option<u64>>,
     kept_from: KeptFrom,
-    /// Kept across terms, because a slow link causes elections.
-    heartbeats: BTreeMap<NodeId, Heartbeats>,
+    liveness: Liveness,
 }
 
 impl Factory {
@@ -60,12 +55,12 @@ impl Factory {
     pub(super) fn new(
         peers: Arc<Peers>,
         faults: Faults,
-        log_end: watch::Receiver<Option<u64>>,
+        log: &Log,
         snapshots: Snapshots,
         kept_from: KeptFrom,
     ) -> Self {
-        let (acknowledged, heartbeats) = Default::default();
-        Self { peers, faults, acknowledged, snapshots, log_end, kept_from, heartbeats }
+        let (acknowledged, log_end, liveness) = (Acknowledged::default(), log.end(), log.liveness.clone());
+        Self { peers, faults, acknowledged, snapshots, log_end, kept_from, liveness }
     }
 
     fn client(&mut self, target: NodeId, node: &Member, purpose: Purpose) -> Network {
@@ -79,7 +74,7 @@ impl Factory {
             target,
             member: node.clone(),
             purpose,
-            heartbeats: self.heartbeats.entry(target).or_default().clone(),
+            liveness: self.liveness.clone(),
             transfer: None,
         }
     }
@@ -112,7 +107,7 @@ pub struct Network {
     target: NodeId,
     member: Member,
     purpose: Purpose,
-    heartbeats: Heartbeats,
+    liveness: Liveness,
     transfer: Option<Transfer>,
 }
 
@@ -185,25 +180,27 @@ impl Network {
         let heartbeat =
             AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let reply = Self::within(OPEN_TIMEOUT, client.append(wire::encode_append(&heartbeat))).await?;
+        let reply = self.answer(client.append(wire::encode_append(&heartbeat))).await?;
         Ok(match wire::decode_append_result(reply).map_err(|error| unreachable(&nonsense(error)))? {
             Err(StreamAppendError::HigherVote(higher)) => higher,
             Ok(_) | Err(StreamAppendError::Conflict(_)) => vote,
         })
     }
 
-    /// Bounds a call by the time the engine allows.
-    async fn within<T>(
-        limit: Duration,
+    /// Waits for longer than openraft suggests: it uses late answers too, and keepalive detects a dead peer sooner.
+    async fn answer<T>(
+        &self,
         call: impl Future<Output = Result<tonic::Response<T>, Status>>,
     ) -> RpcResult<T> {
-        match tokio::time::timeout(limit, call).await {
-            Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(unreachable(&status).into()),
-            Err(_) => {
-                Err(unreachable(&Status::deadline_exceeded(format!("no answer within {limit:?}"))).into())
-            }
-        }
+        let limit = self.liveness.lock().lease + election::SLACK;
+        let late = |_| Err(Status::deadline_exceeded(format!("no answer within {limit:?}")));
+        let answer = tokio::time::timeout(limit, call).await.unwrap_or_else(late);
+        let failures = &mut self.liveness.lock().failures;
+        match &answer {
+            Ok(_) => failures.remove(&self.target),
+            Err(status) => failures.insert(self.target, explain(status)),
+        };
+        Ok(answer.map_err(|status| unreachable(&status))?.into_inner())
     }
 }
 
@@ -213,14 +210,16 @@ impl RaftNetworkV2<TypeConfig> for Network {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> RpcResult<AppendResult<TypeConfig>> {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
         let mut message = tonic::Request::new(wire::encode_append(&request));
         self.acknowledged.tell(self.target, &request.vote, &mut message);
         // Entries go by stream: only heartbeats come here.
-        let reply = self.heartbeats.send(self.target, &option, async move { client.append(message).await });
-        let reply = reply.await.map_err(|status| unreachable(&status))?.into_inner();
+        if self.liveness.lock().lacks_quorum {
+            message.metadata_mut().insert(NO_QUORUM, 1.into());
+        }
+        let reply = self.answer(client.append(message)).await?;
         let result = wire::decode_append_result(reply).map_err(|error| unreachable(&nonsense(error)))?;
         if let Ok(accepted) = &result {
             self.acknowledged.note(self.target, &request.vote, *accepted);
@@ -254,7 +253,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
             let mut requests = tonic::Request::new(requests);
             acknowledged.tell(target, &vote, &mut requests);
             let mut client = self.client().map_err(|status| unreachable(&status))?;
-            let replies = Self::within(OPEN_TIMEOUT, client.stream_append(requests)).await?;
+            let replies = self.answer(client.stream_append(requests)).await?;
             let results = replies.map(move |reply| match reply {
                 Ok(reply) => {
                     let result = wire::decode_append_result(reply);
@@ -274,21 +273,21 @@ impl RaftNetworkV2<TypeConfig> for Network {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let reply = Self::within(option.soft_ttl(), client.vote(wire::encode_vote_request(&request))).await?;
+        self.liveness.note_election();
+        let reply = self.answer(client.vote(wire::encode_vote_request(&request))).await?;
         wire::decode_vote_reply(reply).map_err(|error| unreachable(&nonsense(error)).into())
     }
 
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let reply =
-            Self::within(option.soft_ttl(), client.pre_vote(wire::encode_vote_request(&request))).await?;
+        let reply = self.answer(client.pre_vote(wire::encode_vote_request(&request))).await?;
         wire::decode_vote_reply(reply).map_err(|error| unreachable(&nonsense(error)).into())
     }
 
@@ -324,11 +323,10 @@ impl RaftNetworkV2<TypeConfig> for Network {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let reply =
-            Self::within(option.soft_ttl(), client.transfer_leader(wire::encode_transfer(&request))).await?;
+        let reply = self.answer(client.transfer_leader(wire::encode_transfer(&request))).await?;
         wire::decode_transfer_reply(reply).map_err(|error| unreachable(&nonsense(error)).into())
     }
 }

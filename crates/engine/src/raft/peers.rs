@@ -4,6 +4,7 @@
 //! without it a connection that a partition has cut stays wedged long after the partition ends.
 
 use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -68,6 +69,7 @@ pub struct Peers {
     version: SharedVersion,
     channels: Mutex<BTreeMap<(String, NodeId, Purpose), Channel>>,
     book: AddressBook,
+    quorum_problem: Mutex<Option<String>>,
 }
 
 impl Peers {
@@ -80,7 +82,15 @@ impl Peers {
     #[doc(hidden)]
     pub fn at_version(net: Arc<dyn Net>, cluster: &str, me: NodeId, version: SharedVersion) -> Arc<Self> {
         let book = AddressBook::new(me);
-        Arc::new(Self { net, cluster: cluster.to_owned(), me, version, channels: Mutex::default(), book })
+        Arc::new(Self {
+            net,
+            cluster: cluster.to_owned(),
+            me,
+            version,
+            channels: Mutex::default(),
+            book,
+            quorum_problem: Mutex::default(),
+        })
     }
 
     pub(super) fn me(&self) -> NodeId {
@@ -90,6 +100,22 @@ impl Peers {
     #[doc(hidden)]
     pub fn address_book(&self) -> &AddressBook {
         &self.book
+    }
+
+    /// Why this node has no quorum, if it has none.
+    #[doc(hidden)]
+    pub fn quorum_problem(&self) -> Option<String> {
+        self.quorum_problem.lock().expect("nothing panics while it holds the problem").clone()
+    }
+
+    pub(super) fn report_quorum(&self, problem: Option<String>) {
+        let mut known = self.quorum_problem.lock().expect("nothing panics while it holds the problem");
+        match (&*known, &problem) {
+            (None, Some(problem)) => tracing::warn!("{problem}"),
+            (Some(_), None) => tracing::info!("the quorum is back"),
+            _ => {}
+        }
+        *known = problem;
     }
 
     /// The next calls to an address make new connections. Calls in flight go on.
@@ -155,6 +181,12 @@ impl Peers {
             .initial_connection_window_size(WINDOW_BYTES)
             .connect_with_connector_lazy(connector))
     }
+}
+
+/// The root cause of a failed call.
+pub fn explain(status: &Status) -> String {
+    let cause = std::iter::successors(status.source(), |&error| error.source()).last();
+    cause.map_or_else(|| status.message().to_owned(), ToString::to_string)
 }
 
 fn metadata(text: &str) -> Result<MetadataValue<tonic::metadata::Ascii>, Status> {

@@ -198,7 +198,7 @@ pub(super) async fn run(
     kept_from: watch::Sender<u64>,
     faults: Faults,
 ) {
-    let silence = Duration::from_millis(raft.config().election_timeout_max) * SILENCE;
+    let silence = super::election::timeout(&raft) * SILENCE;
     let mut metrics = raft.metrics();
     while metrics.changed().await.is_ok() {
         let now = metrics.borrow_watched().clone();

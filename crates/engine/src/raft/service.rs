@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft::Snapshot;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::raft::VoteResponse;
 use quorate_base::long_work::aside;
 use quorate_codec::Corrupt;
 use quorate_codec::sha256::Sha256;
@@ -16,6 +17,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::apply_backlog::ApplyBacklog;
 use super::fault::Faults;
+use super::liveness::NO_QUORUM;
 use super::snapshot::SnapshotData;
 use super::types::{SnapshotMeta, Vote};
 use super::{Log, Raft, acknowledged, wire};
@@ -92,6 +94,9 @@ impl raft_server::Raft for RaftService {
             };
             match decoded {
                 Ok(request) => {
+                    if Some(request.vote) >= log.vote() {
+                        log.liveness.note_leader();
+                    }
                     if let Some(index) = backlog.receive(&request.entries, log.committed_index()) {
                         // An error means that the node is stopping.
                         progress.wait_for(|progress| progress.index >= Some(index)).await.ok()?;
@@ -116,18 +121,24 @@ impl raft_server::Raft for RaftService {
         request: Request<peer::AppendRequest>,
     ) -> Result<Response<peer::AppendReply>, Status> {
         self.check_log(request.metadata())?;
+        let has_quorum = !request.metadata().contains_key(NO_QUORUM);
         let request = wire::decode_append(request.into_inner()).map_err(bad)?;
+        let pause = (has_quorum && Some(request.vote) >= self.log.vote()).then(|| self.log.liveness.pause());
         let reply = self.raft.append_entries(request).await.map_err(stopped)?;
+        if pause.is_some() {
+            self.log.liveness.note_leader();
+        }
         Ok(Response::new(wire::encode_append_result(&reply.map_err(Into::into))))
     }
 
     async fn vote(&self, request: Request<peer::VoteRequest>) -> Result<Response<peer::VoteReply>, Status> {
         let mut request = wire::decode_vote_request(request.into_inner()).map_err(bad)?;
-        if let Some(leader) = &mut request.leadership_transfer_from {
-            // A transfer overrides the lease of any leader. That is safe because no read relies on a lease.
-            *leader = self.raft.server_metrics().borrow_watched().vote;
-        }
+        // The pre-vote has checked the lease, so openraft's longer one is overridden. No read relies on a lease.
+        request.leadership_transfer_from = Some(self.raft.server_metrics().borrow_watched().vote);
         let reply = self.raft.vote(request).await.map_err(stopped)?;
+        if reply.vote_granted {
+            self.log.liveness.note_election();
+        }
         Ok(Response::new(wire::encode_vote_reply(&reply)))
     }
 
@@ -136,7 +147,10 @@ impl raft_server::Raft for RaftService {
         request: Request<peer::VoteRequest>,
     ) -> Result<Response<peer::VoteReply>, Status> {
         let request = wire::decode_vote_request(request.into_inner()).map_err(bad)?;
-        let reply = self.raft.pre_vote(request).await.map_err(stopped)?;
+        let (vote, last) = (self.log.vote().unwrap_or(Vote::new(0, 0)), self.log.last_id());
+        let is_granted =
+            self.log.liveness.expired_at().is_some() && request.vote >= vote && request.last_log_id >= last;
+        let reply = VoteResponse::new(vote, last, is_granted);
         Ok(Response::new(wire::encode_vote_reply(&reply)))
     }
 

@@ -41,6 +41,12 @@ impl Epochs {
         self.begun.last().map_or(0, |epoch| epoch.hold_offset())
     }
 
+    /// The id of the folder for its archive and its backups, 0 for none; `None` until its epoch has begun.
+    pub fn folder(&self) -> Option<u64> {
+        let has_folder = self.lineage.is_some_and(|lineage| lineage.has_folder);
+        (self.has_state && !self.is_pending()).then(|| if has_folder { self.id_at(Revision::MAX) } else { 0 })
+    }
+
     /// Whether the epoch of the lineage has yet to begin.
     pub fn is_pending(&self) -> bool {
         self.lineage.as_ref().is_some_and(|lineage| lineage.epoch > self.begun.len() as u64)

@@ -12,6 +12,7 @@ use std::time::Duration;
 use quorate_base::long_work::aside;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::counted::Counted;
+use quorate_codec::rows::loader::Rows;
 use quorate_codec::{Corrupt, block, keys};
 use quorate_ledger::{LogTime, Revision, State};
 use quorate_store::{Batch, Space, StateStore, StoreError};
@@ -19,7 +20,7 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use super::events::visit_blocks;
-use super::recovery::{RecoveryError, Rows, fold_block, revision_of_rows};
+use super::recovery::{RecoveryError, fold_block, revision_of_rows};
 use super::write_behind::Behind;
 use super::{Replica, Written, keyframe, records};
 

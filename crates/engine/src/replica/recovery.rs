@@ -3,11 +3,9 @@
 
 use std::ops::RangeBounds;
 
-use quorate_codec::counted::Counted;
-use quorate_codec::{Corrupt, event, keys, local, rows};
-use quorate_ledger::loading::Loading;
-use quorate_ledger::rows::Row;
-use quorate_ledger::{Event, LogTime, Resource, ResourceId, Revision, State};
+use quorate_codec::rows::loader::Rows;
+use quorate_codec::{Corrupt, event, keys, local};
+use quorate_ledger::{Event, LogTime, ResourceId, Revision, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{Space, StateStore, StoreError};
 
@@ -82,59 +80,6 @@ pub(super) fn revision_of_rows(store: &dyn StateStore) -> Result<Option<Revision
     };
     let revision = keys::number(local::payload(WHAT, &bytes)?);
     revision.map(Some).ok_or_else(|| Corrupt::new(WHAT, "it is no number").into())
-}
-
-/// Stored rows on their way to a state, in the order of their keys.
-pub(super) struct Rows {
-    /// What those of accounts may lack.
-    counted: Counted,
-    /// Of the resources, which come before everything that is counted in them.
-    decimals: Vec<u8>,
-    loading: Loading,
-    count: u64,
-}
-
-impl Rows {
-    /// None yet, and what is counted at accounts apart from theirs.
-    pub(super) fn new(counted: Counted) -> Self {
-        Self { counted, decimals: Vec::new(), loading: Loading::default(), count: 0 }
-    }
-
-    /// Adds those of a record, and tells how many there were.
-    pub(super) fn add(&mut self, record: &[u8]) -> Result<usize, Corrupt> {
-        let record = self.counted.complete(record)?;
-        let rows = rows::decode(&record, &|id: ResourceId| self.decimals.get(id.0 as usize).copied())?;
-        let added = rows.len();
-        self.count += added as u64;
-        for row in rows {
-            if let Row::Resource(_, Resource { decimals, .. }) = &row {
-                self.decimals.push(*decimals);
-            }
-            self.loading.add(row).map_err(|error| Corrupt::new("the state", error))?;
-        }
-        Ok(added)
-    }
-
-    pub(super) fn count(&self) -> u64 {
-        self.count
-    }
-
-    /// When all rows are there: goes on with so many scopes. Gives the state when it is done, which must
-    /// be at this revision.
-    pub(super) fn finish_some(
-        &mut self,
-        scopes: usize,
-        revision: Revision,
-    ) -> Result<Option<State>, Corrupt> {
-        let state = self.loading.finish_some(scopes).map_err(|error| Corrupt::new("the state", error))?;
-        match state {
-            Some(state) if state.revision() != revision => {
-                let problem = format!("it says revision {revision}, its rows say {}", state.revision());
-                Err(Corrupt::new("the checkpoint", problem))
-            }
-            state => Ok(state),
-        }
-    }
 }
 
 /// The rows of the last checkpoint; the empty ledger when there was none yet. And whether any has an outdated key.

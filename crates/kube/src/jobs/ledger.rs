@@ -189,6 +189,7 @@ impl Gang<'_> {
             mode: v1::Mode::Force.into(),
             if_unchanged: Some(Box::new(v1::HoldCondition {
                 revision: listed.revision,
+                epoch_id: Some(listed.epoch_id).filter(|id| *id > 0),
                 hold_ids,
                 key: self.key(),
             })),
@@ -211,8 +212,9 @@ impl Gang<'_> {
             resource: line.resource.clone(),
             amount: kept.get(&line.resource).unwrap_or(&Decimal::ZERO).normalize().to_string(),
         });
+        let epoch_id = Some(hold.epoch_id).filter(|id| *id > 0);
         let if_unchanged =
-            Some(Box::new(v1::HoldCondition { revision: hold.revision, ..Default::default() }));
+            Some(Box::new(v1::HoldCondition { revision: hold.revision, epoch_id, ..Default::default() }));
         let request =
             v1::ResizeRequest { hold_id, lines: lines.collect(), if_unchanged, ..Default::default() };
         self.changed("shrink", Box::pin(client.resize_with(id, request)).await.err().map(Error::from))

@@ -14,6 +14,8 @@ pub struct Conditional {
     pub holds: Vec<HoldId>,
     /// No newer hold at a scope of the command has this text as its key, or before a `#` in it.
     pub key: Option<Key>,
+    /// The epoch in which `revision` was read.
+    pub epoch_id: Option<u64>,
 }
 
 impl Conditional {
@@ -47,6 +49,10 @@ impl Conditional {
             let problem = format!("has {}; at most {} are allowed", holds.len(), Self::MAX_HOLDS);
             return Err(Malformed::new("if_unchanged.hold_ids", problem));
         }
-        Ok(Self { command, revision, holds, key })
+        Ok(Self { command, revision, holds, key, epoch_id: None })
+    }
+
+    pub fn in_epoch(self, epoch_id: Option<u64>) -> Self {
+        Self { epoch_id, ..self }
     }
 }

@@ -361,7 +361,7 @@ commands! {
     }
     /// A command on the condition that holds have not changed.
     Conditional(conditional: Box<Conditional>) {
-        since: 14,
+        since: if conditional.epoch_id.is_some() { crate::epoch::FENCED_SINCE } else { 14 },
         subject: conditional.command.subject(),
         permit: |may| may.conditional(conditional),
         cost: if conditional.key.is_some() { Cost::KeysSince(conditional.revision) } else { conditional.command.cost() },
@@ -533,9 +533,9 @@ commands! {
         grows: Grows::Never,
         decide: decide::settings::update,
     }
-    /// Records a backup or a membership change.
+    /// Records a backup, a change of the archive or a membership change.
     RecordOperation(operation: Box<AuditedOperation>) {
-        since: 14,
+        since: if operation.is_of_archive() { crate::archive::SINCE } else { 14 },
         subject: Subject::Ledger,
         permit: |may| may.top(operation.permission()),
         cost: Cost::Small,

@@ -4,18 +4,19 @@ use std::collections::BTreeSet;
 
 use super::{Context, Decided, Rejection, State, precondition_failed};
 use crate::command::{Conditional, Subject};
-use crate::{HoldId, Malformed, Revision, ScopeId};
+use crate::{HoldId, Malformed, Revision, ScopeId, epoch};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
 
 pub(crate) fn decide(cx: Context<'_>, conditional: &Conditional) -> Decided {
-    let (state, &Conditional { ref command, revision, ref holds, ref key }) = (cx.state, conditional);
+    let (state, Conditional { command, holds, key, .. }) = (cx.state, conditional);
+    let own = if let Subject::Hold(id) = command.subject() { Some(id) } else { None };
+    let revision = fence(cx, conditional, own.iter().chain(holds).copied().max())?;
     if revision > state.revision() {
         let problem = format!("is {revision}, which the ledger has not reached");
         return Err(Rejection::Malformed(Malformed::new("if_unchanged.revision", problem)));
     }
-    let own = if let Subject::Hold(id) = command.subject() { Some(id) } else { None };
     for &id in own.iter().chain(holds) {
         let changed =
             state.live_hold(id).map(|hold| hold.revision).or_else(|| Some(state.waiter(id)?.revision));
@@ -27,6 +28,26 @@ pub(crate) fn decide(cx: Context<'_>, conditional: &Conditional) -> Decided {
         check_key(state, key.as_str(), revision, command.subject())?;
     }
     command.decide(cx)
+}
+
+/// Refuses a revision that a restore may have lost, and returns the one to compare with.
+fn fence(cx: Context<'_>, conditional: &Conditional, newest: Option<HoldId>) -> Result<Revision, Rejection> {
+    let (state, &Conditional { revision, epoch_id, .. }) = (cx.state, conditional);
+    // A hold of the current epoch shows that its sender has read this history.
+    let is_current = epoch_id.is_none() && newest.is_some_and(|hold| hold > state.epoch().hold_offset());
+    if state.version() < epoch::FENCED_SINCE || is_current {
+        return Ok(revision);
+    }
+    match (state.check_position(revision, epoch_id, cx.now), epoch_id, newest) {
+        (Ok(()), ..) => Ok(revision),
+        // A key that is unused since the cut is unused since any later revision.
+        (Err(first), None, None) => Ok(first - 1),
+        (Err(first), ..) => Err(failed(format!(
+            "revision {revision} may be of a lost history, since a restore or recovery has used the revisions from \
+             {first} on again; read the hold again, and give the epoch id {}",
+            state.epoch().id
+        ))),
+    }
 }
 
 /// Only the scopes of the command count, or a tenant could probe for the keys of others.

@@ -202,7 +202,8 @@ pub(super) fn unchanged(command: &'static str, version: u64) -> Decision {
     Decision::plain(Body::Unchanged { command: Arc::from(command), version })
 }
 
-pub(super) fn record_operation(_: Context<'_>, operation: &AuditedOperation) -> Decided {
+pub(super) fn record_operation(cx: Context<'_>, operation: &AuditedOperation) -> Decided {
+    cx.state.check_operation(operation).map_err(Rejection::Malformed)?;
     Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
 }
 

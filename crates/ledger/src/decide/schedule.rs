@@ -33,7 +33,7 @@ pub(super) fn change(
     overflow::check_policy(cx.state, scope, resource, after)?;
     let inherit = Quota::new(Policy::new(Limit::Inherit, Default::default()));
     let item = Scheduled {
-        id: cx.state.revision() + 1,
+        id: cx.state.schedule_id(cx.state.revision() + 1),
         start,
         plan,
         reason: Arc::from(""),
@@ -77,7 +77,7 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     overflow::check_policy(cx.state, scope, resource, &replaced)?;
     let active = start <= cx.now;
     let item = Scheduled {
-        id: cx.state.revision() + 1,
+        id: cx.state.schedule_id(cx.state.revision() + 1),
         start,
         plan: Planned::Override { limit, end: command.end, active },
         reason: command.reason.clone(),
@@ -98,22 +98,23 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
 pub(crate) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
-    if cx.state.loans(scope.id, resource).any(|transfer| transfer.id == command.id) {
+    let is_named = |id: &u64| cx.state.names_schedule(command.id, *id, cx.now);
+    if let Some(id) = cx.state.loans(scope.id, resource).map(|transfer| transfer.id).find(is_named) {
         check_version(cx.state, scope, resource, command.if_version)?;
-        return transfer::back(cx, command.id, Some(scope.id));
+        return transfer::back(cx, id, Some(scope.id));
     }
-    if !quota.schedule().iter().any(|item| item.id == command.id) {
+    let Some(id) = quota.schedule().iter().map(|item| item.id).find(is_named) else {
         let quota = quota_name(cx.state, scope, resource);
         return Err(Rejection::UnknownSchedule { quota, id: command.id });
-    }
+    };
     check_version(cx.state, scope, resource, command.if_version)?;
     let mut after = quota.clone();
-    after.live_mut().schedule.retain(|item| item.id != command.id);
+    after.live_mut().schedule.retain(|item| item.id != id);
     let drain = reduced(cx, scope, resource, &after, quota.policy.terms().on_reduce)?;
     let body = Body::ScheduleCancelled {
         scope: scope.id,
         resource,
-        id: command.id,
+        id,
         version: next_version(cx.state, scope, resource),
         drain,
     };

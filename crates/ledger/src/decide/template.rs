@@ -37,7 +37,7 @@ pub(crate) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
     }
     let template = Template {
         name: command.name.clone(),
-        version: actual + 1,
+        version: cx.state.next_template_version(actual),
         description: command.description.clone(),
         quotas,
     };

@@ -348,10 +348,8 @@ impl State {
             Body::Queue(queue) => self.fold_queue(event, queue),
             Body::QueueScanned(scanned) => self.fold_scanned(scanned),
             Body::Automation(automation) => self.fold_automation(automation),
-            Body::TimeRefused { .. }
-            | Body::Rejected { .. }
-            | Body::Unchanged { .. }
-            | Body::OperationRecorded(_) => {}
+            Body::TimeRefused { .. } | Body::Rejected { .. } | Body::Unchanged { .. } => {}
+            Body::OperationRecorded(operation) => self.fold_operation(operation),
             _ => self.fold_policy(event, at),
         }
     }

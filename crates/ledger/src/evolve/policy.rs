@@ -70,9 +70,10 @@ impl State {
                 self.set_limit(*resource, at, from);
                 self.set_limit(*resource, at, to);
                 if let Some(until) = until {
-                    self.mark(RowKey::Transfer(event.revision));
+                    let id = self.schedule_id(event.revision);
+                    self.mark(RowKey::Transfer(id));
                     self.put_transfer(Transfer {
-                        id: event.revision,
+                        id,
                         from: from.scope,
                         to: to.scope,
                         resource: *resource,

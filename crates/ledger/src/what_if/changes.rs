@@ -37,7 +37,11 @@ impl Replay {
             }
             Body::QuotaScheduled { .. } | Body::QuotaTransferred { until: Some(_), .. } => {
                 let done = self.force(&unconditional(command));
-                self.ids.insert(event.revision, done.map(|()| self.fork.state.revision()));
+                let fork = &self.fork.state;
+                self.ids.insert(
+                    self.actual.schedule_id(event.revision),
+                    done.map(|()| fork.schedule_id(fork.revision())),
+                );
                 done
             }
             Body::QuotaTransferred { .. } => {

@@ -46,11 +46,11 @@
 //! resize HOLD PATH@RESOURCE=AMOUNT …
 //! report HOLD used=AMOUNT [top_up=AMOUNT] [ttl=DURATION] [close]
 //! start_cost HOLD
-//!   reserve, release, resize and start_cost take [if_unchanged=REVISION [if_hold=HOLD] [if_key=TEXT]]
+//!   reserve, release, resize and start_cost take [if_unchanged=REVISION [if_hold=HOLD] [if_key=TEXT] [if_epoch=ID]]
 //! consume PATH@RESOURCE=AMOUNT … [force] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! refund PATH@RESOURCE=AMOUNT … [spent=DURATION_ago] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! reset PATH RESOURCE [if_version=N]
-//! record backup|remove NODE         an operation for the audit trail
+//! record backup|remove|archive|expiry NODE [through=REVISION]   an operation for the audit trail
 //! count_denials                     what the leader sends of the denials that have no events
 //! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
 //!   [per_million] [label.KEY=VALUE …]; price RESOURCE required|optional [scope=PATH]
@@ -228,6 +228,8 @@ scripts! {
     a_full_table_refuses_new_keys_and_forgets_none_early: "key_table",
     the_cluster_version_only_rises: "upgrade",
     a_hold_id_of_a_lost_future_is_never_used_again: "epochs",
+    nothing_from_a_lost_history_matches: "lost_history",
+    the_ledger_records_its_archive: "archive",
     a_resource_that_nothing_refers_to_is_deleted: "delete_resource",
     a_version_or_sequence_never_comes_twice_for_one_path: "floors",
     numbers_from_before_the_upgrade_or_of_a_lost_future_never_come_again: "floors_unknown",

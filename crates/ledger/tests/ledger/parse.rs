@@ -54,12 +54,15 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
         "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" | "report" => {
             let (revision, other) = (arguments.number("if_unchanged")?, arguments.number("if_hold")?);
+            let epoch_id = arguments.number("if_epoch")?;
             Ok(hold(name, arguments)?.and_then(|mut command| {
                 if let Some(revision) = revision {
                     let key =
                         arguments.key("if_key").map(|key| idempotency::key("if_key", key)).transpose()?;
                     command = Command::Conditional(
-                        command::Conditional::new(command, revision, Vec::from_iter(other), key)?.into(),
+                        command::Conditional::new(command, revision, Vec::from_iter(other), key)?
+                            .in_epoch(epoch_id)
+                            .into(),
                     );
                 }
                 let Some(key) = arguments.key("hold_key") else { return Ok(command) };
@@ -109,11 +112,15 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             Ok(Settings::new(given).map(Command::UpdateClusterSettings))
         }
         "record" => {
-            use command::OperationKind::{Backup, RemoveNode};
-            let kind = if arguments.word(0)? == "backup" { Backup } else { RemoveNode };
-            Ok(Ok(Command::RecordOperation(
-                command::AuditedOperation::new(kind, arguments.word(1)?.parse()?).into(),
-            )))
+            let kind = match arguments.word(0)? {
+                "backup" => command::OperationKind::Backup,
+                "archive" => command::OperationKind::Archive,
+                "expiry" => command::OperationKind::ExpireArchive,
+                _ => command::OperationKind::RemoveNode,
+            };
+            let mut operation = command::AuditedOperation::new(kind, arguments.word(1)?.parse()?);
+            operation.backup_revision = arguments.number("through")?.unwrap_or(0);
+            Ok(Ok(Command::RecordOperation(operation.into())))
         }
         "claim" => Ok(Ok(Command::ClaimKey(arguments.word(0)?.into()))),
         "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),

@@ -40,7 +40,7 @@ impl World {
 
     pub fn put_template(&mut self, command: &PutTemplate, prefix: &str) -> Result<Grant, Rejection> {
         let template = self.read_template(command, prefix)?;
-        let actual = template.version - 1;
+        let actual = self.template(&template.name).map_or(0, |known| known.version);
         if let Some(expected) = command.if_version.filter(|expected| *expected != actual) {
             return Err(version_mismatch(&command.name, expected, actual));
         }
@@ -71,7 +71,8 @@ impl World {
         }
         self.unknown_resources(command.quotas.iter().map(|quota| quota.resource.as_str()))?;
         let name = command.name.to_string();
-        let version = self.template(&name).map_or(0, |known| known.version) + 1;
+        let lost = if self.version >= 15 && self.epoch_id > 0 { self.unknown } else { 0 };
+        let version = self.template(&name).map_or(0, |known| known.version).max(lost) + 1;
         Ok(Template { name, version, description: command.description.clone(), policies })
     }
 

@@ -75,12 +75,16 @@ impl World {
         let active = start <= self.now;
         let plan = Planned::Override { cap, end, active };
         let (reason, actor) = (command.reason.to_string(), actor.to_string());
-        let item = Item { id: self.revision + 1, start, plan, reason, actor };
+        let item = Item { id: self.next_schedule(), start, plan, reason, actor };
         self.quotas.get_mut(&place).expect("known").schedule.push(item);
         let drains = self.reduce(&place, was, false)?;
         let version = self.raise(&place);
         self.happen(Happened { drains, ..Happened::new("QuotaScheduled") }, &[place], &before);
         Ok(Grant::plain(Granted::Version(version)))
+    }
+
+    fn next_schedule(&self) -> u64 {
+        self.revision + 1 + if self.version >= 15 { self.epoch_id * 1_000 } else { 0 }
     }
 
     pub fn cancel_schedule(&mut self, command: &CancelSchedule) -> Result<Grant, Rejection> {
@@ -89,14 +93,16 @@ impl World {
         self.check_quotas(&[&place])?;
         let is_side =
             |loan: &Transfer| loan.resource == place.1 && (loan.from == place.0 || loan.to == place.0);
-        if self.transfers.get(&command.id).is_some_and(is_side) {
+        let offset = if self.now >= self.epoch_id + 86_400_000 { self.epoch_id * 1_000 } else { 0 };
+        let ids = [command.id, command.id.saturating_add(offset)];
+        if let Some(id) = ids.into_iter().find(|id| self.transfers.get(id).is_some_and(is_side)) {
             self.check_version(&place, command.if_version)?;
-            self.return_transfer(command.id, false)?;
+            self.return_transfer(id, false)?;
             let is_limited = matches!(self.quotas[&place].policy.cap, Cap::Amount(_));
             let version = if is_limited { self.accounts[&place].version } else { 0 };
             return Ok(Grant::plain(Granted::Version(version)));
         }
-        let position = self.quotas[&place].schedule.iter().position(|item| item.id == command.id);
+        let position = self.quotas[&place].schedule.iter().position(|item| ids.contains(&item.id));
         let Some(position) = position else {
             return Err(Rejection::UnknownSchedule { quota: quota_name(&place), id: command.id });
         };
@@ -167,7 +173,7 @@ impl World {
         within_bounds?;
         if let Some(until) = command.until {
             let (from, to) = (from.0.clone(), to.0.clone());
-            self.transfers.insert(self.revision + 1, Transfer { from, to, resource, amount, until });
+            self.transfers.insert(self.next_schedule(), Transfer { from, to, resource, amount, until });
         }
         let version = self.raise(&from);
         self.raise(&to);

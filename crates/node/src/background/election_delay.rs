@@ -49,7 +49,7 @@ impl ElectionDelay {
         }
         // They stand at the latest so long after the last they heard of a leader; and nodes that start
         // together must not stand together.
-        let longest = Duration::from_millis(self.context.raft.config().election_timeout_max);
+        let longest = quorate_engine::raft::election::timeout(&self.context.raft);
         longest * 2 + self.context.rng.jitter(longest)
     }
 }

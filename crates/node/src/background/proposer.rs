@@ -15,6 +15,7 @@ use crate::write::WritePath;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+#[derive(Clone)]
 pub(crate) struct Proposer {
     pub(crate) context: Arc<Context>,
     pub(crate) clock: Arc<LeaderClock>,

@@ -9,14 +9,15 @@ use futures_util::TryFutureExt as _;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Prepared;
 use quorate_codec::{block, keys};
+use quorate_engine::archive::DESTINATION;
 use quorate_engine::projection;
+use quorate_engine::projection::views::Views;
 use quorate_engine::replica::Written;
 use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::{Command, Outcome, Rejection, RequestId, Revision, State};
 use quorate_store::{Batch, Space};
 use tokio::time::{Instant, sleep};
 
-use crate::archive::DESTINATION;
 use crate::context::Context;
 use crate::read::events::EventReader;
 use crate::read::projections::Projections;
@@ -224,10 +225,19 @@ impl Compactor {
         if store.last(Space::Events, &keys::block(0), &end)?.is_none() {
             return Ok(());
         }
+        // A rebuild from the archive may have begun, or ended, since the projections were awaited.
+        if Arc::strong_count(&self.context.tree_pins) > 1 {
+            return Ok(());
+        }
+        for projection in projection::all() {
+            if Views::new(&**store, projection.about()).revision()? < Some(horizon) {
+                return Ok(());
+            }
+        }
         let mut batch = Batch::default();
         batch.delete_range(Space::Events, keys::block(0), end);
         match &self.context.archive {
-            Some(archive) => batch.put(Space::Meta, DESTINATION, archive.destination.clone()),
+            Some(archive) => batch.put(Space::Meta, DESTINATION, archive.settings.store.destination.clone()),
             None => batch.delete(Space::Meta, DESTINATION),
         }
         match self.context.replica.write_views(generation, batch)? {

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tonic::Request;
 
 /// How long another member may take to answer.
-const ANSWER: Duration = Duration::from_secs(1);
+const ANSWER: Duration = Duration::from_secs(2);
 
 /// The data of a member was lost.
 #[derive(Debug, thiserror::Error)]

@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::deadline::timed;
 
 /// How long another node may take to become the leader before this one stops.
-const HANDING_OVER: Duration = Duration::from_secs(1);
+const HANDING_OVER: Duration = Duration::from_secs(3);
 
 /// How long this node may be without an answer before a poll looks again.
 const POLL: Duration = Duration::from_millis(20);
@@ -76,7 +76,7 @@ impl Leadership {
     }
 
     /// Waits until a node keeps up with the log of this one, the leader: when it is to lead, it is given no longer
-    /// for the rest of it than the shortest election timeout.
+    /// for the rest of it than openraft's shortest election timeout.
     async fn await_the_log(&self, id: NodeId, deadline: Instant) -> Result<(), Error> {
         let patience = Duration::from_millis(self.context.raft.config().election_timeout_min);
         loop {

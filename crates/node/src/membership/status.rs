@@ -23,7 +23,7 @@ use crate::read::projections::Projections;
 use crate::time::LeaderClock;
 
 /// How long another node may take to say how it is.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long it may take when it has to read its whole state for that.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -154,6 +154,8 @@ impl ClusterStatus {
         let of_channels = self.channels.get().and_then(|report| report(&self.context.state()));
         let idempotency = Some(super::idempotency::status(&self.context.state(), self.context.clock_ms()));
         let (unsettled, link_problems) = (self.addresses.problem(), self.addresses.link_problems());
+        let of_quorum = self.context.peers.quorum_problem();
+        let no_backup = !self.backups.is_scheduled && self.context.state().has_auth();
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
         let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
@@ -192,6 +194,7 @@ impl ClusterStatus {
             problem: [
                 fault,
                 unformed,
+                of_quorum.clone(),
                 unreadable,
                 unsettled,
                 room.problem,
@@ -219,6 +222,8 @@ impl ClusterStatus {
             epoch_id,
             last_backup_ms: backups.last_ms,
             archived_revision,
+            quorum_lost: of_quorum.is_some(),
+            no_backup,
             archive_failing: of_archive.is_some(),
             disk_full_in_ms: room.full_in_ms,
             ..Default::default()

@@ -169,7 +169,8 @@ impl EventReader {
             Err(NoEvents::Compacted { at }) => at,
             page => return page,
         };
-        let Some(oldest) = archive.first()?.filter(|oldest| *oldest <= at) else {
+        let record = self.context.state().archived();
+        let Some(oldest) = archive.first(record)?.filter(|oldest| *oldest <= at) else {
             return self.export(from, to, deadline).await;
         };
         let first = if from == 0 { oldest } else { from };

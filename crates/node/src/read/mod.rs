@@ -6,6 +6,8 @@
 //! | `read_index` | one read index for all waiting reads |
 //! | `point_in_time` | rebuilds and caches earlier states |
 //! | `projections` | runs the projections, and lets reads wait for them |
+//! | `rebuild` | rebuilds a projection, from the archive if events were removed |
+//! | `snapshot` | the cancellable snapshot that a read of a projection sees |
 //! | `events` | stored events: export and lookup |
 //! | `event_tree` | the Merkle tree over the events, here and on other nodes |
 
@@ -15,6 +17,8 @@ pub(super) mod events;
 pub(super) mod point_in_time;
 pub(super) mod projections;
 pub(super) mod read_index;
+mod rebuild;
+mod snapshot;
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -43,7 +47,7 @@ use super::write::WritePath;
 use super::{Error, ErrorKind, retry, write};
 
 /// How long the leader may take to have log time go on.
-const PASS_ATTEMPT: Duration = Duration::from_secs(1);
+const PASS_ATTEMPT: Duration = Duration::from_secs(3);
 
 /// Answers reads from the local replica, once it is as new as the caller asks.
 pub(super) struct ReadPath {
@@ -208,6 +212,12 @@ impl ReadPath {
         self.linearize(deadline).await?;
         let revision = self.context.state().revision();
         self.past.at(revision, deadline).await
+    }
+
+    /// The state after the last event before a time, which log time must have reached.
+    pub(super) async fn state_before(&self, time: LogTime, deadline: Instant) -> Result<Arc<State>, Error> {
+        let revision = self.context.replica.revision_at(time.saturating_sub(1)).await;
+        self.past.at(revision.map_err(|error| self.past.explain(error))?, deadline).await
     }
 
     pub(super) async fn copy_of_state(&self) -> Result<State, Error> {

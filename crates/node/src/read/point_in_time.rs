@@ -87,7 +87,9 @@ pub(crate) async fn run(past: Weak<PastStates>, mut wanted: mpsc::Receiver<Wante
         let Some(past) = past.upgrade() else {
             return;
         };
-        let built = Isolated::new("a point-in-time read", pin!(past.put_together(revision))).await;
+        let (context, name) = (Arc::clone(&past.context), "a point-in-time read");
+        let build = async move { Isolated::new(name, pin!(past.put_together(revision))).await };
+        let built = context.read_pool.run(name, Box::pin(build)).await;
         // Who asked may have gone meanwhile: it is kept for his next question.
         drop(reply.send(built.map_err(Error::panicked).flatten()));
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_base::long_work::aside_if;
 use quorate_engine::projection::runner::{Next, Progress, Runner};
+use quorate_engine::projection::seed::Seed;
 use quorate_engine::projection::views::Views;
 use quorate_engine::projection::{About, Journal, ProjectionError, Written};
 use quorate_engine::raft::Faults;
@@ -13,12 +14,14 @@ use quorate_engine::replica::Replica;
 use quorate_engine::{projection, replica};
 use quorate_ledger::Revision;
 use quorate_store::{Batch, StateStore, StoreError};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use super::rebuild::{Rebuild, Rebuilds};
+use super::snapshot::ReadSnapshot;
 use crate::archive::ArchiveReader;
 use crate::context::Context;
-use crate::{Error, ErrorKind};
+use crate::{Error, ErrorKind, Keeping};
 
 /// How long what was folded may wait before it is written, when nobody waits for it. What is written often, like
 /// the end of the event tree or a busy account, is then written once for many events; and the fewer of these
@@ -106,10 +109,10 @@ fn failure_text(name: &str) -> String {
 
 /// What the rest of the node sees of its projections.
 pub(crate) struct Projections {
-    context: Arc<Context>,
+    pub(super) context: Arc<Context>,
     progress: watch::Receiver<Report>,
     wanted: watch::Sender<Revision>,
-    rebuild: mpsc::Sender<&'static str>,
+    pub(super) rebuilds: Rebuilds,
 }
 
 /// The side that works.
@@ -117,7 +120,9 @@ pub(crate) struct Worker {
     runner: Runner,
     progress: watch::Sender<Report>,
     wanted: watch::Receiver<Revision>,
-    rebuild: mpsc::Receiver<&'static str>,
+    rebuild: mpsc::Receiver<Rebuild>,
+    /// Each with a sender whose drop says that it is written.
+    seeds: Vec<(Seed, oneshot::Sender<()>)>,
     events: watch::Receiver<replica::Progress>,
     faults: Faults,
     replica: Arc<Replica>,
@@ -137,14 +142,31 @@ impl Worker {
 
     /// True if there may be more to do.
     fn upkeep(&mut self) -> Result<bool, ProjectionError> {
-        if self.replica.shared_version().get() < projection::upkeep::SINCE {
+        let version = self.replica.shared_version().get();
+        if version < projection::upkeep::SINCE {
             return Ok(false);
         }
         let has_begun = !projection::proofs::pruned_keys(&**self.replica.store())?.is_empty();
         // Without the first events in the archive, pruning would lose their proofs.
         let is_archived = || self.archive.as_ref().is_some_and(|archive| has_begun || archive.is_complete());
         let (prunes_tree, now) = (self.prunes_tree.unwrap_or_else(is_archived), self.events.borrow().time);
-        self.runner.upkeep(self.retention, prunes_tree && self.tree_pins.strong_count() == 1, now)
+        self.runner.upkeep(self.retention, prunes_tree && self.tree_pins.strong_count() == 1, version, now)
+    }
+
+    fn take(&mut self, rebuild: Rebuild) {
+        match rebuild {
+            Rebuild::FromEvents(name) => self.runner.rebuild(name),
+            Rebuild::FromSeed(seed, done) => self.seeds.push((seed, done)),
+        }
+    }
+
+    fn write_seeds(&mut self) -> Result<(), ProjectionError> {
+        for (seed, done) in std::mem::take(&mut self.seeds) {
+            let waiting = self.runner.replace(seed)?;
+            self.publish();
+            self.seeds.extend(waiting.map(|seed| (seed, done)));
+        }
+        Ok(())
     }
 
     /// Says how far the projections are.
@@ -159,17 +181,22 @@ impl Worker {
 /// Takes up the projections of a node.
 pub(crate) fn open(
     context: Arc<Context>,
-    retention: projection::usage::Retention,
-    prunes_tree: Option<bool>,
+    keeping: &Keeping,
 ) -> Result<(Arc<Projections>, Worker), ProjectionError> {
-    let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention))?;
+    let &Keeping { usage: retention, prunes_tree, ref drop_labels, .. } = keeping;
+    let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention, drop_labels))?;
     let (progress, shown) = watch::channel(Report::of(&runner));
     let (wanted, asked) = watch::channel(0);
     let (rebuild, to_rebuild) = mpsc::channel(16);
     let (events, faults) = (context.replica.progress(), context.faults.clone());
     let (replica, archive) = (Arc::clone(&context.replica), context.archive.clone());
     let tree_pins = Arc::downgrade(&context.tree_pins);
-    let projections = Arc::new(Projections { context, progress: shown, wanted, rebuild });
+    let projections = Arc::new(Projections {
+        context,
+        progress: shown,
+        wanted,
+        rebuilds: Rebuilds::new(rebuild, retention),
+    });
     Ok((
         projections,
         Worker {
@@ -177,6 +204,7 @@ pub(crate) fn open(
             progress,
             wanted: asked,
             rebuild: to_rebuild,
+            seeds: Vec::new(),
             events,
             faults,
             replica,
@@ -203,8 +231,8 @@ pub(crate) async fn run(mut worker: Worker) {
     let mut due: Option<Instant> = None;
     let (mut upkeep_due, mut has_upkeep) = (Instant::now() + UPKEEP, false);
     loop {
-        while let Ok(name) = worker.rebuild.try_recv() {
-            worker.runner.rebuild(name);
+        while let Ok(rebuild) = worker.rebuild.try_recv() {
+            worker.take(rebuild);
         }
         // Before anything of it is cleared.
         worker.publish();
@@ -212,8 +240,9 @@ pub(crate) async fn run(mut worker: Worker) {
         worker.events.mark_unchanged();
         let wanted = *worker.wanted.borrow_and_update();
         let is_due = due.is_some_and(|due| due <= Instant::now());
-        let is_long = worker.runner.has_much_to_do();
+        let is_long = worker.runner.has_much_to_do() || !worker.seeds.is_empty();
         let stepped = aside_if(is_long || has_upkeep, || {
+            worker.write_seeds()?;
             if upkeep_due <= Instant::now() {
                 has_upkeep = worker.upkeep()?;
                 upkeep_due = Instant::now() + if has_upkeep { BUSY } else { UPKEEP };
@@ -241,11 +270,7 @@ pub(crate) async fn run(mut worker: Worker) {
                         changed.is_err()
                     }
                     changed = worker.wanted.changed() => changed.is_err(),
-                    name = worker.rebuild.recv() => {
-                        let gone = name.is_none();
-                        name.into_iter().for_each(|name| worker.runner.rebuild(name));
-                        gone
-                    }
+                    rebuild = worker.rebuild.recv() => rebuild.map(|rebuild| worker.take(rebuild)).is_none(),
                     () = sleep_until(due.map_or(upkeep_due, |due| due.min(upkeep_due))) => false,
                 };
                 if gone {
@@ -259,12 +284,23 @@ pub(crate) async fn run(mut worker: Worker) {
 impl Projections {
     /// How far the projections of this node are.
     pub(crate) fn progress(&self) -> Vec<Progress> {
-        self.progress.borrow().all.clone()
+        let mut all = self.progress.borrow().all.clone();
+        all.iter_mut()
+            .for_each(|progress| progress.is_catching_up |= self.rebuilds.is_running(progress.about.name));
+        all
     }
 
     /// Describes the failed projections, for the status.
     pub(crate) fn problem(&self) -> Option<String> {
-        let texts: Vec<_> = self.progress.borrow().failed.iter().copied().map(failure_text).collect();
+        let texts: Vec<_> = self
+            .progress
+            .borrow()
+            .failed
+            .iter()
+            .copied()
+            .map(failure_text)
+            .chain(self.rebuilds.failures())
+            .collect();
         (!texts.is_empty()).then(|| texts.join("; "))
     }
 
@@ -311,31 +347,35 @@ impl Projections {
         about: About,
         least: Revision,
         deadline: Instant,
-        read: impl Fn(&dyn StateStore) -> Result<T, ProjectionError>,
+        read: impl FnOnce(&dyn StateStore) -> Result<T, ProjectionError>,
     ) -> Result<(T, Revision), Error> {
+        let late = || {
+            Error::unavailable(format!(
+                "the projection {} was not read in time; ask for less, or allow more time",
+                about.name
+            ))
+        };
         loop {
             self.projected(about.name, least, deadline).await?;
-            let store = &**self.context.replica.store();
-            let generation = self.context.replica.generation();
-            let written = || Views::new(store, about).revision();
-            let seen = written().and_then(|before| Ok((read(store)?, before, written()?)));
-            let is_settled = generation.is_multiple_of(2) && generation == self.context.replica.generation();
-            match seen {
-                Ok((seen, Some(before), after)) if is_settled && Some(before) == after && before >= least => {
-                    return Ok((seen, before));
-                }
-                Err(error) if is_settled && !self.is_catching_up(about.name) => {
-                    return Err(self.context.broken("read a projection", &error));
-                }
-                // It was written meanwhile, or everything was replaced.
-                _ if Instant::now() < deadline => sleep(BUSY).await,
-                _ => {
-                    return Err(Error::unavailable(format!(
-                        "the projection {} did not rest in time",
-                        about.name
-                    )));
-                }
+            let (replica, generation) = (&self.context.replica, self.context.replica.generation());
+            let snapshot = ReadSnapshot::of(replica.store(), deadline)
+                .map_err(|error| self.context.broken("read a projection", &error))?;
+            let failure = |error: ProjectionError| {
+                let is_excused = snapshot.is_cancelled()
+                    || replica.is_replaced_since(generation)
+                    || self.is_catching_up(about.name);
+                if is_excused { late() } else { self.context.broken("read a projection", &error) }
+            };
+            let written = || Views::new(&snapshot, about).revision().map_err(failure);
+            if let Some(revision) =
+                written()?.filter(|revision| *revision >= least && !replica.is_replaced_since(generation))
+            {
+                let seen = read(&snapshot).map_err(failure)?;
+                // Only a store without snapshots can have changed.
+                return if written()? == Some(revision) { Ok((seen, revision)) } else { Err(late()) };
             }
+            // A rebuild or a Raft snapshot came in between.
+            sleep(BUSY).await;
         }
     }
 
@@ -345,25 +385,7 @@ impl Projections {
         progress.all.iter().any(|progress| progress.about.name == name && progress.is_catching_up)
     }
 
-    /// Has this node make a projection anew.
-    pub(crate) async fn rebuild(&self, name: &str) -> Result<(), Error> {
-        let all = self.progress();
-        let Some(progress) = all.iter().find(|progress| progress.about.name == name) else {
-            let names: Vec<_> = all.iter().map(|progress| progress.about.name).collect();
-            let problem = format!("there is no projection {name:?}; there are {}", names.join(", "));
-            return Err(Error::new(ErrorKind::Invalid, problem));
-        };
-        let removed = self.context.state().compacted_at();
-        // The runner resumes a failed projection that it cannot make anew.
-        let has_failed = self.progress.borrow().failed.contains(&progress.about.name);
-        if progress.about.needs_all_events && removed > 0 && !has_failed {
-            let problem = format!(
-                "the events up to {removed} were removed, and {name} would be wrong if it was made of the others \
-                 alone: to have it anew, replace this node, which then takes what another one has"
-            );
-            return Err(Error::new(ErrorKind::Refused, problem));
-        }
-        let sent = self.rebuild.send(progress.about.name).await;
-        sent.map_err(|_| Error::new(ErrorKind::Fault, "this node is stopping"))
+    pub(super) fn has_failed(&self, name: &str) -> bool {
+        self.progress.borrow().failed.contains(&name)
     }
 }

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::context::Context;
 use crate::deadline::timed;
 use crate::error::answer;
+use crate::retry::under_one_leader;
 use crate::time::{LeaderClock, Times};
 use crate::{Error, ErrorKind};
 
@@ -32,7 +33,7 @@ const SLOW_ROUND: Duration = Duration::from_millis(4);
 const MAX_ROUNDS: usize = 8;
 
 /// How long one question to the leader may take; then it is asked anew, of whoever leads then.
-const ATTEMPT: Duration = Duration::from_secs(1);
+const ATTEMPT: Duration = Duration::from_secs(3);
 
 /// From where on a read shows everything that was acknowledged before it began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,7 +96,8 @@ impl ReadIndex {
         }
         relayed.into_iter().for_each(|waiting| waiting.answer(Err(self.context.no_leader())));
         if !own.is_empty() {
-            let index = self.ask_read_index(Instant::now() + ATTEMPT).await;
+            let index =
+                under_one_leader(&self.context.raft, self.ask_read_index(Instant::now() + ATTEMPT)).await;
             own.into_iter().for_each(|waiting| waiting.answer(index.clone()));
         }
     }
@@ -152,8 +154,11 @@ where
         yield_now().await;
         let batch = once(first).chain(from_fn(|| waiting.try_recv().ok())).take(QUEUE / MAX_ROUNDS);
         let Some(round) = round(batch.collect()) else { return };
+        while rounds.try_join_next().is_some() {}
         rounds.spawn(round);
-        drop(timeout(SLOW_ROUND, async { while rounds.join_next().await.is_some() {} }).await);
+        // Doubling spreads the rounds in flight over a long round trip.
+        let spacing = SLOW_ROUND * (1 << (rounds.len() - 1));
+        drop(timeout(spacing, async { while rounds.join_next().await.is_some() {} }).await);
         if rounds.len() == MAX_ROUNDS {
             rounds.join_next().await;
         }

@@ -47,8 +47,11 @@ use super::context::Context;
 use super::deadline::timed;
 use super::error::answer;
 
-/// How long a new leader may take to ask for the clocks of others.
-const ASK: Duration = Duration::from_millis(300);
+/// How long a leader waits for the clocks of a quorum.
+const ASK: Duration = Duration::from_secs(1);
+
+/// How much longer it waits for more clocks when those disagree; and how long for its log to be applied.
+const GRACE: Duration = Duration::from_millis(300);
 
 /// A lead of log time above this is reported, however much clock skew is tolerated.
 const LARGEST_UNREPORTED_LEAD_MS: u64 = 10_000;
@@ -148,7 +151,7 @@ impl LeaderClock {
         }
         // Commands are stamped while the others are asked.
         let bound = self.keeper.lock().await.bound();
-        let Some(others) = self.ask_clocks(bound, Instant::now() + ASK).await else { return };
+        let Some(others) = self.ask_clocks(bound).await else { return };
         let mut keeper = self.keeper.lock().await;
         let moment = self.moment();
         let mut clocks = clocks_at(moment, &others);
@@ -187,10 +190,9 @@ impl LeaderClock {
     /// Learns what time it is. `false` when too few others told their clocks: the own clock alone is
     /// not believed, and without a majority nothing could be decided anyway.
     async fn begin_reign(&self, keeper: &mut Timekeeper, term: u64) -> bool {
-        let deadline = Instant::now() + ASK;
+        let deadline = Instant::now() + GRACE;
         // The last log time is the last one then. A log that is not applied in time is applied later, and heeded then.
-        let (_, others) =
-            join(self.context.apply_the_log(deadline), self.ask_clocks(keeper.bound(), deadline)).await;
+        let (_, others) = join(self.context.apply_the_log(deadline), self.ask_clocks(keeper.bound())).await;
         let Some(others) = others else {
             tracing::warn!(term, "too few other nodes tell their clocks; they are asked again");
             return false;
@@ -212,7 +214,8 @@ impl LeaderClock {
     /// The clocks of other voters, each with the monotonic moment at which it was told: of as many
     /// as make a majority with this node when their clocks agree, of all that answer in time when
     /// they do not. `None` when they make no majority.
-    async fn ask_clocks(&self, bound: u64, deadline: Instant) -> Option<Vec<(LogTime, Duration)>> {
+    async fn ask_clocks(&self, bound: u64) -> Option<Vec<(LogTime, Duration)>> {
+        let mut deadline = Instant::now() + ASK;
         let (voters, enough) = {
             let metrics = self.context.raft.server_metrics();
             let metrics = metrics.borrow_watched();
@@ -226,6 +229,9 @@ impl LeaderClock {
             voters.iter().map(|(id, member)| self.ask_clock(*id, member, deadline)).collect();
         let mut clocks = Vec::new();
         while clocks.len() < enough || !self.agree(&clocks, bound) {
+            if clocks.len() >= enough {
+                deadline = deadline.min(Instant::now() + GRACE);
+            }
             match timeout_at(deadline, asked.next()).await {
                 Ok(Some(Ok(clock))) => clocks.push((clock, self.moment())),
                 Ok(Some(Err(error))) => tracing::debug!(%error, "a voter does not tell its clock"),

@@ -4,7 +4,7 @@ use super::rpc::{Kind, Rpc};
 use super::{lines, snake_case};
 
 /// These have methods with another name or other arguments, in the client's `methods`.
-const HAND_WRITTEN: [&str; 18] = [
+const HAND_WRITTEN: [&str; 17] = [
     "Renew",
     "Resize",
     "GetScope",
@@ -19,7 +19,6 @@ const HAND_WRITTEN: [&str; 18] = [
     "ListProjections",
     "GetCheckpoint",
     "GetProof",
-    "GetWhatIf",
     "ExportEvents",
     "ListEvents",
     "Status",
@@ -33,7 +32,8 @@ pub fn generate(rpcs: &[Rpc]) -> String {
 fn method(rpc: &Rpc) -> Option<String> {
     let (function, request, response) = (rpc.function(), rpc.request(), rpc.response());
     let stub = format!("{}.{function}", snake_case(rpc.method.parent_service().name()));
-    let read = format!("call!(self, Repeat::Read, {stub}, message)");
+    let client = if rpc.is_long_running() { "&self.without_try_timeout()" } else { "self" };
+    let read = format!("let client = {client}; call!(client, Repeat::Read, {stub}, message)");
     let (arguments, body) = match rpc.kind {
         Kind::Ledger(_) => {
             let send = if rpc.has_field("validate_only") { "command_or_question" } else { "command" };

@@ -61,6 +61,10 @@ impl Rpc {
         self.method.input().get_field_by_name(name).is_some()
     }
 
+    pub fn is_long_running(&self) -> bool {
+        self.method.options().extensions().any(|(option, _)| option.name() == "long_running")
+    }
+
     /// The comment above it in its proto file.
     pub fn comment(&self) -> Option<String> {
         let file = self.method.parent_file();

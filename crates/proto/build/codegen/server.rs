@@ -45,6 +45,8 @@ pub fn operations(rpcs: &[Rpc]) -> String {
     let ledger = lines(ledger, |rpc| format!("| Operation::{}", rpc.name()));
     let queries = rpcs.iter().filter(|rpc| matches!(rpc.kind, Kind::Query));
     let queries = lines(queries, |rpc| format!("| Self::{}", rpc.name()));
+    let long =
+        lines(rpcs.iter().filter(|rpc| rpc.is_long_running()), |rpc| format!("| Self::{}", rpc.name()));
     let count = names.len();
     format!(
         "/// One per public RPC.
@@ -54,6 +56,7 @@ pub fn operations(rpcs: &[Rpc]) -> String {
             pub(crate) const COUNT: usize = {count};
             pub(crate) fn name(self) -> &'static str {{ {names:?}[self as usize] }}
             fn is_query(self) -> bool {{ matches!(self, {queries}) }}
+            pub(super) const fn is_long_running(self) -> bool {{ matches!(self, {long}) }}
         }}
         /// A pattern for the commands that the ledger decides.
         macro_rules! ledger_commands {{ () => {{ {ledger} }} }}

@@ -32,9 +32,13 @@ pub(super) async fn run(node: Arc<Node>, service: Service, clock: Arc<dyn Clock>
         let now = clock.now_ms();
         let due = now - now % interval;
         let delay = turn(&node, interval);
-        // There is nothing to back up before the cluster is formed.
-        if done != Some(due) && now >= due + delay && node.has_state() {
-            match back_up(&node, &service, &settings, due).await {
+        // There is nothing to back up before the cluster is formed, and no folder before its epoch has begun.
+        let folder = node.epochs().get().folder();
+        if let Some(lineage) = folder
+            && done != Some(due)
+            && now >= due + delay
+        {
+            match back_up(&node, &service, &settings, lineage, due).await {
                 Ok(()) => {
                     done = Some(due);
                     node.backups().report(Ok(due));
@@ -63,9 +67,10 @@ async fn back_up(
     node: &Node,
     service: &Service,
     settings: &BackupSettings,
+    lineage: u64,
     due: LogTime,
 ) -> Result<(), DestinationError> {
-    let destination = Destination::open(settings, node.cluster())?;
+    let destination = Destination::open(settings, node.cluster())?.of_lineage(lineage);
     let name = destination.name(due);
     if !destination.has(&name).await? {
         let (backup_revision, chunks) = node.backups().scheduled(Instant::now() + START).await?;

@@ -213,7 +213,9 @@ pub async fn run_with(
                 usage.hours_max_age_ms,
                 usage.days_max_age_ms,
             ]),
-            archive: archive.map(|archive| archive.0),
+            archive,
+            drop_labels: settings.costs.drop_labels,
+            schedules_backups: backup.is_some(),
             prunes_tree: proofs.prune,
         },
         node::Parts {

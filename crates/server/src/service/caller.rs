@@ -1,6 +1,7 @@
 //! Who asks, and until when.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_ledger::Malformed;
 use quorate_ledger::access::Identity;
@@ -9,9 +10,11 @@ use quorate_ledger::text::{check_length, check_printable};
 use quorate_proto::v1;
 use tokio::time::Instant;
 
-use super::Trace;
 use super::access::{Session, Sight};
 use super::normalize::text::nfc;
+use super::{Operation, Trace};
+
+const CATCH_UP: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
@@ -22,6 +25,8 @@ pub(crate) struct Caller {
     pub(super) actor: Arc<str>,
     pub(super) reason: Arc<str>,
     pub(super) deadline: Instant,
+    /// For the replica to become as new as a read asks.
+    pub(super) catch_up_timeout: Option<Duration>,
     pub(super) trace: Option<Trace>,
     /// Whether its reads count for the hit ratio.
     pub(super) counts_reads: bool,
@@ -44,6 +49,7 @@ impl Caller {
             actor,
             reason,
             deadline,
+            catch_up_timeout: None,
             trace: None,
             counts_reads: true,
         }
@@ -53,7 +59,17 @@ impl Caller {
     pub(super) fn renewed(&self, session: Arc<Session>) -> Self {
         let renewed =
             Self::of(session, Identity::of(&self.actor).0.into(), Arc::clone(&self.reason), self.deadline);
-        Self { trace: self.trace.clone(), counts_reads: self.counts_reads, ..renewed }
+        Self {
+            catch_up_timeout: self.catch_up_timeout,
+            trace: self.trace.clone(),
+            counts_reads: self.counts_reads,
+            ..renewed
+        }
+    }
+
+    /// A long-running read has all its time in one attempt, which a node without a quorum must not use up.
+    pub(super) fn reading(self, operation: Operation) -> Self {
+        Self { catch_up_timeout: operation.is_long_running().then_some(CATCH_UP), ..self }
     }
 
     pub(crate) fn traced(self, trace: Option<Trace>) -> Self {

@@ -9,6 +9,7 @@ use futures_util::{Stream, stream};
 use quorate_base::panics::isolate_stream;
 use quorate_codec::event::filter::Filter;
 use quorate_ledger::access::Permission;
+use quorate_ledger::epoch::FENCED_SINCE;
 use quorate_ledger::{Malformed, Revision};
 use quorate_node::Node;
 use quorate_node::watch::{Item, Message, NoEvents, Start, Wanted, Watcher};
@@ -107,6 +108,28 @@ impl Service {
             };
             Failure::PositionLost { resume_from, problem }
         })
+    }
+
+    /// A revision for a page token, with its epoch after a restore.
+    pub(super) fn position_token(&self, revision: Revision) -> String {
+        match self.epoch_at(revision) {
+            epoch @ 1.. if self.node.cluster_version() >= FENCED_SINCE => format!("{revision}~{epoch}"),
+            _ => revision.to_string(),
+        }
+    }
+
+    /// Refuses a token of a lost history.
+    pub(super) fn position_in(&self, token: &str) -> Result<Revision, Failure> {
+        let (revision, epoch) = token.split_once('~').unwrap_or((token, "0"));
+        let (revision, epoch) =
+            revision.parse().ok().zip(epoch.parse().ok()).ok_or_else(page::strange_token)?;
+        let state = self.node.state();
+        if state.fencing_epoch().is_some() && state.check_position(revision, Some(epoch), 0).is_err() {
+            return Err(
+                Malformed::new("page_token", "is from before a restore or a recovery; begin again").into()
+            );
+        }
+        Ok(revision)
     }
 
     /// The id of the epoch that an applied revision belongs to.

@@ -4,7 +4,7 @@ use quorate_codec::automation::encode_rule;
 use quorate_codec::plan;
 use quorate_ledger::automation::Named;
 use quorate_ledger::command::{MAX_BATCH, Plan, Supplement};
-use quorate_ledger::{LogTime, Malformed, Revision, Scope, ScopeId, State, export};
+use quorate_ledger::{LogTime, Malformed, Scope, ScopeId, State, export};
 use quorate_proto::v1;
 
 use super::{Caller, Failure, Service, page, size};
@@ -20,7 +20,7 @@ struct Cursor {
     time: Option<LogTime>,
 }
 
-fn parse_token(token: &str) -> Option<(Revision, Cursor)> {
+fn parse_token(token: &str) -> Option<(&str, Cursor)> {
     let (revision, rest) = token.split_once(':')?;
     let (catalogue, scope) = rest.split_once(':')?;
     let (catalogue, prices) = catalogue.split_once('.').unwrap_or((catalogue, "0"));
@@ -29,7 +29,7 @@ fn parse_token(token: &str) -> Option<(Revision, Cursor)> {
         None => (revision, None),
     };
     Some((
-        revision.parse().ok()?,
+        revision,
         Cursor {
             catalogue: catalogue.parse().ok()?,
             scope: scope.to_owned(),
@@ -58,7 +58,10 @@ impl Service {
             "" => (request.read, Cursor::default()),
             token => {
                 let (revision, cursor) = parse_token(token).ok_or_else(page::strange_token)?;
-                (Some(v1::Read { kind: Some(v1::read::Kind::AtRevision(revision)) }), cursor)
+                (
+                    Some(v1::Read { kind: Some(v1::read::Kind::AtRevision(self.position_in(revision)?)) }),
+                    cursor,
+                )
             }
         };
         let (state, now) = self.view_and_time(caller, read).await?;
@@ -92,7 +95,7 @@ impl Service {
             String::new()
         } else {
             let prices = if cursor.prices == 0 { String::new() } else { format!(".{}", cursor.prices) };
-            format!("{revision}{time}:{}{prices}:{}", cursor.catalogue, cursor.scope)
+            format!("{}{time}:{}{prices}:{}", self.position_token(revision), cursor.catalogue, cursor.scope)
         };
         Ok(v1::ExportPlanResponse { plan: Some(page.plan), revision, next_page_token, compact })
     }

@@ -29,6 +29,7 @@
 //! | `metrics`, `trace` | Prometheus metrics; `traceparent` in the log |
 //! | `rollout`, `export` | checking a large plan; exporting one in pages |
 //! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
+//! | `archive` | signed states for audits; the expiry of archived events |
 //! | `cluster`, `upgrade` | status and membership; forming and upgrading |
 //! | `automation/` | reads of rules and alerts; the findings of alerts on forecasts and anomalies |
 //! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
@@ -41,6 +42,7 @@ pub(crate) mod abbreviate;
 mod access;
 mod admission;
 mod allocation;
+mod archive;
 mod audit;
 pub(crate) mod automation;
 mod batch;
@@ -123,6 +125,7 @@ pub(crate) struct Service {
     plans: Arc<rollout::Limits>,
     /// One what-if at a time: each holds two copies of the state.
     what_if: Arc<tokio::sync::Mutex<()>>,
+    state_exports: Arc<tokio::sync::Semaphore>,
     last_times: Arc<identity::LastTimes>,
     metrics: Arc<Metrics>,
     refresh: Arc<refresh::Refresh>,
@@ -137,6 +140,7 @@ impl Service {
             node,
             plans: Arc::default(),
             what_if: Arc::default(),
+            state_exports: Arc::new(tokio::sync::Semaphore::new(archive::MAX_STATE_EXPORTS)),
             last_times: Arc::default(),
             metrics,
             refresh: Arc::default(),
@@ -162,10 +166,20 @@ impl Service {
     /// Answers a request that has no side effects.
     pub(crate) async fn query<Q: Query>(&self, caller: &Caller, query: Q) -> Result<Q::Response, Failure> {
         let begun = Instant::now();
-        // The boundary of an adapter does not cover the reads that it makes for a command.
-        let result = Isolated::new(Q::OPERATION.name(), pin!(self.answer(caller, query))).await?;
+        let result = if const { Q::OPERATION.is_pooled() } {
+            let (service, reader) = (self.clone(), caller.clone().reading(Q::OPERATION));
+            self.pooled(caller, Q::OPERATION, Box::pin(async move { service.isolated(&reader, query).await }))
+                .await
+        } else {
+            self.isolated(caller, query).await
+        };
         self.metrics.note_call(Q::OPERATION, begun.elapsed());
         result
+    }
+
+    /// The boundary of an adapter covers neither the read pool nor the reads that it makes for a command.
+    async fn isolated<Q: Query>(&self, caller: &Caller, query: Q) -> Result<Q::Response, Failure> {
+        Isolated::new(Q::OPERATION.name(), pin!(self.answer(caller, query))).await?
     }
 
     async fn answer<Q: Query>(&self, caller: &Caller, mut query: Q) -> Result<Q::Response, Failure> {

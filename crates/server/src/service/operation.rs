@@ -18,9 +18,9 @@ pub(crate) trait Command: Send {
 }
 
 /// A request for [`Service::query`].
-pub(crate) trait Query: Texts + Clone + Send {
+pub(crate) trait Query: Texts + Clone + Send + 'static {
     const OPERATION: Operation;
-    type Response: Send;
+    type Response: Send + 'static;
 
     /// The subtree that it reads, if it can name one.
     fn scope_mut(&mut self) -> Option<&mut String> {
@@ -44,6 +44,7 @@ quorate_proto::operations!();
 impl Operation {
     /// Whether it changes nothing, so that its panic fails only the call.
     pub(crate) fn only_reads(self) -> bool {
-        self.is_query() || matches!(self, Self::Watch | Self::PreparePlan | Self::CreateBackup)
+        self.is_query()
+            || matches!(self, Self::Watch | Self::PreparePlan | Self::CreateBackup | Self::ExportState)
     }
 }

@@ -77,7 +77,7 @@ impl Service {
         &self,
         about: About,
         wanted: Wanted,
-        read: impl Fn(&dyn StateStore) -> Result<T, ProjectionError>,
+        read: impl FnOnce(&dyn StateStore) -> Result<T, ProjectionError>,
     ) -> Result<(T, Revision), Failure> {
         let read = self.node.read_views(about, wanted.revision, wanted.deadline, read).await;
         read.map_err(Failure::from)
@@ -149,7 +149,7 @@ impl Service {
         let size = page::size(request.page_size)?;
         let from = match request.page_token.as_str() {
             "" => None,
-            token => Some(token.parse::<Revision>().map_err(|_| page::strange_token())?),
+            token => Some(self.position_in(token)?),
         };
         let denied = match &request.of {
             Some(Of::Quota(quota)) => request.denials.then(|| quota.clone()),
@@ -204,7 +204,10 @@ impl Service {
         let last = events.last().map(|event| event.revision);
         let has_more = found.len() > events.len();
         Ok(v1::GetHistoryResponse {
-            next_page_token: last.filter(|_| has_more).map(|last| last.to_string()).unwrap_or_default(),
+            next_page_token: last
+                .filter(|_| has_more)
+                .map(|last| self.position_token(last))
+                .unwrap_or_default(),
             events: events.into_iter().filter(is_made).collect(),
             revision,
             compacted_at,
@@ -227,8 +230,11 @@ impl Service {
             events.append(&mut page.events);
             let shown = size::fitting(&events, page::MOST_BYTES).clamp(1, page_size);
             if events.len() > shown || page.next_page_token.is_empty() {
-                let next_page_token =
-                    if events.len() > shown { events[shown - 1].revision.to_string() } else { String::new() };
+                let next_page_token = if events.len() > shown {
+                    self.position_token(events[shown - 1].revision)
+                } else {
+                    String::new()
+                };
                 events.truncate(shown);
                 return Ok(v1::GetHistoryResponse { events, next_page_token, ..page });
             }

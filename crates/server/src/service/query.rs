@@ -226,7 +226,8 @@ impl Service {
             |listed| shown(listed).map(|hold| caller.sight.hold(hold)),
             |(Listed::Hold(PackedHold { id, .. }) | Listed::Waiter(Waiter { id, .. }))| id.to_string(),
         );
-        Ok(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision() })
+        let epoch_id = state.fencing_epoch().unwrap_or(0);
+        Ok(v1::ListHoldsResponse { holds, next_page_token, revision: state.revision(), epoch_id })
     }
 
     pub(super) async fn get_usage(

@@ -6,6 +6,7 @@ use quorate_ledger::{LogTime, Malformed, Name, Revision};
 use quorate_node::{Error, ErrorKind, Read, View};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
+use tokio::time::Instant;
 
 use super::{Caller, Failure, Service};
 
@@ -71,7 +72,10 @@ impl Service {
 
     /// Waits until this node can answer a call; returns the last revision that is to be in the answer.
     pub(super) async fn reach(&self, caller: &Caller, read: Option<v1::Read>) -> Result<Revision, Failure> {
-        let revision = self.node.reach(self.noted(caller, read), caller.deadline).await?;
+        let deadline = caller
+            .catch_up_timeout
+            .map_or(caller.deadline, |timeout| caller.deadline.min(Instant::now() + timeout));
+        let revision = self.node.reach(self.noted(caller, read), deadline).await?;
         Ok(revision.unwrap_or_else(|| self.node.state().revision()))
     }
 

@@ -1,9 +1,10 @@
-//! Health and reads over links that are cut or slow, in virtual time.
+//! Health, elections and reads over links and disks that are cut or slow, in virtual time.
 
 use std::sync::Mutex;
 
 use hyper_util::rt::TokioIo;
 use quorate_base::net::Net as _;
+use quorate_client::{Client, Limiter, new_request_id};
 use tokio::time::sleep;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -14,11 +15,11 @@ use crate::wires::{CLIENTS, Host, Wires};
 
 const ROUND_TRIP: Duration = Duration::from_millis(85);
 
-struct VirtualClock(Instant);
+struct VirtualClock(Instant, u64);
 
 impl Clock for VirtualClock {
     fn now_ms(&self) -> u64 {
-        1_800_000_000_000 + self.0.elapsed().as_millis() as u64
+        self.1 + self.0.elapsed().as_millis() as u64
     }
 }
 
@@ -26,34 +27,73 @@ impl Clock for VirtualClock {
 struct Linked {
     wires: Arc<Mutex<Wires>>,
     channels: Vec<Channel>,
+    disks: Vec<Arc<Disk>>,
 }
 
 impl Linked {
     async fn start(nodes: u64) -> Self {
         let (wires, mut channels) = (Arc::<Mutex<Wires>>::default(), Vec::new());
-        let clock = Arc::new(VirtualClock(Instant::now()));
-        for config in configs(nodes) {
+        let clock = Arc::new(VirtualClock(Instant::now(), SystemClock.now_ms()));
+        let disks: Vec<_> = (1..=nodes).map(Disk::new).collect();
+        for (config, disk) in configs(nodes).into_iter().zip(&disks) {
             let (host, address) = (Host(CLIENTS, Arc::clone(&wires)), config.client.listen.clone());
             let connect = tower::service_fn(move |_| {
                 let (host, address) = (host.clone(), address.clone());
                 async move { host.connect(&address).await.map(TokioIo::new) }
             });
             channels.push(Channel::from_static("http://node").connect_with_connector_lazy(connect));
-            let store = Box::new(SimulatedStore::new(Disk::new(config.node_id)));
+            let store = Box::new(SimulatedStore::new(Arc::clone(disk)));
             let net = Arc::new(Host(config.node_id, Arc::clone(&wires)));
             let parts = server::Parts { net, ..parts(store, clock.clone()) };
             tokio::spawn(server::run(config, parts, std::future::pending()));
         }
         sleep(Duration::from_secs(3)).await;
-        Self { wires, channels }
+        Self { wires, channels, disks }
     }
 
     /// Returns the node that leads.
     async fn form(&self) -> u64 {
-        let mut cluster = ClusterClient::new(self.channel(1));
-        cluster.initialize(v1::InitializeRequest::default()).await.expect("a cluster");
+        ClusterClient::new(self.channel(1))
+            .initialize(v1::InitializeRequest::default())
+            .await
+            .expect("a cluster");
         sleep(Duration::from_secs(3)).await;
-        cluster.status(v1::StatusRequest::default()).await.expect("a status").get_ref().nodes[0].leader_id
+        self.status(1).await.leader_id
+    }
+
+    async fn status(&self, node: u64) -> v1::NodeStatus {
+        let status = ClusterClient::new(self.channel(node)).status(v1::StatusRequest::default()).await;
+        status
+            .expect("a status")
+            .into_inner()
+            .nodes
+            .into_iter()
+            .find(|it| it.member.as_ref().is_some_and(|member| member.node_id == node))
+            .expect("its own")
+    }
+
+    /// The syncs of a node take so long on average, and at most twice that.
+    fn slow_syncs(&self, node: u64, ms: u32) {
+        self.disks[node as usize - 1].slow_down((ms * 10 / 16).max(1));
+    }
+
+    /// Writes through one node and reads the result through another, as clients with the default timeouts.
+    async fn write_and_read(&self, writer: u64, reader: u64) {
+        let [writer, reader] = [writer, reader].map(|node| self.client(node));
+        let path = format!("s{}", SystemRng.next_u64());
+        writer
+            .create_scope(
+                new_request_id(),
+                v1::CreateScopeRequest { path: path.clone(), ..Default::default() },
+            )
+            .await
+            .expect("written");
+        reader.get_scope(&path).await.expect("read");
+    }
+
+    fn client(&self, node: u64) -> Client {
+        Client::from_channels(vec![("node".to_owned(), self.channel(node))], Default::default())
+            .expect("a client")
     }
 
     fn channel(&self, node: u64) -> Channel {
@@ -112,30 +152,8 @@ async fn a_minority_stops_serving_within_three_seconds_and_the_quorum_goes_on() 
     assert_eq!(linked.not_serving().await, [0; 0]);
 }
 
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl std::io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        self.0.lock().expect("not poisoned").write(bytes)
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
-}
-
 #[tokio::test(start_paused = true)]
-async fn a_round_trip_below_the_heartbeat_serves_reads_and_one_above_is_warned_of() {
-    let log = Log::default();
-    let writer = log.clone();
-    let subscriber =
-        tracing_subscriber::fmt().with_env_filter("quorate=warn").with_writer(move || writer.clone());
-    let _logging = tracing::subscriber::set_default(subscriber.finish());
-    let warnings = || {
-        let log = String::from_utf8(log.0.lock().expect("not poisoned").clone()).expect("text");
-        log.lines().filter(|line| line.contains("ms, and raft.heartbeat_ms is 100")).count()
-    };
+async fn a_read_takes_two_round_trips_at_the_leader_and_three_at_a_follower() {
     let linked = Linked::start(3).await;
     let leader = linked.form().await;
     linked.change(|wires| wires.round_trip = ROUND_TRIP);
@@ -146,10 +164,110 @@ async fn a_round_trip_below_the_heartbeat_serves_reads_and_one_above_is_warned_o
         at_leader < ROUND_TRIP * 21 / 10 && at_follower < ROUND_TRIP * 32 / 10,
         "{at_leader:?}, {at_follower:?}"
     );
-    assert_eq!(warnings(), 0);
+}
 
-    linked.change(|wires| wires.round_trip = Duration::from_millis(120));
-    // Leadership now changes every second or two, and a node warns by its second term.
-    sleep(Duration::from_secs(20)).await;
-    assert!(warnings() >= 2, "one for each follower");
+fn followers(leader: u64) -> [u64; 2] {
+    [leader % 3 + 1, (leader + 1) % 3 + 1]
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_links_and_disks_depose_no_leader_and_allow_a_failover() {
+    for (round_trip, sync) in [(0, 80), (150, 0), (300, 250)] {
+        let linked = Linked::start(3).await;
+        linked.change(|wires| wires.round_trip = Duration::from_millis(round_trip));
+        (1..=3).for_each(|node| linked.slow_syncs(node, sync));
+        linked.form().await;
+        linked.write_and_read(1, 2).await;
+        let before = linked.status(1).await;
+        for turn in 0..12 {
+            linked.write_and_read(turn % 3 + 1, turn / 4 + 1).await;
+        }
+        let after = linked.status(1).await;
+        assert_eq!((after.term, after.problem.as_str()), (before.term, ""), "{round_trip} ms and {sync} ms");
+        assert_eq!(linked.not_serving().await, [0; 0]);
+
+        linked.change(|wires| wires.apart = vec![before.leader_id]);
+        let [one, other] = followers(before.leader_id);
+        linked.write_and_read(one, other).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fast_network_has_a_new_leader_within_the_election_timeouts() {
+    let linked = Linked::start(3).await;
+    let leader = linked.form().await;
+    linked.change(|wires| wires.apart = vec![leader]);
+    sleep(Duration::from_millis(750)).await;
+    linked.change(|wires| wires.apart.clear());
+    assert!(followers(leader).contains(&linked.status(leader % 3 + 1).await.leader_id));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_names_a_lost_quorum_and_its_cause() {
+    let linked = Linked::start(3).await;
+    let leader = linked.form().await;
+    let names = async |node, words: [&str; 2]| {
+        sleep(Duration::from_secs(5)).await;
+        let status = linked.status(node).await;
+        assert!(
+            status.quorum_lost && words.iter().all(|it| status.problem.contains(it)),
+            "{}",
+            status.problem
+        );
+    };
+    linked.change(|wires| wires.apart = vec![leader]);
+    names(leader, ["no majority has answered", &format!("(node {}: ", if leader == 1 { 2 } else { 1 })])
+        .await;
+    linked.change(|wires| wires.apart.clear());
+    sleep(Duration::from_secs(5)).await;
+    let healed = linked.status(leader).await;
+    assert!(!healed.quorum_lost, "{}", healed.problem);
+
+    (1..=3).for_each(|node| linked.slow_syncs(node, 600_000));
+    let mut quotas = QuotasClient::new(linked.channel(healed.leader_id));
+    tokio::spawn(async move { quotas.lock_quota(lock("acme")).await });
+    names(healed.leader_id, ["no quorum", "a sync of this node's disk takes"]).await;
+}
+
+/// Prints the median and the p99 of calls, for five seconds after a warm-up of three.
+async fn measure<T, E: std::fmt::Debug>(name: &str, call: impl AsyncFn() -> Result<T, E>) {
+    let (start, mut times) = (Instant::now(), Vec::new());
+    while start.elapsed().as_secs() < 8 {
+        let began = Instant::now();
+        call().await.expect(name);
+        times.extend((start.elapsed().as_secs() >= 3).then(|| began.elapsed()));
+        sleep(Duration::from_millis(7)).await;
+    }
+    times.sort();
+    println!("  {name}: p50 {:.1?}, p99 {:.1?}", times[times.len() / 2], times[times.len() * 99 / 100]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "a benchmark of three minutes, in real time"]
+async fn on_demand_latencies_between_regions() {
+    let linked = Linked::start(3).await;
+    let leader = linked.form().await;
+    let (near, far) = (linked.client(leader), linked.client(leader % 3 + 1));
+    let scope = v1::CreateScopeRequest { path: "acme".into(), ..Default::default() };
+    near.create_scope(new_request_id(), scope).await.expect("a scope");
+    let policy = v1::Policy { limit: limit("1000000"), ..Default::default() };
+    let quota = v1::SetQuotaRequest { resource: "api_calls".into(), ..set_quota("acme", policy) };
+    near.set_quota(new_request_id(), quota).await.expect("a quota");
+    let line = v1::HoldAmount { scope: "acme".into(), resource: "api_calls".into(), amount: "1".into() };
+    let request = v1::ConsumeRequest { lines: vec![line], ..Default::default() };
+    let spend = async |client: &Client| client.consume(new_request_id(), request.clone()).await;
+    measure("one region, spend", || spend(&near)).await;
+    for round_trip in [30, 80, 200].map(Duration::from_millis) {
+        println!("round trip of {round_trip:?}");
+        linked.change(|wires| (wires.round_trip, wires.client_round_trip) = (round_trip, Duration::ZERO));
+        for (site, client) in [("the leader's", &near), ("another", &far)] {
+            measure(&format!("three sites, spend at {site}"), || spend(client)).await;
+            measure(&format!("three sites, read at {site}"), || client.get_scope("acme")).await;
+        }
+        linked.change(|wires| (wires.round_trip, wires.client_round_trip) = (Duration::ZERO, round_trip));
+        measure("home cluster, remote spend", || spend(&near)).await;
+        let limiter = Limiter::new(&near, "acme", "api_calls", Default::default()).expect("a limiter");
+        measure("home cluster, remote spend from a lease", || limiter.spend(1)).await;
+        limiter.close().await.expect("closed");
+    }
 }

@@ -11,12 +11,13 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-/// The host of the clients, which reaches every node at once.
+/// The host of the clients, which reaches every node.
 pub const CLIENTS: u64 = 0;
 
 #[derive(Default)]
 pub struct Wires {
     pub round_trip: Duration,
+    pub client_round_trip: Duration,
     /// These nodes reach only each other.
     pub apart: Vec<u64>,
     listeners: BTreeMap<String, (u64, mpsc::UnboundedSender<Connection>)>,
@@ -31,7 +32,7 @@ impl Host {
     fn delay_to(&self, other: u64) -> Option<Duration> {
         let wires = self.1.lock().expect("not poisoned");
         if self.0 == CLIENTS {
-            return Some(Duration::ZERO);
+            return Some(wires.client_round_trip / 2);
         }
         (wires.apart.contains(&self.0) == wires.apart.contains(&other)).then_some(wires.round_trip / 2)
     }

@@ -17,7 +17,7 @@ use super::explain::{explain, explain_open};
 use super::folder::DirectoryLock;
 use super::options::Shared;
 use super::{background, explain, options, records};
-use crate::{Batch, LOG_SPACES, Op, STATE_SPACES, Scan, Space, StoreError};
+use crate::{Batch, LOG_SPACES, Op, STATE_SPACES, Space, StoreError};
 
 /// Which of the two instances of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -123,6 +123,81 @@ pub(super) struct Engine {
     lock: Arc<DirectoryLock>,
 }
 
+pub(super) struct Reader<'a> {
+    engine: &'a Engine,
+    snapshot: Option<rocksdb::Snapshot<'a>>,
+}
+
+impl Reader<'_> {
+    fn at(&self, mut options: ReadOptions) -> ReadOptions {
+        if let Some(snapshot) = &self.snapshot {
+            options.set_snapshot(snapshot);
+        }
+        options
+    }
+
+    pub(super) fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        let action = self.engine.instance.read();
+        let column = self.engine.column(action, space)?;
+        let value = self
+            .engine
+            .db
+            .get_cf_opt(column, key, &self.at(ReadOptions::default()))
+            .map_err(|error| self.engine.failed(action, &error))?;
+        Ok(value.map(Bytes::from))
+    }
+
+    /// The values at ascending keys.
+    pub(super) fn get_all(&self, space: Space, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let action = self.engine.instance.read();
+        let values = self.engine.db.batched_multi_get_cf_opt(
+            self.engine.column(action, space)?,
+            keys,
+            true,
+            &self.at(ReadOptions::default()),
+        );
+        let copy = |value: Option<DBPinnableSlice<'_>>| value.map(|value| Bytes::copy_from_slice(&value));
+        let values = values
+            .into_iter()
+            .map(|value| value.map(copy).map_err(|error| self.engine.failed(action, &error)));
+        values.collect()
+    }
+
+    pub(super) fn scan(
+        &self,
+        space: Space,
+        from: &[u8],
+        to: &[u8],
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
+    ) -> Result<(), StoreError> {
+        let action = self.engine.instance.read();
+        let column = self.engine.column(action, space)?;
+        if from >= to {
+            return Ok(());
+        }
+        self.engine.visit(action, column, self.at(within(space, from, to)), from, visit)
+    }
+
+    pub(super) fn last(
+        &self,
+        space: Space,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<Option<(Bytes, Bytes)>, StoreError> {
+        let action = self.engine.instance.read();
+        let column = self.engine.column(action, space)?;
+        if from >= to {
+            return Ok(None);
+        }
+        let mut rows = self.engine.db.raw_iterator_cf_opt(column, self.at(within(space, from, to)));
+        rows.seek_to_last();
+        let found =
+            rows.item().map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
+        rows.status().map_err(|error| self.engine.failed(action, &error))?;
+        Ok(found)
+    }
+}
+
 impl Engine {
     /// Opens the instance at `path`. Only with `create` may it, or one of its spaces, be missing.
     pub(super) fn open(
@@ -168,48 +243,14 @@ impl Engine {
         Arc::clone(&self.lock)
     }
 
-    pub(super) fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let action = self.instance.read();
-        let column = self.column(action, space)?;
-        let value = self.db.get_cf(column, key).map_err(|error| self.failed(action, &error))?;
-        Ok(value.map(Bytes::from))
+    /// Reads the newest writes.
+    pub(super) fn reader(&self) -> Reader<'_> {
+        Reader { engine: self, snapshot: None }
     }
 
-    /// The values at ascending keys.
-    pub(super) fn get_all(&self, space: Space, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
-        let action = self.instance.read();
-        let values = self.db.batched_multi_get_cf(self.column(action, space)?, keys, true);
-        let copy = |value: Option<DBPinnableSlice<'_>>| value.map(|value| Bytes::copy_from_slice(&value));
-        let values =
-            values.into_iter().map(|value| value.map(copy).map_err(|error| self.failed(action, &error)));
-        values.collect()
-    }
-
-    pub(super) fn scan(
-        &self,
-        space: Space,
-        from: &[u8],
-        to: &[u8],
-        visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
-    ) -> Result<(), StoreError> {
-        let action = self.instance.read();
-        let column = self.column(action, space)?;
-        if from >= to {
-            return Ok(());
-        }
-        self.visit(action, column, within(space, from, to), from, visit)
-    }
-
-    pub(super) fn scan_consistently(&self, space: Space, read: &mut dyn FnMut(&Scan<'_>)) {
-        let (action, moment) = (self.instance.read(), self.db.snapshot());
-        read(&|from, to, visit| {
-            if from >= to {
-                return Ok(());
-            }
-            let mut options = within(space, from, to);
-            options.set_snapshot(&moment);
-            self.visit(action, self.column(action, space)?, options, from, visit)
-        });
+    /// Reads the writes so far, whatever is written later.
+    pub(super) fn pin(&self) -> Reader<'_> {
+        Reader { engine: self, snapshot: Some(self.db.snapshot()) }
     }
 
     /// An upper bound of the bytes that a flush writes.
@@ -276,25 +317,6 @@ impl Engine {
         }
         // An iterator that meets a bad block ends like one that has seen everything.
         rows.status().map_err(|error| self.failed(action, &error))
-    }
-
-    pub(super) fn last(
-        &self,
-        space: Space,
-        from: &[u8],
-        to: &[u8],
-    ) -> Result<Option<(Bytes, Bytes)>, StoreError> {
-        let action = self.instance.read();
-        let column = self.column(action, space)?;
-        if from >= to {
-            return Ok(None);
-        }
-        let mut rows = self.db.raw_iterator_cf_opt(column, within(space, from, to));
-        rows.seek_to_last();
-        let found =
-            rows.item().map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
-        rows.status().map_err(|error| self.failed(action, &error))?;
-        Ok(found)
     }
 
     /// About how many bytes of the files are of `from..to`; memtables are not counted.

@@ -68,7 +68,7 @@ impl LogStore for RocksLog {
 
 impl Read for RocksLog {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.engine.get(space, key)
+        self.engine.reader().get(space, key)
     }
 
     fn scan(
@@ -78,11 +78,11 @@ impl Read for RocksLog {
         to: &[u8],
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<(), StoreError> {
-        self.engine.scan(space, from, to, visit)
+        self.engine.reader().scan(space, from, to, visit)
     }
 
     fn last(&self, space: Space, from: &[u8], to: &[u8]) -> Result<Option<(Bytes, Bytes)>, StoreError> {
-        self.engine.last(space, from, to)
+        self.engine.reader().last(space, from, to)
     }
 }
 

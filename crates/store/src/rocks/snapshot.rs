@@ -104,7 +104,7 @@ struct ReadOnly(Engine);
 
 impl Read for ReadOnly {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.0.get(space, key)
+        self.0.reader().get(space, key)
     }
 
     fn scan(
@@ -114,11 +114,11 @@ impl Read for ReadOnly {
         to: &[u8],
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<(), StoreError> {
-        self.0.scan(space, from, to, visit)
+        self.0.reader().scan(space, from, to, visit)
     }
 
     fn last(&self, space: Space, from: &[u8], to: &[u8]) -> Result<Option<(Bytes, Bytes)>, StoreError> {
-        self.0.last(space, from, to)
+        self.0.reader().last(space, from, to)
     }
 }
 

@@ -3,6 +3,8 @@
 //!
 //! Knows nothing of rows and events, nor when it is right to flush.
 
+#![expect(clippy::mem_forget, reason = "in the expansion of `self_cell!`")]
+
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -13,7 +15,7 @@ use bytes::Bytes;
 use quorate_base::long_work::aside_if;
 use rocksdb::WriteOptions;
 
-use super::engine::{Engine, Instance, room_for};
+use super::engine::{Engine, Instance, Reader, room_for};
 use super::explain::{damaged, failed};
 use super::folder::{DirectoryLock, TemporaryFolder, remove_entries, sync_folder};
 use super::generation;
@@ -23,7 +25,7 @@ use super::options::Shared;
 use super::snapshot::{Checkpointed, Receiver, Sealed};
 use super::threads::Threads;
 use crate::{
-    Batch, Read, Received, Scan, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
+    Batch, Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
     StoreFuture, VisitAll,
 };
 
@@ -130,11 +132,11 @@ impl RocksState {
 
 impl Read for RocksState {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.live().engine.get(space, key)
+        self.live().engine.reader().get(space, key)
     }
 
     fn get_all(&self, space: Space, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
-        self.live().engine.get_all(space, keys)
+        self.live().engine.reader().get_all(space, keys)
     }
 
     fn scan(
@@ -144,11 +146,11 @@ impl Read for RocksState {
         to: &[u8],
         visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<(), StoreError> {
-        self.live().engine.scan(space, from, to, visit)
+        self.live().engine.reader().scan(space, from, to, visit)
     }
 
     fn last(&self, space: Space, from: &[u8], to: &[u8]) -> Result<Option<(Bytes, Bytes)>, StoreError> {
-        self.live().engine.last(space, from, to)
+        self.live().engine.reader().last(space, from, to)
     }
 }
 
@@ -195,8 +197,8 @@ impl StateStore for RocksState {
         Ok(Box::new(Receiver::start(path, files, Arc::clone(&self.lock))?))
     }
 
-    fn scan_consistently(&self, space: Space, read: &mut dyn FnMut(&Scan<'_>)) {
-        self.live().engine.scan_consistently(space, read);
+    fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
+        Ok(Some(Arc::new(Pinned::new(self.live(), |live| live.engine.pin()))))
     }
 
     fn reclaim(
@@ -241,5 +243,38 @@ impl StateStore for RocksState {
         let removal = TemporaryFolder::of(old_path, Arc::clone(&self.lock));
         assert!(old.replaced.set(removal).is_ok(), "a generation is replaced once");
         Ok(())
+    }
+}
+
+self_cell::self_cell!(
+    /// Keeps its generation open, even after a received snapshot has replaced it.
+    struct Pinned {
+        owner: Arc<Generation>,
+        #[covariant]
+        dependent: Reader,
+    }
+);
+
+impl Read for Pinned {
+    fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.borrow_dependent().get(space, key)
+    }
+
+    fn get_all(&self, space: Space, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        self.borrow_dependent().get_all(space, keys)
+    }
+
+    fn scan(
+        &self,
+        space: Space,
+        from: &[u8],
+        to: &[u8],
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
+    ) -> Result<(), StoreError> {
+        self.borrow_dependent().scan(space, from, to, visit)
+    }
+
+    fn last(&self, space: Space, from: &[u8], to: &[u8]) -> Result<Option<(Bytes, Bytes)>, StoreError> {
+        self.borrow_dependent().last(space, from, to)
     }
 }

@@ -12,10 +12,10 @@ use super::random::SplitMix;
 use crate::{Batch, Op, Space, StoreError};
 
 /// The content of one space.
-pub(super) type Table = BTreeMap<Vec<u8>, Bytes>;
+pub(crate) type Table = BTreeMap<Vec<u8>, Bytes>;
 
 /// The content of a store. A table is copied only when one that is shared is written to.
-pub(super) type Tables = BTreeMap<Space, Arc<Table>>;
+pub(crate) type Tables = BTreeMap<Space, Arc<Table>>;
 
 /// What a loss of power has cost.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -174,7 +174,7 @@ impl Medium {
 }
 
 /// Applies a batch whose spaces are known to be there.
-fn apply(tables: &mut Tables, batch: &Batch) {
+pub(crate) fn apply(tables: &mut Tables, batch: &Batch) {
     for op in &batch.ops {
         let (Op::Put(space, ..) | Op::Delete(space, ..) | Op::DeleteRange(space, ..)) = op;
         let table = tables.get_mut(space).expect("the spaces of a batch are checked when it is written");
@@ -197,7 +197,7 @@ fn apply(tables: &mut Tables, batch: &Batch) {
 }
 
 /// `from..to` in ascending order; nothing when the range is the wrong way round.
-pub(super) fn range<'a>(
+pub(crate) fn range<'a>(
     table: &'a Table,
     from: &[u8],
     to: &[u8],
@@ -206,7 +206,7 @@ pub(super) fn range<'a>(
     table.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to)))
 }
 
-pub(super) fn table(action: &'static str, tables: &Tables, space: Space) -> Result<Arc<Table>, StoreError> {
+pub(crate) fn table(action: &'static str, tables: &Tables, space: Space) -> Result<Arc<Table>, StoreError> {
     let found = tables.get(&space).cloned();
     found.ok_or_else(|| StoreError::new(action, format!("there is no space {space:?}")))
 }

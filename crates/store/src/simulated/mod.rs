@@ -5,7 +5,7 @@
 //! simulation moves as it likes. Knows nothing of files, nor of when a node crashes.
 
 mod disk;
-mod medium;
+pub(crate) mod medium;
 mod random;
 mod snapshot;
 
@@ -166,6 +166,10 @@ impl StateStore for SimulatedState {
 
     fn snapshot(&self) -> Result<Arc<dyn Snapshot>, StoreError> {
         Ok(Arc::new(MemorySnapshot::of(&self.disk.state_tables(self.process)?)))
+    }
+
+    fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
+        Ok(Some(Arc::new(crate::memory::Memory(self.disk.state_tables(self.process)?))))
     }
 
     fn receive(&self, files: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {

@@ -108,7 +108,7 @@ groups:
 
   - name: quorate-storage
     rules:
-      # Half of the default raft.heartbeat_ms.
+      # Every command waits for a sync.
       - alert: QuorateSlowFsync
         expr: histogram_quantile(0.99, rate(quorate_log_fsync_duration_seconds_bucket[5m])) > 0.05
         for: 10m

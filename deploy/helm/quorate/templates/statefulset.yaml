@@ -87,8 +87,8 @@ spec:
             - -c
             - |
               grep -qF '[[members]]' "$QUORATE_CONFIG" || exit 0
-              ls -A /var/lib/quorate/data 2>/dev/null | grep -q . || exec quorate backup restore "$1" --config "$QUORATE_CONFIG"
-          args: [restore, {{ quote . }}]
+              ls -A /var/lib/quorate/data 2>/dev/null | grep -q . || exec quorate backup restore "$@" --config "$QUORATE_CONFIG"
+          args: {{ concat (list "restore" .) (ternary $.Values.restoreArgs (list "--roll-forward") (hasKey $.Values "restoreArgs")) | toJson }}
       {{- end }}
       containers:
         - name: node

@@ -1,6 +1,6 @@
 //! The additive part of a sum, and its stored forms.
 
-use std::ops::AddAssign;
+use std::ops::{AddAssign, Neg};
 
 use quorate_codec::Corrupt;
 use quorate_codec::sum::Sum;
@@ -56,5 +56,13 @@ impl AddAssign for Figures {
         self.cost += other.cost;
         self.quantity += other.quantity;
         self.credits_paid += other.credits_paid;
+    }
+}
+
+impl Neg for Figures {
+    type Output = Self;
+
+    fn neg(self) -> Self {
+        Self { cost: -self.cost, quantity: -self.quantity, credits_paid: -self.credits_paid }
     }
 }

@@ -5,19 +5,22 @@
 //! | 0; minute, 8 bytes; first revision of the stretch, 8 bytes; page, 8 bytes | `CostSums` |
 //! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
 //! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
-//! | 3; path, with 1 for `/`; 0; minute, 8 bytes; `CostSum` without scope and figures | cost, quantity and credits, as text |
+//! | 3; path, with 1 for `/`; 0; a [`Slot`](slot::Slot); `CostSum` without scope and figures | cost, quantity and credits, as text |
 //! | 4 | `UpkeepCursor` of `index` |
+//! | 5; tree; 0; label | the cardinality sketch of `aggregate` |
 //!
 //! Sums are append-only and keep the path that their scope had at the time. Each sum covers one *stretch* of events,
 //! which ends at a flush, a scope move or a scope deletion. No move or deletion falls inside a stretch, so `report`
 //! finds a sum's current path by replaying those that follow the first revision of its stretch. From cluster version 14
 //! on they stay only until `index` has merged them.
 
+mod aggregate;
 mod figures;
 mod index;
 mod lines;
 mod moves;
 mod report;
+mod slot;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +64,7 @@ const MOVES: u8 = 1;
 const HOLDS: u8 = 2;
 const INDEX: u8 = 3;
 const CURSOR: u8 = 4;
+const SKETCHES: u8 = 5;
 
 /// Most sums of one record.
 const PAGE: usize = if cfg!(test) { 2 } else { 256 };
@@ -110,6 +114,7 @@ impl Item {
             quantity,
             credits_paid,
             debt,
+            omitted: Vec::new(),
         }
     }
 }
@@ -130,9 +135,15 @@ pub struct Costs {
     labels: BTreeMap<HoldId, Labels>,
     changed_holds: BTreeSet<HoldId>,
     index_resume: Vec<u8>,
+    drop_labels: Vec<String>,
 }
 
 impl Costs {
+    /// Its roll-ups drop these labels.
+    pub(super) fn dropping(labels: &[String]) -> Self {
+        Self { drop_labels: labels.to_vec(), ..Self::default() }
+    }
+
     fn note_move(&mut self, revision: Revision, from: &str, to: &str) {
         if self.has_sums {
             self.stretch = None;
@@ -213,7 +224,7 @@ impl Projection for Costs {
 
     fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
         let has = |kind: u8| views.last(&[kind], &[kind + 1]).map(|last| last.is_some());
-        *self = Self { has_sums: has(INDEX)? || has(SUMS)?, ..Self::default() };
+        *self = Self { has_sums: has(INDEX)? || has(SUMS)?, ..Self::dropping(&self.drop_labels) };
         views.try_scan(&[HOLDS], &[HOLDS + 1], |key, value| {
             self.labels.insert(number_in(key, 0)?, local::message::<storage::CostSum>(WHAT, value)?.labels);
             Ok(true)
@@ -251,7 +262,7 @@ impl Projection for Costs {
         batch: &mut ViewBatch<'_>,
         upkeep: &Upkeep,
     ) -> Result<(), ProjectionError> {
-        index::Indexer::step(views, batch, &mut self.index_resume, upkeep)
+        index::Indexer::step(views, batch, &mut self.index_resume, upkeep, &self.drop_labels)
     }
 
     fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {

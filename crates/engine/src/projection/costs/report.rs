@@ -1,19 +1,21 @@
 //! Sums of the stored costs, at the paths that their scopes have now.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use quorate_codec::sum::Sum;
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::{LogTime, Path, ResourceId};
 use quorate_proto::storage::v1 as storage;
-use quorate_store::StateStore;
+use quorate_store::{Read, StateStore};
 use rust_decimal::Decimal;
 
+use super::aggregate::{BASE, CONSUMER, family_for};
 use super::moves::Moves;
+use super::slot::{Level, Slot, cover};
 use super::{ABOUT, CURSOR, Figures, MINUTE, MOVES, SUMS, WHAT, index, key, number_in};
 use crate::projection::ProjectionError;
-use crate::projection::views::{TryScan, Views};
+use crate::projection::views::Views;
 
 /// What a row of a report is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +31,16 @@ pub enum Grouping {
     Label(String),
 }
 
+impl Grouping {
+    fn tag(&self) -> Option<&str> {
+        match self {
+            Self::Scope | Self::Resource => None,
+            Self::Consumer => Some(CONSUMER),
+            Self::Label(label) => Some(label),
+        }
+    }
+}
+
 /// What the costs of a row have in common.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Group {
@@ -38,9 +50,9 @@ pub enum Group {
     Priced(Option<ResourceId>),
 }
 
-/// One stored sum.
+/// One stored sum, or its negative.
 pub struct Entry<'a> {
-    /// Its bucket.
+    /// The minutes that it counts for. They cross a cut only if they are one rolled-up bucket.
     pub span: Range<LogTime>,
     pub unit_price: Option<Sum>,
     pub figures: Figures,
@@ -62,20 +74,25 @@ impl Entry<'_> {
 
 /// The costs at and below a scope.
 pub struct Report<'a> {
-    views: Views<'a>,
+    store: &'a dyn StateStore,
     scope: &'a str,
 }
 
 impl<'a> Report<'a> {
     /// The costs of a subtree in a store.
     pub fn open(store: &'a dyn StateStore, scope: &'a Path) -> Result<Self, ProjectionError> {
-        Ok(Self { views: Views::new(store, ABOUT), scope: scope.as_str() })
+        Ok(Self { store, scope: scope.as_str() })
     }
 
     /// A time, rounded down to the minute, or to the hour or day where sums are rolled up.
     #[doc(hidden)]
     pub fn rounded(&self, time: LogTime) -> Result<LogTime, ProjectionError> {
-        Ok(index::bucket(&self.views.message(&[CURSOR])?.unwrap_or_default(), time / MINUTE).start * MINUTE)
+        Ok(index::bucket(
+            &Views::new(self.store, ABOUT).message(&[CURSOR])?.unwrap_or_default(),
+            time / MINUTE,
+        )
+        .start
+            * MINUTE)
     }
 
     /// The scope itself or the child of it that a path lies in; `None` for a path outside it.
@@ -104,87 +121,160 @@ impl<'a> Report<'a> {
         by: &Grouping,
         span: (LogTime, LogTime),
     ) -> Result<BTreeMap<Group, Sum>, ProjectionError> {
-        let mut sums = self.fold(span, |sums: &mut BTreeMap<Group, Sum>, entry| {
-            *sums.entry(entry.group(by)).or_default() += entry.figures.cost;
-        })?;
+        let mut sums =
+            self.fold(span, &[by], &|_| LogTime::MAX, |sums: &mut BTreeMap<Group, Sum>, entry| {
+                *sums.entry(entry.group(by)).or_default() += entry.figures.cost;
+            })?;
         sums.retain(|_, cost| !cost.is_zero());
         Ok(sums)
     }
 
-    /// Visits the sums of a span in one snapshot, in no order.
+    /// Visits the sums of a span in one snapshot, in no order. They may lack all tags but those in `by`. `next_cut` gives
+    /// the end of the report's day or month with a time.
     #[doc(hidden)]
     pub fn fold<T: Default>(
         &self,
         (from, to): (LogTime, LogTime),
+        by: &[&Grouping],
+        next_cut: &dyn Fn(LogTime) -> LogTime,
         visit: impl Fn(&mut T, &Entry<'_>),
     ) -> Result<T, ProjectionError> {
-        self.views.consistently(|scan| {
-            let (mut cursor, mut moves) = (storage::UpkeepCursor::default(), Moves::default());
-            scan(&[CURSOR], &[CURSOR + 1], &mut |_, value| {
-                cursor = local::message(WHAT, value)?;
-                Ok(false)
-            })?;
-            scan(&[MOVES], &[MOVES + 1], &mut |key, value| moves.add(key, value).map(|()| true))?;
-            let minutes =
-                index::bucket(&cursor, from / MINUTE).start..index::bucket(&cursor, to / MINUTE).start;
-            let mut folded = T::default();
-            let mut add = |minute, mut tags: storage::CostSum, figures, since| -> Result<(), Corrupt> {
+        let mut folded = T::default();
+        self.scan(from / MINUTE..to / MINUTE, by, next_cut, &mut |entry| visit(&mut folded, entry))?;
+        Ok(folded)
+    }
+
+    fn scan(
+        &self,
+        minutes: Range<u64>,
+        by: &[&Grouping],
+        next_cut: &dyn Fn(LogTime) -> LogTime,
+        visit: &mut dyn FnMut(&Entry<'_>),
+    ) -> Result<(), ProjectionError> {
+        let pinned = self.store.pin()?;
+        let views = Views::of(pinned.as_deref().unwrap_or(self.store as &dyn Read), ABOUT);
+        let (cursor, mut moves) = (views.message(&[CURSOR])?.unwrap_or_default(), Moves::default());
+        views.try_scan(&[MOVES], &[MOVES + 1], |key, value| moves.add(key, value).map(|()| true))?;
+        let minutes = index::bucket(&cursor, minutes.start).start..index::bucket(&cursor, minutes.end).start;
+        let mut add =
+            |terms: &[Term], mut tags: storage::CostSum, figures: Figures, since| -> Result<(), Corrupt> {
                 let path = moves.heir(std::mem::take(&mut tags.scope), since);
                 let Some(branch) = path.as_deref().and_then(|path| self.branch(path)) else { return Ok(()) };
                 let unit_price = match tags.unit_price.as_str() {
                     "" => None,
                     text => Some(Sum::parse(text).ok_or_else(|| Corrupt::new(WHAT, "a price is no number"))?),
                 };
-                let Range { start, end } = index::bucket(&cursor, minute);
-                visit(
-                    &mut folded,
-                    &Entry { span: start * MINUTE..end * MINUTE, unit_price, figures, branch, tags },
-                );
+                let mut entry = Entry { span: 0..0, unit_price, figures, branch, tags };
+                for (minutes, is_negative) in terms {
+                    entry.span = minutes.start * MINUTE..minutes.end * MINUTE;
+                    entry.figures = if *is_negative { -figures } else { figures };
+                    visit(&entry);
+                }
                 Ok(())
             };
-            scan(&key(SUMS, &[minutes.start]), &key(SUMS, &[minutes.end]), &mut |key, value| {
-                for mut sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
-                    let figures = Figures::take(&mut sum)?;
-                    add(number_in(key, 0)?, sum, figures, number_in(key, 1)?)?;
-                }
-                Ok(true)
-            })?;
-            // A move that the index has not applied yet may lead into the subtree.
-            let mut ranges: Vec<_> =
-                moves.sources(cursor.revision).chain([self.scope]).map(index::subtree).collect();
-            ranges.sort_by(|one, other| one.start.cmp(&other.start));
-            ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
-            for range in ranges {
-                skip_scan(scan, range, &minutes, |minute, sum, figures| {
-                    add(minute, sum, figures, cursor.revision)
-                })?;
+        let alone = |minute| [(index::bucket(&cursor, minute), false)];
+        views.try_scan(&key(SUMS, &[minutes.start]), &key(SUMS, &[minutes.end]), |key, value| {
+            for mut sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
+                let figures = Figures::take(&mut sum)?;
+                add(&alone(number_in(key, 0)?), sum, figures, number_in(key, 1)?)?;
             }
-            Ok(folded)
-        })
+            Ok(true)
+        })?;
+        // A move that the index has not applied yet may lead into the subtree.
+        let mut ranges: Vec<_> =
+            moves.sources(cursor.revision).chain([self.scope]).map(index::subtree).collect();
+        ranges.sort_by(|one, other| one.start.cmp(&other.start));
+        ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
+
+        let grouped: Vec<_> = by.iter().filter_map(|grouping| grouping.tag()).collect();
+        let Some(plan) = plan(&cursor, &minutes, &grouped, next_cut) else {
+            let wanted = |slot: Slot| {
+                Some(slot.max(Slot::at(minutes.start))).filter(|next| *next < Slot::at(minutes.end))
+            };
+            return skip_scan(&views, &ranges, wanted, |slot, sum, figures| {
+                add(&alone(slot.minute), sum, figures, cursor.revision)
+            });
+        };
+        let mut slots: BTreeSet<_> =
+            plan.keys().map(|&(level, minute)| Slot { level, family: BASE, minute }).collect();
+        while !slots.is_empty() {
+            let wanted = std::mem::take(&mut slots);
+            skip_scan(
+                &views,
+                &ranges,
+                |slot| wanted.range(slot..).next().copied(),
+                |slot, sum, figures| {
+                    let Some(family) = family_for(&sum, &grouped) else {
+                        return add(&plan[&(slot.level, slot.minute)], sum, figures, cursor.revision);
+                    };
+                    slots.insert(Slot { family, ..slot });
+                    Ok(())
+                },
+            )?;
+        }
+        Ok(())
     }
 }
 
-/// Visits the indexed sums of some minutes, and seeks past the others of each scope.
-fn skip_scan(
-    scan: &TryScan<'_>,
-    keys: Range<Vec<u8>>,
+/// The minutes that a sum counts for, and whether it is subtracted there.
+type Term = (Range<u64>, bool);
+
+/// The periods to read, each with its terms; `None` if the aggregates cannot answer.
+fn plan(
+    cursor: &storage::UpkeepCursor,
     minutes: &Range<u64>,
-    mut visit: impl FnMut(u64, storage::CostSum, Figures) -> Result<(), Corrupt>,
+    grouped: &[&str],
+    next_cut: &dyn Fn(LogTime) -> LogTime,
+) -> Option<BTreeMap<(Level, u64), Vec<Term>>> {
+    let aggregates = cursor.aggregates.as_ref().filter(|it| {
+        it.backfill_key.is_empty()
+            && it.end_minute > 0
+            && !it.dropped_labels.iter().any(|label| grouped.contains(&label.as_str()))
+    })?;
+    let mut start = minutes.start.max(Level::Month.period(aggregates.first_minute).start);
+    let end = minutes.end.min(Level::Month.period(aggregates.end_minute).end);
+    let mut plan = BTreeMap::<_, Vec<_>>::new();
+    while start < end {
+        // A bucket across a cut stands alone.
+        let cut = index::bucket(cursor, next_cut(start * MINUTE) / MINUTE).start;
+        let segment = start..cut.max(index::bucket(cursor, start).end).min(end);
+        for (period, is_negative) in cover(&segment) {
+            plan.entry(period).or_default().push((segment.clone(), is_negative));
+        }
+        start = segment.end;
+    }
+    Some(plan)
+}
+
+/// Visits some slots of each scope, and seeks past the others. `wanted` gives the first wanted slot from one on.
+fn skip_scan(
+    views: &Views<'_>,
+    ranges: &[Range<Vec<u8>>],
+    wanted: impl Fn(Slot) -> Option<Slot>,
+    mut visit: impl FnMut(Slot, storage::CostSum, Figures) -> Result<(), Corrupt>,
 ) -> Result<(), ProjectionError> {
-    let mut next = Some(keys.start);
-    while let Some(start) = next.take() {
-        scan(&start, &keys.end, &mut |key, value| {
-            let (minute, sum) = index::decode(key)?;
-            if minutes.contains(&minute) {
-                return visit(minute, sum, Figures::decode(value)?).map(|()| true);
-            }
-            next = Some(if minute < minutes.start {
-                index::key_at(&sum.scope, minutes.start)
-            } else {
-                index::prefix(&sum.scope, 1)
-            });
-            Ok(false)
-        })?;
+    /// Stepping over so many records costs about as much as a seek.
+    const STEPS: usize = 16;
+    for keys in ranges {
+        let (mut target, mut seeks) = (keys.start.clone(), true);
+        while std::mem::take(&mut seeks) {
+            let mut steps = 0;
+            views.try_scan(&target.clone(), &keys.end, |key, value| {
+                if key < target.as_slice() {
+                    steps += 1;
+                    seeks = steps == STEPS;
+                    return Ok(!seeks);
+                }
+                steps = 0;
+                let (slot, sum) = index::decode(key)?;
+                match wanted(slot) {
+                    Some(next) if next == slot => visit(slot, sum, Figures::decode(value)?)?,
+                    Some(next) => target = index::key_at(&sum.scope, next),
+                    None => target = index::prefix(&sum.scope, 1),
+                }
+                Ok(true)
+            })?;
+        }
     }
     Ok(())
 }

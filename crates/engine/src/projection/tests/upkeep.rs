@@ -6,8 +6,9 @@ const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 
 fn step(runner: &mut Runner, source: &Source) -> bool {
+    let version = source.state.lock().unwrap().version();
     runner
-        .upkeep(usage::Retention([HOUR, 2 * DAY, 0]), true, source.now.load(Ordering::SeqCst))
+        .upkeep(usage::Retention([HOUR, 2 * DAY, 0]), true, version, source.now.load(Ordering::SeqCst))
         .expect("upkeep")
 }
 
@@ -15,6 +16,13 @@ fn settle(runner: &mut Runner, source: &Source) {
     run(runner);
     // An idle step may only have reset its position.
     while (0..2).any(|_| step(runner, source)) {}
+}
+
+fn upgrade(source: &Source, version: u32) {
+    source.entry(vec![(
+        "",
+        Message::UpgradeCluster(v1::UpgradeClusterRequest { version, ..Default::default() }),
+    )]);
 }
 
 fn with_budget() -> Arc<Source> {
@@ -28,15 +36,19 @@ fn with_budget() -> Arc<Source> {
         policy,
         ..Default::default()
     };
-    let upgrade = v1::UpgradeClusterRequest { version: 14, ..Default::default() };
-    source.entry(vec![("", Message::UpgradeCluster(upgrade))]);
+    upgrade(&source, 14);
     source.entry(vec![("", Message::SetQuota(Box::new(set)))]);
     source
 }
 
 fn spend(scope: &str) -> Message {
+    labelled(scope, &[])
+}
+
+fn labelled(scope: &str, labels: &[(&str, String)]) -> Message {
+    let labels = labels.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
     let lines = vec![v1::HoldAmount { scope: scope.into(), resource: "cost_usd".into(), amount: "1".into() }];
-    Message::Consume(v1::ConsumeRequest { lines, ..Default::default() })
+    Message::Consume(v1::ConsumeRequest { lines, labels, ..Default::default() })
 }
 
 fn total(source: &Source, scope: &str, span: (u64, u64)) -> Result<Decimal, ProjectionError> {
@@ -72,7 +84,10 @@ fn costs_equal_the_counters_after_every_step() {
     for seed in 0..8 {
         let (source, mut random) = (with_budget(), SmallRng::seed_from_u64(seed));
         let mut runner = runner(&source);
-        for _ in 0..500 {
+        for turn in 0..500 {
+            if turn == 500 - seed * 70 {
+                upgrade(&source, 15);
+            }
             source.now.fetch_add(random.random_range(0..HOUR), Ordering::SeqCst);
             let [path, to] = [(); 2].map(|()| {
                 ["acme/p", "acme/p/x", "acme/pq", "acme/pq/x", "acme/p/x/y"][random.random_range(0..5)]
@@ -171,4 +186,94 @@ fn only_the_records_of_removed_events_are_rolled_up_and_pruned() {
     // The first 48 quarter hours of the month, three days, 43 hours, the 20 retained spends and the cursor; three days and 48 hours.
     assert_eq!(sizes(), [48 + 3 + 43 + 20 + 1, 3 + 48, 3]);
     assert!(keys_of(&source, history::ABOUT).len() < runs / 5);
+}
+
+const LABELS: [&str; 3] = ["model", "user", "uid"];
+
+/// Spends 1 about every two hours, and returns when and with which `LABELS`.
+fn spend_for(source: &Source, days: u64) -> Vec<(u64, [String; 3])> {
+    let spend = |turn| {
+        let now = source.now.fetch_add(127 * 60_000, Ordering::SeqCst) + 127 * 60_000;
+        let values = [format!("m{}", turn % 2), format!("u{}", turn % 7), format!("pod-{now}")];
+        let labels: Vec<_> = LABELS.into_iter().zip(values.clone()).collect();
+        source.entry(vec![("", labelled("acme/a", &labels))]);
+        (now, values)
+    };
+    (0..days * 12).map(spend).collect()
+}
+
+type Sums = BTreeMap<costs::Group, Decimal>;
+
+fn by_label(source: &Source, label: &str, span: (u64, u64)) -> Result<Sums, ProjectionError> {
+    costs::Report::open(&*source.store, &Path::parse("acme").unwrap())?
+        .sums(&costs::Grouping::Label(label.into()), span)
+}
+
+fn has(key: &[u8], text: &str) -> bool {
+    String::from_utf8_lossy(key).contains(text)
+}
+
+#[test]
+fn aggregates_equal_the_spends_for_any_span_and_label() {
+    let (source, mut random) = (with_budget(), SmallRng::seed_from_u64(1));
+    let mut runner = runner(&source);
+    let mut spends = spend_for(&source, 20);
+    settle(&mut runner, &source);
+    upgrade(&source, 15);
+    spends.extend(spend_for(&source, 45));
+    let scope = Path::parse("acme").unwrap();
+    let report = costs::Report::open(&*source.store, &scope).unwrap();
+    run(&mut runner);
+    for turn in 0..150 {
+        match turn {
+            40 | 110 => settle(&mut runner, &source),
+            80 => compact(&source, &mut runner, 100),
+            _ => (0..9).for_each(|_| _ = step(&mut runner, &source)),
+        }
+        let from = NOW - DAY + random.random_range(0..70 * DAY);
+        let to = from + (random.random_range(0..70 * DAY) >> random.random_range(0..6));
+        let span = report.rounded(from).unwrap()..report.rounded(to).unwrap();
+        let mut expected = Sums::new();
+        for (_, values) in spends.iter().filter(|(time, _)| span.contains(time)) {
+            *expected.entry(costs::Group::Named(values[turn % 3].clone())).or_default() += Decimal::ONE;
+        }
+        assert_eq!(by_label(&source, LABELS[turn % 3], (from, to)).unwrap(), expected, "turn {turn}");
+    }
+}
+
+#[test]
+fn only_a_report_by_a_high_cardinality_label_reads_it() {
+    let source = with_budget();
+    upgrade(&source, 15);
+    spend_for(&source, 70);
+    settle(&mut runner(&source), &source);
+    // By then the sketches tell the labels apart.
+    let span = ((NOW / DAY + 40) * DAY + 15 * HOUR, (NOW / DAY + 70) * DAY + 15 * HOUR);
+    let answers = || ["model", "user"].map(|label| by_label(&source, label, span).unwrap());
+    let (before, mut batch) = (answers(), Batch::default());
+    for key in keys_of(&source, costs::ABOUT).iter().filter(|key| has(key, "pod-")) {
+        ViewBatch::new(&mut batch, costs::ABOUT).put(key, vec![0xff]);
+    }
+    source.store.write(batch).unwrap();
+    assert_eq!((answers(), before[1].len()), (before, 7));
+    assert!(by_label(&source, "uid", span).is_err());
+}
+
+#[test]
+fn a_dropped_label_is_kept_until_its_roll_up_and_no_cost_is_lost() {
+    let source = with_budget();
+    upgrade(&source, 15);
+    spend_for(&source, 10);
+    settle(&mut runner(&source), &source);
+    let dropping = all_keeping(usage::Retention::default(), &["uid".to_owned()]);
+    let mut runner = Runner::open(Arc::clone(&source) as Arc<dyn Journal>, dropping).unwrap();
+    spend_for(&source, 10);
+    settle(&mut runner, &source);
+    let sums = |label| by_label(&source, label, (0, u64::MAX)).unwrap();
+    let by_user = sums("user");
+    assert_eq!(sums("uid").len(), 240);
+    compact(&source, &mut runner, 12);
+    settle(&mut runner, &source);
+    assert_eq!((sums("user"), sums("uid")[&costs::Group::Named(String::new())]), (by_user, 228.into()));
+    assert_eq!(keys_of(&source, costs::ABOUT).iter().filter(|key| has(key, "pod-")).count(), 12);
 }

@@ -108,7 +108,7 @@ kinds! { d;
     Conditional, 12 => {
         let (revision, key) = (d.pick(&[1, d.state.revision(), u64::MAX]), idempotency::key("key", &d.key()).ok());
         let holds = Vec::from_iter(d.maybe(30, |d| d.hold().0));
-        command::Conditional::new(d.command()?, revision, holds, key).ok()?.into()
+        command::Conditional::new(d.command()?, revision, holds, key).ok()?.in_epoch(d.maybe(30, |d| d.pick(&[0, d.state.epoch().id, u64::MAX]))).into()
     };
     Forced, 16 => command::Forced::new(d.command()?).ok()?.into();
     CompactEvents, 1 => d.pick(&[1, d.state.revision().max(1), u64::MAX]);
@@ -117,7 +117,11 @@ kinds! { d;
         let setting = d.pick(Setting::ALL);
         Settings::new([(setting, d.pick(&[*setting.range().start(), *setting.range().end()]))]).ok()?
     };
-    RecordOperation, 1 => command::AuditedOperation::new(command::OperationKind::Backup, d.pick(&[0, u64::MAX])).into();
+    RecordOperation, 1 => {
+        use command::OperationKind::{Archive, Backup, ExpireArchive};
+        let operation = command::AuditedOperation::new(d.pick(&[Backup, Archive, ExpireArchive]), d.pick(&[0, u64::MAX]));
+        command::AuditedOperation { backup_revision: d.pick(&[0, 1, u64::MAX]), ..operation }.into()
+    };
     ClaimKey, 1 => d.pick(&["one", "two"]).into();
     Access, 2 => d.access()?.into();
     Automation, 8 => d.automation()?.into();

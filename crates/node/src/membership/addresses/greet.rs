@@ -26,7 +26,7 @@ const URGENT_PERIOD: Duration = Duration::from_millis(200);
 const STARTUP_HOLD: Duration = Duration::from_millis(500);
 
 /// Covers the probes that the other node makes before it answers.
-const GREET_TIMEOUT: Duration = Duration::from_secs(4);
+const GREET_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// Greets until the node is gone.
 pub(crate) async fn run(addresses: Weak<Addresses>) {

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use quorate_engine::raft::address_book::Incarnation;
+pub(in crate::membership) use quorate_engine::raft::peers::explain;
 use quorate_engine::raft::peers::{PeerChannel, Purpose};
 use quorate_engine::raft::types::LogId;
 use quorate_engine::raft::{Member, NodeId, wire};
@@ -17,7 +18,7 @@ use super::Addresses;
 use super::succession::{Credentials, log_id};
 
 /// How long a process may take to say who it is.
-pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Found {
@@ -152,12 +153,4 @@ pub(super) fn duplicate(id: NodeId, address: &str) -> String {
         "node {id} already runs at {address}, and this process has a copy of its data; a member must never run \
          twice: stop the node before you copy its data directory, and start only the copy; see docs/operations.md"
     )
-}
-
-/// Why a call to another node failed: its refusal, or the root cause of a transport error.
-pub(in crate::membership) fn explain(status: &Status) -> String {
-    let Some(cause) = std::iter::successors(status.source(), |&error| error.source()).last() else {
-        return status.message().to_owned();
-    };
-    cause.to_string()
 }

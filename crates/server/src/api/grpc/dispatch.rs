@@ -131,6 +131,18 @@ impl Adapter {
         Box::pin(async move { Ok(grpc.server_streaming(create, call).await) })
     }
 
+    fn export_state(self, call: Call) -> Answer {
+        let mut grpc = self.grpc(Codec::<v1::StatePart, v1::ExportStateRequest>::default());
+        let export = service_fn(move |request: Request<v1::ExportStateRequest>| {
+            let service = self.service.clone();
+            async move {
+                let parts = service.export_state(&reader_of(&request), request.into_inner()).await?;
+                Ok(Response::new(parts.map_err(Status::from)))
+            }
+        });
+        Box::pin(async move { Ok(grpc.server_streaming(export, call).await) })
+    }
+
     fn unary<C, F>(
         self,
         call: Call,

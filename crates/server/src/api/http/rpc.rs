@@ -52,6 +52,10 @@ async fn watch(call: Call) -> Answer {
     Ok(lines(call.service().watch(&call.caller, request).await?))
 }
 
+async fn export_state(call: Call) -> Answer {
+    Ok(lines(call.service().export_state(&call.caller, call.request()).await?))
+}
+
 /// The plan comes as one piece.
 async fn prepare_plan(call: Call) -> Answer {
     let piece = stream::iter([Ok::<_, Failure>(call.request())]);

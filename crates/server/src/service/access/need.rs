@@ -85,11 +85,15 @@ impl Operation {
             Self::ListApiKeys | Self::ListGrants => Need::Filtered(&[P::Grants]),
 
             Self::Status | Self::GetClusterSettings | Self::ListProjections => Need::Top(P::View),
-            Self::GetCheckpoint | Self::GetProof | Self::ExportEvents => Need::Top(P::Export),
+            Self::GetCheckpoint | Self::GetProof | Self::ExportEvents | Self::ExportState => {
+                Need::Top(P::Export)
+            }
             // By varying the plan, a tenant could work out the figures above it.
             Self::GetWhatIf => Need::Top(P::Events),
             Self::CreateBackup => Need::Top(P::Backups),
-            Self::Initialize | Self::TakeSnapshot | Self::RebuildProjection => Need::Top(P::Cluster),
+            Self::Initialize | Self::TakeSnapshot | Self::RebuildProjection | Self::ExpireArchive => {
+                Need::Top(P::Cluster)
+            }
             Self::AddNode
             | Self::PromoteNode
             | Self::RemoveNode

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_codec::sum::Sum;
-use quorate_engine::projection::costs::{Entry, Figures, Group, Grouping};
+use quorate_engine::projection::ProjectionError;
+use quorate_engine::projection::costs::{Entry, Figures, Group, Grouping, Report};
 use quorate_ledger::{LogTime, Malformed};
 use quorate_proto::v1;
 
@@ -89,7 +90,27 @@ impl Invoice {
         Ok(Self { columns, calendar, after, page_size })
     }
 
-    pub(super) fn add(&self, tally: &mut Tally, entry: &Entry<'_>) {
+    pub(super) fn tally(
+        &self,
+        report: &Report<'_>,
+        span: (LogTime, LogTime),
+    ) -> Result<Tally, ProjectionError> {
+        let by = self
+            .columns
+            .iter()
+            .filter_map(|column| if let Column::Of(grouping) = column { Some(grouping) } else { None });
+        let next_cut = |time| {
+            let date = self.calendar.date(time);
+            let last = [(Column::Day, date), (Column::Month, date.last_of_month())]
+                .into_iter()
+                .find(|(column, _)| self.columns.contains(column));
+            last.and_then(|(_, last)| last.tomorrow().ok())
+                .map_or(LogTime::MAX, |next| self.calendar.start(next))
+        };
+        report.fold(span, &Vec::from_iter(by), &next_cut, |tally, entry| self.add(tally, entry))
+    }
+
+    fn add(&self, tally: &mut Tally, entry: &Entry<'_>) {
         let date = self.calendar.date(entry.span.start);
         if self.columns.contains(&Column::Day) {
             let last = self.calendar.date(entry.span.end - 1);

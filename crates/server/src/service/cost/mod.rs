@@ -95,9 +95,7 @@ impl Service {
         let read = |store: &_| {
             let report = costs::Report::open(store, &path)?;
             let (sums, tally) = match &invoice {
-                Some(invoice) => {
-                    (BTreeMap::new(), report.fold(span, |tally, entry| invoice.add(tally, entry))?)
-                }
+                Some(invoice) => (BTreeMap::new(), invoice.tally(&report, span)?),
                 None => (report.exact_sums(&by, span)?, Tally::default()),
             };
             Ok((sums, tally, period.project(&report)?, report.rounded(from)?, report.rounded(to)?))

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use quorate_base::read_pool::proceed;
 use quorate_describe::utc;
 use quorate_engine::projection::usage;
 use quorate_engine::projection::usage::{Bucket, Period};
@@ -86,21 +87,22 @@ impl Service {
     ) -> Result<Revision, Failure> {
         let (now, wanted) = (survey.now, survey.wanted);
         let span = (start.saturating_sub(lead_ms + HOUR_MS), LogTime::MAX);
-        let (mut revision, mut kept_from) = (None, 0);
-        for subjects in survey.subjects.chunks(AT_ONCE) {
-            let accounts: Vec<_> = subjects.iter().map(|subject| subject.account).collect();
-            let read = |store: &_| usage::series_of_all(store, &accounts, Period::Hour, span, now);
-            let (all, reached) = self.read_views(usage::ABOUT, wanted, read).await?;
-            revision = revision.or(Some(reached));
-            for (subject, buckets) in subjects.iter().zip(all) {
-                kept_from = buckets.first().map_or(kept_from, |first| first.start);
-                visit(subject, &History::of(subject, &buckets));
-                survey.pause().await?;
+        let read = |store: &_| {
+            let mut kept_from = 0;
+            for subjects in survey.subjects.chunks(AT_ONCE) {
+                let accounts: Vec<_> = subjects.iter().map(|subject| subject.account).collect();
+                let all = usage::series_of_all(store, &accounts, Period::Hour, span, now)?;
+                for (subject, buckets) in subjects.iter().zip(all).take_while(|_| proceed()) {
+                    kept_from = buckets.first().map_or(kept_from, |first| first.start);
+                    visit(subject, &History::of(subject, &buckets));
+                }
             }
-        }
+            Ok(kept_from)
+        };
+        let (kept_from, revision) = self.read_views(usage::ABOUT, wanted, read).await?;
         if kept_from > start {
             survey.warnings.push(format!("hourly usage is kept only from {}", utc(kept_from)));
         }
-        Ok(revision.unwrap_or(wanted.revision))
+        Ok(revision)
     }
 }

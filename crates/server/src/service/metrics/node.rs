@@ -14,6 +14,16 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
         ("quorate_is_leader", "1 on the leader.", u64::from(status.role() == Role::Leader)),
         ("quorate_has_leader", "1 while this node knows a leader.", u64::from(status.leader_id != 0)),
         (
+            "quorate_quorum_lost",
+            "1 while this node has no leader with a quorum.",
+            u64::from(status.quorum_lost),
+        ),
+        (
+            "quorate_long_reads",
+            "Long reads that run or wait in the read pool.",
+            node.read_pool().reads() as u64,
+        ),
+        (
             "quorate_has_problem",
             "1 while `cluster status` shows a problem.",
             u64::from(!status.problem.is_empty()),

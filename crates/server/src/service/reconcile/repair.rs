@@ -88,7 +88,12 @@ impl Service {
                 |hold: &LiveHold| state.live_hold(hold.id).is_some_and(|now| now.revision <= changes.since);
             if entry.holds.iter().all(is_unchanged) && !changes.affect(key, entry) {
                 let hold_ids = entry.holds.iter().take(Conditional::MAX_HOLDS).map(|hold| hold.id).collect();
-                let condition = v1::HoldCondition { revision, hold_ids, key: key.clone() };
+                let condition = v1::HoldCondition {
+                    revision,
+                    hold_ids,
+                    key: key.clone(),
+                    epoch_id: state.fencing_epoch(),
+                };
                 repairs.push(Repair { index, proposals, condition });
             }
         }

@@ -1,24 +1,33 @@
 //! The leader writes segments to the archive. Every node reads them back, and compares them with its own event tree,
 //! before it removes their events. A failure is no fault: the node serves on, keeps its events, and reports it.
 
-use std::pin::pin;
+mod lineage;
+mod record;
+
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::TryStreamExt as _;
 use quorate_base::long_work::aside;
 use quorate_base::panics::Isolated;
 use quorate_codec::proof::merkle::Hash;
 use quorate_codec::{Corrupt, block};
+use quorate_engine::archive::lineage::Lineage;
 use quorate_engine::archive::segment::{TARGET_BYTES, Writer};
-use quorate_engine::archive::{Archive, ArchiveError, BackupSettings, Listing, SegmentName};
+use quorate_engine::archive::{
+    Archive, ArchiveError, ArchiveSettings, DESTINATION, Listing, SegmentName, SnapshotName,
+};
 use quorate_ledger::Revision;
 use quorate_proto::v1;
 use quorate_store::Space;
 use tokio::time::{Instant, sleep};
 
-use crate::archive::{ArchiveReader, DESTINATION, fetch};
+use super::proposer::Proposer;
+use crate::archive::{ArchiveReader, fetch};
+use crate::backup::Backups;
 use crate::context::Context;
 use crate::proofs::{Claim, Prover};
+use crate::read::event_tree::EventTree;
 
 const POLL: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_secs(10);
@@ -28,24 +37,37 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) struct Archiver {
     pub context: Arc<Context>,
-    pub settings: BackupSettings,
+    pub settings: ArchiveSettings,
+    pub backups: Arc<Backups>,
+    pub tree: Arc<EventTree>,
+    pub proposer: Proposer,
     pub reader: Arc<ArchiveReader>,
     pub prover: Arc<Prover>,
     pub verifier_key: String,
 }
 
 pub(crate) async fn run(archiver: Weak<Archiver>) {
-    let mut due = Instant::now();
+    let (mut due, mut manifest) = (Instant::now(), None);
     while let Some(archiver) = archiver.upgrade() {
         let (compacted, mut pause) = (archiver.context.compacted_at(), POLL);
-        if archiver.context.applied_index() > 0 && (due <= Instant::now() || archiver.has_work(compacted)) {
-            let round = Isolated::new("the archiver", pin!(archiver.round(&mut due))).await;
+        let folder = archiver.context.replica.epochs().get().folder();
+        // A new leader does not wait for the interval, so that a restore soon shows in the archive.
+        let awaited = archiver.context.raft.is_leader().then(|| archiver.awaited_members());
+        if std::mem::replace(&mut manifest, awaited.clone()) != awaited && awaited.is_some() {
+            due = Instant::now();
+        }
+        if let Some(id) = folder
+            && archiver.context.applied_index() > 0
+            && (due <= Instant::now() || archiver.has_work(compacted))
+        {
+            let round = Isolated::new("the archiver", Box::pin(archiver.round(id, &mut due))).await;
             let failure = round.unwrap_or_else(|panicked| Err(crate::Error::panicked(panicked).into())).err();
-            let problem = failure
-                .map(|error| format!("the archive at {} is failing: {error}", archiver.settings.destination));
+            let problem = failure.map(|error| {
+                format!("the archive at {} is failing: {error}", archiver.settings.store.destination)
+            });
             let before = std::mem::replace(&mut archiver.reader.status().problem, problem.clone());
             if let Some(problem) = problem {
-                pause = RETRY.min(Duration::from_millis(archiver.settings.interval_ms));
+                pause = RETRY.min(Duration::from_millis(archiver.settings.store.interval_ms));
                 if before.is_none() {
                     tracing::error!("{problem}");
                 }
@@ -69,11 +91,14 @@ impl Archiver {
             || next.map_or(status.verified + 1, |name| name.last) <= compacted
     }
 
-    async fn round(&self, due: &mut Instant) -> Result<(), ArchiveError> {
+    async fn round(&self, id: u64, due: &mut Instant) -> Result<(), ArchiveError> {
         self.reader.clear_cache();
-        let archive = Arc::new(Archive::open(&self.settings)?);
+        let archive = Arc::new(Archive::open(&self.settings.store)?);
+        // Read first, so that the listing is at least as new.
+        let record = self.context.state().archived();
+        let (lineage, is_stored) = self.lineage(&archive, id).await?;
         let (removed, compacted) = (self.context.replica.removed_through()?, self.context.compacted_at());
-        let mut listing = self.list(&archive, removed).await?;
+        let mut listing = self.list(&archive, &lineage, removed).await?;
         let (reached, is_due) = (listing.reach(removed), *due <= Instant::now());
         let mut verified = self.reader.status().verified.clamp(removed, reached);
         self.reader.status().verified = verified;
@@ -85,13 +110,20 @@ impl Archiver {
             is_lacking && !listing.from(reached + 1).is_empty()
         };
         if writes {
-            self.append(&archive, &listing, removed).await?;
-            listing = self.list(&archive, removed).await?;
+            if !is_stored {
+                archive.put_manifest(&lineage).await?;
+            }
+            self.append(&archive, id, &listing, removed).await?;
+            listing = self.list(&archive, &lineage, removed).await?;
+        }
+        let leads = self.context.raft.is_leader();
+        if leads && writes {
+            self.record(&listing).await;
         }
         let newest = self.context.state().revision();
         self.reader.status().archived = listing.reach(removed).min(newest);
         if is_due {
-            *due = Instant::now() + Duration::from_millis(self.settings.interval_ms);
+            *due = Instant::now() + Duration::from_millis(self.settings.store.interval_ms);
         }
         while verified < compacted {
             let name = listing.find(verified + 1)?;
@@ -103,11 +135,10 @@ impl Archiver {
             verified = name.last;
             self.reader.status().verified = verified;
         }
-        // A lifecycle rule may expire the oldest segments, but a gap is a loss.
-        let unbroken = listing.from(0).first().map_or(removed, |oldest| listing.reach(oldest.first - 1));
-        if unbroken < removed {
-            listing.find(unbroken + 1)?;
+        if leads {
+            self.snapshot_if_due(&archive, id, &listing).await?;
         }
+        record::check(&listing, record, removed)?;
         let damaged = self.reader.status().damaged.clone();
         for name in damaged {
             if listing.from(0).contains(&name) {
@@ -118,12 +149,18 @@ impl Archiver {
         Ok(())
     }
 
-    async fn list(&self, archive: &Arc<Archive>, removed: Revision) -> Result<Arc<Listing>, ArchiveError> {
-        let listing = Arc::new(archive.list().await?);
+    async fn list(
+        &self,
+        archive: &Arc<Archive>,
+        lineage: &Lineage,
+        removed: Revision,
+    ) -> Result<Arc<Listing>, ArchiveError> {
+        let listing = Arc::new(archive.list(lineage).await?);
         let relied_on = self.context.replica.store().get(Space::Meta, DESTINATION)?;
-        if removed > 0
-            && relied_on.as_deref() == Some(self.reader.destination.as_bytes())
-            && listing.from(0).first().is_none_or(|oldest| oldest.first > removed)
+        let record = self.context.state().archived();
+        if removed > record.expired_through
+            && relied_on.as_deref() == Some(self.settings.store.destination.as_bytes())
+            && listing.first().is_none_or(|first| first > removed && record.through == 0)
         {
             // Without a listing, exports fail instead of beginning late.
             let mut status = self.reader.status();
@@ -139,10 +176,7 @@ impl Archiver {
         match self.prover.proof(Claim::Edge(0), Some(name.last), deadline()).await {
             Ok(own) if own.root == root => Ok(()),
             Err(error) if error.kind != crate::ErrorKind::Invalid => Err(error.into()),
-            _ => Err(format!(
-                "the segment {name} is of another history, as after a restore; see docs/archive.md"
-            )
-            .into()),
+            _ => Err(format!("the segment {name} is of another history; see docs/archive.md").into()),
         }
     }
 
@@ -150,6 +184,7 @@ impl Archiver {
     async fn append(
         &self,
         archive: &Archive,
+        lineage: u64,
         listing: &Listing,
         removed: Revision,
     ) -> Result<(), ArchiveError> {
@@ -181,11 +216,30 @@ impl Archiver {
                     .collect(),
                 verifier_keys: self.verifier_keys(),
             };
-            let name = SegmentName { first, last };
+            let name = SegmentName { first, last, lineage };
             archive.put(name, aside(|| writer.end(trailer).compress())).await?;
             self.read_back(archive, name).await?;
             tracing::debug!(%name, "segment archived");
             reached = listing.reach(last);
+        }
+        Ok(())
+    }
+
+    async fn snapshot_if_due(
+        &self,
+        archive: &Archive,
+        lineage: u64,
+        listing: &Listing,
+    ) -> Result<(), ArchiveError> {
+        let (interval, now) = (self.settings.snapshot_interval_ms, *self.context.progress.borrow());
+        let is_recent = |last: &SnapshotName| {
+            now.revision <= last.revision || now.time < last.time.saturating_add(interval)
+        };
+        if interval > 0 && now.revision > 0 && !listing.snapshots.last().is_some_and(is_recent) {
+            let (revision, chunks) = self.backups.scheduled(deadline()).await?;
+            let name = SnapshotName { revision, time: self.context.log_time(), lineage };
+            archive.put_snapshot(name, chunks.err_into()).await?;
+            tracing::info!(%name, "snapshot archived");
         }
         Ok(())
     }

@@ -1,0 +1,163 @@
+//! Lineages: each restore or recovery begins another history, which shares the older files up to its cut.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use object_store::ObjectStoreExt as _;
+use quorate_describe::utc;
+use quorate_ledger::{LogTime, Revision};
+use serde::{Deserialize, Serialize};
+
+use super::export::History;
+use super::segment::Segment;
+use super::{Archive, ArchiveError, BackupSettings};
+
+const FOLDER: &str = "lineage-";
+const MANIFEST: &str = "lineage.json";
+
+/// Displays as the beginning of the paths of a lineage. Lineage 0 lies at the top.
+pub(crate) struct Folder(pub u64);
+
+impl fmt::Display for Folder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0 == 0 { Ok(()) } else { write!(f, "{FOLDER}{}/", self.0) }
+    }
+}
+
+/// The manifest of a lineage. It is not signed: readers check that the segments which it selects form one Merkle tree.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lineage {
+    /// That of its epoch.
+    pub id: u64,
+    /// The last event that it shares with each ancestor.
+    pub inherits: BTreeMap<u64, Revision>,
+    /// The members that have not started since the restore, with their peer addresses.
+    pub awaits: BTreeMap<u64, String>,
+}
+
+impl Lineage {
+    /// Its own folder alone.
+    pub fn bare(id: u64) -> Self {
+        Self { id, ..Self::default() }
+    }
+
+    fn cut(&self) -> Option<Revision> {
+        self.inherits.values().max().copied()
+    }
+}
+
+impl Archive {
+    pub async fn manifest(&self, id: u64) -> Result<Option<Lineage>, ArchiveError> {
+        let name = format!("{}{MANIFEST}", Folder(id));
+        let bytes = match self.0.store.get(&self.0.path(&name)).await {
+            Err(object_store::Error::NotFound { .. }) => return Ok(None),
+            found => found?.bytes().await?,
+        };
+        let lineage = serde_json::from_slice(&bytes)
+            .map_err(|error| format!("{name} is damaged, so move it away: {error}"))?;
+        Ok(Some(Lineage { id, ..lineage }))
+    }
+
+    pub async fn put_manifest(&self, lineage: &Lineage) -> Result<(), ArchiveError> {
+        let path = self.0.path(format!("{}{MANIFEST}", Folder(lineage.id)));
+        self.0.store.put(&path, serde_json::to_vec(lineage)?.into()).await?;
+        Ok(())
+    }
+}
+
+/// A lineage, as far as it is archived.
+pub struct Tip {
+    pub lineage: Lineage,
+    pub history: History,
+    /// Of its last event.
+    pub time: LogTime,
+}
+
+impl fmt::Display for Tip {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "lineage {}", self.lineage.id)?;
+        if let Some(cut) = self.lineage.cut() {
+            write!(f, ", restored at {} from revision {cut},", utc(self.lineage.id))?;
+        }
+        write!(f, " has events up to {} ({})", self.history.listing.last(), utc(self.time))
+    }
+}
+
+/// All lineages of an archive, oldest first, for the verbs that run without a node.
+pub struct Lineages {
+    pub destination: String,
+    pub tips: Vec<Tip>,
+}
+
+impl Lineages {
+    pub async fn of(settings: &BackupSettings) -> Result<Self, ArchiveError> {
+        let archive = Archive::open(settings)?;
+        let folders = archive.0.store.list_with_delimiter(Some(&archive.0.path(""))).await?.common_prefixes;
+        let mut ids: Vec<u64> = folders
+            .iter()
+            .filter_map(|path| path.filename()?.strip_prefix(FOLDER)?.parse().ok())
+            .chain([0])
+            .collect();
+        ids.sort_unstable();
+        let mut tips = Vec::new();
+        for id in ids {
+            let manifest = if id == 0 { None } else { archive.manifest(id).await? };
+            let lineage = manifest.unwrap_or_else(|| Lineage::bare(id));
+            let listing = Arc::new(archive.list(&lineage).await?);
+            let Some(&newest) = listing.segments.last() else { continue };
+            // A damaged segment is reported by the read that needs it.
+            let time =
+                Segment::decode(newest, &archive.get(newest).await?).and_then(|segment| segment.time());
+            let time = time.unwrap_or(listing.written_at[&newest]).max(id);
+            tips.push(Tip { lineage, history: History { settings: settings.clone(), listing }, time });
+        }
+        Ok(Self { destination: settings.destination.clone(), tips })
+    }
+
+    pub fn get(&self, id: u64) -> Result<&Tip, String> {
+        let found = self.tips.iter().find(|tip| tip.lineage.id == id);
+        found.ok_or_else(|| match self.tips.len() {
+            0 => format!("{} has no segment; is its volume mounted?", self.destination),
+            _ => self.choice(&format!("has no lineage {id}")),
+        })
+    }
+
+    fn choice(&self, problem: &str) -> String {
+        let tips: String = self.tips.iter().map(|tip| format!("\n  {tip}")).collect();
+        format!("the archive at {} {problem}; choose one with --lineage ID:{tips}", self.destination)
+    }
+
+    pub fn oldest(&self) -> u64 {
+        self.tips.first().map_or(0, |tip| tip.lineage.id)
+    }
+
+    /// A lineage that was alive at `time`, unless another outlived it: the archive cannot tell a drill from a successor.
+    pub fn unrivalled(&self, id: u64, time: LogTime) -> Result<&Tip, String> {
+        let own = self.get(id)?;
+        if self.tips.iter().any(|other| other.time > own.time.max(time)) {
+            return Err(self.choice(&format!("has a history that is newer than lineage {id}")));
+        }
+        Ok(own)
+    }
+
+    /// For audits: the lineage with the newest event, if it has all events of its ancestors.
+    pub fn current(&self) -> Result<&Tip, String> {
+        let Some(newest) = self.tips.iter().max_by_key(|tip| tip.time) else { return self.get(0) };
+        let is_forked = |tip: &Tip| {
+            newest.lineage.inherits.get(&tip.lineage.id).is_some_and(|cut| *cut < tip.history.listing.last())
+        };
+        if self.tips.iter().any(is_forked) {
+            Err(self.choice("has histories that have parted"))
+        } else {
+            Ok(newest)
+        }
+    }
+
+    /// The revision at which the other members of a node's cluster have left a lineage, if they run already.
+    pub fn cut_for_member(&self, parent: u64, node_id: u64, peer_address: &str) -> Option<Revision> {
+        let newest = &self.tips.last()?.lineage;
+        let is_awaited = newest.awaits.get(&node_id).is_some_and(|address| address == peer_address);
+        newest.cut().filter(|cut| is_awaited && newest.inherits.get(&parent) == Some(cut))
+    }
+}
