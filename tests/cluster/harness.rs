@@ -461,8 +461,8 @@ pub struct Cluster {
     pub nodes: Vec<Node>,
     pub name: String,
     pub settings: Settings,
-    /// Every digest ever seen, by revision: no node may ever show another one.
-    digests: Mutex<BTreeMap<u64, String>>,
+    /// Every digest ever seen, by epoch and revision: no node may ever show another one.
+    digests: Mutex<BTreeMap<(u64, u64), String>>,
     seats: Vec<Seat>,
     /// Removed with the cluster, unless it is somebody else's.
     _directory: Option<Directory>,
@@ -599,7 +599,8 @@ impl Cluster {
         for node in self.nodes.iter().filter(|node| node.is_up()) {
             let status = node.status(true).await?;
             let mut digests = self.digests.lock().expect("no panic while locked");
-            let known = digests.entry(status.revision).or_insert_with(|| status.digest.clone());
+            let known =
+                digests.entry((status.epoch_id, status.revision)).or_insert_with(|| status.digest.clone());
             assert_eq!(*known, status.digest, "node {} differs at revision {}", node.id, status.revision);
             all.push(status);
         }

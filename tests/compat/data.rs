@@ -112,6 +112,24 @@ async fn the_released_archive_verifies() {
 }
 
 #[test]
+fn the_released_archive_goes_on_and_rolls_the_released_backup_forward() {
+    let folder = unpack(&FORMAT_14.file("cluster.tar.gz"));
+    let [archive, config, empty] = ["archive", "node1.toml", "empty"].map(|name| folder.path().join(name));
+    with_nodes(folder.path(), FORMAT_14.stopped_ms, async |nodes| {
+        nodes.upgrade_from(FORMAT_14.format).await;
+        let revision = nodes.command("scope create later", 0).await["revision"].as_u64();
+        let is_archived = async {
+            while nodes.ask(0, &["verify", text(&archive)]).await[0]["to_revision"].as_u64() < revision {}
+        };
+        tokio::time::timeout(std::time::Duration::from_secs(60), is_archived).await.expect("it is archived");
+        let backup = FORMAT_14.file("ledger.backup");
+        let places = ["--events", text(&archive), "--config", text(&config), "--data-dir", text(&empty)];
+        let restored = nodes.ask(0, &[&["backup", "restore", text(&backup)], &places[..]].concat()).await;
+        assert!(restored[0]["revision"].as_u64() >= revision && restored[0]["lineage"] == 0, "{restored:?}");
+    });
+}
+
+#[test]
 fn a_released_api_key_and_idempotency_key_work_before_and_after_the_upgrade() {
     keys_work(&FORMAT_13, 1348);
     keys_work(&FORMAT_14, 1327);

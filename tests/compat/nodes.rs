@@ -77,8 +77,11 @@ impl Nodes {
         for id in ids {
             let (config, data_dir) = (config_of(id), folder.join(format!("node{id}")));
             let arguments = StartArgs { config, data_dir: Some(data_dir.clone()), ..Default::default() };
-            let config = config::load(&arguments).expect("the released configuration is read");
-            nodes.endpoints.push(net.0[&config.client.listen].clone());
+            let mut settings = config::load_settings(&arguments).expect("the released configuration is read");
+            if let Some(archive) = &mut settings.archive {
+                archive.store.destination = text(&folder.join("archive")).to_owned();
+            }
+            nodes.endpoints.push(net.0[&settings.node.client.listen].clone());
             let store = Box::new(RocksStore::new(data_dir));
             let parts = server::Parts {
                 store,
@@ -87,7 +90,7 @@ impl Nodes {
                 rng: Arc::new(SystemRng),
             };
             let mut stop = nodes.stop.subscribe();
-            nodes.running.spawn(server::run(config, parts, async move { drop(stop.changed().await) }));
+            nodes.running.spawn(server::run_with(settings, parts, async move { drop(stop.changed().await) }));
         }
         for endpoint in &nodes.endpoints {
             quorate(&["--endpoints", endpoint, "scope", "list"]).await;

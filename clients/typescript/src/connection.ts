@@ -12,7 +12,8 @@ const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 500,
   "grpc.dns_min_time_between_resolutions_ms": 1000,
-  "grpc.keepalive_time_ms": 10_000,
+  // A long-running read has no attempt timeout, so only keepalive moves it from a hung node.
+  "grpc.keepalive_time_ms": 2000,
   "grpc.keepalive_timeout_ms": 5000,
   // A single event can exceed the default of 4 MiB.
   "grpc.max_receive_message_length": 256 << 20,

@@ -75,7 +75,10 @@ impl LineageArg {
         let all = lineages(&settings).await?;
         let tip =
             self.lineage.map_or_else(|| all.current(), |id| all.get(id)).map_err(BackupError::Refused)?;
-        let listing = &tip.history.listing;
+        let history = Box::pin(tip.history.after_expired_gaps())
+            .await
+            .map_err(|error| BackupError::Failed(error.to_string()))?;
+        let listing = &history.listing;
         let recent = listing.continued_snapshots().rfind(|name| name.time < since);
         let snapshot =
             recent.or_else(|| listing.continued_snapshots().next().filter(|_| listing.first() > Some(1)));
@@ -86,10 +89,6 @@ impl LineageArg {
             snapshot,
             checks_expiry: checks_expiry && recent.is_none(),
         };
-        Ok(Events {
-            export: buffered(tip.history.export(selection)?),
-            lineage: Some(tip.lineage.id),
-            snapshot,
-        })
+        Ok(Events { export: buffered(history.export(selection)?), lineage: Some(tip.lineage.id), snapshot })
     }
 }

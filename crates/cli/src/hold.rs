@@ -266,7 +266,11 @@ impl HoldCommand {
                 };
                 let now_ms = context.now_ms();
                 context.output.show(&response, |response| {
-                    read.told(&holds(response.hold.as_slice(), now_ms), response.revision)
+                    let mut text = holds(response.hold.as_slice(), now_ms);
+                    if let Some(id @ 1..) = response.hold.as_ref().map(|hold| hold.epoch_id) {
+                        text = format!("{}\nepoch id: {id}\n", text.trim_end());
+                    }
+                    read.told(&text, response.revision)
                 })?;
                 Ok(())
             }

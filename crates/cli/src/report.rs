@@ -90,6 +90,11 @@ impl ReportCommand {
         let run = async {
             let query = arguments.query()?;
             let events = arguments.lineage.events(source, arguments.since(&query), false).await?;
+            if let Some(id @ 1..) = events.lineage {
+                output.note(&format!(
+                    "the report follows lineage {id}, which a restore began; --lineage chooses another"
+                ));
+            }
             arguments.write(&compliance::compute(events.export, &arguments.key, &query)?, output)
         };
         Some(run.await)

@@ -9,6 +9,7 @@ use quorate_config::{BackupSettings, Config, Settings, StartArgs, load_settings}
 use quorate_engine::archive::export::Selection;
 use quorate_engine::archive::lineage::{Lineages, Tip};
 use quorate_engine::backup::BackupError;
+use quorate_engine::backup::destination::Destination;
 use quorate_engine::backup::restore::{Restored, restore};
 use quorate_engine::backup::roll_forward::{RollForward, Target};
 use quorate_engine::backup::verify::Verified;
@@ -131,6 +132,16 @@ impl RestoreArgs {
             (archive, _) => archive.map(Ok),
         };
         let mut warnings = omissions(&restored, archive, lineage);
+        if let Some(backups) = settings.backup.as_ref().filter(|_| lineage.is_none()) {
+            let newest =
+                Destination::newest_elsewhere(backups, &settings.node.cluster, restored.backup.lineage);
+            warnings.extend(match Box::pin(newest).await {
+                Ok(path) => {
+                    path.map(|path| format!("the newest scheduled backup is of another lineage: {path}"))
+                }
+                Err(error) => Some(format!("{} may have newer backups: {error}", backups.destination)),
+            });
+        }
         if let (Target::Time(time), true) = (target, restored.reached.is_the_end) {
             warnings
                 .push(format!("the export has no event after {}: it may have been made before", utc(time)));
@@ -226,7 +237,7 @@ impl RestoreArgs {
             ""
         };
         Ok(output.line(&format!(
-            "restored: node {} at revision {revision} ({}), in {}\nnext: {next}; the cluster begins epoch {epoch}{place}",
+            "restored: node {} at revision {revision} ({}), in {}\nleft out: anything that was decided later\nnext: {next}; the cluster begins epoch {epoch}{place}",
             config.node_id,
             utc(reached.time),
             config.data_dir.display()
@@ -240,11 +251,7 @@ fn omissions(
     archive: Option<Result<Lineages, BackupError>>,
     followed: Option<u64>,
 ) -> Vec<String> {
-    let mut warnings = vec![format!(
-        "anything decided after revision {} ({}) is left out",
-        reached.revision,
-        utc(reached.time)
-    )];
+    let mut warnings = Vec::new();
     let remedy = if followed.is_none() {
         "; to keep them, empty the data directory and restore with --roll-forward"
     } else {
@@ -253,9 +260,10 @@ fn omissions(
     match archive {
         None if backup.archived_through == 0 => {}
         None => warnings.push(
-            "the backup's cluster had an archive, which may have more; name it with --events".to_owned(),
+            "the backup's cluster had an archive, which may have later events; name it with --events"
+                .to_owned(),
         ),
-        Some(Err(error)) => warnings.push(format!("the archive may have more; {error}")),
+        Some(Err(error)) => warnings.push(format!("the archive may have later events; {error}")),
         Some(Ok(all)) => warnings.extend(all.tips.iter().filter_map(|tip| {
             if tip.lineage.id != followed.unwrap_or(backup.lineage) {
                 return (tip.time > reached.time).then(|| format!("{tip}, and is not followed"));
@@ -263,7 +271,7 @@ fn omissions(
             let (first, last) = (reached.revision + 1, tip.history.listing.last());
             (first <= last).then(|| {
                 format!(
-                    "that includes the events {first} to {last} (until {}) of the archive at {}{remedy}",
+                    "the events {first} to {last} (until {}) of the archive at {} are left out{remedy}",
                     utc(tip.time),
                     all.destination
                 )

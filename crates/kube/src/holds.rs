@@ -69,9 +69,10 @@ impl Kube {
         self.list_holds(client, &object.job(), |hold| self.owner(hold).as_ref() == Some(object)).await
     }
 
-    /// The ledger's revision, by a read that finds nothing.
-    pub(super) async fn revision(&self) -> Result<u64, Error> {
-        Ok(self.list_holds(&self.client, "namespaces/kube-system", |_| false).await?.revision)
+    /// The ledger's revision and epoch, by a read that finds nothing.
+    pub(super) async fn position(&self) -> Result<(u64, Option<u64>), Error> {
+        let found = self.list_holds(&self.client, "namespaces/kube-system", |_| false).await?;
+        Ok((found.revision, Some(found.epoch_id).filter(|id| *id > 0)))
     }
 
     /// All pages of this consumer's holds for a job; "" is any.

@@ -187,7 +187,7 @@ impl Kube {
         Box::pin(jobs::check_setup(self)).await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
         // Shows a missing permission at once.
-        self.revision().await?;
+        self.position().await?;
         self.cluster_uid.get_or_init(|| system.metadata.uid);
         Ok(())
     }

@@ -49,13 +49,13 @@ impl Kube {
 
     /// Returns whether no hold was too new to compare.
     async fn reconcile(self: &Arc<Self>) -> Result<bool, Error> {
-        let revision = self.revision().await?;
+        let position = self.position().await?;
         self.refresh_catalog().await?;
         self.catalog.forget_quotas();
         self.max_ttls().clear();
         let items = self.inventory(self.cache.snapshot()).await?;
         let (rest, is_whole) = match self.has_version_14() {
-            true => self.repair_in_ledger(revision, items).await?,
+            true => self.repair_in_ledger(position, items).await?,
             false => (self.compare_here(items).await?, true),
         };
         if self.sync_all(rest).await {
@@ -66,13 +66,17 @@ impl Kube {
     }
 
     /// Returns the objects that `Reconcile` cannot repair, and whether no hold was too new.
-    async fn repair_in_ledger(&self, revision: u64, mut items: Vec<Item>) -> Result<(Batch, bool), Error> {
-        let mut answers = self.call_reconcile(revision, &items, false).await?;
+    async fn repair_in_ledger(
+        &self,
+        position: (u64, Option<u64>),
+        mut items: Vec<Item>,
+    ) -> Result<(Batch, bool), Error> {
+        let mut answers = self.call_reconcile(position, &items, false).await?;
         if answers.iter().any(|answer| answer.leaked + answer.missing + answer.differing > 0) {
             let namespaces = self.drifted_namespaces(&items, &answers).await?;
             items.retain(|item| namespaces.as_ref().is_some_and(|set| !set.contains(&item.object.namespace)));
             items.extend(self.inventory(self.list(namespaces).await?).await?);
-            answers = self.call_reconcile(revision, &items, true).await?;
+            answers = self.call_reconcile(position, &items, true).await?;
             answers.iter().for_each(|answer| self.count_repairs(answer));
         }
         let skipped = |count: fn(v1::ReconcileSkipped) -> u32| -> u32 {
@@ -96,13 +100,14 @@ impl Kube {
 
     async fn call_reconcile(
         &self,
-        revision: u64,
+        (revision, epoch_id): (u64, Option<u64>),
         items: &[Item],
         apply: bool,
     ) -> Result<Vec<v1::ReconcileResponse>, Error> {
         let mut answers = Vec::new();
         for prefix in shards(items) {
-            let request = v1::ReconcileRequest { revision, apply, ..self.reconcile_request(items, &prefix) };
+            let request =
+                v1::ReconcileRequest { revision, epoch_id, apply, ..self.reconcile_request(items, &prefix) };
             answers.push(Box::pin(self.bulk_client.reconcile(request)).await?);
         }
         Ok(answers)

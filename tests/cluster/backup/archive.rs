@@ -30,7 +30,8 @@ pub(super) async fn archived(cluster: &Cluster) -> u64 {
     let revision = eventually("the archive is recorded", async || {
         let (revision, _) = cluster.converge().await;
         let last = cluster.client(0).list_events(revision, 1).await.ok()?.events.pop()?.body?;
-        matches!(last, v1::event::Body::OperationRecorded(record) if record.backup_revision + 1 == revision)
+        let v1::event::Body::OperationRecorded(record) = last else { return None };
+        (record.kind() == v1::OperationKind::Archive && record.backup_revision + 1 == revision)
             .then_some(revision)
     })
     .await;
@@ -149,6 +150,10 @@ async fn removed_events_are_exported_proven_and_restored_from_the_archive() {
     })
     .await;
     expired.iter().map(places).for_each(|(inside, outside)| fs::rename(outside, inside).expect("moved"));
+    let (inside, outside) = places(name);
+    fs::rename(&inside, &outside).expect("moved");
+    shell.answer(&verify).await;
+    fs::rename(outside, inside).expect("moved");
 
     drop(renew(&mut cluster, &[4]));
     let restored =

@@ -69,7 +69,7 @@ async fn a_member_that_is_restored_late_joins_the_others() {
     let restored = restore_all(&mut cluster, &shell, &forward).await;
     reserve(&restored, 4).await;
     archived(&cluster).await;
-    shell.answer(&restore(&late, &forward)).await;
+    shell.json(&restore(&late, &forward)).await;
     late.start();
     cluster.nodes.push(late);
     assert_eq!(held(&settled(&cluster).await).await, "7");
@@ -105,6 +105,11 @@ async fn a_condition_of_a_lost_history_fails() {
     drop(renew(&mut cluster, &[2]));
     let shell = restore_all(&mut cluster, &shell, &backup).await;
     shell.failure(&format!("release {hold} --if-unchanged {lost}"), 4, &["lost history"]).await;
+    let newer = shell.json("reserve acme:memory_gb=1 --commit --key vm").await["revision"].take();
+    let inventory = crate::files::save(&shell, "inventory.yaml", format!("{{revision: {newer}, items: []}}"));
+    let said = shell.run(&format!("reconcile acme -f {inventory} --apply --allow-mass-release")).await;
+    assert!(held(&shell).await == "1" && format!("{said:?}").contains("give it epoch_id"), "{said:?}");
+    assert_eq!(shell.json("quota get acme memory_gb").await["quota"]["counters"]["used"], "1");
     let read = shell.json(&format!("hold get {hold}")).await;
     let (revision, epoch) = (&read["revision"], &read["hold"]["epoch_id"]);
     shell.answer(&format!("release {hold} --if-unchanged {revision} --epoch-id {epoch}")).await;

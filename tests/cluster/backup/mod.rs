@@ -57,7 +57,7 @@ pub fn renew(cluster: &mut Cluster, ids: &[u64]) -> Vec<Node> {
 /// Restores and starts all nodes, and returns when the epoch has begun and their keys are recorded.
 pub async fn restore_all(cluster: &mut Cluster, shell: &Shell, words: &str) -> Shell {
     for node in &mut cluster.nodes {
-        shell.answer(&format!("backup restore {words} --config {}", text(&node.config))).await;
+        shell.json(&format!("backup restore {words} --config {}", text(&node.config))).await;
         node.start();
     }
     settled(cluster).await

@@ -188,7 +188,7 @@ async fn an_open_cluster_is_closed_node_by_node_while_it_serves() {
 
     roll(&mut cluster, &scheduler, &operator, guide.require("clients")).await;
     let status = guide.run("cluster status").await;
-    assert!(!status.contains("warning") && !status.contains("unreachable"), "{status}");
+    assert!(!status.contains("warning: node") && !status.contains("unreachable"), "{status}");
     shell
         .failure(&format!("--token {} scope list", operator.token.as_ref().unwrap()), 6, &["requires TLS"])
         .await;

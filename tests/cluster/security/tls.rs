@@ -131,7 +131,10 @@ async fn a_new_cluster_is_closed_from_its_first_byte() {
         assert_eq!(plain.open("get", "/api/v1/cluster", json!({})).await.status(), 401);
     }
     let status = site.run(&[], "cluster status").await;
-    assert_eq!((status.code, status.stderr.as_str()), (Some(0), ""), "{status:?}");
+    assert!(
+        status.code == Some(0) && status.stderr.lines().all(|line| line.contains("no backup")),
+        "{status:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -23,6 +23,11 @@ CHANNEL_OPTIONS = [
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.enable_http_proxy", 0),
+    # A long-running read has no attempt timeout, so only keepalive moves it from a hung node.
+    ("grpc.keepalive_time_ms", 2000),
+    ("grpc.keepalive_timeout_ms", 5000),
+    ("grpc.http2.ping_timeout_ms", 5000),
+    ("grpc.http2.max_pings_without_data", 0),
     # Events and exported plans are never cut to the default of 4 MiB.
     ("grpc.max_receive_message_length", -1),
 ]

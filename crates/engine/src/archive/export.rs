@@ -1,4 +1,4 @@
-//! Reads one history of an archive as an export. All of it blocks, and none of it needs a node.
+//! Reads one history of an archive as an export. Its readers block, and need no node.
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 use std::sync::Arc;
@@ -51,6 +51,21 @@ impl Selection {
 }
 
 impl History {
+    /// Begins after the gaps whose expiry its events declare.
+    pub async fn after_expired_gaps(&self) -> Result<Self, ArchiveError> {
+        let (archive, mut expired) = (Archive::open(&self.settings)?, 0);
+        let unbroken = self.listing.reach(self.listing.first().unwrap_or(1).saturating_sub(1));
+        for &name in self.listing.from(unbroken + 1) {
+            for event in Segment::decode(name, &archive.get(name).await?)?.events_from(name.first) {
+                expired = expired.max(expiry_in(&block::event(event)?).unwrap_or(0));
+            }
+        }
+        Ok(Self {
+            listing: Arc::new(Listing::clone(&self.listing).after_expired_gaps(expired)),
+            ..self.clone()
+        })
+    }
+
     /// A missing or altered segment is an error of the reader.
     pub fn export(&self, selection: Selection) -> io::Result<impl BufRead + use<>> {
         let history = self.clone();

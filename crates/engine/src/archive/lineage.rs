@@ -1,6 +1,6 @@
 //! Lineages: each restore or recovery begins another history, which shares the older files up to its cut.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::export::History;
 use super::segment::Segment;
 use super::{Archive, ArchiveError, BackupSettings};
+use crate::backup::destination::Destination;
 
 const FOLDER: &str = "lineage-";
 const MANIFEST: &str = "lineage.json";
@@ -22,6 +23,18 @@ pub(crate) struct Folder(pub u64);
 impl fmt::Display for Folder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0 == 0 { Ok(()) } else { write!(f, "{FOLDER}{}/", self.0) }
+    }
+}
+
+impl Destination {
+    /// In ascending order.
+    pub(crate) async fn lineages(&self) -> Result<BTreeSet<u64>, ArchiveError> {
+        let folders = self.store.list_with_delimiter(Some(&self.path(""))).await?.common_prefixes;
+        Ok(folders
+            .iter()
+            .filter_map(|path| path.filename()?.strip_prefix(FOLDER)?.parse().ok())
+            .chain([0])
+            .collect())
     }
 }
 
@@ -93,15 +106,8 @@ pub struct Lineages {
 impl Lineages {
     pub async fn of(settings: &BackupSettings) -> Result<Self, ArchiveError> {
         let archive = Archive::open(settings)?;
-        let folders = archive.0.store.list_with_delimiter(Some(&archive.0.path(""))).await?.common_prefixes;
-        let mut ids: Vec<u64> = folders
-            .iter()
-            .filter_map(|path| path.filename()?.strip_prefix(FOLDER)?.parse().ok())
-            .chain([0])
-            .collect();
-        ids.sort_unstable();
         let mut tips = Vec::new();
-        for id in ids {
+        for id in archive.0.lineages().await? {
             let manifest = if id == 0 { None } else { archive.manifest(id).await? };
             let lineage = manifest.unwrap_or_else(|| Lineage::bare(id));
             let listing = Arc::new(archive.list(&lineage).await?);
@@ -141,11 +147,13 @@ impl Lineages {
         Ok(own)
     }
 
-    /// For audits: the lineage with the newest event, if it has all events of its ancestors.
+    /// For audits: the lineage with the newest event, if it has all events of the others, its own drills aside.
     pub fn current(&self) -> Result<&Tip, String> {
         let Some(newest) = self.tips.iter().max_by_key(|tip| tip.time) else { return self.get(0) };
         let is_forked = |tip: &Tip| {
-            newest.lineage.inherits.get(&tip.lineage.id).is_some_and(|cut| *cut < tip.history.listing.last())
+            let is_its_own =
+                tip.lineage.id == newest.lineage.id || tip.lineage.inherits.contains_key(&newest.lineage.id);
+            !is_its_own && newest.lineage.inherits.get(&tip.lineage.id) < Some(&tip.history.listing.last())
         };
         if self.tips.iter().any(is_forked) {
             Err(self.choice("has histories that have parted"))
@@ -156,7 +164,9 @@ impl Lineages {
 
     /// The revision at which the other members of a node's cluster have left a lineage, if they run already.
     pub fn cut_for_member(&self, parent: u64, node_id: u64, peer_address: &str) -> Option<Revision> {
-        let newest = &self.tips.last()?.lineage;
+        // A lineage that its parent has outlived was a drill.
+        let parent_time = self.get(parent).ok()?.time;
+        let newest = &self.tips.last().filter(|tip| tip.time >= parent_time)?.lineage;
         let is_awaited = newest.awaits.get(&node_id).is_some_and(|address| address == peer_address);
         newest.cut().filter(|cut| is_awaited && newest.inherits.get(&parent) == Some(cut))
     }

@@ -67,7 +67,7 @@ impl fmt::Display for SnapshotName {
 }
 
 /// The files of one history.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Listing {
     /// In order. Two leaders may have written the same events, so they can overlap; none lies within another.
     segments: Vec<SegmentName>,
@@ -83,6 +83,15 @@ impl Listing {
         segments.dedup_by(|later, earlier| later.last <= earlier.last);
         snapshots.sort();
         Self { segments, written_at, snapshots }
+    }
+
+    /// Without the segments before a gap whose events have expired.
+    pub fn after_expired_gaps(mut self, expired: Revision) -> Self {
+        let is_expired_gap =
+            |pair: &[SegmentName]| (pair[0].last + 1..=expired).contains(&(pair[1].first - 1));
+        let start = self.segments.windows(2).rposition(is_expired_gap).map_or(0, |before| before + 1);
+        self.segments.drain(..start);
+        self
     }
 
     /// The first event of the oldest segment.

@@ -91,6 +91,24 @@ impl Destination {
         Ok(named.collect())
     }
 
+    /// The path of the newest backup of any lineage, unless that lineage is `own`.
+    pub async fn newest_elsewhere(
+        settings: &BackupSettings,
+        cluster: &str,
+        own: u64,
+    ) -> Result<Option<String>, DestinationError> {
+        if settings.bucket().is_none() && !std::path::Path::new(&settings.destination).exists() {
+            return Ok(None);
+        }
+        let mut newest = None;
+        for id in Self::open(settings, cluster)?.lineages().await? {
+            let last = Self::open(settings, cluster)?.of_lineage(id).list().await?.pop_last();
+            newest = newest.max(last.map(|(name, _)| (name, id)));
+        }
+        let root = settings.destination.trim_end_matches('/');
+        Ok(newest.filter(|(_, id)| *id != own).map(|(name, id)| format!("{root}/{}{name}", Folder(id))))
+    }
+
     pub async fn has(&self, name: &str) -> Result<bool, DestinationError> {
         Ok(self.list().await?.contains_key(name))
     }

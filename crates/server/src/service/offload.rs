@@ -43,6 +43,7 @@ impl Operation {
                     | Self::GetUsageSeries
                     | Self::GetUsage
                     | Self::GetDrift
+                    | Self::ListQueue
                     | Self::ExportPlan
                     | Self::ListEvents
                     | Self::ExportEvents

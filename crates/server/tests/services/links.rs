@@ -176,6 +176,8 @@ async fn slow_links_and_disks_depose_no_leader_and_allow_a_failover() {
         let linked = Linked::start(3).await;
         linked.change(|wires| wires.round_trip = Duration::from_millis(round_trip));
         (1..=3).for_each(|node| linked.slow_syncs(node, sync));
+        // The first check starts the probes.
+        linked.not_serving().await;
         linked.form().await;
         linked.write_and_read(1, 2).await;
         let before = linked.status(1).await;

@@ -217,8 +217,9 @@ async fn what_needs_events_that_were_removed_is_not_made_anew_without_them() {
             Ok(_) => assert!(is_possible, "{name}"),
             Err(status) => {
                 assert!(!is_possible && status.code() == Code::FailedPrecondition, "{name}: {status:?}");
-                let said =
-                    format!("the events up to {through_revision} were removed, and {name} would be wrong");
+                let said = format!(
+                    "the events up to {through_revision} were removed, there is no archive, and {name} would be wrong"
+                );
                 assert!(status.message().contains(&said), "{status:?}");
             }
         }

@@ -45,9 +45,11 @@ impl Archiver {
         self.prover.proof(Claim::Edge(0), Some(revision), deadline()).await?;
         for (epoch, next) in epochs.iter().zip(epochs.iter().skip(1)) {
             let is_at_top = match top.from(epoch.first).iter().rfind(|name| name.last < next.first) {
-                Some(&name) => {
-                    self.tree.tree_head(name.last)? == (name.last, fetch(archive, name).await?.root)
-                }
+                Some(&name) => match self.tree.tree_head(name.last)? {
+                    (size, root) if size == name.last => root == fetch(archive, name).await?.root,
+                    // Its leaves are pruned, so it was archived somewhere.
+                    _ => archive.manifest(epoch.id).await?.is_none(),
+                },
                 None => false,
             };
             ancestors.insert(if is_at_top { 0 } else { epoch.id }, next.first - 1);

@@ -47,7 +47,7 @@ pub(crate) struct Archiver {
 }
 
 pub(crate) async fn run(archiver: Weak<Archiver>) {
-    let (mut due, mut manifest) = (Instant::now(), None);
+    let (mut due, mut manifest, mut snapshot) = (Instant::now(), None, Ok(()));
     while let Some(archiver) = archiver.upgrade() {
         let (compacted, mut pause) = (archiver.context.compacted_at(), POLL);
         let folder = archiver.context.replica.epochs().get().folder();
@@ -60,7 +60,8 @@ pub(crate) async fn run(archiver: Weak<Archiver>) {
             && archiver.context.applied_index() > 0
             && (due <= Instant::now() || archiver.has_work(compacted))
         {
-            let round = Isolated::new("the archiver", Box::pin(archiver.round(id, &mut due))).await;
+            let round =
+                Isolated::new("the archiver", Box::pin(archiver.round(id, &mut due, &mut snapshot))).await;
             let failure = round.unwrap_or_else(|panicked| Err(crate::Error::panicked(panicked).into())).err();
             let problem = failure.map(|error| {
                 format!("the archive at {} is failing: {error}", archiver.settings.store.destination)
@@ -91,7 +92,13 @@ impl Archiver {
             || next.map_or(status.verified + 1, |name| name.last) <= compacted
     }
 
-    async fn round(&self, id: u64, due: &mut Instant) -> Result<(), ArchiveError> {
+    /// A snapshot is costly, so its failure stands until the next interval.
+    async fn round(
+        &self,
+        id: u64,
+        due: &mut Instant,
+        snapshot: &mut Result<(), String>,
+    ) -> Result<(), ArchiveError> {
         self.reader.clear_cache();
         let archive = Arc::new(Archive::open(&self.settings.store)?);
         // Read first, so that the listing is at least as new.
@@ -135,8 +142,13 @@ impl Archiver {
             verified = name.last;
             self.reader.status().verified = verified;
         }
-        if leads {
-            self.snapshot_if_due(&archive, id, &listing).await?;
+        if !leads {
+            *snapshot = Ok(());
+        } else if is_due {
+            *snapshot = self
+                .snapshot_if_due(&archive, id, &listing)
+                .await
+                .map_err(|error| format!("write a snapshot: {error}"));
         }
         record::check(&listing, record, removed)?;
         let damaged = self.reader.status().damaged.clone();
@@ -146,7 +158,7 @@ impl Archiver {
             }
             self.reader.status().damaged.remove(&name);
         }
-        Ok(())
+        Ok(snapshot.clone()?)
     }
 
     async fn list(
@@ -155,9 +167,10 @@ impl Archiver {
         lineage: &Lineage,
         removed: Revision,
     ) -> Result<Arc<Listing>, ArchiveError> {
-        let listing = Arc::new(archive.list(lineage).await?);
-        let relied_on = self.context.replica.store().get(Space::Meta, DESTINATION)?;
         let record = self.context.state().archived();
+        let listing =
+            Arc::new(archive.list(lineage).await?.after_expired_gaps(record.expired_through.min(removed)));
+        let relied_on = self.context.replica.store().get(Space::Meta, DESTINATION)?;
         if removed > record.expired_through
             && relied_on.as_deref() == Some(self.settings.store.destination.as_bytes())
             && listing.first().is_none_or(|first| first > removed && record.through == 0)

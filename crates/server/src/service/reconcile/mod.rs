@@ -60,6 +60,7 @@ impl Service {
             self.authorize_locally(caller, Need::Subtree(&[Permission::Settle]), Some(&mut request.scope))?;
         }
         self.check_inventory(&mut request)?;
+        let fenced = self.fence_inventory(&mut request);
 
         let gathering = Box::pin(self.gather_entries(caller, &mut request));
         let (mut entries, skipped, notes) = Isolated::new("Reconcile", gathering).await??;
@@ -75,7 +76,7 @@ impl Service {
         }
         let (mut drift, mut response) = isolate("Reconcile", || compare::compare(entries, skipped))?;
         response.revision = revision;
-        response.notes = notes;
+        response.notes = fenced.into_iter().chain(notes).collect();
         self.metrics.note_drift(&response);
         if request.apply {
             if !response.mass_release.is_empty() && !request.allow_mass_release {
@@ -90,6 +91,16 @@ impl Service {
         }
         list(&drift, &mut response);
         Ok(response)
+    }
+
+    /// An inventory that may be of a lost history is evidence only against the holds from before the cut. Returns a note.
+    fn fence_inventory(&self, request: &mut v1::ReconcileRequest) -> Option<String> {
+        let (now, state) = (self.node.log_time(), self.node.state());
+        let epoch = state.fencing_epoch()?;
+        request.revision = state.check_position(request.revision, request.epoch_id, now).err()? - 1;
+        Some(format!(
+            "changes since the restore are skipped; if the inventory is newer than that, give it epoch_id: {epoch}"
+        ))
     }
 
     /// Leaves the scope empty if it stands for every tree.
