@@ -1,13 +1,14 @@
 //! Every long read on an aged ledger, beside writes.
 
 use std::cell::Cell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate::client::{Client, new_request_id, v1};
 use quorate::clock::{Clock as _, SystemClock};
 use quorate_ledger::calendar::{Calendar, Every};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::backup::{file, renew, restore_all};
 use crate::command_line::Shell;
@@ -48,7 +49,7 @@ fn reads(shell: &Shell) -> Vec<String> {
         "usage holders demo-gpus gpus",
         "usage denials",
         "quota list",
-        "quota list demo-gpus --at 2d",
+        "quota list demo-gpus --at=-2d",
         "hold list",
         "export",
         "history quota demo-gpus gpus",
@@ -59,7 +60,7 @@ fn reads(shell: &Shell) -> Vec<String> {
         "insight recommend demo-gpus",
         &format!("insight what-if -f {plan} --since 2d"),
         "report compliance demo-gpus --from 1d",
-        "events export --format protobuf -o /dev/null",
+        &format!("events export --form protobuf -o {}", file(shell, "events")),
     ]
     .map(|words| format!("{words} --timeout 50s"))
     .into()
@@ -67,7 +68,8 @@ fn reads(shell: &Shell) -> Vec<String> {
 
 async fn time(shell: &Shell, words: &str) -> Duration {
     let began = Instant::now();
-    let finished = shell.run(words).await;
+    // Readers stand for other machines, so their own work yields to the nodes.
+    let finished = shell.run_under(&["/usr/bin/nice", "-n19"], words).await;
     assert_eq!(finished.code, Some(0), "{words}: {}", finished.stderr);
     began.elapsed()
 }
@@ -148,6 +150,8 @@ async fn on_demand_reads_of_an_aged_ledger_beside_writes() {
         p99_beside(&client, tokio::time::sleep(Duration::from_secs(30))).await
     );
     let reader = async |number: usize| {
+        let shell = Shell::new(&cluster);
+        let reads = self::reads(&shell);
         for words in reads.iter().cycle().skip(number * reads.len() / 4).take(reads.len()) {
             time(&shell, words).await;
         }

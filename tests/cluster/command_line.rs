@@ -16,9 +16,13 @@ impl Shell {
     }
 
     pub async fn run(&self, words: &str) -> Finished {
+        self.run_under(&[], words).await
+    }
+
+    pub async fn run_under(&self, under: &[&str], words: &str) -> Finished {
         let mut line = vec!["--endpoints", &self.endpoints, "--actor", "alice"];
         line.extend(words.split(' '));
-        run(&self.directory, &line).await
+        crate::harness::run_under(&self.directory, under, &line).await
     }
 
     /// Runs a verb that must succeed, and returns its answer.

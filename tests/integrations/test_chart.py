@@ -112,3 +112,11 @@ def test_a_parent_chart_switches_the_subchart_and_includes_it_twice(tmp_path: Pa
     assert both["Secret/second-tls"]["data"]["ca.pem"] == both["Secret/second-ca"]["data"]["ca.pem"]
     one = by_name(execute(["helm", "template", "shop", parent, "--set=quorate.enabled=false"], env).stdout)
     assert set(one) == {name for name in both if "/second" in name}
+
+
+def test_a_restore_rolls_forward_unless_it_gets_other_flags(tmp_path: Path) -> None:
+    for flags, expected in [([], "--roll-forward"), (["--set=restoreArgs={--events=/a}"], "--events=/a")]:
+        [nodes] = [it for it in render(tmp_path, "restore", *flags).values() if it["kind"] == "StatefulSet"]
+        [restore] = nodes["spec"]["template"]["spec"]["initContainers"]
+        assert restore["args"][1:] == ["/restore/main.backup", expected]
+        assert 'restore "$@"' in restore["command"][-1]

@@ -66,7 +66,7 @@ impl LineageArg {
         &self,
         source: &str,
         since: u64,
-        checks_expiry: bool,
+        must_be_whole: bool,
     ) -> Result<Events, Failure> {
         let Some(settings) = archive_at(source)? else {
             self.refuse()?;
@@ -78,6 +78,9 @@ impl LineageArg {
         let history = Box::pin(tip.history.after_expired_gaps())
             .await
             .map_err(|error| BackupError::Failed(error.to_string()))?;
+        if must_be_whole {
+            history.verify_end().map_err(|error| BackupError::Refused(error.to_string()))?;
+        }
         let listing = &history.listing;
         let recent = listing.continued_snapshots().rfind(|name| name.time < since);
         let snapshot =
@@ -87,7 +90,7 @@ impl LineageArg {
             from,
             target: Target::End,
             snapshot,
-            checks_expiry: checks_expiry && recent.is_none(),
+            checks_expiry: must_be_whole && recent.is_none(),
         };
         Ok(Events { export: buffered(history.export(selection)?), lineage: Some(tip.lineage.id), snapshot })
     }

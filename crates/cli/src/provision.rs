@@ -86,10 +86,10 @@ fn destination(text: &str) -> Result<String, String> {
         .store
         .bucket()
         .is_some();
-    if is_bucket || Path::new(text).is_absolute() {
+    if is_bucket || Path::new(text).is_absolute() && !Path::new(text).is_file() {
         Ok(text.to_owned())
     } else {
-        Err("write an absolute path".to_owned())
+        Err("write the absolute path of a folder".to_owned())
     }
 }
 

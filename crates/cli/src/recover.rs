@@ -8,7 +8,7 @@ use clap::Args;
 use futures_util::future::join_all;
 use quorate_client::{Client, ClientError, ClientOptions, Credentials, v1};
 use quorate_config as config;
-use quorate_config::{Config, StartArgs};
+use quorate_config::{BackupSettings, Config, StartArgs};
 use quorate_engine::backup::BackupError;
 use quorate_engine::backup::recover::{Plan, Survivor};
 use quorate_proto::storage::v1::request::Command as Logged;
@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 use super::Failure;
+use super::event_source::lineages;
 use super::output::{Output, one_line};
 use super::times::utc;
 
@@ -41,24 +42,49 @@ pub struct RecoverArgs {
     /// Leave out the log entry with this index and all later ones; the epoch's first event records them
     #[arg(long, value_name = "INDEX")]
     before_entry: Option<u64>,
-    /// Also leave out entries that this release can apply
-    #[arg(long, requires = "before_entry")]
+    /// Also leave out entries that this release can apply, and events that only the archive has
+    #[arg(long)]
     force: bool,
     #[command(flatten)]
     node: StartArgs,
 }
 
 impl RecoverArgs {
+    /// Refuses to leave out archived events, or else warns of them.
+    async fn archived_loss(
+        &self,
+        archive: &BackupSettings,
+        lineage: u64,
+        revision: u64,
+    ) -> Result<Option<String>, BackupError> {
+        let last = match lineages(archive).await {
+            Ok(all) => all.get(lineage).map_or(0, |tip| tip.history.listing.last()),
+            Err(error) => return Ok(Some(format!("the archive may have later events; {error}"))),
+        };
+        let loss = format!("the archive has the events {} to {last}, which this node lacks", revision + 1);
+        if last <= revision || self.force {
+            return Ok((last > revision).then_some(loss));
+        }
+        Err(BackupError::Refused(format!(
+            "not recovered: {loss}\nrestore a backup with --roll-forward instead; to give them up, add --force"
+        )))
+    }
+
     pub(super) async fn run(
         &self,
         credentials: &Credentials,
         use_tls: bool,
         output: &mut Output,
     ) -> Result<(), Failure> {
-        let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
+        let config::Settings { node: config, archive, .. } =
+            config::load_settings(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         let survivor = Survivor::open(&config).await?;
         let warning = warning(&config, (credentials, use_tls), &survivor).await?;
-        let plan = survivor.plan(self.before_entry, self.force, super::now_ms()).await?;
+        let mut plan = survivor.plan(self.before_entry, self.force, super::now_ms()).await?;
+        if let Some((archive, lineage)) = archive.zip(survivor.lineage()) {
+            let loss = self.archived_loss(&archive.store, lineage, plan.revision()).await?;
+            plan.warnings.extend(loss);
+        }
         write!(io::stderr(), "{}{warning}", plan_text(&config, &survivor, &plan))?;
         if !self.yes {
             confirm()?;

@@ -56,15 +56,19 @@ pub struct RestoreArgs {
 struct Course<'a>(&'a Tip, Target);
 
 impl Course<'_> {
-    fn snapshot(self) -> Result<Box<dyn BufRead>, Failure> {
+    /// The newest that verifies.
+    fn snapshot(self, output: &mut Output) -> Result<Box<dyn BufRead>, Failure> {
         let Self(Tip { history, .. }, target) = self;
-        let Some(&name) =
-            history.listing.snapshots.iter().rfind(|name| target.includes(name.revision, name.time))
-        else {
-            let problem = "the archive has no snapshot before the target; restore a backup, with the archive as --events";
-            return Err(BackupError::Refused(problem.to_owned()).into());
-        };
-        Ok(buffered(history.snapshot(name)?))
+        for &name in
+            history.listing.snapshots.iter().rev().filter(|name| target.includes(name.revision, name.time))
+        {
+            match history.verify_snapshot(name) {
+                Ok(_) => return Ok(buffered(history.snapshot(name)?)),
+                Err(error) => output.note(&format!("warning: skipped {error}")),
+            }
+        }
+        let problem = "the archive has no intact snapshot before the target; restore a backup, with the archive as --events";
+        Err(BackupError::Refused(problem.to_owned()).into())
     }
 
     /// `None` if the backup has all archived events.
@@ -73,6 +77,7 @@ impl Course<'_> {
         let (last, id) = (tip.history.listing.last(), tip.lineage.id);
         let needed = match target {
             Target::Revision(revision) if revision > start => revision,
+            Target::Revision(_) => 0,
             _ => backup.archived_through,
         };
         if id != backup.lineage && last <= start && tip.lineage.inherits.get(&backup.lineage) < Some(&start) {
@@ -81,7 +86,10 @@ impl Course<'_> {
             )));
         }
         if last < needed {
-            return Err(BackupError::Refused(format!("the archive ends at event {last}, before {needed}")));
+            return Err(BackupError::Refused(format!(
+                "the archive ends at event {last}, before {needed}; to restore as far as possible, give --to-revision {}",
+                last.max(start)
+            )));
         }
         if last <= start {
             return target.check_not_before(backup).map(|()| None);
@@ -112,7 +120,7 @@ impl RestoreArgs {
             (Some(all), Some(_)) => Some(self.course(all, (all.oldest(), 0), &settings.node, target)?),
             _ => None,
         };
-        let file = course.map_or_else(|| open(&self.file), Course::snapshot)?;
+        let file = course.map_or_else(|| open(&self.file), |course| course.snapshot(output))?;
         let forward = |backup: &Verified| match (&archive, course) {
             (_, Some(course)) => course.after(backup),
             (Some(all), None) => {
@@ -221,7 +229,7 @@ impl RestoreArgs {
         }
         warnings.iter().for_each(|warning| output.note(&format!("warning: {warning}")));
         let flags = match lineage {
-            Some(id) => format!(" with --to-revision {revision} --lineage {id}"),
+            Some(id) => format!(", adding --to-revision {revision} --lineage {id}"),
             None => {
                 self.events.as_ref().map(|_| format!(" with --to-revision {revision}")).unwrap_or_default()
             }
@@ -269,6 +277,13 @@ fn omissions(
                 return (tip.time > reached.time).then(|| format!("{tip}, and is not followed"));
             }
             let (first, last) = (reached.revision + 1, tip.history.listing.last());
+            if let Some(name) =
+                tip.history.listing.snapshots.last().filter(|name| last < first && first <= name.revision)
+            {
+                return Some(format!(
+                    "the archive's snapshot {name} is newer; to keep its events, restore the archive itself"
+                ));
+            }
             (first <= last).then(|| {
                 format!(
                     "the events {first} to {last} (until {}) of the archive at {} are left out{remedy}",

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 
-use super::BackupSettings;
+use super::{BackupSettings, EventSettings};
 
 const WEEK_MS: u64 = 7 * 24 * 3_600_000;
 
@@ -58,6 +58,12 @@ impl ArchiveSettings {
             .problems(Path::new(""))
             .pop()
             .map_or(Ok(settings), |(_, problem)| Err(format!("the archive {problem}")))
+    }
+
+    pub(super) fn expiry_problem(&self, events: &EventSettings) -> Option<(String, String)> {
+        let problem = "needs a shorter events.max_age_ms, or the nodes archive expired events again";
+        (self.expire_after_ms > 0 && !(1..self.expire_after_ms).contains(&events.max_age_ms))
+            .then(|| ("archive.expire_after_ms".to_owned(), problem.to_owned()))
     }
 
     pub(super) fn problems(&self, data_dir: &Path) -> Vec<(String, String)> {

@@ -366,6 +366,7 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
     problems.extend(metrics.problems());
     problems.extend(usage.problems());
     problems.extend(costs.problems());
+    problems.extend(archive.as_ref().and_then(|archive| archive.expiry_problem(&config.events)));
     problems.extend(archive.iter().flat_map(|archive| archive.problems(&config.data_dir)));
     problems.extend(envoy.problems());
     problems.extend(security.problems());

@@ -2,6 +2,9 @@
 
 use std::fs;
 
+use quorate::client::v1::OperationKind;
+use quorate::client::v1::event::Body;
+
 use super::archive::{archived, configure, section, segments};
 use super::*;
 
@@ -94,7 +97,56 @@ async fn a_snapshot_stands_in_for_expired_segments() {
     assert_eq!(shell.json("cost report acme --from 1d").await["total"], "3");
 
     drop(renew(&mut cluster, &[2]));
-    assert_eq!(held(&restore_all(&mut cluster, &shell, &folder).await).await, "3");
+    let damaged = "000000000000099-000000000000001.backup";
+    fs::write(format!("{folder}/{damaged}"), "cut").expect("written");
+    shell.failure(&format!("verify {folder}"), 1, &[damaged]).await;
+    assert!(shell.run(&restore(&cluster.nodes[0], &folder)).await.stderr.contains("skipped"));
+    cluster.start_node(0);
+    assert_eq!(held(&settled(&cluster).await).await, "3");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_leaves_out_archived_events_only_by_force() {
+    let (mut cluster, shell, ..) = archiving().await;
+    cluster.nodes[0].stop("TERM").await;
+    let lagging = crate::wal::Image::of(&cluster.nodes[0].data_dir);
+    cluster.start_node(0);
+    reserve(&shell, 2).await;
+    let loss = format!("to {}, which this node lacks", archived(&cluster).await);
+    cluster.nodes[0].kill();
+    lagging.restore();
+    let recover = format!("recover --yes --config {}", text(&cluster.nodes[0].config));
+    shell.failure(&recover, 1, &[&loss, "--roll-forward"]).await;
+    let forced = shell.run(&format!("{recover} --force")).await;
+    assert!(forced.code == Some(0) && forced.stderr.contains(&loss), "{forced:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_declares_the_expiry_of_old_segments() {
+    let (mut cluster, shell, folder, _) = archiving().await;
+    shell.answer(&format!("events compact --through {}", archived(&cluster).await)).await;
+    let oldest = &segments(&folder)[0];
+    fs::File::open(format!("{folder}/{oldest}"))
+        .and_then(|file| file.set_modified(std::time::UNIX_EPOCH))
+        .expect("aged");
+    let node = &mut cluster.nodes[0];
+    node.stop("TERM").await;
+    let config = fs::read_to_string(&node.config).expect("read") + "expire_after_ms = 86400000\n";
+    fs::write(&node.config, &config).expect("written");
+    assert!(node.fails().await.stderr.contains("events.max_age_ms"));
+    fs::write(&node.config, config + "[events]\nmax_age_ms = 3600000\n").expect("written");
+    node.start();
+    let through = eventually("the expiry is declared", async || {
+        node.client().list_events(0, 100).await.ok()?.events.into_iter().find_map(|event| {
+            match event.body? {
+                Body::OperationRecorded(it) if it.kind() == OperationKind::ExpireArchive => {
+                    Some(it.backup_revision)
+                }
+                _ => None,
+            }
+        })
+    });
+    assert_eq!(Ok(through.await), oldest[16..31].parse());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -203,7 +203,7 @@ export interface components {
     };
     AuditedOperation: {
       /** @enum {string} */
-      kind?: "backup" | "add_node" | "promote_node" | "remove_node" | "move_node";
+      kind?: "backup" | "add_node" | "promote_node" | "remove_node" | "move_node" | "archive" | "expire_archive";
       node_id: number;
       backup_revision: number;
       detail: string;
@@ -974,6 +974,9 @@ export interface components {
     ExchangedCode: {
       token: string;
     };
+    ExpireArchiveResponse: {
+      revision: number;
+    };
     Expired: {
       hold_id: number;
       after?: components["schemas"]["HoldAfter"];
@@ -1217,6 +1220,7 @@ export interface components {
       lasting: boolean;
       defer_cost: boolean;
       lease: boolean;
+      epoch_id: number;
       key: string;
     };
     HoldAfter: {
@@ -1232,6 +1236,7 @@ export interface components {
       revision: number;
       hold_ids: number[];
       key: string;
+      epoch_id?: number;
     };
     HoldDrift: {
       key: string;
@@ -1389,6 +1394,7 @@ export interface components {
       holds: components["schemas"]["Hold"][];
       next_page_token: string;
       revision: number;
+      epoch_id: number;
     };
     ListIncidentsResponse: {
       incidents: components["schemas"]["AlertNotice"][];
@@ -1576,6 +1582,8 @@ export interface components {
       security_warnings: string[];
       certificate_expires_at?: string;
       commit: string;
+      quorum_lost: boolean;
+      no_backup: boolean;
     };
     Notification: {
       revision: number;
@@ -2746,6 +2754,12 @@ export interface components {
       hold_key: string;
       if_unchanged?: components["schemas"]["HoldCondition"];
     };
+    StatePart: {
+      revision: number;
+      records: string[];
+      checkpoint: string;
+      verifier_key: string;
+    };
     StatusResponse: {
       cluster: string;
       nodes: components["schemas"]["NodeStatus"][];
@@ -3130,6 +3144,7 @@ export type Event = components["schemas"]["Event"];
 export type EventLine = components["schemas"]["EventLine"];
 export type EventsCompacted = components["schemas"]["EventsCompacted"];
 export type ExchangedCode = components["schemas"]["ExchangedCode"];
+export type ExpireArchiveResponse = components["schemas"]["ExpireArchiveResponse"];
 export type Expired = components["schemas"]["Expired"];
 export type ExplainWaiterResponse = components["schemas"]["ExplainWaiterResponse"];
 export type ExportEventsResponse = components["schemas"]["ExportEventsResponse"];
@@ -3360,6 +3375,7 @@ export type SilenceAlertRequest = components["schemas"]["SilenceAlertRequest"];
 export type Snapshot = components["schemas"]["Snapshot"];
 export type SnapshotEnd = components["schemas"]["SnapshotEnd"];
 export type StartCostRequest = components["schemas"]["StartCostRequest"];
+export type StatePart = components["schemas"]["StatePart"];
 export type StatusResponse = components["schemas"]["StatusResponse"];
 export type TakeSnapshotResponse = components["schemas"]["TakeSnapshotResponse"];
 export type Template = components["schemas"]["Template"];

@@ -88,6 +88,25 @@ impl History {
         pieces.map(BufReader::new)
     }
 
+    pub fn verify_snapshot(&self, name: SnapshotName) -> Result<verify::Verified, ArchiveError> {
+        Ok(verify::read(self.snapshot(name)?, &[], |_, _| Ok(()))
+            .map_err(|error| format!("the snapshot {name}: {error}"))?)
+    }
+
+    /// The newest snapshot must serve a restore, and shows how far the segments have reached.
+    pub fn verify_end(&self) -> Result<(), ArchiveError> {
+        let Some(&name) = self.listing.snapshots.last() else { return Ok(()) };
+        let (recorded, last) = (self.verify_snapshot(name)?.archived_through, self.listing.last());
+        if last < recorded {
+            return Err(format!(
+                "the events {} to {recorded} are missing, which the snapshot {name} records as archived",
+                last + 1
+            )
+            .into());
+        }
+        Ok(())
+    }
+
     /// The signed state in a snapshot.
     pub fn state(&self, name: SnapshotName) -> Result<Vec<v1::StatePart>, ArchiveError> {
         let (mut counted, mut writer) = (Counted::default(), StateWriter::default());

@@ -90,8 +90,8 @@ pub struct Tip {
 impl fmt::Display for Tip {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "lineage {}", self.lineage.id)?;
-        if let Some(cut) = self.lineage.cut() {
-            write!(f, ", restored at {} from revision {cut},", utc(self.lineage.id))?;
+        if let Some((parent, cut)) = self.lineage.inherits.iter().max_by_key(|(_, cut)| **cut) {
+            write!(f, ", restored at {} from revision {cut} of lineage {parent},", utc(self.lineage.id))?;
         }
         write!(f, " has events up to {} ({})", self.history.listing.last(), utc(self.time))
     }
@@ -105,7 +105,17 @@ pub struct Lineages {
 
 impl Lineages {
     pub async fn of(settings: &BackupSettings) -> Result<Self, ArchiveError> {
+        let destination = settings.destination.clone();
+        if Destination::is_absent(settings) {
+            return Ok(Self { destination, tips: Vec::new() });
+        }
         let archive = Archive::open(settings)?;
+        if let Some(id) =
+            destination.trim_end_matches('/').rsplit_once(FOLDER).and_then(|(_, id)| id.parse::<u64>().ok())
+            && archive.manifest(0).await?.is_some()
+        {
+            return Err(format!("it is one lineage; name the folder above it, with --lineage {id}").into());
+        }
         let mut tips = Vec::new();
         for id in archive.0.lineages().await? {
             let manifest = if id == 0 { None } else { archive.manifest(id).await? };
@@ -118,13 +128,13 @@ impl Lineages {
             let time = time.unwrap_or(listing.written_at[&newest]).max(id);
             tips.push(Tip { lineage, history: History { settings: settings.clone(), listing }, time });
         }
-        Ok(Self { destination: settings.destination.clone(), tips })
+        Ok(Self { destination, tips })
     }
 
     pub fn get(&self, id: u64) -> Result<&Tip, String> {
         let found = self.tips.iter().find(|tip| tip.lineage.id == id);
         found.ok_or_else(|| match self.tips.len() {
-            0 => format!("{} has no segment; is its volume mounted?", self.destination),
+            0 => format!("{} has no segment; is it an archive, and is its volume mounted?", self.destination),
             _ => self.choice(&format!("has no lineage {id}")),
         })
     }

@@ -74,6 +74,8 @@ pub struct Listing {
     written_at: BTreeMap<SegmentName, LogTime>,
     /// In order.
     pub snapshots: Vec<SnapshotName>,
+    /// As in [`Lineage`].
+    inherits: BTreeMap<u64, Revision>,
 }
 
 impl Listing {
@@ -82,7 +84,7 @@ impl Listing {
         segments.sort_by_key(|name| (name.first, std::cmp::Reverse(name.last)));
         segments.dedup_by(|later, earlier| later.last <= earlier.last);
         snapshots.sort();
-        Self { segments, written_at, snapshots }
+        Self { segments, written_at, snapshots, inherits: BTreeMap::new() }
     }
 
     /// Without the segments before a gap whose events have expired.
@@ -126,9 +128,12 @@ impl Listing {
             Some(next) => {
                 let first =
                     self.segments.iter().rfind(|name| name.last < revision).map_or(1, |name| name.last + 1);
+                let ancestor = self.inherits.iter().find(|(_, through)| first <= **through);
+                let (lineage, through) =
+                    ancestor.map_or((next.lineage, Revision::MAX), |(id, through)| (*id, *through));
                 Err(format!(
                     "the segment {} is missing",
-                    SegmentName { first, last: next.first - 1, ..*next }
+                    SegmentName { first, last: through.min(next.first - 1), lineage }
                 )
                 .into())
             }
@@ -170,7 +175,7 @@ impl Archive {
                 }
             }
         }
-        Ok(Listing::new(segments, snapshots))
+        Ok(Listing { inherits: of.inherits.clone(), ..Listing::new(segments, snapshots) })
     }
 
     pub async fn get(&self, name: SegmentName) -> Result<Bytes, ArchiveError> {

@@ -66,6 +66,11 @@ impl Destination {
         Ok(Self { store: Box::new(s3.build()?), prefix: Path::parse(prefix)?, cluster })
     }
 
+    /// Readers check this, so that they make no folder.
+    pub(crate) fn is_absent(settings: &BackupSettings) -> bool {
+        settings.bucket().is_none() && matches!(std::fs::exists(&settings.destination), Ok(false))
+    }
+
     /// The folder of a lineage, so that a restored cluster neither replaces nor prunes the original's backups.
     pub fn of_lineage(self, id: u64) -> Self {
         Self { prefix: self.path(Folder(id)), ..self }
@@ -97,7 +102,7 @@ impl Destination {
         cluster: &str,
         own: u64,
     ) -> Result<Option<String>, DestinationError> {
-        if settings.bucket().is_none() && !std::path::Path::new(&settings.destination).exists() {
+        if Self::is_absent(settings) {
             return Ok(None);
         }
         let mut newest = None;

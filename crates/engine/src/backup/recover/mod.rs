@@ -91,6 +91,11 @@ impl Survivor {
         nodes.filter(|id| self.voters.contains(id)).count() * 2 > self.voters.len()
     }
 
+    /// Its place in the archive, once its epoch has begun.
+    pub fn lineage(&self) -> Option<u64> {
+        self.node.replica.epochs().get().folder()
+    }
+
     pub fn standing(&self) -> Standing {
         let replica = &self.node.replica;
         let (time, unapplied) = (self.time.max(replica.log_time()), self.node.unapplied().count() as u64);

@@ -24,6 +24,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// The last event of the old epoch.
+    pub fn revision(&self) -> u64 {
+        self.epoch_started.revision - 1
+    }
+
     /// The audit record of the entries that are left out, if any are.
     pub(super) fn record(&self) -> Option<String> {
         let (first, last) = (self.left_out.first()?.id.index, self.left_out.last()?.id.index);
