@@ -1,6 +1,5 @@
 //! Every long read on an aged ledger, beside writes.
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -8,6 +7,7 @@ use quorate::client::{Client, new_request_id, v1};
 use quorate::clock::{Clock as _, SystemClock};
 use quorate_ledger::calendar::{Calendar, Every};
 use serde_json::Value;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::backup::{file, renew, restore_all};
@@ -76,26 +76,24 @@ async fn time(shell: &Shell, words: &str) -> Duration {
 
 /// Spends 50 times a second until some work is done, and returns the p99 of those spends.
 async fn p99_beside(client: &Client, work: impl Future) -> Duration {
-    let (is_done, mut latencies) = (Cell::new(false), Vec::new());
     let line = v1::HoldAmount {
         scope: "demo-llm/search".into(),
         resource: "cost_usd".into(),
         amount: "0.000001".into(),
     };
     let spend = v1::ConsumeRequest { lines: vec![line], ..Default::default() };
+    let (mut pace, mut spends) = (tokio::time::interval(Duration::from_millis(20)), JoinSet::new());
     let writer = async {
-        let mut pace = tokio::time::interval(Duration::from_millis(20));
-        while !is_done.get() {
-            // From the scheduled time, against coordinated omission.
-            let due = pace.tick().await;
-            client.consume(new_request_id(), spend.clone()).await.expect("a spend");
-            latencies.push(due.elapsed());
+        loop {
+            // An open loop, timed from the schedule, has no coordinated omission.
+            let (due, client, spend) = (pace.tick().await, client.clone(), spend.clone());
+            spends.spawn(async move {
+                client.consume(new_request_id(), spend).await.map(|_| due.elapsed()).expect("a spend")
+            });
         }
     };
-    tokio::join!(writer, async {
-        work.await;
-        is_done.set(true);
-    });
+    tokio::select! { () = writer => {}, _ = work => {} }
+    let mut latencies = spends.join_all().await;
     latencies.sort();
     latencies[latencies.len() * 99 / 100]
 }
@@ -104,7 +102,7 @@ async fn p99_beside(client: &Client, work: impl Future) -> Duration {
 async fn every_read_ends_beside_writes_and_an_audit_begins_near_its_window() {
     let (cluster, shell) = aged(4, 20, &[1]).await;
     p99_beside(&cluster.client(0), join_all(reads(&shell).iter().map(|words| time(&shell, words)))).await;
-    assert!(shell.answer(INVOICE).await.contains("demo-llm/user-7,"));
+    assert!(shell.run(INVOICE).await.stdout.contains("demo-llm/user-7,"));
 
     let [from, until] = [48, 3].map(|hours| utc(SystemClock.now_ms() - hours * HOUR));
     let (words, export) =
@@ -141,7 +139,7 @@ async fn on_demand_reads_of_an_aged_ledger_beside_writes() {
         times.sort();
         println!(
             "invoice of {span}: {} lines, median {:.0?}",
-            shell.answer(&words).await.lines().count(),
+            shell.run(&words).await.stdout.lines().count(),
             times[4]
         );
     }

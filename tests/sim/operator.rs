@@ -233,7 +233,11 @@ async fn is_log_kept(client: &Client, node: usize) -> Result<Option<bool>, Clien
     let nodes = client.status(false, false).await?.nodes;
     let leader = nodes.iter().find(|node| node.role() == Role::Leader);
     let follower = nodes.iter().find(|status| is(status, node));
-    Ok(leader.zip(follower).map(|(leader, follower)| follower.last_log_index >= leader.purged_index))
+    Ok(leader.zip(follower).map(|(leader, follower)| {
+        // Only an installed snapshot leaves no log behind it. Its transfer can be too short to observe.
+        let has_installed = follower.purged_index > 0 && follower.purged_index == follower.snapshot_index;
+        follower.last_log_index >= leader.purged_index && !has_installed
+    }))
 }
 
 async fn add(client: &Client, node: usize) -> Result<bool, ClientError> {

@@ -112,7 +112,7 @@ impl ReportCommand {
     }
 }
 
-/// Empty if the cluster has none, or runs an older release.
+/// Empty if the cluster has none, runs an older release, or cannot make one in time: the events serve then.
 async fn state_before(client: &Client, time: u64) -> Result<Vec<v1::StatePart>, ClientError> {
     let mut parts = Vec::new();
     if time == 0 {
@@ -122,6 +122,7 @@ async fn state_before(client: &Client, time: u64) -> Result<Vec<v1::StatePart>, 
         Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::Unimplemented => {
             return Ok(parts);
         }
+        Err(ClientError::Unavailable { .. }) => return Ok(parts),
         stream => stream?,
     };
     let cut = |status: tonic::Status| ClientError::Unavailable {
