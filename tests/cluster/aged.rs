@@ -1,5 +1,6 @@
 //! Every long read on an aged ledger, beside writes.
 
+use std::process::Stdio;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -7,12 +8,13 @@ use quorate::client::{Client, new_request_id, v1};
 use quorate::clock::{Clock as _, SystemClock};
 use quorate_ledger::calendar::{Calendar, Every};
 use serde_json::Value;
+use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::backup::{file, renew, restore_all};
 use crate::command_line::Shell;
-use crate::harness::{Cluster, Settings};
+use crate::harness::{Cluster, Node, Settings};
 
 const INVOICE: &str =
     "cost report demo-llm --by month --by scope --by label:model --by resource --tz Europe/Berlin --csv";
@@ -23,15 +25,14 @@ fn utc(ms: u64) -> String {
     jiff::Timestamp::from_second(ms as i64 / 1_000).expect("a time").to_string()
 }
 
-async fn aged(days: u32, users: u32, ids: &[u64]) -> (Cluster, Shell) {
+async fn aged(program: &str, days: u32, users: u32, ids: &[u64]) -> (Cluster, Shell) {
     let mut cluster = Cluster::start(Settings { nodes: 0, ..Settings::default() }).await;
     renew(&mut cluster, ids);
+    cluster.nodes.iter_mut().for_each(|node| node.run_as(program.into()));
     let shell = Shell::new(&cluster);
     let backup = file(&shell, "aged.backup");
-    let mut generator = tokio::process::Command::new("scripts/aged-ledger.sh");
-    generator
-        .args([&backup, &days.to_string(), &users.to_string()])
-        .env("QUORATE_BIN", cluster.nodes[0].program());
+    let mut generator = Command::new("scripts/aged-ledger.sh");
+    generator.args([&backup, &days.to_string(), &users.to_string()]).env("QUORATE_BIN", program);
     let made = generator.output().await.expect("the script runs");
     assert!(made.status.success(), "{made:?}");
     let shell = restore_all(&mut cluster, &shell, &backup).await;
@@ -60,17 +61,19 @@ fn reads(shell: &Shell) -> Vec<String> {
         "insight recommend demo-gpus",
         &format!("insight what-if -f {plan} --since 2d"),
         "report compliance demo-gpus --from 1d",
-        &format!("events export --form protobuf -o {}", file(shell, "events")),
+        "events export --form protobuf",
     ]
-    .map(|words| format!("{words} --timeout 50s"))
+    .map(str::to_owned)
     .into()
 }
 
-async fn time(shell: &Shell, words: &str) -> Duration {
-    let began = Instant::now();
-    // Readers stand for other machines, so their own work yields to the nodes.
-    let finished = shell.run_under(&["/usr/bin/nice", "-n19"], words).await;
-    assert_eq!(finished.code, Some(0), "{words}: {}", finished.stderr);
+/// A reader stands for another machine: its own work yields to the nodes, and it writes nothing to their disk.
+async fn time(node: &Node, words: &str) -> Duration {
+    let (began, mut reader) = (Instant::now(), Command::new("nice"));
+    reader.arg("-n19").arg(node.program()).args(["--endpoints", &node.client_address(), "--timeout", "5m"]);
+    reader.args(words.split(' ')).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+    let ended = reader.spawn().expect("it starts").wait_with_output().await.expect("it ends");
+    assert!(ended.status.success(), "{words}: {ended:?}");
     began.elapsed()
 }
 
@@ -100,8 +103,12 @@ async fn p99_beside(client: &Client, work: impl Future) -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_read_ends_beside_writes_and_an_audit_begins_near_its_window() {
-    let (cluster, shell) = aged(4, 20, &[1]).await;
-    p99_beside(&cluster.client(0), join_all(reads(&shell).iter().map(|words| time(&shell, words)))).await;
+    let (cluster, shell) = aged(env!("CARGO_BIN_EXE_quorate"), 4, 20, &[1]).await;
+    p99_beside(
+        &cluster.client(0),
+        join_all(reads(&shell).iter().map(|words| time(&cluster.nodes[0], words))),
+    )
+    .await;
     assert!(shell.run(INVOICE).await.stdout.contains("demo-llm/user-7,"));
 
     let [from, until] = [48, 3].map(|hours| utc(SystemClock.now_ms() - hours * HOUR));
@@ -120,12 +127,14 @@ async fn every_read_ends_beside_writes_and_an_audit_begins_near_its_window() {
 #[ignore = "a benchmark of some minutes"]
 async fn on_demand_reads_of_an_aged_ledger_beside_writes() {
     let began = Instant::now();
-    let (cluster, shell) = aged(92, 1_000, &[1, 2, 3]).await;
+    let program = std::env::var("QUORATE_BIN").expect("QUORATE_BIN names a release build");
+    let (cluster, shell) = aged(&program, 92, 1_000, &[1, 2, 3]).await;
     println!("{} events, generated and restored in {:.0?}", cluster.converge().await.0, began.elapsed());
     shell.answer("cluster transfer 1").await;
     let (client, term, reads) = (cluster.client(0), cluster.nodes[0].told().await.term, reads(&shell));
     for words in &reads {
-        let p99 = p99_beside(&client, async { print!("{:>9.0?}", time(&shell, words).await) }).await;
+        let p99 =
+            p99_beside(&client, async { print!("{:>9.0?}", time(&cluster.nodes[0], words).await) }).await;
         println!(", writer's p99 {p99:>7.1?}: {words}");
     }
     let months = Calendar::new(Every::Month, None, None);
@@ -134,7 +143,7 @@ async fn on_demand_reads_of_an_aged_ledger_beside_writes() {
         let words = format!("{INVOICE} --from {:.10} --until {:.10}", utc(month.start), utc(end));
         let mut times = Vec::new();
         for _ in 0..9 {
-            times.push(time(&shell, &words).await);
+            times.push(time(&cluster.nodes[0], &words).await);
         }
         times.sort();
         println!(
@@ -148,10 +157,8 @@ async fn on_demand_reads_of_an_aged_ledger_beside_writes() {
         p99_beside(&client, tokio::time::sleep(Duration::from_secs(30))).await
     );
     let reader = async |number: usize| {
-        let shell = Shell::new(&cluster);
-        let reads = self::reads(&shell);
         for words in reads.iter().cycle().skip(number * reads.len() / 4).take(reads.len()) {
-            time(&shell, words).await;
+            time(&cluster.nodes[0], words).await;
         }
     };
     println!("p99 with four readers: {:.1?}", p99_beside(&client, join_all((0..4).map(reader))).await);

@@ -16,13 +16,9 @@ impl Shell {
     }
 
     pub async fn run(&self, words: &str) -> Finished {
-        self.run_under(&[], words).await
-    }
-
-    pub async fn run_under(&self, under: &[&str], words: &str) -> Finished {
         let mut line = vec!["--endpoints", &self.endpoints, "--actor", "alice"];
         line.extend(words.split(' '));
-        crate::harness::run_under(&self.directory, under, &line).await
+        run(&self.directory, &line).await
     }
 
     /// Runs a verb that must succeed, and returns its answer.
