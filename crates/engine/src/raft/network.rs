@@ -10,8 +10,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendError, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use quorate_codec::sha256::Sha256;
@@ -19,7 +19,6 @@ use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::raft_client::RaftClient;
 use quorate_store as store;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
@@ -30,7 +29,7 @@ use super::pace::with_next_entry;
 use super::peers::{MAX_MESSAGE_BYTES, PeerChannel, Peers, Purpose, explain};
 use super::purge::{KeptFrom, SentLog, Snapshots};
 use super::snapshot::SnapshotData;
-use super::types::{LogId, Member, NodeId, SnapshotMeta, TypeConfig, Vote};
+use super::types::{Member, NodeId, SnapshotMeta, TypeConfig, Vote};
 use super::{Log, election, wire};
 
 /// How much of a snapshot is sent at a time.
@@ -75,7 +74,6 @@ impl Factory {
             member: node.clone(),
             purpose,
             liveness: self.liveness.clone(),
-            transfer: None,
         }
     }
 }
@@ -108,19 +106,6 @@ pub struct Network {
     member: Member,
     purpose: Purpose,
     liveness: Liveness,
-    transfer: Option<Transfer>,
-}
-
-/// A snapshot in transit; dropping it aborts the transfer.
-///
-/// openraft drops `full_snapshot` whenever the leader's lease lapses, and calls it again. If the quorum needs the
-/// receiver and the transfer delays its heartbeats, a transfer that started over each time would never finish.
-struct Transfer {
-    /// The sender's vote and the snapshot's last log id.
-    id: (Vote, Option<LogId>),
-    /// One task, which returns the receiver's vote.
-    task: JoinSet<RpcResult<Vote>>,
-    is_installed: bool,
 }
 
 /// Whatever went wrong, the peer could not be reached: the engine then waits before it tries
@@ -141,12 +126,13 @@ impl Network {
             .max_encoding_message_size(MAX_MESSAGE_BYTES))
     }
 
-    fn start_transfer(
+    /// Returns the receiver's vote.
+    async fn send_snapshot(
         &self,
         vote: Vote,
         snapshot: openraft::alias::SnapshotOf<TypeConfig, SnapshotData>,
         timeout: Duration,
-    ) -> RpcResult<Transfer> {
+    ) -> RpcResult<Vote> {
         let SnapshotData::Made(files) = snapshot.snapshot else {
             let status = Status::internal("a received snapshot is installed, not sent on");
             return Err(unreachable(&status).into());
@@ -154,37 +140,20 @@ impl Network {
         let mut client = self.client().map_err(|status| unreachable(&status))?;
         let (meta, faults) = (snapshot.meta, self.faults.clone());
         let sending = self.snapshots.sending(self.target);
-        let mut transfer =
-            Transfer { id: (vote, meta.last_log_id), task: JoinSet::new(), is_installed: false };
-        transfer.task.spawn(async move {
-            // Local corruption must not spread to another node.
-            if let Err(error) = files.verify().await {
-                let status = Status::internal(format!("the snapshot is damaged: {error}"));
-                faults.report(error);
-                return Err(unreachable(&status).into());
-            }
-            let (took, taken) = watch::channel(Instant::now());
-            let chunks = chunks(&vote, &meta, files, faults).inspect(move |_| {
-                took.send_replace(Instant::now());
-            });
-            let reply = while_taken(taken, timeout, client.install_snapshot(chunks)).await?;
-            let vote = wire::decode_vote(reply.vote).map_err(|error| unreachable(&nonsense(error)))?;
-            sending.taken();
-            Ok(vote)
+        // Local corruption must not spread to another node.
+        if let Err(error) = files.verify().await {
+            let status = Status::internal(format!("the snapshot is damaged: {error}"));
+            faults.report(error);
+            return Err(unreachable(&status).into());
+        }
+        let (took, taken) = watch::channel(Instant::now());
+        let chunks = chunks(&vote, &meta, files, faults).inspect(move |_| {
+            took.send_replace(Instant::now());
         });
-        Ok(transfer)
-    }
-
-    /// The target's vote after a heartbeat with `vote`.
-    async fn current_vote(&self, vote: Vote) -> RpcResult<Vote> {
-        let heartbeat =
-            AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
-        let reply = self.answer(client.append(wire::encode_append(&heartbeat))).await?;
-        Ok(match wire::decode_append_result(reply).map_err(|error| unreachable(&nonsense(error)))? {
-            Err(StreamAppendError::HigherVote(higher)) => higher,
-            Ok(_) | Err(StreamAppendError::Conflict(_)) => vote,
-        })
+        let reply = while_taken(taken, timeout, client.install_snapshot(chunks)).await?;
+        let vote = wire::decode_vote(reply.vote).map_err(|error| unreachable(&nonsense(error)))?;
+        sending.taken();
+        Ok(vote)
     }
 
     /// Waits for longer than openraft suggests: it uses late answers too, and keepalive detects a dead peer sooner.
@@ -299,26 +268,10 @@ impl RaftNetworkV2<TypeConfig> for Network {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let id = (vote, snapshot.meta.last_log_id);
-        let resumed = self.transfer.take().filter(|transfer| transfer.id == id);
-        let is_resumed = resumed.is_some();
-        let transfer = resumed.map_or_else(|| self.start_transfer(vote, snapshot, option.soft_ttl()), Ok)?;
-        let transfer = self.transfer.insert(transfer);
-        if !transfer.is_installed {
-            let joined = tokio::select! {
-                closed = cancel => return Err(closed.into()),
-                Some(joined) = transfer.task.join_next() => joined,
-            };
-            match joined.unwrap_or_else(|error| Err(Unreachable::from_string(error).into())) {
-                Ok(theirs) if is_resumed && theirs <= vote => transfer.is_installed = true,
-                reply => {
-                    self.transfer = None;
-                    return Ok(SnapshotResponse::new(reply?));
-                }
-            }
+        tokio::select! {
+            closed = cancel => Err(closed.into()),
+            reply = self.send_snapshot(vote, snapshot, option.soft_ttl()) => Ok(SnapshotResponse::new(reply?)),
         }
-        // openraft dates the response from this call, so an older response could confirm a stale read.
-        Ok(SnapshotResponse::new(self.current_vote(vote).await?))
     }
 
     async fn transfer_leader(

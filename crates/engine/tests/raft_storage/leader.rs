@@ -263,20 +263,16 @@ async fn a_snapshot_outlasts_a_lapse_of_the_lease_and_its_old_response_confirms_
     };
     let ((), snapshot) = tokio::join!(compact, until_snapshot);
 
-    // The lease lapses after 40 s without heartbeats, and the leader is then quiet for 80 s.
+    // The lease lapses after about 40 s without heartbeats.
     tokio::time::sleep(Duration::from_secs(60)).await;
+    let reader = leader.clone();
+    let read = tokio::spawn(async move { reader.get_read_linearizer(ReadPolicy::ReadIndex).await });
+    let mut unanswered = asked(&mut calls).await;
     snapshot.accept();
-    tokio::time::sleep(Duration::from_secs(70)).await;
-    assert!(!asked(&mut calls).await.iter().any(Call::is_snapshot), "the transfer started over");
-    let matched = || leader.metrics().borrow_watched().replication.as_ref().unwrap()[&3].unwrap().index;
-    assert_eq!(matched(), 1, "the old response was passed on");
-    for _ in 0..50 {
-        for call in asked(&mut calls).await {
-            assert!(!call.is_snapshot());
-            call.accept();
-        }
-    }
-    assert_eq!(matched(), 2);
+    unanswered.extend(asked(&mut calls).await);
+    assert!(!unanswered.iter().any(Call::is_snapshot), "the transfer started over");
+    assert_eq!(leader.metrics().borrow_watched().replication.as_ref().unwrap()[&3].unwrap().index, 2);
+    assert!(!read.is_finished() || read.await.unwrap().is_err(), "the old response confirmed a read");
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
 use quorate_codec::keys;
 use quorate_engine::raft::Log;
-use quorate_engine::raft::types::{Entry, Vote};
+use quorate_engine::raft::types::{Entry, LogId, Vote};
 use quorate_store::{Batch, Done, Durability, LogStore, Read, Space, StoreError};
 use tokio::sync::oneshot;
 
@@ -61,6 +61,14 @@ async fn change(log: &dyn LogStore, change: impl FnOnce(&mut Batch)) {
     outcome.await.expect("the callback is called").expect("the write succeeds");
 }
 
+/// A purge is not awaited, and reaches the disk before the next synced write.
+async fn purge(log: &mut Log, through: LogId) {
+    log.purge(through).await.unwrap();
+    assert!(log.limited_get_log_entries(through.index, through.index + 1).await.unwrap().is_empty());
+    let stored = log.read_vote().await.unwrap();
+    log.save_vote(&stored.unwrap_or(vote(1))).await.unwrap();
+}
+
 async fn an_empty_log_opens_empty(subject: Subject) {
     let mut log = subject.open_log();
     let state = log.get_log_state().await.unwrap();
@@ -78,7 +86,7 @@ async fn a_reopened_log_has_every_record_as_it_was_written(subject: Subject) {
     log.save_committed(Some(log_id(2, 8))).await.unwrap();
     // What is committed goes to disk with the next append.
     append(&mut log, written[11..].to_vec()).await;
-    log.purge(log_id(2, 3)).await.unwrap();
+    purge(&mut log, log_id(2, 3)).await;
     drop(log);
 
     let mut log = subject.open_log();
@@ -96,7 +104,7 @@ async fn a_newer_record_replaces_an_older_one(subject: Subject) {
         log.save_vote(&vote(term)).await.unwrap();
         log.save_committed(Some(log_id(1, term))).await.unwrap();
         append(&mut log, entries(1, (term - 1) * 10..term * 10)).await;
-        log.purge(log_id(1, term)).await.unwrap();
+        purge(&mut log, log_id(1, term)).await;
     }
     drop(log);
 
@@ -243,7 +251,7 @@ async fn a_limited_read_gives_an_entry_that_alone_is_too_large(subject: Subject)
 async fn a_limited_read_from_a_purged_entry_is_empty(subject: Subject) {
     let mut log = subject.open_log();
     append(&mut log, entries(1, 0..10)).await;
-    log.purge(log_id(1, 4)).await.unwrap();
+    purge(&mut log, log_id(1, 4)).await;
     assert!(log.limited_get_log_entries(4, 10).await.unwrap().is_empty());
     assert_eq!(indexes(&log.limited_get_log_entries(5, 7).await.unwrap()), [5, 6]);
     drop(log);
@@ -290,7 +298,7 @@ async fn a_log_with_a_hole_is_refused(subject: Subject) {
 async fn a_log_that_does_not_begin_after_its_purged_part_is_refused(subject: Subject) {
     let mut log = subject.open_log();
     append(&mut log, entries(1, 0..10)).await;
-    log.purge(log_id(1, 2)).await.unwrap();
+    purge(&mut log, log_id(1, 2)).await;
     drop(log);
     let store = subject.open().log;
     change(&*store, |batch| batch.delete(Space::Entries, keys::entry(3))).await;
@@ -303,7 +311,7 @@ async fn a_damaged_record_is_refused(subject: Subject) {
     append(&mut log, entries(1, 0..3)).await;
     log.save_committed(Some(log_id(1, 1))).await.unwrap();
     append(&mut log, entries(1, 3..4)).await;
-    log.purge(log_id(1, 0)).await.unwrap();
+    purge(&mut log, log_id(1, 0)).await;
     drop(log);
     let records = [
         (Space::Meta, keys::VOTE.to_vec()),
