@@ -121,6 +121,8 @@ def valid_request(url, tenant, operation):
         call("POST", f"{url}/api/v1/auth/grants", grant | {"principal": f"group:{root}"})
     elif name == "DeleteRole":
         call("PUT", f"{url}/api/v1/auth/roles/{root}", {"permissions": ["view"]})
+    elif name == "ExpireArchive":
+        call("POST", f"{url}/api/v1/events/compact", {"through_revision": 3})
 
     example = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("example", {})
     quota = {"scope": root, "resource": "memory_gb"}
@@ -131,6 +133,7 @@ def valid_request(url, tenant, operation):
         "RegisterResource": {"resource": {"name": f"{root}-licenses", "unit": "seat", "kind": "capacity"}},
         "ClaimKey": {"key": f"{root}-import"},
         "CompactEvents": {"through_revision": 3},
+        "ExpireArchive": {"through_revision": 3},
         "TransferLeadership": {"node_id": 1},
         "GetProof": {"revision": 1},
         "GetHistory": quota,
