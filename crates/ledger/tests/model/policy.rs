@@ -139,7 +139,7 @@ impl World {
                 changed.check_change(self, &place, false)?;
                 self.check_policy_bounds(&place, &policy)?;
                 let before = self.counters();
-                let (id, actor) = (self.revision + 1, actor.to_string());
+                let (id, actor) = (self.next_schedule(), actor.to_string());
                 let part = Policy::default().changed(&said, command.fields.as_deref());
                 let plan = Planned::Change(part, command.fields.clone());
                 let item = Item { id, start, plan, reason: String::new(), actor };

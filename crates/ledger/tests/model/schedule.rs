@@ -83,7 +83,7 @@ impl World {
         Ok(Grant::plain(Granted::Version(version)))
     }
 
-    fn next_schedule(&self) -> u64 {
+    pub fn next_schedule(&self) -> u64 {
         self.revision + 1 + if self.version >= 15 { self.epoch_id * 1_000 } else { 0 }
     }
 
