@@ -2,34 +2,41 @@
 # Builds the program of another commit with this checkout's release profile, and prints its path. The result is
 # cached by commit and profile.
 #
-#   scripts/build-commit.sh [--dev] COMMIT
+#   scripts/build-commit.sh [--dev | --replay] COMMIT
 #
-#   --dev   with the quick profile, and our crates unoptimised: several times faster to build, and not for measurements
+#   --dev      with the quick profile, and our crates unoptimised: several times faster to build, and not for measurements
+#   --replay   builds this checkout's example `replay` against the commit's ledger instead, with the quick profile
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
-name=release folder=release tables=release set_up=set_up targets=(--bin quorate)
+name=release built=release/quorate tables=release set_up=set_up targets=(--bin quorate) sources=()
+dropped='^quorate-.*opt-level = 1'
 if [[ ${1:-} == --dev ]]; then
-    name=dev folder=debug tables='dev[a-z.-]*' set_up=set_up_quick
+    name=dev built=debug/quorate tables='dev[a-z.-]*' set_up=set_up_quick
     # With a test, the dependencies get the features that they were already compiled with.
     targets+=(--workspace --test store)
     shift
+elif [[ ${1:-} == --replay ]]; then
+    name=dev built=debug/examples/replay tables='dev[a-z.-]*' set_up=set_up_quick dropped='^#'
+    targets=(-p quorate-ledger --example replay) sources=(crates/ledger/examples/replay/*)
+    shift
 fi
-(($# == 1)) || die "usage: scripts/build-commit.sh [--dev] COMMIT"
+(($# == 1)) || die "usage: scripts/build-commit.sh [--dev | --replay] COMMIT"
 commit=$(git rev-parse --verify --quiet "$1^{commit}") ||
     die "there is no commit $1 here; a shallow clone needs: git fetch --unshallow"
-profile=$(sed -n "/^\[profile\.$tables\]/,/^$/p" Cargo.toml | grep -v '^quorate-.*opt-level = 1')
+profile=$(sed -n "/^\[profile\.$tables\]/,/^$/p" Cargo.toml | grep -v "$dropped")
 cache=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}
-made_with=$({ echo "$profile ${RUSTFLAGS:-}" && rustc -V; } | cksum | cut -d ' ' -f 1)
-program=$cache/commits/$commit-$made_with/quorate
+made_with=$({ echo "$profile ${RUSTFLAGS:-}" && rustc -V && cat /dev/null "${sources[@]}"; } | cksum | cut -d ' ' -f 1)
+program=$cache/commits/$commit-$made_with/${built##*/}
 
 if [[ ! -x $program ]]; then
     "$set_up" >&2
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
     git archive "$commit" | tar -x -C "$work"
+    for source in "${sources[@]}"; do cp --parents "$source" "$work"; done
     cd "$work"
     # Built alike: its profiles give way to ours.
     awk '/^\[/ { skip = /^\[profile\./ } !skip' Cargo.toml >manifest
@@ -41,7 +48,7 @@ if [[ ! -x $program ]]; then
     CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target \
         cargo build --profile "$name" --locked --quiet "${targets[@]}" >&2
     mkdir -p "${program%/*}"
-    cp "target/$folder/quorate" "$program.new"
+    cp "target/$built" "$program.new"
     mv "$program.new" "$program"
 fi
 echo "$program"

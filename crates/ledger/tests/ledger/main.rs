@@ -133,6 +133,9 @@ mod pool;
 mod pool_planning;
 mod precedence;
 mod print;
+#[path = "../recording/mod.rs"]
+mod recording;
+mod released;
 #[path = "../requests/mod.rs"]
 mod requests;
 mod script;

@@ -198,7 +198,7 @@ impl Script {
 
     /// One log entry.
     fn enter(&mut self, stamp: apply::Stamp, requests: &[Request]) -> Result<String> {
-        let applied = apply(&mut self.state, stamp, requests);
+        let applied = crate::recording::apply(&mut self.state, stamp, requests);
         self.show(requests, applied)
     }
 

@@ -34,6 +34,8 @@ mod model;
 mod over_time;
 mod pair;
 mod random;
+#[path = "../recording/mod.rs"]
+mod recording;
 #[path = "../requests/mod.rs"]
 mod requests;
 mod rules;

@@ -11,7 +11,7 @@ use quorate_ledger::epoch::EpochCause;
 use quorate_ledger::rows::{Changes, Count, Row, RowKey};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::version::OLDEST;
-use quorate_ledger::{Applied, Body, Event, Outcome, Rejection, Request, Stamp, State, apply, preview};
+use quorate_ledger::{Applied, Body, Event, Outcome, Rejection, Request, Stamp, State, preview};
 
 use crate::model::keys::hold_of;
 use crate::model::{Happened, Model, Reply, happened_of, seen, variant, verdict_of};
@@ -241,7 +241,7 @@ impl Pair {
         encoding::check_requests(stamp, requests)?;
         self.sent.extend_from_slice(requests);
         self.steps += requests.len() as u64;
-        let applied = apply(&mut self.ledger, stamp, requests);
+        let applied = crate::recording::apply(&mut self.ledger, stamp, requests);
         self.compare(requests, expected, applied)
     }
 

@@ -97,7 +97,7 @@ impl<'a> Run<'a> {
     fn send(&mut self, caller: Caller, command: Command) -> Outcome {
         let request = self.request(caller, command);
         let Applied { outcomes, events, .. } =
-            apply(&mut self.state, self.now, std::slice::from_ref(&request));
+            crate::recording::apply(&mut self.state, self.now, std::slice::from_ref(&request));
         self.requests.push(request);
         self.applied.events.extend(events);
         self.applied.outcomes.extend_from_slice(&outcomes);

@@ -78,7 +78,7 @@ impl Run {
 
     fn enter(&mut self, requests: &[Request]) -> Applied {
         self.entries += 1;
-        let applied = ledger::apply(&mut self.state, self.now, requests);
+        let applied = crate::recording::apply(&mut self.state, self.now, requests);
         let position = event::Position { term: 1, index: self.entries };
         let stored = event::write_entry(&applied.events, requests, &batch::commands(requests), position);
         for bytes in block::events(&stored).unwrap() {

@@ -18,7 +18,7 @@ use quorate_ledger::{Amount, Body, Cause, Event, Limit, State};
 
 use self::commands::{KINDS, kind_of};
 use self::run::Run;
-use crate::encoding;
+use crate::{encoding, recording};
 
 const GATE_COMMANDS: u64 = 150_000;
 const ENTRIES_PER_RUN: u64 = 200;
@@ -43,7 +43,7 @@ fn no_command_makes_apply_panic() {
         assert!(passed, "repeat it with QUORATE_EXTREME_SEED={seed} QUORATE_EXTREME_COMMANDS=1");
         seed += 1;
     }
-    if commands >= GATE_COMMANDS {
+    if commands >= GATE_COMMANDS && recording::version().is_none() {
         assert_eq!(coverage.granted, KINDS.iter().map(|(kind, ..)| *kind).collect());
         assert!(coverage.has_wide_total && coverage.has_orphan && coverage.has_victim);
         assert!(coverage.payments >= 100, "credits paid {} times", coverage.payments);
@@ -53,7 +53,7 @@ fn no_command_makes_apply_panic() {
 fn run(seed: u64, coverage: &mut Coverage) {
     let (mut run, mut state) = (Run::new(seed), State::default());
     // Some runs also keep a state that is folded from the stored events, as after a restart, and check the laws.
-    let mut restarted = seed.is_multiple_of(2).then(State::default);
+    let mut restarted = (seed.is_multiple_of(2) && recording::version().is_none()).then(State::default);
     let (mut was_capping, mut journal) = (false, laws::Journal::default());
     for entry in 0..ENTRIES_PER_RUN {
         state.index_holds(1);
@@ -61,7 +61,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         if let Some(request) = requests.first().filter(|_| entry % 8 == 7) {
             ledger::preview(&mut state, run.now, request);
         }
-        let ledger::Applied { outcomes, mut events } = ledger::apply(&mut state, run.now, &requests);
+        let ledger::Applied { outcomes, mut events } = recording::apply(&mut state, run.now, &requests);
         assert_eq!(outcomes.len(), requests.len());
         was_capping |= state.version() == 13;
         assert!(was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");

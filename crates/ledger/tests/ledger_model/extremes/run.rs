@@ -11,6 +11,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::commands::KINDS;
 use super::values::{DAY, Draw, HOUR, PATHS, Profile, RESOURCES, YEAR};
+use crate::recording;
 
 const JUMPS: [u64; 10] = [1, 1, 999, 60_000, HOUR, HOUR + 1, DAY, 31 * DAY, YEAR, 40 * YEAR];
 
@@ -60,13 +61,18 @@ impl Run {
         // Through the codec, which refuses some more, as on the way into the log.
         let logged =
             |request| batch::decode(&batch::encode(&self.now.into(), &[request])).ok()?.requests.pop();
-        commands.into_iter().map(request).filter_map(logged).collect()
+        let is_supported = |request: &Request| {
+            recording::version()
+                .is_none_or(|version| recording::lowered(request, version).command == request.command)
+        };
+        commands.into_iter().map(request).filter(is_supported).filter_map(logged).collect()
     }
 }
 
 /// Any cluster version, a few scopes, and a root that admits everything.
 fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
     let version = draw.rng.random_range(OLDEST..=NEWEST).max(draw.rng.random_range(OLDEST..=NEWEST));
+    let version = recording::version().unwrap_or(version);
     let upgrade = UpgradeCluster::to(version).map(|to| if draw.chance(70) { to.of_new_ledger() } else { to });
     let mut commands: Vec<_> = upgrade.into_iter().map(Command::UpgradeCluster).collect();
     let path = |text| Path::parse(text).expect("a path");

@@ -66,7 +66,7 @@ impl Run {
     }
 
     fn apply_all(&mut self, requests: &[ledger::Request]) -> ledger::Applied {
-        let applied = ledger::apply(&mut self.state, self.now, requests);
+        let applied = crate::recording::apply(&mut self.state, self.now, requests);
         for happened in &applied.events {
             let decimals = |id: ResourceId| {
                 self.follower.resources().get(id.0 as usize).map(|resource| resource.decimals)

@@ -1,0 +1,57 @@
+//! Records the log entries of tests for `scripts/compare-release.sh`: one file for each ledger in the directory
+//! `QUORATE_RECORD`, lowered to the cluster version `QUORATE_RECORD_VERSION`.
+
+use std::cell::RefCell;
+use std::fs::File;
+use std::io::Write as _;
+
+use quorate_codec::batch;
+use quorate_ledger::version::{UpgradeCluster, Version};
+use quorate_ledger::{Applied, Command, Request, Stamp, State};
+
+thread_local! {
+    static LEDGERS: RefCell<(usize, Option<File>)> = RefCell::default();
+}
+
+pub fn version() -> Option<Version> {
+    std::env::var("QUORATE_RECORD_VERSION").ok().map(|text| text.parse().expect("a cluster version"))
+}
+
+pub fn apply(state: &mut State, stamp: impl Into<Stamp>, requests: &[Request]) -> Applied {
+    let stamp = stamp.into();
+    if let Some(version) = version() {
+        let requests: Vec<_> = requests.iter().map(|request| lowered(request, version)).collect();
+        record(state.revision() == 0, &batch::encode(&stamp, &requests));
+    }
+    quorate_ledger::apply(state, stamp, requests)
+}
+
+/// A newer command gives way to one that only takes a revision, so that later hold ids still fit.
+pub fn lowered(request: &Request, version: Version) -> Request {
+    let filler = || Command::CompactEvents(u64::MAX);
+    let command = match request.command.unkeyed() {
+        Command::UpgradeCluster(upgrade) if upgrade.version() > version => UpgradeCluster::to(version)
+            .map(|to| if upgrade.is_of_new_ledger() { to.of_new_ledger() } else { to })
+            .map_or_else(|_| filler(), Command::UpgradeCluster),
+        _ if request.command.since() > version => filler(),
+        _ => request.command.clone(),
+    };
+    // A whole fingerprint would not compress.
+    Request { command, fingerprint: [request.fingerprint[0]; 16], ..request.clone() }
+}
+
+fn record(is_first: bool, entry: &[u8]) {
+    LEDGERS.with_borrow_mut(|(count, file)| {
+        let mut bytes = Vec::new();
+        if is_first || file.is_none() {
+            let directory = std::env::var("QUORATE_RECORD").expect("a directory");
+            let test = std::thread::current().name().expect("the thread of a test").to_owned();
+            *file = Some(File::create(format!("{directory}/{test}-{count}")).expect("a new file"));
+            *count += 1;
+            bytes.push(0);
+        }
+        prost::encode_length_delimiter(entry.len(), &mut bytes).expect("a vector grows");
+        bytes.extend(entry);
+        file.as_mut().expect("it is open").write_all(&bytes).expect("written");
+    });
+}
