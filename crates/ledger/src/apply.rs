@@ -1,20 +1,21 @@
 //! The one way in: log entries become outcomes and events.
 
-use super::access::{Asker, IdSpaces, Remembered};
-use super::automation::{Reactor, auto_create, auto_create_for_batch};
-use super::command::Command;
-use super::decide::{Context, Decision};
-use super::event::{Cause, Event, Part};
-use super::evolve::combined;
-use super::key::KeyedCause;
-use super::outcome::{Grant, Granted, Outcome, Verdict};
-use super::rejection::{Malformed, Rejection};
-use super::request::{AHEAD_MS, Request};
-use super::sharing::Scheduler;
-use super::state::State;
-use super::sweep::{settle_first, sweep};
-use super::warm::{TOGETHER, warm};
-use super::{LogTime, bulk, decide};
+use crate::access::{Asker, IdSpaces, Remembered};
+use crate::automation::{Reactor, auto_create, auto_create_for_batch};
+use crate::command::{Action, MAX_BATCH, Operation};
+use crate::decide::{self, Context, Decided};
+use crate::decision::Decision;
+use crate::event::{Cause, Event, Part};
+use crate::evolve::combined;
+use crate::key::KeyedCause;
+use crate::outcome::{Grant, Granted, Outcome, Verdict};
+use crate::rejection::{Malformed, Rejection};
+use crate::request::{AHEAD_MS, Request};
+use crate::sharing::Scheduler;
+use crate::state::State;
+use crate::sweep::{settle_first, sweep};
+use crate::warm::{TOGETHER, warm};
+use crate::{LogTime, bulk};
 
 /// How many holds one entry lets expire. The others follow with the next entry, so that no entry
 /// takes for ever, however many are due at once; until then they count as held, so that nothing is
@@ -122,14 +123,17 @@ impl<'a> Applying<'a> {
         for request in requests {
             let own = request.with_own_keys();
             let request = own.as_ref().unwrap_or(request);
+            let operation = &request.command.operation();
             let remembered = ids.own(request.id, request.fingerprint, &request.actor);
             let asker = state.asker(&request.actor, *now);
-            if let Some(outcome) = answer_without_event(state, *now, remembered, request, asker.as_deref()) {
+            if let Some(outcome) =
+                answer_without_event(state, *now, remembered, request, operation, asker.as_deref())
+            {
                 outcomes.push(outcome);
                 continue;
             }
             let (before, first) = (state.revision(), events.len());
-            let mut verdict = carry_out(state, *now, request, asker.as_deref(), events);
+            let mut verdict = carry_out(state, *now, request, operation, asker.as_deref(), events);
             if let Err(denial) = &verdict
                 && state.revision() == before
             {
@@ -142,7 +146,7 @@ impl<'a> Applying<'a> {
                 Ok(grant) if !grant.is_plain() => Ok(grant.without_notes()),
                 verdict => verdict.clone(),
             };
-            if let Command::Keyed(keyed) = &request.command {
+            if let Some(keyed) = operation.key {
                 state.remember_key(&keyed.key, keyed.fingerprint, kept.clone());
             }
             state.remember(remembered, kept);
@@ -181,11 +185,12 @@ pub fn preview_with<T>(
     let mut applied = Applied::default();
     let own = request.with_own_keys();
     let request = own.as_ref().unwrap_or(request);
+    let operation = &request.command.operation();
     let asker = state.asker(&request.actor, now).map(|asker| asker.for_dry_run());
-    let outcome = repeat_under_key(state, now, request).unwrap_or_else(|| {
-        let admitted = admit(state, now, request, asker.as_ref()).map_err(Box::new);
-        let verdict =
-            admitted.and_then(|()| carry_out(state, now, request, asker.as_ref(), &mut applied.events));
+    let outcome = operation.key.and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
+        let admitted = admit(state, now, request, operation, asker.as_ref()).map_err(Box::new);
+        let verdict = admitted
+            .and_then(|()| carry_out(state, now, request, operation, asker.as_ref(), &mut applied.events));
         Outcome { revision: state.revision(), replayed: false, verdict }
     });
     if let Ok(Grant { what: Granted::Waiting { hold, .. }, .. }) = outcome.verdict {
@@ -216,81 +221,82 @@ pub(super) fn carry_out(
     state: &mut State,
     now: LogTime,
     request: &Request,
+    operation: &Operation<'_>,
     asker: Option<&Asker>,
     events: &mut Vec<Event>,
 ) -> Verdict {
     let (id, fingerprint, actor) = (request.id, request.fingerprint, request.actor.clone());
-    let cause = match &request.command {
-        Command::Keyed(keyed) => {
+    let cause = match operation.key {
+        Some(keyed) => {
             let (key, key_fingerprint) = (keyed.key.clone(), keyed.fingerprint);
             Cause::Keyed(KeyedCause { id, fingerprint, actor, key, key_fingerprint }.into())
         }
-        _ => Cause::Request { id, fingerprint, actor },
+        None => Cause::Request { id, fingerprint, actor },
     };
     state.notes.clear();
     let before = state.revision();
-    settle_first(state, now, &request.command, events);
-    if let Command::Batch(batch) = request.command.unkeyed()
+    settle_first(state, now, &operation.action, events);
+    let rejected = |rejection| decide::rejected(request.command.verb(), rejection);
+    if let Action::Batch(batch) = operation.action
         && let Err(rejection) = auto_create_for_batch(state, now, batch, events)
     {
-        return happened(state, now, cause, decide::rejected(request.command.verb(), rejection), events)
-            .verdict();
+        return happened(state, now, cause, rejected(rejection), events).verdict();
     }
-    let decision = match bulk::parts(state, now, request, &cause) {
+    let decision = match bulk::parts(state, now, request, operation, &cause, MAX_BATCH) {
         Some(Ok(parts)) => {
-            let grants: Vec<Grant> = parts
-                .iter()
-                .map(|event| {
-                    state.with_notes(
-                        event.verdict().expect("a part was carried out"),
-                        &request.command,
-                        event,
-                    )
-                })
-                .collect();
+            let grants =
+                parts.iter().map(|event| answer(state, operation, event).expect("a part was carried out"));
+            let grant = combined(grants.collect());
             events.extend(parts);
-            return Ok(combined(grants));
+            return Ok(grant);
         }
         Some(Err(decision)) => *decision,
         None => {
             let actor = asker.map_or(&request.actor, |asker| &asker.actor);
-            let decide = |state: &State| {
-                decide::command(
-                    Context { state, now, actor, places_later: false, force: false },
-                    &request.command,
-                )
-            };
-            let mut decided = decide(state);
-            if let Err(Rejection::UnknownScopes(missing)) = &decided {
-                match auto_create(state, now, &request.command, missing, events) {
-                    Ok(true) => decided = decide(state),
-                    Ok(false) => {}
-                    Err(rejection) => decided = Err(rejection),
-                }
-            }
-            let permit = |asker: &Asker, body| {
-                let may = asker.permit(state, now)?;
-                may.decision(body)?;
-                may.undercut(Context { state, now, actor, places_later: false, force: false }, body)
-            };
-            match decided {
-                Ok(decision) => match asker.map(|asker| permit(asker, &decision.body)) {
-                    Some(Err(rejection)) => decide::rejected(request.command.verb(), rejection),
-                    _ => decision,
-                },
+            let decide = |cx: Context<'_>| decide::operation(Context { actor, ..cx }, operation);
+            match decide_permitted(state, now, &operation.action, asker, events, decide) {
+                Ok(decision) => decision,
                 // A request that has made a scope is recorded, or nothing would explain that scope.
-                Err(rejection)
-                    if state.revision() == before && state.counting_quotas(&rejection).is_some() =>
-                {
-                    return Err(Box::new(rejection));
+                Err(denial) if state.revision() == before && state.counting_quotas(&denial).is_some() => {
+                    return Err(Box::new(denial));
                 }
-                Err(rejection) => decide::rejected(request.command.verb(), rejection),
+                Err(rejection) => rejected(rejection),
             }
         }
     };
     // From here on nothing can fail.
     let event = happened(state, now, cause, decision, events);
-    event.verdict().map(|grant| state.with_notes(grant, &request.command, event))
+    answer(state, operation, event)
+}
+
+/// Decides, again after auto-creating missing scopes, and checks the permissions of the result.
+#[inline]
+pub(super) fn decide_permitted(
+    state: &mut State,
+    now: LogTime,
+    action: &Action<'_>,
+    asker: Option<&Asker>,
+    events: &mut Vec<Event>,
+    decide: impl Fn(Context<'_>) -> Decided,
+) -> Decided {
+    let mut decided = decide(Context::new(state, now));
+    if let Err(Rejection::UnknownScopes(missing)) = &decided
+        && auto_create(state, now, action, missing, events)?
+    {
+        decided = decide(Context::new(state, now));
+    }
+    if let (Some(asker), Ok(decision)) = (asker, &decided) {
+        let may = asker.permit(state, now)?;
+        may.decision(decision)?;
+        may.undercut(Context::new(state, now), &decision.body)?;
+    }
+    decided
+}
+
+#[inline]
+fn answer(state: &mut State, operation: &Operation<'_>, event: &Event) -> Verdict {
+    let event = &event.flat();
+    event.verdict().map(|grant| state.with_notes(grant, &operation.action, event))
 }
 
 /// Makes a decision the next event, and folds it into the state.
@@ -315,19 +321,9 @@ pub(super) fn happened_as<'a>(
     events: &'a mut Vec<Event>,
 ) -> &'a Event {
     // Events are large: each is made where it stays.
-    events.push(Event {
-        revision: state.revision() + 1,
-        time: now,
-        cause,
-        part,
-        body: decision.body,
-        touched: decision.touched,
-    });
+    events.push(decision.into_event(state.revision() + 1, now, cause, part));
     let event = events.last_mut().expect("an event was pushed");
-    let payments = state.fold(event);
-    if !payments.is_empty() {
-        event.body.itemization_mut().payments = payments;
-    }
+    event.add_payments(state.fold(&event.flat()));
     event
 }
 
@@ -338,6 +334,7 @@ fn answer_without_event(
     now: LogTime,
     remembered: Remembered,
     request: &Request,
+    operation: &Operation<'_>,
     asker: Option<&Asker>,
 ) -> Option<Outcome> {
     if let Some(decided) = state.requests.get(remembered.id) {
@@ -350,7 +347,7 @@ fn answer_without_event(
         return Some(Outcome { revision: decided.revision, replayed, verdict });
     }
     // Before the id is judged: a key outlives the id of its first attempt.
-    if let Some(outcome) = repeat_under_key(state, now, request) {
+    if let Some(outcome) = operation.key.and_then(|keyed| state.repeat_of(keyed, now)) {
         return Some(outcome);
     }
     let floor = state.request_floor_of(remembered.owner(), now);
@@ -365,25 +362,25 @@ fn answer_without_event(
             ),
         ))
     } else {
-        admit(state, now, request, asker).err()?
+        admit(state, now, request, operation, asker).err()?
     };
     Some(Outcome { revision: state.revision(), replayed: false, verdict: Err(Box::new(rejection)) })
 }
 
-#[inline]
-fn repeat_under_key(state: &State, now: LogTime, request: &Request) -> Option<Outcome> {
-    let Command::Keyed(keyed) = &request.command else { return None };
-    state.repeat_of(keyed, now)
-}
-
 /// Refuses, unrecorded, what this ledger cannot take for now, or not from this principal.
 #[inline]
-fn admit(state: &State, now: LogTime, request: &Request, asker: Option<&Asker>) -> Result<(), Rejection> {
+fn admit(
+    state: &State,
+    now: LogTime,
+    request: &Request,
+    operation: &Operation<'_>,
+    asker: Option<&Asker>,
+) -> Result<(), Rejection> {
     request.check_version(state.version())?;
     if let Some(asker) = asker {
-        asker.permit(state, now)?.request(&request.command)?;
+        asker.permit(state, now)?.request(operation)?;
     }
-    state.check_room_for_key(&request.command, asker.is_some_and(Asker::is_confined), now)
+    state.check_room_for_key(operation, asker.is_some_and(Asker::is_confined), now)
 }
 
 #[cfg(test)]

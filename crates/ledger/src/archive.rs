@@ -1,12 +1,8 @@
 //! The ledger's record of its archive, against which nodes and auditors check the archive's contents.
 
-use super::command::{AuditedOperation, OperationKind};
-use super::rows::RowKey;
-use super::version::Version;
-use super::{Malformed, Revision, State};
-
-/// The first cluster version with the record.
-pub const SINCE: Version = 15;
+use crate::command::{AuditedOperation, OperationKind};
+use crate::rows::RowKey;
+use crate::{Malformed, Revision, State};
 
 /// The archive must have the events after `expired_through`, up to `through`. Neither ever falls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,12 +1,16 @@
 //! How much work a command is, before it is decided: so that a few which are about much do not keep all others
 //! waiting. An estimate; nothing that is decided depends on it.
 
-use super::Revision;
-use super::command::{ApplyTemplate, Command, Plan, PlannedScope, TransferQuota};
-use super::decide::conditional::MAX_NEWER_KEYS;
-use super::name::{Name, Path};
-use super::scope::Scope;
-use super::state::State;
+use crate::Revision;
+use crate::automation::AutomationChange;
+use crate::command::{
+    Action, AdjustQuota, ApplyTemplate, CancelSchedule, Command, DeleteScope, Document, MoveScope, Operation,
+    OverrideQuota, PlannedScope, SetQuota, TransferQuota, UpdateScope,
+};
+use crate::decide::conditional::MAX_NEWER_KEYS;
+use crate::name::{Name, Path};
+use crate::scope::Scope;
+use crate::state::State;
 
 /// To see whether so many scopes have a limit takes about as long as a small command.
 const LOOKED_AT: usize = 16;
@@ -31,9 +35,7 @@ pub(super) enum Cost<'a> {
     Limits(&'a Path, &'a Name),
     Transfer(&'a TransferQuota),
     Template(&'a ApplyTemplate),
-    Plan(&'a Plan),
-    /// A plan, and everything below its scopes.
-    Prune(&'a Plan),
+    Plan(Document<'a>),
     Each(&'a [Command]),
     /// The keys of the holds that are newer than a revision.
     KeysSince(Revision),
@@ -41,23 +43,74 @@ pub(super) enum Cost<'a> {
     Ledger,
 }
 
+impl<'a> Operation<'a> {
+    pub(crate) fn cost(self) -> Cost<'a> {
+        if let Some(condition) = self.condition.filter(|condition| condition.key.is_some()) {
+            return Cost::KeysSince(condition.revision);
+        }
+        match self.action {
+            Action::UpdateScope(UpdateScope { schema: None, child_policy: None, .. }) => Cost::Small,
+            Action::UpdateScope(UpdateScope { path, .. })
+            | Action::MoveScope(MoveScope { from: path, .. })
+            | Action::DeleteScope(DeleteScope { path, .. })
+            | Action::DeleteIdleScope(path) => Cost::Subtree(path),
+            // A higher limit fits what lies below already.
+            Action::AdjustQuota(adjust) if adjust.delta.is_sign_positive() => Cost::Small,
+            Action::SetQuota(SetQuota { scope, resource, .. })
+            | Action::AdjustQuota(AdjustQuota { scope, resource, .. })
+            | Action::OverrideQuota(OverrideQuota { scope, resource, .. })
+            | Action::CancelSchedule(CancelSchedule { scope, resource, .. }) => Cost::Limits(scope, resource),
+            Action::Refund(refund) => Cost::Limits(&refund.lines[0].scope, &refund.lines[0].resource),
+            Action::TransferQuota(transfer) => Cost::Transfer(transfer),
+            Action::ApplyTemplate(apply) => Cost::Template(apply),
+            Action::ApplyPlan(document) => Cost::Plan(document),
+            Action::Batch(commands) => Cost::Each(commands),
+            Action::Automation(AutomationChange::TestAlert(_) | AutomationChange::ReportFinding { .. }) => {
+                Cost::Small
+            }
+            Action::Automation(change) => change.scope().map_or(Cost::Small, Cost::Subtree),
+            Action::SetPrice(price) if price.entry.is_some() => Cost::Small,
+            Action::SetPrice(_)
+            | Action::UpdateResource(_)
+            | Action::DeleteResource(_)
+            | Action::CreateBooking(_)
+            | Action::ExtendBooking(_) => Cost::Ledger,
+            Action::Settle(..)
+            | Action::ClaimKey
+            | Action::Reserve(_)
+            | Action::Consume(_)
+            | Action::CreateScope(_)
+            | Action::RegisterResource(_)
+            | Action::DeleteQuota(_)
+            | Action::LockQuota(_)
+            | Action::UnlockQuota(_)
+            | Action::PutTemplate(_)
+            | Action::AddCredit(_)
+            | Action::VoidCredit(_)
+            | Action::ResetQuota(_)
+            | Action::CountDenials(_)
+            | Action::CancelBooking(_)
+            | Action::CompactEvents(_)
+            | Action::UpgradeCluster(_)
+            | Action::UpdateClusterSettings(_)
+            | Action::RecordOperation(_)
+            | Action::Access(_) => Cost::Small,
+        }
+    }
+}
+
 impl Command {
     /// Whether no more is looked at for it than what it names, and the scopes above that.
     pub fn is_small(&self) -> bool {
-        matches!(self.cost(), Cost::Small)
+        matches!(self.operation().cost(), Cost::Small)
     }
 
     /// Whether deciding it may take so long that it should be offloaded.
     #[doc(hidden)]
     pub fn may_take_long(&self) -> bool {
-        match self.cost() {
+        match self.operation().cost() {
             Cost::Small | Cost::Limits(..) | Cost::Transfer(_) | Cost::KeysSince(_) => false,
-            Cost::Subtree(_)
-            | Cost::Template(_)
-            | Cost::Plan(_)
-            | Cost::Prune(_)
-            | Cost::Each(_)
-            | Cost::Ledger => true,
+            Cost::Subtree(_) | Cost::Template(_) | Cost::Plan(_) | Cost::Each(_) | Cost::Ledger => true,
         }
     }
 }
@@ -67,7 +120,7 @@ impl State {
     /// there are `looks` left; when there are none, it may be about any number.
     pub fn effort(&self, command: &Command, most: usize, looks: &mut usize) -> usize {
         let scan = 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT;
-        let effort = match command.cost() {
+        let effort = match command.operation().cost() {
             Cost::Small => 1,
             Cost::Subtree(path) => self.size(path, most, looks),
             Cost::Limits(scope, resource) => self.limits(scope, resource, most, looks),
@@ -76,14 +129,14 @@ impl State {
                 sides.map(|scope| self.limits(scope, &transfer.resource, most, looks)).iter().sum()
             }
             Cost::Template(apply) => self.applied(&apply.scope, &apply.template, most, looks),
-            Cost::Plan(plan) => {
-                plan.size() + sum(plan.scopes.iter(), most, |scope| self.planned(scope, most, looks))
-            }
-            Cost::Prune(plan) => {
+            Cost::Plan(Document { plan, prune, supplement, .. }) => {
                 let each = |scope: &PlannedScope| {
-                    self.planned(scope, most, looks) + self.size(&scope.path, most, looks)
+                    self.planned(scope, most, looks)
+                        + prune.map_or(0, |_| self.size(&scope.path, most, looks))
                 };
-                plan.size() + sum(plan.scopes.iter(), most, each)
+                let prices =
+                    supplement.prices.iter().map(|price| if price.entry.is_some() { 1 } else { scan });
+                plan.size() + sum(plan.scopes.iter(), most, each) + prices.sum::<usize>()
             }
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
             Cost::KeysSince(revision) => {
@@ -92,16 +145,7 @@ impl State {
             }
             Cost::Ledger => scan,
         };
-        let prices = match command {
-            Command::ApplyWithGrants(plan) => plan
-                .supplement()
-                .prices
-                .iter()
-                .map(|price| if price.entry.is_some() { 1 } else { scan })
-                .sum(),
-            _ => 0,
-        };
-        let effort = effort + prices;
+
         let may_assign = self.automation.has_rules()
             && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)

@@ -1,9 +1,10 @@
 //! The order and the time in which overdue deadlines take effect.
 
+use crate::decision::FlatEvent;
 use crate::quota::{Planned, Policy};
 use crate::settings::Setting;
 use crate::state::{Due, State};
-use crate::{Event, HoldId, LogTime, ResourceId, ScopeId};
+use crate::{HoldId, LogTime, ResourceId, ScopeId};
 
 /// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
 pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;
@@ -35,11 +36,11 @@ impl State {
 
     /// The periods that an event turns may still get accruals from the backlog.
     #[inline]
-    pub(crate) fn turn_before_backlog(&mut self, event: &Event, at: LogTime) {
+    pub(crate) fn turn_before_backlog(&mut self, event: &FlatEvent<'_>, at: LogTime) {
         if !self.has_backlog(at) {
             return;
         }
-        for touched in &event.touched {
+        for touched in event.touched {
             let quota =
                 self.account(touched.scope, touched.resource).and_then(|account| account.quota.as_ref());
             let turned = quota.filter(|quota| quota.has_turned(at)).and_then(|quota| quota.period_at(at));

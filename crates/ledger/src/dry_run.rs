@@ -4,23 +4,21 @@
 
 use std::sync::Arc;
 
-use super::LogTime;
-use super::apply::advance;
-use super::automation::auto_create;
-use super::command::{Command, Reserve};
-use super::decide::reserve::reserve_unexplained;
-use super::decide::{Context, Decided, Decision};
-use super::event::{Cause, Event};
-use super::outcome::Verdict;
-use super::rejection::Rejection;
-use super::state::State;
+use crate::LogTime;
+use crate::apply::{advance, decide_permitted};
+use crate::command::{Action, Reservation, Reserve};
+use crate::decide::{self, Context, Decided};
+use crate::event::Cause;
+use crate::outcome::Verdict;
+use crate::rejection::Rejection;
+use crate::sharing::Scheduling;
+use crate::state::State;
 
 /// The state in which a reservation was decided.
 #[derive(Clone, Copy)]
 pub struct DryRun<'a> {
     pub state: &'a State,
     pub now: LogTime,
-    actor: &'a Arc<str>,
 }
 
 /// Takes the verdict on each reservation.
@@ -37,12 +35,13 @@ impl DryRun<'_> {
         self.decide(reserve, true).map(drop)
     }
 
-    fn decide(self, reserve: &Reserve, preemptible: bool) -> Decided {
-        let Self { state, now, actor } = self;
-        reserve_unexplained(
-            Context { state, now, actor, places_later: false, force: false },
-            reserve,
-            preemptible,
+    fn decide(self, terms: &Reserve, preemptible: bool) -> Decided {
+        let scheduling = Scheduling { preemptible, ..Scheduling::default() };
+        decide::reserve::reserve(
+            Context::new(self.state, self.now),
+            Reservation { scheduling, ..Reservation::of(terms) },
+            None,
+            false,
         )
     }
 }
@@ -64,28 +63,15 @@ pub fn dry_run_each(
     for reserve in reservations {
         // A rule may create the scope, which the next reservation must not see.
         state.undo = Some(Vec::new());
-        let command = Command::Reserve(reserve.clone());
-        let permitted = asker.as_ref().map_or(Ok(()), |asker| asker.permit(state, now)?.request(&command));
-        let decided = permitted.and_then(|()| {
-            let first = DryRun { state, now, actor }.decide(reserve, false);
-            if let Err(Rejection::UnknownScopes(missing)) = &first
-                && auto_create(state, now, &command, missing, &mut Vec::new())?
-            {
-                return DryRun { state, now, actor }.decide(reserve, false);
-            }
-            first
-        });
-        let decided = decided.and_then(|decision| {
-            asker
-                .iter()
-                .try_for_each(|asker| asker.permit(state, now)?.decision(&decision.body))
-                .map(|()| decision)
-        });
-        let revision = state.revision() + 1;
-        let verdict = decided.map_err(Box::new).and_then(|Decision { body, touched }| {
-            Event { revision, time: now, cause: Cause::Time, part: None, body, touched }.verdict()
-        });
-        visit(DryRun { state, now, actor }, reserve, verdict);
+        let action = Action::Reserve(Reservation::of(reserve));
+        let decide = |cx: Context<'_>| DryRun { state: cx.state, now }.decide(reserve, false);
+        let verdict = asker
+            .as_ref()
+            .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&action.into()))
+            .and_then(|()| decide_permitted(state, now, &action, asker.as_ref(), &mut Vec::new(), decide))
+            .map_err(Box::new)
+            .and_then(|decision| decision.into_event(state.revision() + 1, now, Cause::Time, None).verdict());
+        visit(DryRun { state, now }, reserve, verdict);
         state.roll_back();
     }
     state.undo = swept;

@@ -3,11 +3,12 @@
 //! Clients may still know holds and positions of the lost future. So each epoch numbers its holds in a range of its
 //! own, and a position is judged together with the epoch in which it was handed out.
 
-use super::event::{Body, Cause, Event};
-use super::hold::HoldId;
-use super::state::State;
-use super::version::Version;
-use super::{LogTime, Revision};
+use crate::decision::Decision;
+use crate::event::{Body, Cause, Event};
+use crate::hold::HoldId;
+use crate::state::State;
+use crate::version::Version;
+use crate::{LogTime, Revision};
 
 /// The first cluster version with epochs.
 pub const SINCE: Version = 13;
@@ -142,15 +143,9 @@ impl State {
         let (time, last) = (time.max(self.time), self.epoch().id);
         // A clock behind the last id is mirrored at it, so that ids rise and still differ between restores.
         let id = last.saturating_add(last.abs_diff(clock_ms).max(1));
-        let event = Event {
-            revision: self.revision + 1,
-            time,
-            cause: Cause::Time,
-            part: None,
-            body: Body::EpochStarted { epoch: self.epoch_count() + 1, id, cause },
-            touched: Vec::new(),
-        };
-        self.fold(&event);
+        let body = Body::EpochStarted { epoch: self.epoch_count() + 1, id, cause };
+        let event = Decision::plain(body).into_event(self.revision + 1, time, Cause::Time, None);
+        self.fold(&event.flat());
         event
     }
 }

@@ -6,33 +6,33 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::access::AccessChange;
-use super::amount::Amount;
-use super::automation::AutomationEvent;
-use super::billing::Costing;
-use super::booking::{BookingEnd, BookingId};
-use super::calendar::Window;
-use super::command::AuditedOperation;
-use super::credit::CreditEvent;
-use super::epoch::EpochCause;
-use super::hold::{HoldId, Origin, Tags};
-use super::itemization::{Itemization, ItemizedCost, LineItem};
-use super::key::KeyedCause;
-use super::labels::Labels;
-use super::name::{Name, Path};
-use super::price::{PriceKey, PriceStep};
-use super::price_list::PriceListed;
-use super::quota::{ClockKind, Clocks, Limit, Lock, Policy, Scheduled};
-use super::rejection::{Blocking, QuotaName, Rejection};
-use super::request::{Fingerprint, RequestId};
-use super::resource::{Raised, Resource, ResourceId};
-use super::scope::ScopeId;
-use super::settings::Settings;
-use super::sharing::{QueueEvent, QueueScanned};
-use super::template::Template;
-use super::tree::TreeRules;
-use super::version::Version;
-use super::{LogTime, Revision};
+use crate::access::AccessChange;
+use crate::amount::Amount;
+use crate::automation::AutomationEvent;
+use crate::billing::Costing;
+use crate::booking::{BookingEnd, BookingId};
+use crate::calendar::Window;
+use crate::command::AuditedOperation;
+use crate::credit::CreditEvent;
+use crate::epoch::EpochCause;
+use crate::hold::{HoldId, Origin, Tags};
+use crate::itemization::Itemization;
+use crate::key::KeyedCause;
+use crate::labels::Labels;
+use crate::name::{Name, Path};
+use crate::price::{PriceKey, PriceStep};
+use crate::price_list::PriceListed;
+use crate::quota::{ClockKind, Clocks, Limit, Lock, Policy, Scheduled};
+use crate::rejection::{Blocking, QuotaName, Rejection};
+use crate::request::{Fingerprint, RequestId};
+use crate::resource::{Raised, Resource, ResourceId};
+use crate::scope::ScopeId;
+use crate::settings::Settings;
+use crate::sharing::{QueueEvent, QueueScanned};
+use crate::template::Template;
+use crate::tree::TreeRules;
+use crate::version::Version;
+use crate::{LogTime, Revision};
 
 /// One decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -603,20 +603,6 @@ impl Body {
             },
             body => body,
         }
-    }
-
-    #[inline]
-    pub(super) fn with_cost(self, cost: Option<ItemizedCost>) -> Self {
-        let (cost, items) = cost.unzip();
-        Annotated { body: self, cost, booking: None, broken: Vec::new() }.into_body().with_items(items)
-    }
-
-    #[inline]
-    pub(super) fn with_items(mut self, items: Option<Vec<LineItem>>) -> Self {
-        if let Some(items) = items.filter(|items| !items.is_empty()) {
-            self.itemization_mut().items = items;
-        }
-        self
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rust_decimal::Decimal;
 
-use crate::billing::{CostKey, Costing};
+use crate::billing::CostKey;
 use crate::event::Annotated;
 use crate::sharing::Scheduled;
 use crate::{Body, HoldId, LogTime, ResourceId, ScopeId};
@@ -17,8 +17,6 @@ pub struct Itemization {
     /// Of a forfeited lease, whose event may come after the day or the period in which it counts.
     pub spent_at: Option<LogTime>,
 }
-
-pub(crate) type ItemizedCost = (Costing, Vec<LineItem>);
 
 /// A part of a charge at one price. Quantity and cost are negative in a reversal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,17 +65,5 @@ impl Body {
 
     fn wrap(&mut self, wrapper: impl FnOnce(Self) -> Self) {
         *self = wrapper(std::mem::replace(self, Self::DenialsCounted { counts: Vec::new() }));
-    }
-
-    #[inline]
-    pub(crate) fn opens_lease(&self) -> bool {
-        self.itemization()
-            .and_then(|itemization| itemization.scheduled.as_ref())
-            .is_some_and(|it| it.flags.lease)
-    }
-
-    #[inline]
-    pub(crate) fn actual_of(&self) -> Option<HoldId> {
-        self.itemization()?.actual_of
     }
 }

@@ -67,6 +67,7 @@ mod cost;
 pub mod credit;
 mod deadlines;
 mod decide;
+mod decision;
 pub mod drift;
 mod dry_run;
 pub mod epoch;

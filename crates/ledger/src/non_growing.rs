@@ -5,40 +5,77 @@
 
 use rust_decimal::Decimal;
 
-use super::amount::Amount;
-use super::command::{ByHoldKey, Command, HoldAmount};
-use super::hold::{HoldId, HoldLine};
-use super::state::State;
-
-/// Whether a command takes or adds.
-pub(super) enum Grows<'a> {
-    /// It gives back, ends or removes something.
-    Never,
-    Always,
-    /// If it names more than the hold has reserved.
-    BeyondHeld(HoldId, &'a [HoldAmount]),
-    /// If it names more than the hold has reserved and committed.
-    BeyondLive(HoldId, &'a [HoldAmount]),
-    /// If it does on the hold with that key.
-    ByHoldKey(&'a ByHoldKey),
-    /// If one of these does.
-    Any(&'a [Command]),
-}
+use crate::access::AccessChange;
+use crate::amount::Amount;
+use crate::automation::AutomationChange;
+use crate::command::{Action, Command, HoldAmount, Settlement};
+use crate::hold::{HoldId, HoldLine};
+use crate::state::State;
 
 impl State {
     /// Whether a command gives back, ends or removes something, or leaves as much taken as there is. The
     /// others take or add. Of several commands under one request id each must.
     pub fn gives_back(&self, command: &Command) -> bool {
-        match command.grows() {
-            Grows::Never => true,
-            Grows::Always => false,
-            Grows::BeyondHeld(hold, lines) => self.has_enough(hold, lines, |line| line.held),
-            Grows::BeyondLive(hold, lines) => self.has_enough(hold, lines, HoldLine::live),
-            Grows::ByHoldKey(by_key) => {
-                let hold = self.hold_with_key(by_key.key(), self.time()).ok();
-                hold.is_none_or(|hold| self.gives_back(&by_key.on(hold)))
+        match command.operation().action {
+            Action::Settle(hold, settlement) => {
+                self.hold_named(hold, self.time()).ok().is_none_or(|id| match settlement {
+                    Settlement::Commit { commit, .. } => self.has_enough(id, &commit.lines, |line| line.held),
+                    Settlement::Resize(lines) => self.has_enough(id, lines, HoldLine::live),
+                    Settlement::Report(report) => report.top_up.is_zero(),
+                    // A full disk or key table must not lose a charge, and each hold has only one of these.
+                    Settlement::Actual(_) | Settlement::StartCost => true,
+                    Settlement::Release(_) | Settlement::Renew { .. } => true,
+                })
             }
-            Grows::Any(commands) => commands.iter().all(|command| self.gives_back(command)),
+            Action::Batch(commands) => commands.iter().all(|command| self.gives_back(command)),
+            // A key can be revoked on a full disk.
+            Action::Access(change) => matches!(
+                change,
+                AccessChange::RevokeKey(_)
+                    | AccessChange::RevokeKeyCascading(_)
+                    | AccessChange::RotateKey(_)
+                    | AccessChange::Revoke(_)
+            ),
+            Action::Automation(change) => matches!(
+                change,
+                AutomationChange::DeleteAlert(_)
+                    | AutomationChange::SilenceAlert { .. }
+                    | AutomationChange::AdvanceChannel { .. }
+            ),
+            // Forming a cluster, making room for keys, and the audit trail must not depend on free space.
+            Action::UpgradeCluster(_) | Action::UpdateClusterSettings(_) | Action::RecordOperation(_) => true,
+            Action::DeleteScope(_)
+            | Action::DeleteIdleScope(_)
+            | Action::DeleteResource(_)
+            | Action::DeleteQuota(_)
+            | Action::LockQuota(_)
+            | Action::CancelSchedule(_)
+            | Action::Refund(_)
+            | Action::VoidCredit(_)
+            | Action::CancelBooking(_)
+            | Action::CompactEvents(_) => true,
+            Action::ClaimKey
+            | Action::Reserve(_)
+            | Action::Consume(_)
+            | Action::CreateScope(_)
+            | Action::UpdateScope(_)
+            | Action::MoveScope(_)
+            | Action::RegisterResource(_)
+            | Action::UpdateResource(_)
+            | Action::SetQuota(_)
+            | Action::AdjustQuota(_)
+            | Action::UnlockQuota(_)
+            | Action::OverrideQuota(_)
+            | Action::TransferQuota(_)
+            | Action::PutTemplate(_)
+            | Action::ApplyTemplate(_)
+            | Action::ApplyPlan(_)
+            | Action::AddCredit(_)
+            | Action::ResetQuota(_)
+            | Action::CountDenials(_)
+            | Action::SetPrice(_)
+            | Action::CreateBooking(_)
+            | Action::ExtendBooking(_) => false,
         }
     }
 

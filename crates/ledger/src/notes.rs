@@ -6,11 +6,13 @@ use crate::access::PrincipalName;
 use crate::automation::{AutomationEvent, RuleApplied, Source};
 use crate::booking::BookingId;
 use crate::calendar::Window;
+use crate::command::{Action, SetQuota, Settlement};
 use crate::decide::{pending, renewals};
+use crate::decision::FlatEvent;
 use crate::event::Spend;
 use crate::outcome::Verdict;
 use crate::quota::{Planned, PolicyField};
-use crate::{Body, Command, Event, Grant, Labels, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Event, Grant, Labels, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most notes of one request.
 pub(crate) const MAX_NOTES: usize = 32;
@@ -35,27 +37,26 @@ impl State {
 
     /// The grant of an event with its notes, once the whole request is folded.
     #[inline]
-    pub(crate) fn with_notes(&mut self, grant: Grant, command: &Command, event: &Event) -> Grant {
-        let grant = match event.body.plain() {
+    pub(crate) fn with_notes(&mut self, grant: Grant, action: &Action<'_>, event: &FlatEvent<'_>) -> Grant {
+        let grant = match event.body {
             Body::Consumed(spend) => {
-                self.note_actual(command, event, spend);
+                self.note_actual(action, event, spend);
                 grant.with_charged(event.charged())
             }
             Body::Committed { .. } | Body::LeaseReported { .. } => grant.with_charged(event.charged()),
             _ => grant,
         };
         // The answer of a single command has a field for them.
-        if let Body::Annotated(annotated) = &event.body
-            && let Body::QuotaSet { scope, .. } = *event.body.plain()
+        if let Body::QuotaSet { scope, .. } = *event.body
             && event.part.is_some()
-            && !annotated.broken.is_empty()
+            && !event.broken.is_empty()
         {
-            let ids: Vec<_> = annotated.broken.iter().map(ToString::to_string).collect();
+            let ids: Vec<_> = event.broken.iter().map(ToString::to_string).collect();
             self.note_at(event, scope, &format!("no longer has room for these bookings: {}", ids.join(", ")));
         }
-        match event.body.plain() {
+        match event.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
-                if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(command, event)) {
+                if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(action, event)) {
                     self.note_removed(event, *scope, *resource, previous, policy);
                 }
                 self.note_conflicts(event, *scope, *resource);
@@ -97,8 +98,8 @@ impl State {
     }
 
     /// Actual use is recorded even at another path, or without a required price.
-    fn note_actual(&mut self, command: &Command, event: &Event, spend: &Spend) {
-        let Some(actual) = command.actual(event.part) else { return };
+    fn note_actual(&mut self, action: &Action<'_>, event: &FlatEvent<'_>, spend: &Spend) {
+        let Action::Settle(_, Settlement::Actual(actual)) = part_of(action, event) else { return };
         let elsewhere = actual
             .lines
             .iter()
@@ -114,7 +115,7 @@ impl State {
             if !self.lacks_price(line.scope, line.resource, &spend.labels, event.time) {
                 continue;
             }
-            let mut items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
+            let mut items = event.items.iter();
             let text = if items.any(|item| (item.key.scope, item.key.priced) == (line.scope, line.resource)) {
                 format!(
                     "was charged for {} at the price of the hold, since {} has none",
@@ -201,20 +202,20 @@ impl State {
         }
     }
 
-    fn add_note(&mut self, event: &Event, note: Note) {
+    fn add_note(&mut self, event: &FlatEvent<'_>, note: Note) {
         if self.notes.len() < MAX_NOTES && self.notes.iter().all(|(_, other)| *other != note) {
             self.notes.push((event.revision, note));
         }
     }
 
     /// A later part may have deleted the scope.
-    fn note_at(&mut self, event: &Event, scope: ScopeId, text: &str) {
+    fn note_at(&mut self, event: &FlatEvent<'_>, scope: ScopeId, text: &str) {
         if let Some(path) = self.find_scope(scope).map(|scope| scope.path.clone()) {
             self.add_note(event, Note { text: format!("{path} {text}"), scope: Some(path) });
         }
     }
 
-    fn note_conflicts(&mut self, event: &Event, scope: ScopeId, resource: ResourceId) {
+    fn note_conflicts(&mut self, event: &FlatEvent<'_>, scope: ScopeId, resource: ResourceId) {
         if self.notes.len() >= MAX_NOTES {
             return;
         }
@@ -224,7 +225,7 @@ impl State {
         }
     }
 
-    fn note_renewals(&mut self, event: &Event, booking: BookingId, windows: &[Window]) {
+    fn note_renewals(&mut self, event: &FlatEvent<'_>, booking: BookingId, windows: &[Window]) {
         if event.part.is_none_or(|part| part.index < MAX_CHECKED) {
             renewals::notes(self, booking, windows).into_iter().for_each(|note| self.add_note(event, note));
         }
@@ -232,7 +233,7 @@ impl State {
 
     fn note_removed(
         &mut self,
-        event: &Event,
+        event: &FlatEvent<'_>,
         scope: ScopeId,
         resource: ResourceId,
         old: &Policy,
@@ -247,8 +248,7 @@ impl State {
         let removed = PolicyField::named().filter(|(field, _)| has(old, *field) && !has(new, *field));
         let names: Vec<&str> = removed.map(|(_, name)| name).collect();
         if !names.is_empty() {
-            let verb =
-                if matches!(event.body.plain(), Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
+            let verb = if matches!(event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
             let text = format!(
                 "{} {verb} these settings: {}; a patch (--patch) keeps the settings that it does not name",
                 self.resource(resource).name,
@@ -259,15 +259,17 @@ impl State {
     }
 }
 
-fn replaces_policy(command: &Command, event: &Event) -> bool {
-    match command.unkeyed() {
-        Command::SetQuota(set) => set.fields.is_none(),
-        Command::ApplyTemplate(_) => true,
-        Command::Forced(forced) => replaces_policy(forced.command(), event),
-        Command::Batch(batch) => {
-            let part = event.part.and_then(|part| batch.commands().get(part.index as usize));
-            part.is_some_and(|part| replaces_policy(part, event))
-        }
-        _ => false,
+fn replaces_policy(action: &Action<'_>, event: &FlatEvent<'_>) -> bool {
+    matches!(
+        part_of(action, event),
+        Action::SetQuota(SetQuota { fields: None, .. }) | Action::ApplyTemplate(_)
+    )
+}
+
+/// A batch has one event for each of its commands.
+fn part_of<'a>(action: &Action<'a>, event: &FlatEvent<'_>) -> Action<'a> {
+    match (action, event.part) {
+        (Action::Batch(commands), Some(part)) => commands[part.index as usize].operation().action,
+        _ => *action,
     }
 }

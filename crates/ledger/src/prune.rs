@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::command::{ApplyAndPrune, Command, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
-use super::decide::Context;
-use super::name::Name;
-use super::rejection::Rejection;
-use super::scope::Scope;
-use super::state::State;
+use crate::command::{ApplyAndPrune, Command, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
+use crate::decide::{self, Context};
+use crate::name::Name;
+use crate::rejection::Rejection;
+use crate::scope::Scope;
+use crate::state::State;
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;
@@ -93,7 +93,7 @@ fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
         Command::DeleteScope(scope) => format!("scope {}", scope.path),
         _ => return None,
     };
-    let why = match deletion.decide(cx).err() {
+    let why = match decide::unguarded(cx, &deletion.operation().action).err() {
         Some(Rejection::InUse(taken)) => {
             let resources: Vec<&str> = taken.iter().map(|taken| taken.quota.resource.as_str()).collect();
             format!("it has {} in use; release that", resources.join(", "))

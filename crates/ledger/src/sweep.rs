@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use quorate_base::planted::{Bug, planted};
 
-use super::apply::{RefusedClock, SWEEP, happened};
-use super::command::Subject;
-use super::decide::{Context, Decision};
-use super::state::Due;
-use super::warm::{TOGETHER, warm_due};
-use super::{Body, Cause, Command, Event, HoldId, LogTime, PackedHold, State, decide};
+use crate::apply::{RefusedClock, SWEEP, happened};
+use crate::command::Action;
+use crate::decide::{self, Context};
+use crate::decision::Decision;
+use crate::state::Due;
+use crate::warm::{TOGETHER, warm_due};
+use crate::{Body, Cause, Event, HoldId, LogTime, PackedHold, State};
 
 /// What time does by itself: first to quotas and transfers, then to holds.
 pub(super) fn sweep(
@@ -20,16 +21,16 @@ pub(super) fn sweep(
     hand_over: &mut dyn FnMut(&mut Vec<Event>),
 ) {
     if let Some(RefusedClock { clock, node }) = refused {
-        let decision = Decision { body: Body::TimeRefused { clock, node }, touched: Vec::new() };
+        let decision = Decision::plain(Body::TimeRefused { clock, node });
         happened(state, now, Cause::Time, decision, events);
     }
-    let nobody = std::sync::Arc::from("");
+
     // Only cost has a backlog: commands must not be decided under limits that have ended. Each was scheduled by a
     // command of its own.
     let mut charged = 0;
     while let Some(due) = state.next_due(now, charged) {
         charged += u64::from(matches!(due, Due::Billing(_) | Due::Exhaustion(..)));
-        by_time(state, now, &nobody, events, |cx| decide::due(cx, due));
+        by_time(state, now, events, |cx| decide::due(cx, due));
     }
     for expired in 0..SWEEP {
         let Some(hold) = next_due(state, now) else {
@@ -42,7 +43,7 @@ pub(super) fn sweep(
         if state.is_in_backlog(hold, now) {
             catch_up(state, now, hold, events);
         } else {
-            by_time(state, now, &nobody, events, |cx| decide::settle::expire(cx, hold));
+            by_time(state, now, events, |cx| decide::settle::expire(cx, hold));
         }
     }
 }
@@ -51,7 +52,7 @@ pub(super) fn sweep(
 pub(super) fn evict(state: &mut State, now: LogTime, hold: HoldId, events: &mut Vec<Event>) {
     catch_up(state, now, hold, events);
     if state.live_hold(hold).is_some() {
-        by_time(state, now, &Default::default(), events, |cx| decide::settle::evict(cx, hold));
+        by_time(state, now, events, |cx| decide::settle::evict(cx, hold));
     }
 }
 
@@ -60,11 +61,11 @@ pub(super) fn evict(state: &mut State, now: LogTime, hold: HoldId, events: &mut 
 fn by_time(
     state: &mut State,
     now: LogTime,
-    actor: &std::sync::Arc<str>,
+
     events: &mut Vec<Event>,
     decide: impl Fn(Context<'_>) -> decide::Decided,
 ) {
-    let decide = |state: &State, force| decide(Context { state, now, actor, places_later: false, force });
+    let decide = |state: &State, force| decide(Context { force, ..Context::new(state, now) });
     let decision = decide(state, false).unwrap_or_else(|rejection| {
         happened(state, now, Cause::Time, decide::rejected("Accrue", rejection), events);
         decide(state, true).expect("a capped cost is countable")
@@ -85,26 +86,27 @@ fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
 
 /// Charges the accruals that a command must not overtake.
 #[inline]
-pub(super) fn settle_first(state: &mut State, now: LogTime, command: &Command, events: &mut Vec<Event>) {
+pub(super) fn settle_first(state: &mut State, now: LogTime, action: &Action<'_>, events: &mut Vec<Event>) {
     if state.has_backlog(now) {
-        catch_up_on(state, now, command, events);
+        catch_up_on(state, now, action, events);
     }
-    settle_moving(state, now, command, events);
+    settle_moving(state, now, action, events);
 }
 
-fn catch_up_on(state: &mut State, now: LogTime, command: &Command, events: &mut Vec<Event>) {
-    match command.subject() {
-        Subject::Hold(hold) => catch_up(state, now, hold, events),
-        Subject::HoldKey(key) => {
-            if let Ok(hold) = state.hold_with_key(key, now) {
+fn catch_up_on(state: &mut State, now: LogTime, action: &Action<'_>, events: &mut Vec<Event>) {
+    match *action {
+        Action::Settle(hold, _) => {
+            if let Ok(hold) = state.hold_named(hold, now) {
                 catch_up(state, now, hold, events);
             }
         }
-        Subject::Booking(id) if matches!(command.unkeyed(), Command::ExtendBooking(_)) => {
-            let holds = state.bookings.get(&id).map(|booking| booking.holds.clone());
+        Action::ExtendBooking(extend) => {
+            let holds = state.bookings.get(&extend.booking).map(|booking| booking.holds.clone());
             holds.into_iter().flatten().for_each(|hold| catch_up(state, now, hold, events));
         }
-        Subject::Each(commands) => commands.iter().for_each(|part| catch_up_on(state, now, part, events)),
+        Action::Batch(commands) => {
+            commands.iter().for_each(|part| catch_up_on(state, now, &part.operation().action, events))
+        }
         _ => {}
     }
 }
@@ -112,27 +114,23 @@ fn catch_up_on(state: &mut State, now: LogTime, command: &Command, events: &mut 
 /// Takes a hold out of the backlog of accruals. That may expire it.
 fn catch_up(state: &mut State, now: LogTime, hold: HoldId, events: &mut Vec<Event>) {
     while state.is_in_backlog(hold, now) {
-        by_time(state, now, &Default::default(), events, |cx| decide::due(cx, Due::Billing(hold)));
+        by_time(state, now, events, |cx| decide::due(cx, Due::Billing(hold)));
     }
 }
 
 /// Charges the accruals below the scopes that a command moves, while their periods are still the old ones.
 #[inline]
-fn settle_moving(state: &mut State, now: LogTime, command: &Command, events: &mut Vec<Event>) {
-    let commands = match command.unkeyed() {
+fn settle_moving(state: &mut State, now: LogTime, action: &Action<'_>, events: &mut Vec<Event>) {
+    let moved =
+        |action| if let Action::MoveScope(it) = action { Some(state.scope_at(&it.from)?.id) } else { None };
+    let scopes: BTreeSet<_> = match *action {
         _ if state.billings.is_empty() || !state.is_exact() => return,
         // With its renames, since a later part can move a scope by its new name.
-        Command::Batch(batch) => batch.commands(),
-        command @ Command::MoveScope(moved) if moved.from.parent() != moved.to.parent() => {
-            std::slice::from_ref(command)
-        }
+        Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
+        Action::MoveScope(it) if it.from.parent() != it.to.parent() => moved(*action).into_iter().collect(),
         _ => return,
     };
-    let moved = |command: &Command| match command.unkeyed() {
-        Command::MoveScope(moved) => Some(state.scope_at(&moved.from)?.id),
-        _ => None,
-    };
-    for scope in commands.iter().filter_map(moved).collect::<BTreeSet<_>>() {
+    for scope in scopes {
         for hold in state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {
             catch_up(state, now, hold, events);
         }
@@ -143,7 +141,7 @@ fn settle_moving(state: &mut State, now: LogTime, command: &Command, events: &mu
                 })
         };
         for hold in state.holds_within(scope).filter(is_unsettled).cloned().collect::<Vec<_>>() {
-            by_time(state, now, &Default::default(), events, |cx| decide::bill::accrue(cx, &hold, now));
+            by_time(state, now, events, |cx| decide::bill::accrue(cx, &hold, now));
         }
     }
 }

@@ -2,17 +2,40 @@
 
 use std::num::NonZeroU64;
 
-use super::event::{Body, Event, OverrunReason, Reserved};
-use super::hold::{HoldId, HoldState};
-use super::outcome::{Details, Grant, Granted, Verdict};
-use super::rejection::Blocking;
-use super::sharing::QueueChange;
+use crate::decision::FlatEvent;
+use crate::event::{Body, Event, OverrunReason, Reserved};
+use crate::hold::{HoldId, HoldState};
+use crate::outcome::{Details, Grant, Granted, Verdict};
+use crate::rejection::Blocking;
+use crate::sharing::QueueChange;
 
 impl Event {
     /// What the client is told of this event: it follows from the event alone. Of several events
     /// of one request, each says its part.
     pub fn verdict(&self) -> Verdict {
-        let what = match self.body.plain() {
+        self.flat().verdict()
+    }
+
+    /// The `cost_usd` that it spent, if any.
+    #[doc(hidden)]
+    pub fn charged(&self) -> Option<rust_decimal::Decimal> {
+        self.flat().charged()
+    }
+
+    /// The state that a hold was closed in by this event.
+    pub fn closed(&self) -> Option<(HoldId, HoldState)> {
+        match self.body.plain() {
+            Body::Consumed(spend) => Some((spend.hold?, HoldState::Committed)),
+            Body::Released { hold, after: None, .. } => Some((*hold, HoldState::Released)),
+            Body::Expired { hold, after: None, .. } => Some((*hold, HoldState::Expired)),
+            _ => None,
+        }
+    }
+}
+
+impl FlatEvent<'_> {
+    pub(crate) fn verdict(&self) -> Verdict {
+        let what = match self.body {
             Body::BookingCreated { id, .. } => Granted::Booking(*id),
             Body::Queue(queue) => match &queue.change {
                 QueueChange::Queued(terms) => Granted::Waiting { hold: queue.hold, deadline: terms.deadline },
@@ -20,7 +43,7 @@ impl Event {
             },
             Body::QuotaReset { version, .. } => Granted::Version(*version),
             Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
-            Body::Reserved(Reserved { hold, expires_at, .. }) if self.body.opens_lease() => {
+            Body::Reserved(Reserved { hold, expires_at, .. }) if self.flags.lease => {
                 self.lease(*hold, *expires_at)
             }
             Body::LeaseReported { hold, after, .. } => self.lease(*hold, after.expires_at),
@@ -94,22 +117,18 @@ impl Event {
         Granted::Lease { hold, expires_at, ttl_ms }
     }
 
-    /// The `cost_usd` that it spent, if any.
-    #[doc(hidden)]
-    pub fn charged(&self) -> Option<rust_decimal::Decimal> {
+    pub(crate) fn charged(&self) -> Option<rust_decimal::Decimal> {
         let root = self.touched.iter().find(|touched| touched.name.as_str() == crate::price::COST)?;
         Some(root.used_change.normalize()).filter(|change| !change.is_zero())
     }
 
     /// What most events have nothing of to tell.
     fn details(&self) -> Option<Details> {
-        if let Body::Annotated(annotated) = &self.body
-            && !annotated.broken.is_empty()
-        {
-            let parts = annotated.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
+        if !self.broken.is_empty() {
+            let parts = self.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
             return Some(Details { parts, ..Details::default() });
         }
-        let (overruns, granted) = match self.body.plain() {
+        let (overruns, granted) = match self.body {
             Body::Consumed(spend) => (&spend.overruns, None),
             Body::PriceSet { zero_limits, .. } => {
                 let warnings = zero_limits.iter().cloned().map(Blocking::zero_limit).collect();
@@ -130,15 +149,5 @@ impl Event {
         let told = overruns.iter().filter(|overrun| overrun.reason != OverrunReason::Shadow);
         let warnings = told.map(|overrun| overrun.blocking.clone()).collect();
         Some(Details { warnings, granted, parts: Vec::new() })
-    }
-
-    /// The state that a hold was closed in by this event.
-    pub fn closed(&self) -> Option<(HoldId, HoldState)> {
-        match self.body.plain() {
-            Body::Consumed(spend) => Some((spend.hold?, HoldState::Committed)),
-            Body::Released { hold, after: None, .. } => Some((*hold, HoldState::Released)),
-            Body::Expired { hold, after: None, .. } => Some((*hold, HoldState::Expired)),
-            _ => None,
-        }
     }
 }

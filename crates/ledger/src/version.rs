@@ -3,12 +3,13 @@
 //! It is part of the state and rises by an event, so every node and every later audit decides an entry by the rules
 //! that held at that entry. A rule that changes asks [`State::version`] and keeps its old branch.
 
-use super::automation::{AlertKind, AutomationChange};
-use super::command::Command;
-use super::rejection::{Malformed, Rejection};
-use super::request::Request;
-use super::state::State;
-use super::text::EXTENDED_SINCE;
+use crate::access::{AccessChange, Permissions};
+use crate::automation::{Alert, AlertKind, AutomationChange};
+use crate::command::{Command, policy};
+use crate::rejection::{Malformed, Rejection};
+use crate::request::Request;
+use crate::state::State;
+use crate::text::EXTENDED_SINCE;
 
 /// A cluster version.
 pub type Version = u32;
@@ -116,6 +117,89 @@ impl Request {
 }
 
 impl Command {
+    /// The first cluster version that has it.
+    pub fn since(&self) -> Version {
+        match self {
+            Self::Reserve(reserve) if reserve.flags.any() => 14,
+            Self::ReserveBooked(booked) if booked.reserve.flags.any() => 14,
+            Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => 14,
+            Self::Resize(resize) if resize.has_zero() => 13,
+            Self::MoveScope(moved) if moved.from.parent().is_none() => 13,
+            Self::SetPrice(price) if price.per_million || price.entry.is_some() => 14,
+            Self::Conditional(conditional) if conditional.epoch_id.is_some() => 15,
+            Self::RecordOperation(operation) if operation.is_of_archive() => 15,
+            Self::SetQuota(set) => set.since(),
+            Self::PutTemplate(template) => policy::since(template.quotas.iter().map(|quota| &quota.policy)),
+            Self::ApplyPlan(plan) => plan.since(),
+            Self::ApplyAndPrune(command) => command.plan.since().max(13),
+            Self::ApplyWithGrants(plan) if plan.supplement().size() > 0 || plan.names_issuer() => 14,
+            Self::ApplyWithGrants(plan) => plan.plan().since().max(13),
+            Self::Forced(forced) if matches!(forced.command(), Self::ApplyTemplate(_)) => 14,
+            Self::Forced(forced) => forced.command().since().max(13),
+            Self::ByHoldKey(by_key) => by_key.command().since().max(13),
+            Self::Keyed(keyed) => keyed.command().since().max(13),
+            Self::Batch(batch) => batch.commands().iter().map(Self::since).fold(12, Version::max),
+            Self::UpdateClusterSettings(settings) => {
+                settings.iter().map(|(setting, _)| setting.since()).fold(13, Version::max)
+            }
+            Self::Access(change) => match **change {
+                AccessChange::RevokeKeyCascading(_) => 14,
+                AccessChange::PutRole(_, permissions) if permissions.has_any(Permissions::SINCE_14) => 14,
+                _ if change.names_issuer() => 14,
+                _ => 13,
+            },
+            Self::Automation(change) => match &**change {
+                AutomationChange::PutAlert(
+                    _,
+                    Alert { kind: AlertKind::Balance | AlertKind::Overdue, .. },
+                ) => 14,
+                _ => 13,
+            },
+            Self::CreateScope(_)
+            | Self::UpdateScope(_)
+            | Self::MoveScope(_)
+            | Self::DeleteScope(_)
+            | Self::RegisterResource(_)
+            | Self::AdjustQuota(_)
+            | Self::DeleteQuota(_)
+            | Self::LockQuota(_)
+            | Self::UnlockQuota(_)
+            | Self::OverrideQuota(_)
+            | Self::CancelSchedule(_)
+            | Self::TransferQuota(_)
+            | Self::ApplyTemplate(_)
+            | Self::Reserve(_)
+            | Self::Commit(_)
+            | Self::Release(_)
+            | Self::Renew(_)
+            | Self::Resize(_)
+            | Self::CompactEvents(_)
+            | Self::UpgradeCluster(_) => 12,
+            Self::UpdateResource(_)
+            | Self::DeleteResource(_)
+            | Self::Consume(_)
+            | Self::Refund(_)
+            | Self::CommitAndClose(_)
+            | Self::ResetQuota(_)
+            | Self::CountDenials(_)
+            | Self::SetPrice(_)
+            | Self::CreateBooking(_)
+            | Self::CancelBooking(_)
+            | Self::ReserveBooked(_)
+            | Self::ClaimKey(_) => 13,
+            Self::DeleteIdleScope(_)
+            | Self::StartCost(_)
+            | Self::ReportLease(_)
+            | Self::Conditional(_)
+            | Self::CommitActual(_)
+            | Self::AddCredit(_)
+            | Self::VoidCredit(_)
+            | Self::ExtendBooking(_)
+            | Self::ReserveShared(_)
+            | Self::RecordOperation(_) => 14,
+        }
+    }
+
     /// Refuses a command that a cluster version does not have yet. No event records that, since members that run an
     /// older release could not read it.
     #[inline]

@@ -9,13 +9,13 @@
 
 use std::hint::black_box;
 
-use super::LogTime;
-use super::command::{Command, HoldAmount};
-use super::hold::PackedHold;
-use super::request::Request;
-use super::rows::RowKey;
-use super::scope::{Scope, ScopeId};
-use super::state::State;
+use crate::LogTime;
+use crate::command::{Action, HoldAmount, HoldRef};
+use crate::hold::PackedHold;
+use crate::request::Request;
+use crate::rows::RowKey;
+use crate::scope::{Scope, ScopeId};
+use crate::state::State;
 
 /// How many requests, or rows, are looked at together: enough to overlap, few enough to be still there when
 /// their turn comes.
@@ -27,11 +27,10 @@ pub(super) fn warm(state: &State, requests: &[Request]) {
     let mut holds: Vec<&PackedHold> = Vec::with_capacity(TOGETHER);
     let mut spent: Vec<&HoldAmount> = Vec::new();
     for request in requests {
-        match request.command.unkeyed() {
-            Command::Reserve(reserve) => lines.extend(reserve.lines()),
-            Command::Consume(consume) => spent.extend(&consume.lines),
-            Command::Commit(commit) => holds.extend(state.live_hold(commit.hold)),
-            Command::Release(release) => holds.extend(state.live_hold(release.hold)),
+        match request.command.operation().action {
+            Action::Reserve(reservation) => lines.extend(reservation.terms.lines()),
+            Action::Consume(consume) => spent.extend(&consume.lines),
+            Action::Settle(HoldRef::Id(id), _) => holds.extend(state.live_hold(id)),
             _ => {}
         }
     }

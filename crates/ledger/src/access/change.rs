@@ -12,9 +12,10 @@ use super::{
 };
 use crate::automation::{AssignmentRule, Named};
 use crate::command::{MAX_BATCH, Supplement};
-use crate::decide::{Context, Decided, Decision};
+use crate::decide::{self, Context, Decided};
+use crate::decision::Decision;
 use crate::rows::RowKey;
-use crate::{Body, Command, LogTime, Malformed, Name, Path, Rejection, ScopeId, State, decide};
+use crate::{Body, Command, LogTime, Malformed, Name, Path, Rejection, ScopeId, State};
 
 /// Each is looked at for every line of a command.
 const MAX_GRANTS: usize = 1_024;
@@ -364,7 +365,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
     if !changes {
         return Ok(decide::unchanged(change.name(), 0));
     }
-    Ok(Decision { body: Body::AccessChanged(Box::new(change.clone())), touched: Vec::new() })
+    Ok(Decision::plain(Body::AccessChanged(Box::new(change.clone()))))
 }
 
 /// A token that inherited a past expiry would never work.

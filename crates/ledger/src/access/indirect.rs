@@ -3,7 +3,8 @@
 use super::permit::Allowed;
 use super::{Permission, Permit, permission_denied};
 use crate::automation::AutomationEvent;
-use crate::command::Resize;
+use crate::command::HoldAmount;
+use crate::hold::HoldId;
 use crate::price::COST;
 use crate::quota::Planned;
 use crate::sharing::QueueChange;
@@ -15,15 +16,13 @@ fn governs(scope: &Scope, resource: ResourceId) -> bool {
 
 impl Permit<'_> {
     /// Correcting budget that another principal committed is a refund.
-    pub(crate) fn resize(self, command: &Resize) -> Allowed {
-        self.hold(Permission::Settle, command.hold, &command.lines)?;
+    pub(crate) fn resize(self, id: HoldId, lines: &[HoldAmount]) -> Allowed {
         let state = self.state;
-        let foreign =
-            state.live_hold(command.hold).filter(|hold| state.has_other_payer(hold.id, self.principal));
+        let foreign = state.live_hold(id).filter(|hold| state.has_other_payer(hold.id, self.principal));
         for (line, path) in foreign.into_iter().flat_map(|hold| state.lines_of(hold)) {
             let resource = state.resource(line.resource);
             let mut named =
-                command.lines.iter().filter(|named| named.scope == *path && named.resource == resource.name);
+                lines.iter().filter(|named| named.scope == *path && named.resource == resource.name);
             if resource.kind == ResourceKind::Budget && named.any(|named| named.amount < line.used.number()) {
                 self.also(
                     Permission::Refund,

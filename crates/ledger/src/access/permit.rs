@@ -1,18 +1,19 @@
-//! What commands need. Each names one of these checks in its declaration.
+//! The permissions that each operation needs.
 //!
 //! A refusal records nothing, so that it cannot differ between what is another's and what does not exist.
 
 use quorate_base::planted::{Bug, planted};
 
 use super::rights::lacks;
-use super::{Permission, Permissions, PlanWithGrants, Rights, permission_denied};
-use crate::booking::BookingId;
+use super::{Permission, Permissions, Rights, permission_denied};
+use crate::booking::{self, BookingId};
 use crate::command::{
-    ByHoldKey, CommitActual, Conditional, Consume, HoldAmount, Mode, MoveScope, Plan, ReportLease, Reserve,
-    Subject,
+    Action, CommitActual, Consume, Document, HoldAmount, HoldRef, Mode, MoveScope, Operation, Plan,
+    Reservation, Settlement, Subject,
 };
+use crate::decision::Decision;
 use crate::event::OverrunReason;
-use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, booking};
+use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State};
 
 pub(crate) type Allowed = Result<(), Rejection>;
 
@@ -30,28 +31,116 @@ impl<'a> Permit<'a> {
         Self { state, rights, principal, now }
     }
 
-    /// Gives the closure of a declaration its type.
-    #[inline]
-    pub(crate) fn by(self, check: impl FnOnce(Self) -> Allowed) -> Allowed {
-        check(self)
-    }
-
     /// Before a request is decided.
     #[inline]
-    pub(crate) fn request(self, command: &Command) -> Allowed {
-        command.permit(self)?;
-        if matches!(command, Command::Reserve(_)) { Ok(()) } else { self.check_scope_limit(command) }
+    pub(crate) fn request(self, operation: &Operation<'_>) -> Allowed {
+        self.operation(operation)?;
+        self.check_scope_limit(&operation.action)
+    }
+
+    pub(crate) fn operation(
+        self,
+        &Operation { mut action, condition, force, .. }: &Operation<'_>,
+    ) -> Allowed {
+        if let Action::Settle(hold, _) = &mut action {
+            let Ok(id) = self.state.hold_named(*hold, self.now) else { return self.action(action) };
+            *hold = HoldRef::Id(id);
+        }
+        self.action(action)?;
+        match force.then(|| action.subject()) {
+            None => {}
+            Some(Subject::Hold(id)) => self.hold(Permission::Force, id, &[])?,
+            Some(Subject::Quota(path, _) | Subject::Scope(path)) => {
+                self.rights.require(Permission::Force, Some(path))?
+            }
+            Some(_) => self.top(Permission::Force)?,
+        }
+        condition
+            .iter()
+            .flat_map(|condition| &condition.holds)
+            .try_for_each(|id| self.hold(Permission::Settle, *id, &[]))
+    }
+
+    fn action(self, action: Action<'_>) -> Allowed {
+        match action {
+            Action::Reserve(reservation) => self.reserve(reservation),
+            Action::Settle(HoldRef::Id(id), settlement) => self.settle(id, settlement),
+            // A key that names no hold is the principal's own to be told of.
+            Action::Settle(HoldRef::Key(_), settlement) => {
+                self.whole(Permission::Settle, "hold", std::iter::empty())?;
+                // The rejection is recorded, and would stand among the events of the scopes that it names.
+                self.sees(settlement.lines().iter().map(|line| &line.scope))
+            }
+            Action::Consume(consume) => self.consume(consume),
+            Action::Refund(refund) => self.amounts(Permission::Refund, &refund.lines),
+            Action::CreateBooking(booking) => self.amounts(Permission::Book, &booking.lines),
+            Action::CancelBooking(id) => self.booking(Permission::Book, *id),
+            Action::ExtendBooking(extend) => self.booking(Permission::Book, extend.booking),
+            Action::CreateScope(create) => self.place(&create.path),
+            Action::UpdateScope(update) => self.change(Permission::Scopes, &update.path),
+            Action::MoveScope(moved) => self.relocate(moved),
+            Action::DeleteScope(delete) => self.remove(&delete.path),
+            Action::DeleteIdleScope(path) => self.remove(path),
+            Action::SetQuota(it) => self.quota(&it.scope),
+            Action::AdjustQuota(it) => self.quota(&it.scope),
+            Action::DeleteQuota(it) => self.quota(&it.scope),
+            Action::LockQuota(it) => self.quota(&it.scope),
+            Action::UnlockQuota(it) => self.quota(&it.scope),
+            Action::OverrideQuota(it) => self.quota(&it.scope),
+            Action::CancelSchedule(it) => self.quota(&it.scope),
+            Action::ResetQuota(it) => self.quota(&it.scope),
+            Action::ApplyTemplate(it) => self.quota(&it.scope),
+            Action::TransferQuota(it) => self.quota(&it.from).and_then(|()| self.quota(&it.to)),
+            Action::AddCredit(add) => self.credit(&add.credit.scope),
+            Action::VoidCredit(credit) => self.credit(&credit.scope),
+            Action::RegisterResource(_)
+            | Action::UpdateResource(_)
+            | Action::DeleteResource(_)
+            | Action::PutTemplate(_)
+            | Action::SetPrice(_) => self.top(Permission::Resources),
+            Action::CountDenials(_)
+            | Action::CompactEvents(_)
+            | Action::UpgradeCluster(_)
+            | Action::UpdateClusterSettings(_) => self.top(Permission::Cluster),
+            Action::RecordOperation(operation) => self.top(operation.permission()),
+            Action::ClaimKey => self.any_grant(),
+            Action::Access(change) => self.access(change),
+            Action::Automation(change) => change.permit(self),
+            Action::ApplyPlan(document) => self.document(document),
+            Action::Batch(commands) => self.batch(commands),
+        }
+    }
+
+    fn settle(self, id: HoldId, settlement: Settlement<'_>) -> Allowed {
+        if let Settlement::Actual(actual) = settlement {
+            return self.actual(id, actual);
+        }
+        self.hold(Permission::Settle, id, settlement.lines())?;
+        match settlement {
+            Settlement::Resize(lines) => self.resize(id, lines),
+            Settlement::Report(report) if !report.top_up.is_zero() => self.hold(Permission::Reserve, id, &[]),
+            _ => Ok(()),
+        }
+    }
+
+    /// The rest is checked when each part is made: its scope may be one of the plan's.
+    fn document(self, Document { plan, supplement, rules, grants, .. }: Document<'_>) -> Allowed {
+        self.plan(plan)?;
+        self.sees(supplement.prices.iter().filter_map(|price| price.scope.as_ref()))?;
+        self.sees(supplement.absent.iter().chain(&supplement.oversubscribed).map(|quota| &quota.scope))?;
+        self.sees(rules.iter().map(|(named, _)| &named.scope))?;
+        self.sees(grants.iter().filter_map(|grant| grant.scope.as_ref()))
     }
 
     /// After a command is decided: force ends where the grant does.
     #[inline]
-    pub(crate) fn decision(self, body: &Body) -> Allowed {
+    pub(crate) fn decision(self, Decision { body, actual_of, .. }: &Decision) -> Allowed {
         if self.state.is_exact() {
-            self.side_effects(body.plain())?;
+            self.side_effects(body)?;
         }
-        let overruns = match body.plain() {
+        let overruns = match body {
             // An earlier part of a batch may have changed the scopes of the hold.
-            Body::Consumed(spend) if body.actual_of().is_some() => {
+            Body::Consumed(spend) if actual_of.is_some() => {
                 return self.whole(Permission::Actuals, "hold", spend.lines.iter().map(|line| &line.path));
             }
             Body::Reserved(reserved) => &reserved.overruns,
@@ -104,7 +193,10 @@ impl<'a> Permit<'a> {
     }
 
     #[inline]
-    pub(crate) fn reserve(self, command: &Reserve) -> Allowed {
+    pub(crate) fn reserve(
+        self,
+        Reservation { terms: command, booking, scheduling, .. }: Reservation<'_>,
+    ) -> Allowed {
         let scopes = || command.lines().iter().map(|line| &line.scope);
         self.at(
             Permission::Reserve,
@@ -116,20 +208,10 @@ impl<'a> Permit<'a> {
         }
         // A cost that is never started evades every budget.
         if command.mode == Mode::Force || command.flags.defer_cost {
-            self.at(Permission::Force, scopes())
-        } else {
-            Ok(())
+            self.at(Permission::Force, scopes())?;
         }
-    }
-
-    pub(crate) fn report_lease(self, command: &ReportLease) -> Allowed {
-        self.hold(Permission::Settle, command.hold, &[])?;
-        if command.top_up.is_zero() { Ok(()) } else { self.hold(Permission::Reserve, command.hold, &[]) }
-    }
-
-    pub(crate) fn conditional(self, conditional: &Conditional) -> Allowed {
-        conditional.command.permit(self)?;
-        conditional.holds.iter().try_for_each(|id| self.hold(Permission::Settle, *id, &[]))
+        self.scheduling(scheduling, &command.lines()[0].scope)?;
+        booking.map_or(Ok(()), |id| self.sees_booking(id))
     }
 
     pub(crate) fn consume(self, command: &Consume) -> Allowed {
@@ -151,21 +233,20 @@ impl<'a> Permit<'a> {
     }
 
     /// The lines lie at the scopes of the hold, which may have expired.
-    pub(crate) fn actual(self, command: &CommitActual) -> Allowed {
-        let expired =
-            self.state.unsettled.get(command.hold).filter(|_| self.state.live_hold(command.hold).is_none());
+    pub(crate) fn actual(self, id: HoldId, command: &CommitActual) -> Allowed {
+        let expired = self.state.unsettled.get(id).filter(|_| self.state.live_hold(id).is_none());
         let paths =
             || expired.iter().flat_map(|hold| &hold.scopes).filter_map(|scope| self.state.path_of(*scope));
         if paths().any(|path| self.rights.sees(path.as_str())) {
             self.whole(Permission::Settle, "hold", paths())?;
         } else {
-            self.hold(Permission::Settle, command.hold, &[])?;
+            self.hold(Permission::Settle, id, &[])?;
         }
-        match self.state.sole_scope_of(command.hold) {
+        match self.state.sole_scope_of(id) {
             Some(path) if self.rights.sees(path.as_str()) => {
                 self.at(Permission::Actuals, std::iter::once(path))
             }
-            Some(_) => Err(Rejection::UnknownHold(command.hold)),
+            Some(_) => Err(Rejection::UnknownHold(id)),
             None => self.amounts(Permission::Actuals, &command.lines),
         }
     }
@@ -193,18 +274,6 @@ impl<'a> Permit<'a> {
             "this needs the permission {} at each scope of the {what}",
             permission.name()
         )))
-    }
-
-    /// A key that names no hold is the principal's own to be told of.
-    pub(crate) fn by_hold_key(self, by_key: &ByHoldKey) -> Allowed {
-        match self.state.hold_with_key(by_key.key(), self.now) {
-            Ok(hold) => by_key.on(hold).permit(self),
-            Err(_) => {
-                self.whole(Permission::Settle, "hold", std::iter::empty())?;
-                // The rejection is recorded, and would stand among the events of the scopes that it names.
-                self.sees(hold_lines(by_key.command()).iter().map(|line| &line.scope))
-            }
-        }
     }
 
     fn booked(self, id: BookingId) -> impl Iterator<Item = &'a Path> {
@@ -264,17 +333,6 @@ impl<'a> Permit<'a> {
         self.change(Permission::Quotas, path)
     }
 
-    pub(crate) fn forced(self, command: &Command) -> Allowed {
-        command.permit(self)?;
-        match command.subject() {
-            Subject::Hold(id) => self.hold(Permission::Force, id, &[]),
-            Subject::Quota(path, _) | Subject::Scope(path) => {
-                self.rights.require(Permission::Force, Some(path))
-            }
-            _ => self.top(Permission::Force),
-        }
-    }
-
     /// Each change of a plan is checked when it is made: what is so already needs no permission.
     pub(crate) fn plan(self, plan: &Plan) -> Allowed {
         use Permission::*;
@@ -287,36 +345,13 @@ impl<'a> Permit<'a> {
         }
     }
 
-    /// The rest is checked when each grant is made: its scope may be one of the plan's.
-    pub(crate) fn plan_with_grants(self, command: &PlanWithGrants) -> Allowed {
-        command.plan().permit(self)?;
-        let supplement = command.supplement();
-        self.sees(supplement.prices.iter().filter_map(|price| price.scope.as_ref()))?;
-        self.sees(supplement.absent.iter().chain(&supplement.oversubscribed).map(|quota| &quota.scope))?;
-        self.sees(command.rules().iter().map(|(named, _)| &named.scope))?;
-        self.sees(command.grants().iter().filter_map(|grant| grant.scope.as_ref()))
-    }
-
     pub(crate) fn batch(self, commands: &[Command]) -> Allowed {
         (0..).zip(commands).try_for_each(|(index, command)| {
-            command.permit(self).map_err(|rejection| Rejection::PartFailed {
+            self.operation(&command.operation()).map_err(|rejection| Rejection::PartFailed {
                 index,
                 command: command.verb().into(),
                 rejection: Box::new(rejection),
             })
         })
-    }
-}
-
-fn hold_lines(command: &Command) -> &[HoldAmount] {
-    match command {
-        Command::Commit(commit) => &commit.lines,
-        Command::CommitAndClose(commit) => &commit.lines,
-        Command::CommitActual(commit) => &commit.lines,
-        Command::Release(release) => &release.lines,
-        Command::Resize(resize) => &resize.lines,
-        Command::Forced(forced) => hold_lines(forced.command()),
-        Command::Conditional(conditional) => hold_lines(&conditional.command),
-        _ => &[],
     }
 }

@@ -3,20 +3,14 @@
 use super::permit::Allowed;
 use super::rights::lacks;
 use super::{Identity, Permission, Permit, credential_of, permission_denied, refusal};
-use crate::command::ReserveShared;
 use crate::decide::{Context, guarantee};
 use crate::settings::Setting;
 use crate::sharing::{Scheduling, Waiter};
 use crate::{Body, LogTime, Path, State};
 
 impl Permit<'_> {
-    pub(crate) fn reserve_shared(self, command: &ReserveShared) -> Allowed {
-        self.reserve(&command.reserve)?;
-        self.scheduling(command.scheduling, &command.reserve.lines()[0].scope)
-    }
-
     /// A hold that outlasts its notice can keep any team of the tree from its guarantee.
-    fn scheduling(self, scheduling: Scheduling, path: &Path) -> Allowed {
+    pub(super) fn scheduling(self, scheduling: Scheduling, path: &Path) -> Allowed {
         if scheduling.confirm_release && !self.rights.at(path.tree()).has(Permission::Force) {
             return Err(permission_denied(format!(
                 "confirming a release needs the permission force at {}",

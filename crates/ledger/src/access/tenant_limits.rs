@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{Allowed, Permission, Permissions, Permit, Rights};
 use crate::automation::AutomationEvent;
-use crate::command::Plan;
+use crate::command::{Action, Document};
 use crate::settings::Setting;
-use crate::{Command, Path, Rejection, Scope, State};
+use crate::{Path, Rejection, Scope, State};
 
 impl<'a> Permit<'a> {
     /// The subtree whose bounds apply at a path; `None` with a grant at the top.
@@ -77,13 +77,16 @@ impl<'a> Permit<'a> {
         if most.sum::<u64>() < limit { Ok(()) } else { Err(too_many_scopes(&root.path, limit)) }
     }
 
-    pub(super) fn check_scope_limit(self, command: &Command) -> Allowed {
+    pub(super) fn check_scope_limit(self, action: &Action<'_>) -> Allowed {
         let mut new = Vec::new();
         if !self.rights.top().has(Permission::Scopes) {
-            new_scopes(self.state, command, &mut new);
+            new_scopes(self.state, action, &mut new);
+        }
+        if new.is_empty() {
+            return Ok(());
         }
         let limit = usize::try_from(self.state.settings().get(Setting::ScopeLimit)).unwrap_or(usize::MAX);
-        if new.is_empty() || self.state.scope_count() + new.len() <= limit {
+        if self.state.scope_count() + new.len() <= limit {
             return Ok(());
         }
         let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
@@ -101,16 +104,15 @@ impl<'a> Permit<'a> {
     }
 }
 
-fn new_scopes<'a>(state: &State, command: &'a Command, new: &mut Vec<&'a Path>) {
-    let missing = |plan: &'a Plan| {
-        plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none())
-    };
-    match command.unkeyed() {
-        Command::CreateScope(command) => new.push(&command.path),
-        Command::ApplyPlan(plan) => new.extend(missing(plan)),
-        Command::ApplyAndPrune(command) => new.extend(missing(&command.plan)),
-        Command::ApplyWithGrants(command) => new_scopes(state, command.plan(), new),
-        Command::Batch(batch) => batch.commands().iter().for_each(|command| new_scopes(state, command, new)),
+fn new_scopes<'a>(state: &State, action: &Action<'a>, new: &mut Vec<&'a Path>) {
+    match action {
+        Action::CreateScope(command) => new.push(&command.path),
+        Action::ApplyPlan(Document { plan, .. }) => new.extend(
+            plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none()),
+        ),
+        Action::Batch(parts) => {
+            parts.iter().for_each(|part| new_scopes(state, &part.operation().action, new))
+        }
         _ => {}
     }
 }

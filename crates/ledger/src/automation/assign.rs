@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::react::Recorder;
 use super::rule::Candidate;
 use super::{AutomationEvent, Entry, Named, RuleApplied, refusal};
-use crate::command::{Batch, CreateScope, DeleteQuota, MAX_LINES};
-use crate::decide::{Decision, automatic};
+use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reservation};
+use crate::decide::{self, automatic};
+use crate::decision::Decision;
 use crate::rows::RowKey;
 use crate::{
     Body, Command, Event, Labels, LogTime, Name, Path, Policy, Rejection, ResourceId, Revision, Scope,
-    ScopeId, State, decide,
+    ScopeId, State,
 };
 
 /// Who decides a quota of a scope that a rule has matched.
@@ -106,8 +107,7 @@ impl State {
             return Ok(());
         }
         let grown = decision.touched.iter().filter(|touched| touched.used_change > -touched.held_change);
-        let booked =
-            if let Body::BookingCreated { lines, .. } = decision.body.plain() { &lines[..] } else { &[] };
+        let booked = if let Body::BookingCreated { lines, .. } = &decision.body { &lines[..] } else { &[] };
         let mut scopes = grown
             .map(|touched| self.scope(touched.scope))
             .chain(booked.iter().flat_map(|line| self.path_up(line.scope)));
@@ -239,9 +239,10 @@ impl Recorder<'_> {
             return false;
         }
         let resource = self.state.resource(resource).name.clone();
-        let command =
-            Command::DeleteQuota(DeleteQuota { scope: scope.path.clone(), resource, if_version: None });
-        decide::command(self.context(), &command).map(|decision| self.record(decision)).is_ok()
+        let command = DeleteQuota { scope: scope.path.clone(), resource, if_version: None };
+        decide::operation(self.context(), &Action::DeleteQuota(&command).into())
+            .map(|decision| self.record(decision))
+            .is_ok()
     }
 
     fn creation(&self, path: &Path) -> Option<Decision> {
@@ -260,17 +261,17 @@ impl Recorder<'_> {
 pub(crate) fn auto_create_for_batch(
     state: &mut State,
     now: LogTime,
-    batch: &Batch,
+    batch: &[Command],
     events: &mut Vec<Event>,
 ) -> Result<bool, Rejection> {
     if !state.is_exact() || state.automation.rules.is_empty() {
         return Ok(false);
     }
     let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
-    for command in batch.commands() {
-        let lines = match command {
-            Command::Consume(consume) => &consume.lines,
-            Command::Refund(_) => continue,
+    for command in batch {
+        let lines = match command.operation().action {
+            Action::Consume(consume) => &consume.lines,
+            Action::Refund(_) => continue,
             _ => return Ok(false),
         };
         for line in lines.iter().filter(|line| state.scope_at(&line.scope).is_none()) {
@@ -287,18 +288,15 @@ pub(crate) fn auto_create_for_batch(
 pub(crate) fn auto_create(
     state: &mut State,
     now: LogTime,
-    command: &Command,
+    action: &Action<'_>,
     missing: &[Path],
     events: &mut Vec<Event>,
 ) -> Result<bool, Rejection> {
-    let resources: BTreeSet<&Name> = match command.unkeyed() {
+    let resources: BTreeSet<&Name> = match action {
         _ if state.automation.rules.is_empty() => return Ok(false),
-        Command::Reserve(reserve) => reserve.lines().iter().map(|line| &line.resource).collect(),
-        Command::ReserveShared(shared) => shared.reserve.lines().iter().map(|line| &line.resource).collect(),
-        Command::Conditional(conditional) => {
-            return auto_create(state, now, &conditional.command, missing, events);
-        }
-        Command::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
+        Action::Reserve(Reservation { booking: Some(_), .. }) if state.version() < 15 => return Ok(false),
+        Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
+        Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
         _ => return Ok(false),
     };
     create_all(Recorder::new(state, now, events), missing.iter().collect(), resources)

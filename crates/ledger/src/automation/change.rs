@@ -6,9 +6,7 @@ use super::{
     UNKNOWN_RULE, refusal,
 };
 use crate::access::{Allowed, Permission, Permit};
-use crate::cost::Cost;
 use crate::decide::{Context, Decided, unchanged};
-use crate::non_growing::Grows;
 use crate::rejection::QuotaName;
 use crate::{Malformed, Name, Path, Rejection, Revision, ScopeId, State};
 
@@ -105,19 +103,6 @@ impl AutomationChange {
                 at(Permission::Alerts)
             }
             Self::AdvanceChannel { .. } | Self::ReportFinding { .. } => may.top(Permission::Cluster),
-        }
-    }
-
-    pub(crate) fn cost(&self) -> Cost<'_> {
-        let scans = !matches!(self, Self::TestAlert(_) | Self::ReportFinding { .. });
-        self.scope().filter(|_| scans).map_or(Cost::Small, Cost::Subtree)
-    }
-
-    /// Alerts can be delivered and stopped on a nearly full disk.
-    pub(crate) fn grows(&self) -> Grows<'_> {
-        match self {
-            Self::DeleteAlert(_) | Self::SilenceAlert { .. } | Self::AdvanceChannel { .. } => Grows::Never,
-            _ => Grows::Always,
         }
     }
 }

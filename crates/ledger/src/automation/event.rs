@@ -3,7 +3,7 @@
 use rust_decimal::Decimal;
 
 use super::{Alert, AssignmentRule, ConditionKey, Named, Notice, Source};
-use crate::decide::Decision;
+use crate::decision::Decision;
 use crate::rejection::QuotaName;
 use crate::{Body, LogTime, Name, Path, Revision};
 
@@ -60,6 +60,6 @@ pub struct LimitScaled {
 
 impl From<AutomationEvent> for Decision {
     fn from(event: AutomationEvent) -> Self {
-        Self { body: Body::Automation(Box::new(event)), touched: Vec::new() }
+        Self::plain(Body::Automation(Box::new(event)))
     }
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::scan::Purpose;
 use super::{Alert, Assignment, AutomationEvent, Entry, EntryKey, Monitor, Named, Placed, Scaler, Source};
+use crate::decision::FlatEvent;
 use crate::sharing::QueueChange;
-use crate::{Body, Cause, Event, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Cause, Path, Policy, ResourceId, ScopeId, State};
 
 impl State {
     /// Folds one of their own events.
@@ -85,18 +86,18 @@ impl State {
 
     /// Takes note of any event, once its accounts are counted.
     #[inline]
-    pub(crate) fn note_for_automation(&mut self, event: &Event) {
+    pub(crate) fn note_for_automation(&mut self, event: &FlatEvent<'_>) {
         if self.automation.is_active()
-            || matches!(event.body.plain(), Body::QuotaSet { policy, .. } if policy.autoscale().is_some())
+            || matches!(event.body, Body::QuotaSet { policy, .. } if policy.autoscale().is_some())
         {
             self.note_body(event);
             self.note_accounts(event);
         }
     }
 
-    fn note_accounts(&mut self, event: &Event) {
+    fn note_accounts(&mut self, event: &FlatEvent<'_>) {
         let is_watched = !self.automation.alerts.is_empty() || !self.automation.conditions.is_empty();
-        for touched in &event.touched {
+        for touched in event.touched {
             let quota = (touched.scope, touched.resource);
             if let Some(&scaler) = self.scaler(quota) {
                 self.assess(quota, scaler);
@@ -106,9 +107,8 @@ impl State {
             }
         }
         // A hold that begins to accrue touches no budget yet.
-        if is_watched && let Body::Annotated(annotated) = &event.body {
-            let billing =
-                annotated.cost.iter().flat_map(|cost| &cost.billing).filter(|billing| !billing.prepaid);
+        if is_watched && let Some(cost) = event.cost {
+            let billing = cost.billing.iter().filter(|billing| !billing.prepaid);
             let budgets = billing
                 .flat_map(|billing| &billing.lines)
                 .flat_map(|line| self.path_up(line.key.scope).map(|above| (above.id, line.key.budget)));
@@ -116,9 +116,9 @@ impl State {
         }
     }
 
-    fn note_body(&mut self, event: &Event) {
+    fn note_body(&mut self, event: &FlatEvent<'_>) {
         let by_hand = !matches!(event.cause, Cause::Time);
-        match event.body.plain() {
+        match event.body {
             Body::QuotaSet { scope, resource, policy, previous, scheduled, .. } => {
                 let by_hand = by_hand || scheduled.is_some();
                 if by_hand {

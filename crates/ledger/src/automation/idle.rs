@@ -17,7 +17,7 @@ impl State {
     /// Whether a conditional deletion would succeed.
     #[doc(hidden)]
     pub fn is_idle(&self, path: &Path, now: LogTime) -> bool {
-        let cx = Context { state: self, now, actor: &Default::default(), places_later: false, force: false };
+        let cx = Context::new(self, now);
         self.is_exact() && delete_idle(cx, path).is_ok()
     }
 

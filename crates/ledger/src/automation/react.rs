@@ -1,14 +1,14 @@
 //! Records the consequences of time and of requests, within the budgets of one log entry.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use quorate_base::planted::{Bug, planted};
 
 use super::EntryKey;
 use crate::apply::happened_as;
 use crate::deadlines::MAX_BACKLOG_MS;
-use crate::decide::{Context, Decision};
+use crate::decide::Context;
+use crate::decision::Decision;
 use crate::{Body, Cause, Event, LogTime, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
@@ -23,16 +23,15 @@ pub(super) struct Recorder<'a> {
     pub(super) state: &'a mut State,
     pub(super) now: LogTime,
     pub(super) events: &'a mut Vec<Event>,
-    nobody: Arc<str>,
 }
 
 impl<'a> Recorder<'a> {
     pub(super) fn new(state: &'a mut State, now: LogTime, events: &'a mut Vec<Event>) -> Self {
-        Self { state, now, events, nobody: Arc::default() }
+        Self { state, now, events }
     }
 
     pub(super) fn context(&self) -> Context<'_> {
-        Context { state: self.state, now: self.now, actor: &self.nobody, places_later: false, force: false }
+        Context::new(self.state, self.now)
     }
 
     pub(super) fn record(&mut self, decision: Decision) {
@@ -41,7 +40,7 @@ impl<'a> Recorder<'a> {
 
     /// Assigns the scopes that the events from `first` on made, moved or relabelled, parents first.
     fn assign_reshaped(&mut self, first: usize) {
-        let reshaped = self.events[first..].iter().filter_map(|event| match event.body.plain() {
+        let reshaped = self.events[first..].iter().filter_map(|event| match event.flat().body {
             Body::ScopeUpdated { .. } if planted(Bug::RelabelSkipsRules) => None,
             body => self.state.find_scope(body.reshaped()?).map(|scope| (scope.path.clone(), scope.id)),
         });
@@ -105,7 +104,7 @@ impl Reactor {
     #[inline]
     pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>, first: usize) {
         let has_none = || match &events[first..] {
-            [only] => is_of_hold(only.body.plain()) && state.automation.due_by(now).is_none(),
+            [only] => is_of_hold(only.flat().body) && state.automation.due_by(now).is_none(),
             events => events.is_empty(),
         };
         if state.automation.is_active() && !has_none() {

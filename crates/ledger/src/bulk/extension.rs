@@ -2,7 +2,7 @@
 
 use super::{Done, Parts};
 use crate::access::Permission;
-use crate::command::{ExtendBooking, Renew};
+use crate::command::ExtendBooking;
 use crate::decide;
 
 impl Parts<'_> {
@@ -17,13 +17,13 @@ impl Parts<'_> {
             holds.filter(|hold| self.state.planned_end(hold).is_some_and(|end| end.get() == previous_end));
         let ending: Vec<_> = ending.map(|hold| hold.id).collect();
         let decision = decide::booking::extend(self.context(), booking, command.end)?;
-        self.permit(|may| may.decision(&decision.body))?;
+        self.permit(|may| may.decision(&decision))?;
         self.fold(decision);
         for hold in ending {
             // A hold can have further lines, outside the booking.
             self.permit(|may| may.hold(Permission::Book, hold, &[]))?;
-            let renewal = Renew { hold, ttl_ms: command.end - self.now };
-            self.fold(decide::settle::renew(self.context(), &renewal)?);
+
+            self.fold(decide::settle::renew(self.context(), hold, command.end - self.now)?);
         }
         Ok(())
     }

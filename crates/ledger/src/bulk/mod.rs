@@ -10,30 +10,31 @@ use std::sync::Arc;
 
 use quorate_base::planted::{Bug, planted};
 
-use super::access::{AccessChange, Permit};
-use super::apply::happened_as;
-use super::automation::{AutomationChange, AutomationEvent};
-use super::command::{
-    ApplyAndPrune, ApplyTemplate, Batch, CancelSchedule, Command, CreateScope, MAX_BATCH, NewLimit,
-    NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource, UpdateScope,
+use crate::access::{AccessChange, Permit};
+use crate::apply::happened_as;
+use crate::automation::{AutomationChange, AutomationEvent};
+use crate::command::{
+    Action, ApplyAndPrune, ApplyTemplate, CancelSchedule, Command, CreateScope, Document, MAX_BATCH,
+    NewLimit, NewPolicy, Operation, Plan, PlannedScope, SetQuota, UpdateResource, UpdateScope,
 };
-use super::cost::Cost;
-use super::decide::guarantee::Baseline;
-use super::decide::{Context, Decision, check_tree, resolve};
-use super::event::{Body, Cause, Event, Part};
-use super::name::{Name, Path};
-use super::notes::{MAX_NOTES, Note};
-use super::quota::{Limit, Policy};
-use super::rejection::{Malformed, Rejection};
-use super::request::Request;
-use super::resource::{Resource, ResourceId};
-use super::scope::{Scope, ScopeId};
-use super::settings::Setting;
-use super::state::State;
-use super::transfer::Transfer;
-use super::tree::ChildPolicy;
-use super::version::Version;
-use super::{LogTime, decide, floors, prune};
+use crate::cost::Cost;
+use crate::decide::guarantee::Baseline;
+use crate::decide::{self, Context, check_tree, resolve};
+use crate::decision::Decision;
+use crate::event::{Body, Cause, Event, Part};
+use crate::name::{Name, Path};
+use crate::notes::{MAX_NOTES, Note};
+use crate::quota::{Limit, Policy};
+use crate::rejection::{Malformed, Rejection};
+use crate::request::Request;
+use crate::resource::{Resource, ResourceId};
+use crate::scope::{Scope, ScopeId};
+use crate::settings::Setting;
+use crate::state::State;
+use crate::transfer::Transfer;
+use crate::tree::ChildPolicy;
+use crate::version::Version;
+use crate::{LogTime, floors, prune};
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
 /// for each. All of it is in memory until it is done, on each node, and a few commands can touch very much: a scope that
@@ -48,43 +49,25 @@ pub(super) fn most_scans(state: &State) -> usize {
     (MOST_TOUCHED / (1 + (state.scope_count() + state.holds.len()) / VISITS_PER_TOUCH)).clamp(1, MAX_BATCH)
 }
 
-/// Carries out a request that has parts; `None` for one that has none. When it is not carried out,
-/// the state is as before, and what happened instead is returned.
+/// Carries out a request that has parts, with at most `most` changes; `None` for one that has none. When it is not
+/// carried out, the state is as before, and what happened instead is returned.
+///
+/// Only a dry run on a copy of the state may have more than a batch.
+#[inline]
 pub(super) fn parts(
     state: &mut State,
     now: LogTime,
     request: &Request,
-    cause: &Cause,
-) -> Option<Result<Vec<Event>, Box<Decision>>> {
-    parts_up_to(state, now, request, cause, MAX_BATCH)
-}
-
-/// As [`parts`], with at most `most` changes. Only a dry run on a copy of the state may have more than a batch.
-#[inline]
-pub(super) fn parts_up_to(
-    state: &mut State,
-    now: LogTime,
-    request: &Request,
+    operation: &Operation<'_>,
     cause: &Cause,
     most: usize,
 ) -> Option<Result<Vec<Event>, Box<Decision>>> {
-    let (command, force) = match request.command.unkeyed() {
-        Command::Forced(forced) => (forced.command(), true),
-        command => (command, false),
+    let is_document = match operation.action {
+        Action::ApplyTemplate(_) | Action::ApplyPlan(_) => true,
+        Action::Batch(_) | Action::ExtendBooking(_) => false,
+        _ => return None,
     };
-    let name = command.verb();
-    let is_document = !matches!(command, Command::Batch(_) | Command::ExtendBooking(_));
-    if !matches!(
-        command,
-        Command::Batch(_)
-            | Command::ExtendBooking(_)
-            | Command::ApplyTemplate(_)
-            | Command::ApplyPlan(_)
-            | Command::ApplyAndPrune(_)
-            | Command::ApplyWithGrants(_)
-    ) {
-        return None;
-    }
+    let (name, force) = (request.command.verb(), operation.force);
     let changed = state.changed.mark();
     // A preview keeps what was before anyway, and takes back everything at its end.
     let outer = state.undo.replace(Vec::new());
@@ -106,13 +89,14 @@ pub(super) fn parts_up_to(
         most,
     };
     let mut unchanged_version = 0;
-    let done = match command {
-        Command::Batch(batch) => parts.batch(batch),
-        Command::ExtendBooking(command) => parts.extension(command),
-        Command::ApplyTemplate(command) => {
+    let done = match operation.action {
+        Action::Batch(batch) => parts.batch(batch),
+        Action::ExtendBooking(command) => parts.extension(command),
+        Action::ApplyTemplate(command) => {
             parts.template(command, &[]).map(|version| unchanged_version = version)
         }
-        document => parts.document(document),
+        Action::ApplyPlan(document) => parts.document(document),
+        _ => unreachable!("the others have no parts"),
     };
     let done = done.and_then(|()| parts.check_places());
     let done = if planted(Bug::BatchNotAtomic) && !parts.events.is_empty() { Ok(()) } else { done };
@@ -187,22 +171,23 @@ impl Parts<'_> {
         }
     }
 
-    fn run(&mut self, command: &Command) -> Done {
+    fn run<'o>(&mut self, operation: impl Into<Operation<'o>>) -> Done {
+        let operation = &operation.into();
         // The parts before may have changed the grants. Only a change of a document needs a permission, but its
         // grants are checked before the key in them is looked for.
-        let is_checked_first = !self.is_document || matches!(command, Command::Access(_));
+        let is_checked_first = !self.is_document || matches!(operation.action, Action::Access(_));
         if is_checked_first {
-            self.permit(|may| command.permit(may))?;
+            self.permit(|may| may.operation(operation))?;
         }
-        let decision = decide::command(self.context(), command)?;
+        let decision = decide::operation(self.context(), operation)?;
         // A document has no part for what is so already; a batch has one for every command.
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());
         }
         if !is_checked_first {
-            self.permit(|may| command.permit(may))?;
+            self.permit(|may| may.operation(operation))?;
         }
-        self.permit(|may| may.decision(&decision.body))?;
+        self.permit(|may| may.decision(&decision))?;
         self.check_guarantees(&decision.body)?;
         if self.has_reshaped {
             self.state.check_rules_applied(&decision)?;
@@ -223,7 +208,7 @@ impl Parts<'_> {
                 |scope: &Scope| if self.state.version() < floors::SINCE { 0 } else { scope.accounts().len() };
             self.touched += self.state.subtree(*scope).map(|scope| 1 + renumbered(scope)).sum::<usize>() - 1;
         }
-        if matches!(command.cost(), Cost::Ledger) && self.most == MAX_BATCH {
+        if matches!(operation.cost(), Cost::Ledger) && self.most == MAX_BATCH {
             self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
         }
         self.check_touched()?;
@@ -254,21 +239,15 @@ impl Parts<'_> {
         asker.map_or(Ok(()), |asker| check(asker.permit(self.state, self.now)?))
     }
 
-    fn document(&mut self, command: &Command) -> Done {
-        match command {
-            Command::ApplyPlan(plan) => self.plan(plan),
-            Command::ApplyAndPrune(command) => self.prune(command).and_then(|()| self.plan(&command.plan)),
-            Command::ApplyWithGrants(command) => {
-                self.document(command.plan())?;
-                for (named, rule) in command.rules().iter().cloned() {
-                    self.run(&Command::Automation(Box::new(AutomationChange::PutRule(named, rule))))?;
-                }
-                self.supplement(command.supplement())?;
-                let mut grants = command.grants().iter().cloned().map(AccessChange::Grant);
-                grants.try_for_each(|grant| self.run(&Command::Access(Box::new(grant))))
-            }
-            _ => unreachable!("the others have no parts"),
+    fn document(&mut self, document: Document<'_>) -> Done {
+        document.prune.iter().try_for_each(|command| self.prune(command))?;
+        self.plan(document.plan)?;
+        for (named, rule) in document.rules.iter().cloned() {
+            self.run(Action::Automation(&AutomationChange::PutRule(named, rule)))?;
         }
+        self.supplement(document.supplement)?;
+        let mut grants = document.grants.iter().cloned().map(AccessChange::Grant);
+        grants.try_for_each(|grant| self.run(Action::Access(&grant)))
     }
 
     /// A dry run of a large plan is never logged, so it is strict at every version.
@@ -298,7 +277,9 @@ impl Parts<'_> {
     }
 
     fn prune(&mut self, command: &ApplyAndPrune) -> Done {
-        prune::deletions(self.context(), command)?.iter().try_for_each(|deletion| self.run(deletion))
+        prune::deletions(self.context(), command)?
+            .iter()
+            .try_for_each(|deletion| self.run(deletion.operation()))
     }
 
     fn fold(&mut self, decision: Decision) {
@@ -336,9 +317,9 @@ impl Parts<'_> {
         self.check_baseline()
     }
 
-    fn batch(&mut self, batch: &Batch) -> Done {
-        for (index, command) in (0..).zip(batch.commands()) {
-            self.run(command).map_err(|rejection| Rejection::PartFailed {
+    fn batch(&mut self, batch: &[Command]) -> Done {
+        for (index, command) in (0..).zip(batch) {
+            self.run(command.operation()).map_err(|rejection| Rejection::PartFailed {
                 index,
                 command: Arc::from(command.verb()),
                 rejection: Box::new(rejection),
@@ -448,7 +429,7 @@ impl Parts<'_> {
             effective_at: None,
             if_version: None,
         };
-        self.run(&Command::SetQuota(Box::new(command)))
+        self.run(Action::SetQuota(&command))
     }
 
     /// Ends a loan that the new policy of one side cannot carry. Returns the other side with its lasting policy.
@@ -456,7 +437,7 @@ impl Parts<'_> {
         let other = if loan.from == side { loan.to } else { loan.from };
         let declared = self.state.declared_policy(self.state.scope(other), loan.resource);
         let declared = declared.expect("a loan keeps the quotas of its sides").into_owned();
-        self.run(&Command::CancelSchedule(CancelSchedule {
+        self.run(Action::CancelSchedule(&CancelSchedule {
             scope: self.state.scope(side).path.clone(),
             resource: self.state.resource(loan.resource).name.clone(),
             id: loan.id,
@@ -470,7 +451,7 @@ impl Parts<'_> {
             self.planned_resource(resource)?;
         }
         for (position, template) in plan.templates.iter().enumerate() {
-            self.run(&Command::PutTemplate(template.clone()))
+            self.run(Action::PutTemplate(template))
                 .map_err(|rejection| within(rejection, &format!("plan.templates[{position}].")))?;
         }
         let mut order: Vec<usize> = (0..plan.scopes.len()).collect();
@@ -515,9 +496,9 @@ impl Parts<'_> {
             Some(present) if can_rise && present.decimals > planned.decimals => Ok(()),
             Some(_) if can_rise => {
                 let update = UpdateResource::new(planned.name.clone(), planned.decimals.into());
-                self.run(&Command::UpdateResource(update.map_err(Rejection::Malformed)?))
+                self.run(Action::UpdateResource(&update.map_err(Rejection::Malformed)?))
             }
-            _ => self.run(&Command::RegisterResource(planned.clone())),
+            _ => self.run(Action::RegisterResource(planned)),
         }
     }
 
@@ -533,7 +514,7 @@ impl Parts<'_> {
     fn planned_scope(&mut self, planned: &PlannedScope) -> Done {
         let PlannedScope { path, kind, labels, schema, child_policy, .. } = planned;
         let Some(scope) = self.state.scope_at(path) else {
-            return self.run(&Command::CreateScope(CreateScope {
+            return self.run(Action::CreateScope(&CreateScope {
                 path: path.clone(),
                 kind: kind.clone(),
                 labels: labels.clone().unwrap_or_default(),
@@ -548,7 +529,7 @@ impl Parts<'_> {
         if labels.is_none() && schema.is_none() && child_policy.is_none() {
             return Ok(());
         }
-        self.run(&Command::UpdateScope(UpdateScope {
+        self.run(Action::UpdateScope(&UpdateScope {
             path: path.clone(),
             labels: labels.clone(),
             schema: schema.clone(),

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::{Done, Parts, within};
 use crate::access::Permission;
-use crate::command::{Command, DeleteQuota, SetPrice, Supplement};
+use crate::command::{Action, Command, DeleteQuota, SetPrice, Supplement};
 use crate::decide::price::check_form;
 use crate::decide::{check_where_it_is, exceeded_limits};
 use crate::price::{PriceKey, step_at};
@@ -37,7 +37,7 @@ impl Parts<'_> {
         if current == price.unit_price() && check_form(self.context(), price, key).is_ok() {
             return Ok(());
         }
-        self.run(&Command::SetPrice(Box::new(price.clone())))
+        self.run(Action::SetPrice(price))
     }
 
     fn keep_absent(&mut self, quota: &QuotaName) -> Done {
@@ -49,7 +49,7 @@ impl Parts<'_> {
                 if_version: None,
             };
             let deletions = prune::unobstructed(self.context(), vec![Command::DeleteQuota(delete)])?;
-            deletions.iter().try_for_each(|deletion| self.run(deletion))?;
+            deletions.iter().try_for_each(|deletion| self.run(deletion.operation()))?;
         }
         if let Some(decision) = self.state.exemption(self.state.scope(scope), resource) {
             self.permit(|may| may.quota(&quota.scope))?;

@@ -37,7 +37,7 @@ impl AuditedOperation {
         matches!(self.kind, OperationKind::Archive | OperationKind::ExpireArchive)
     }
 
-    pub(super) fn permission(&self) -> Permission {
+    pub(crate) fn permission(&self) -> Permission {
         if self.kind == OperationKind::Backup { Permission::Backups } else { Permission::Cluster }
     }
 }

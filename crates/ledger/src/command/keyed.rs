@@ -92,17 +92,6 @@ impl Command {
         }
     }
 
-    /// The commit of actual use within it; of a batch, in this part.
-    #[inline]
-    pub(crate) fn actual(&self, part: Option<crate::event::Part>) -> Option<&super::CommitActual> {
-        match self.unkeyed() {
-            Self::CommitActual(actual) => Some(actual),
-            Self::ByHoldKey(by_key) => by_key.command.actual(None),
-            Self::Batch(batch) => batch.commands.get(part?.index as usize)?.actual(None),
-            _ => None,
-        }
-    }
-
     /// Makes its keys those of one principal.
     pub(crate) fn own_keys(&mut self, identity: &Identity<'_>) {
         match self {

@@ -3,7 +3,8 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `declaration` | every command, with all that the rest of the program asks about it |
+//! | `declaration` | every command, in its released shape |
+//! | `operation` | the same as the rules see it |
 //! | `tree` | scopes, their labels, and what holds for a tree |
 //! | `policy` | quotas: limits, locks, schedules, transfers |
 //! | `hold`, `lease` | reservations and what becomes of them |
@@ -20,6 +21,7 @@ mod declaration;
 pub mod hold;
 mod keyed;
 mod lease;
+mod operation;
 pub mod plan;
 pub mod policy;
 mod queue;
@@ -37,6 +39,7 @@ pub use declaration::{Command, Subject};
 pub use hold::{Commit, CommitActual, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
 pub use keyed::{ByHoldKey, Keyed};
 pub use lease::ReportLease;
+pub(crate) use operation::{Action, Document, HoldRef, Operation, Reservation, Settlement};
 pub use plan::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
 pub use policy::{
     AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, NewLimit, NewPolicy, OverrideQuota, SetQuota,
@@ -91,15 +94,9 @@ impl Batch {
             ));
         }
         let composed = |command: &Command| {
-            let command = if let Command::Forced(forced) = command { forced.command() } else { command };
             matches!(
-                command,
-                Command::Batch(_)
-                    | Command::ApplyPlan(_)
-                    | Command::ApplyAndPrune(_)
-                    | Command::ApplyWithGrants(_)
-                    | Command::ApplyTemplate(_)
-                    | Command::ExtendBooking(_)
+                command.operation().action,
+                Action::Batch(_) | Action::ApplyPlan(_) | Action::ApplyTemplate(_) | Action::ExtendBooking(_)
             )
         };
         if let Some(position) = commands.iter().position(composed) {

@@ -122,7 +122,7 @@ impl Plan {
 }
 
 impl Plan {
-    pub(super) fn since(&self) -> crate::version::Version {
+    pub(crate) fn since(&self) -> crate::version::Version {
         let of_templates =
             self.templates.iter().flat_map(|template| &template.quotas).map(|quota| &quota.policy);
         let of_scopes = self.scopes.iter().flat_map(|scope| &scope.quotas).map(|quota| &quota.policy);

@@ -324,7 +324,7 @@ impl TransferQuota {
 }
 
 /// The first cluster version that has all of these policies.
-pub(super) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
+pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
     let since = |policy: &NewPolicy| match policy {
         _ if !policy.pacing.is_empty() => 14,
         _ if policy.timing != Timing::NONE => timing::SINCE,
@@ -334,7 +334,7 @@ pub(super) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Versio
 }
 
 impl SetQuota {
-    pub(super) fn since(&self) -> Version {
+    pub(crate) fn since(&self) -> Version {
         let of_mask = match self.fields.iter().flatten().max() {
             Some(field) if *field >= PolicyField::Caps => 14,
             Some(field) if *field >= PolicyField::Period => timing::SINCE,

@@ -5,11 +5,12 @@ use smallvec::SmallVec;
 use super::{Credit, CreditMeter, NOT_REFILLED, Phase};
 use crate::booking::timeline::Place;
 use crate::bounds::MAX_TOTAL;
+use crate::decision::FlatEvent;
 use crate::event::Overrun;
-use crate::evolve::{Settled, hold_of};
+use crate::evolve::Settled;
 use crate::itemization::CreditPayment;
 use crate::rejection::Rule;
-use crate::{Amount, Body, Event, HoldId, LogTime, Quota, ResourceKind, State};
+use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceKind, State};
 
 /// A refund looks for spent credits among so many of the newest.
 const REFILLABLE: u32 = 256;
@@ -85,8 +86,8 @@ impl State {
 
     /// The touched quotas with credits, each with its period's use and its held units. Before the event is folded.
     #[inline]
-    pub(crate) fn funded_by(&self, event: &Event, at: LogTime) -> Vec<(Place, i128, i128)> {
-        let is_credit = matches!(event.body.plain(), Body::Credit(_));
+    pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<(Place, i128, i128)> {
+        let is_credit = matches!(event.body, Body::Credit(_));
         if self.wallets.is_empty() && !is_credit {
             return Vec::new();
         }
@@ -122,13 +123,13 @@ impl State {
     /// After the counters.
     pub(crate) fn burn_credits(
         &mut self,
-        event: &Event,
+        event: &FlatEvent<'_>,
         (place, used, held): (Place, i128, i128),
         settled: &Settled,
         at: LogTime,
     ) -> Option<CreditPayment> {
-        let (body, position) = (event.body.plain(), self.position(place, at));
-        let hold = hold_of(body);
+        let (body, position) = (event.body, self.position(place, at));
+        let hold = event.hold();
         // Moves, resets and new periods change the use too, and spend nothing.
         let spends = hold.is_some() || matches!(body, Body::Consumed(_) | Body::Refunded { .. });
         let spent = if spends { position.used - used } else { 0 };

@@ -3,17 +3,19 @@
 use std::sync::Arc;
 
 use super::charge::{Admission, Change};
-use super::joint::Step;
+use super::joint::{self, Step};
+use super::lines::{Found, find_lines_of_kind};
 use super::overflow::uncountable;
-use super::settle::{Named, closed};
-use super::spend::{changes, find_lines_of_kind, spend};
-use super::{Context, Decided, Decision, Rejection, joint, lease, precondition_failed};
+use super::settle::closed;
+use super::spend::{changes, spend};
+use super::{Context, Decided, Rejection, lease, precondition_failed};
 use crate::command::{CommitActual, HoldAmount};
-use crate::hold::{HoldLine, Tags};
+use crate::decision::Decision;
+use crate::hold::{HoldId, HoldLine, Tags};
 use crate::{Body, HoldState, ResourceKind, State};
 
-pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
-    let (state, id) = (cx.state, command.hold);
+pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
+    let state = cx.state;
     lease::refuse(state, id)?;
     let live = state.live_hold(id);
     let call = match (state.unsettled.get(id), live) {
@@ -25,7 +27,7 @@ pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
         (None, None) => return Err(closed(state, id)),
     };
     // After the hold, so that a repeat with a vacated path learns that the call was charged.
-    let mut lines = charged_lines(state, command)?;
+    let mut lines = charged_lines(state, id, command)?;
     if let Some(line) = lines.iter().find(|line| !call.scopes.contains(&line.scope.id)) {
         let problem = format!(
             "hold {id} has no line at {}: actual use is charged to the scopes that were held",
@@ -45,37 +47,44 @@ pub(crate) fn commit(cx: Context<'_>, command: &CommitActual) -> Decided {
             Change::of(if is_capacity { -line.used.units() } else { 0 }, -line.held.units()),
         )
     };
-    let all = live.into_iter().flat_map(|hold| &hold.lines).map(give_back).chain(changes(&lines, 1));
-    let step = Step {
+    let all: Vec<_> =
+        live.into_iter().flat_map(|hold| &hold.lines).map(give_back).chain(changes(&lines, 1)).collect();
+    let step = &mut Step {
         before: live,
         booking: state.booking_of(id),
         tags: Some(&tags),
         is_actual: true,
         fallback_labels: Some(&held.labels).filter(|labels| **labels != tags.labels),
-        ..Step::new(all.collect())
+        ..Step::new(state, &all)
     };
     let hold = live.map(|_| id);
-    let (admitted, cost) = joint::admit(
+    let admitted = joint::admit(
         Context { force: true, ..cx },
         step,
         Admission { hold, ..Admission::new(cx.now, true) },
     )?;
     let mut spend = spend(Context { actor: &call.actor, ..cx }, &lines, Some(&tags), admitted.overruns);
     spend.hold = hold;
-    let mut body = Body::Consumed(spend).with_cost(cost);
-    body.itemization_mut().actual_of = Some(id);
-    Ok(Decision { body, touched: admitted.touched })
+    Ok(Decision {
+        cost: admitted.cost,
+        actual_of: Some(id),
+        ..Decision::new(Body::Consumed(spend), admitted.touched)
+    })
 }
 
 /// A hold with one scope is charged there whichever path a line names, since the scope may have moved during the call.
-fn charged_lines<'a>(state: &'a State, command: &CommitActual) -> Result<Vec<Named<'a>>, Rejection> {
+fn charged_lines<'a>(
+    state: &'a State,
+    id: HoldId,
+    command: &CommitActual,
+) -> Result<Vec<Found<'a>>, Rejection> {
     let differs = |path: &_| command.lines.iter().any(|line| line.scope != *path);
-    let Some(path) = state.sole_scope_of(command.hold).filter(|path| differs(*path)) else {
+    let Some(path) = state.sole_scope_of(id).filter(|path| differs(*path)) else {
         return find_lines_of_kind(state, &command.lines, ResourceKind::Budget);
     };
     let moved: Vec<_> =
         command.lines.iter().map(|line| HoldAmount { scope: path.clone(), ..line.clone() }).collect();
-    let mut lines: Vec<Named<'_>> = Vec::new();
+    let mut lines: Vec<Found<'_>> = Vec::new();
     for line in find_lines_of_kind(state, &moved, ResourceKind::Budget)? {
         match lines.iter_mut().find(|other| other.resource == line.resource) {
             Some(other) => {

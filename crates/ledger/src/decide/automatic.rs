@@ -12,7 +12,7 @@ use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;
     let decision = change_policy(cx, scope, resource, new)?;
-    guarantee::guard(cx, &decision.body, || cx.places_later)?;
+    guarantee::guard(cx, &decision.body, cx.places_later)?;
     booked::guard(cx, decision)
 }
 

@@ -3,18 +3,20 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-use super::charge::{Admission, Change};
-use super::joint::{LineChange, Step};
+use super::charge::{self, Admission, Change};
+use super::joint::{self, LineChange, Step};
 use super::overflow::uncountable;
+use super::price::check_priced;
 use super::spend::own_spend;
-use super::{Context, Decided, Decision, Rejection, State, charge, lease, settle};
+use super::{Context, Decided, Rejection, State, lease, settle};
 use crate::amount::Amount;
 use crate::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
 use crate::bounds::{MAX_HOURLY, MAX_UNITS, Width};
 use crate::calendar::HOUR_MS;
+use crate::decision::{Decision, ItemizedCost};
 use crate::event::Body;
 use crate::hold::{HoldId, HoldLine, PackedHold};
-use crate::itemization::{ItemizedCost, LineItem};
+use crate::itemization::LineItem;
 use crate::lots::Reversal;
 use crate::meter::{Metering, divide_up};
 use crate::price::Flow;
@@ -29,9 +31,9 @@ const PAST_PERIODS: u64 = 32;
 /// Of the unit-hours of an accrual.
 const QUANTITY_DECIMALS: u32 = 9;
 
-pub(super) struct Bill {
-    pub(super) changes: Vec<LineChange>,
-    pub(super) costing: ItemizedCost,
+struct Bill {
+    changes: Vec<LineChange>,
+    costing: ItemizedCost,
 }
 
 /// What becomes of one key, in units.
@@ -55,17 +57,45 @@ fn item<'a>(items: &'a mut Items, scope: ScopeId, flow: &Flow) -> &'a mut Item {
     items.entry(CostKey { scope, priced: flow.priced, budget: flow.budget }).or_default()
 }
 
-/// The cost of a step; `None` when no price bears on it.
-pub(super) fn of(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option<Bill>, Rejection> {
+/// Adds the cost of a step to its charges; `None` when no price bears on it.
+#[inline]
+pub(super) fn add_cost<'a>(
+    cx: Context<'a>,
+    step: &mut Step<'a>,
+    admission: Admission,
+) -> Result<Option<ItemizedCost>, Rejection> {
+    let (state, flags) = (cx.state, step.flags(cx.state));
+    let mut resources =
+        step.changes.iter().map(|line| line.1).chain(step.after.iter().map(|line| line.resource));
+    // Every lease has a billing, priced or not.
+    let is_billed = flags.lease || step.before.is_some_and(|hold| state.billing(hold.id).is_some());
+    if !is_billed && step.reversal.is_none() && !resources.any(|resource| state.is_priced(resource)) {
+        return Ok(None);
+    }
     // Nothing accrues after the deadline, however late the expiry is recorded.
     let end = step.before.and_then(|hold| hold.expires_at).map_or(cx.now, NonZeroU64::get);
-    through(cx, step, admission, cx.now.min(end))
+    let bill = through(cx, step, admission, step.accrues_until.unwrap_or(cx.now.min(end)))?;
+    let (mut changes, cost) = bill.map_or((Vec::new(), None), |bill| (bill.changes, Some(bill.costing)));
+    let is_refusable = admission.is_checked && !step.is_actual;
+    if is_refusable && flags.defer_cost {
+        changes.extend(deferred(cx, step));
+    }
+    let charges = charge::charges(state, changes.into_iter());
+    if is_refusable {
+        check_priced(cx, step, cost.as_ref().map(|cost| &cost.0))?;
+        charge::check_locks(state, &charges)?;
+    }
+    charge::add(&mut step.charges, charges);
+    if let Some(reversal) = step.reversal {
+        charge::add_offsets(state, &mut step.charges, reversal);
+    }
+    Ok(cost)
 }
 
 /// The accrual that a step adds once its cost starts. It charges nothing, but a dry budget refuses it.
-pub(super) fn deferred(cx: Context<'_>, step: &Step<'_>) -> Vec<LineChange> {
+fn deferred(cx: Context<'_>, step: &Step<'_>) -> Vec<LineChange> {
     let mut changes = Vec::new();
-    for &(scope, resource, change) in &step.changes {
+    for &(scope, resource, change) in step.changes {
         let counted = cx.state.resource(resource);
         if counted.kind == ResourceKind::Capacity && change.growth() > 0 {
             let amount = Amount::zero(counted.decimals).clamped(change.growth());
@@ -172,7 +202,7 @@ fn through(
     if before.is_none() && billing.is_none() && charges.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Bill { changes, costing: (Costing { charges, billing, labels }, invoice) }))
+    Ok(Some(Bill { changes, costing: Box::new((Costing { charges, billing, labels }, invoice)) }))
 }
 
 /// The spends of a step with its accruals and reversals, from cluster version 14 on.
@@ -247,7 +277,7 @@ fn add_spends(
 ) -> Vec<LineItem> {
     let mut lines = Vec::new();
     let mut refundable = BTreeMap::new();
-    for &(scope, resource, Change { used, .. }) in changes {
+    for &(scope, resource, Change { used, .. }) in *changes {
         let counted = state.resource(resource);
         if used == 0 || used < 0 && state.is_exact() || counted.kind == ResourceKind::Capacity {
             continue;
@@ -341,13 +371,16 @@ pub(super) fn due(cx: Context<'_>, id: HoldId) -> Decided {
 /// Charges the cost that a hold has accrued by a time.
 pub(crate) fn accrue(cx: Context<'_>, hold: &PackedHold, due: LogTime) -> Decided {
     let admission = Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::accrued(due)) };
-    let step =
-        Step { before: Some(hold), after: &hold.lines, expires_at: hold.expires_at, ..Step::new(Vec::new()) };
-    let bill = through(cx, &step, admission, due)?.expect("a billing is always settled");
-    let charges = charge::charges(cx.state, bill.changes.into_iter());
-    let admitted = charge::admit(cx, &charges, admission)?;
+    let step = &mut Step {
+        before: Some(hold),
+        after: &hold.lines,
+        expires_at: hold.expires_at,
+        accrues_until: Some(due),
+        ..Step::default()
+    };
+    let admitted = joint::admit(cx, step, admission)?;
     let body = Body::Accrued { hold: hold.id, origin: hold.origin(), through: due };
-    Ok(Decision { body: body.with_cost(Some(bill.costing)), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// Says that a budget is dry.
@@ -365,5 +398,5 @@ pub(super) fn exhaust(cx: Context<'_>, scope: ScopeId, budget: ResourceId) -> De
     }
     let touched =
         charge::touched_by_policy(Context { now: at, ..cx }, state.scope(scope), budget, Some(quota));
-    Decision { body: Body::BudgetExhausted { scope, resource: budget, at }, touched: vec![touched] }
+    Decision::new(Body::BudgetExhausted { scope, resource: budget, at }, vec![touched])
 }

@@ -3,15 +3,15 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::charge::Admitted;
 use super::explain::{coming_limits, returns};
 use super::joint::Step;
-use super::{Context, Decided, Decision, Rejection, State, precondition_failed, quota_name};
+use super::{Context, Decided, Rejection, State, precondition_failed, quota_name};
 use crate::amount::Amount;
 use crate::booking::timeline::{Jump, Place, Timeline, overlapping};
 use crate::booking::{BookedLine, BookingId};
 use crate::calendar::{Window, time_text};
-use crate::event::{Annotated, Body, Overrun, OverrunReason, TransferSide};
+use crate::decision::Decision;
+use crate::event::{Body, Overrun, OverrunReason, TransferSide};
 use crate::hold::HoldLine;
 use crate::quota::{Limit, Quota};
 use crate::rejection::{Blocking, Rule};
@@ -196,11 +196,18 @@ impl State {
     }
 }
 
-/// By how much a step changes what is taken over time, where something is booked.
-pub(super) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
-    if state.timelines.is_empty() {
+/// The accounts at which a step would take the room of bookings.
+#[inline]
+pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
+    if cx.state.timelines.is_empty() || step.accrues_until.is_some() {
         return Vec::new();
     }
+    let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));
+    intrusions(cx, if step.is_move { arrivals.collect() } else { jumps_of(cx.state, step) })
+}
+
+/// By how much a step changes what is taken over time, where something is booked.
+pub(super) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
     let weight = |lines: &[HoldLine], expires_at| {
         let mut jumps = state.relief(lines, expires_at, step.booking);
         for line in lines {
@@ -234,26 +241,6 @@ pub(super) fn intrusions(cx: Context<'_>, jumps: Vec<Jump>) -> Vec<Overrun> {
         )
     };
     by_place.into_iter().filter_map(intrusion).collect()
-}
-
-/// Adds what bookings say to what limits say.
-pub(super) fn join(
-    admitted: Result<Admitted, Rejection>,
-    intrusions: Vec<Overrun>,
-    force: bool,
-) -> Result<Admitted, Rejection> {
-    let mut denied = match admitted {
-        Ok(mut admitted) if force || intrusions.is_empty() => {
-            admitted.overruns.extend(intrusions);
-            return Ok(admitted);
-        }
-        Ok(_) => Vec::new(),
-        Err(Rejection::Denied(denied)) => denied,
-        Err(other) => return Err(other),
-    };
-    denied.extend(intrusions.into_iter().map(|overrun| overrun.blocking));
-    denied.sort_by_key(|blocking| blocking.quota.scope.segments().count());
-    Err(Rejection::Denied(denied))
 }
 
 /// A quota after a decision, and what becomes of its loans.
@@ -322,10 +309,7 @@ pub(super) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     });
     if cx.force {
         let broken = broken.take(MOST_BROKEN).map(|(id, _)| id).collect();
-        return Ok(Decision {
-            body: Annotated { body: decision.body, cost: None, booking: None, broken }.into_body(),
-            ..decision
-        });
+        return Ok(Decision { broken, ..decision });
     }
     let (scope, name) = (&state.scope(place.0).path, &state.resource(place.1).name);
     let violation = |(id, excess): (BookingId, Excess)| {

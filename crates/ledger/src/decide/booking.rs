@@ -5,14 +5,14 @@ use std::cmp::Reverse;
 use super::booked::{Excess, MOST_NAMED, Outlook};
 use super::charge::{Change, Charge, charges, check_locks};
 use super::joint::Step;
-use super::reserve::check_governed;
-use super::spend::find_lines_of_kind;
-use super::{Context, Decided, Decision, Rejection, State, firm, precondition_failed, quota_name};
+use super::lines::{self, check_governed, find_lines_of_kind};
+use super::{Context, Decided, Rejection, State, firm, precondition_failed, quota_name};
 use crate::LogTime;
 use crate::booking::timeline::{Jump, during};
 use crate::booking::{BookedLine, Booking, BookingEnd, BookingId, MAX_DRAWS};
 use crate::calendar::{Window, time_text};
 use crate::command::CreateBooking;
+use crate::decision::Decision;
 use crate::event::{Body, EventLine};
 use crate::hold::HoldLine;
 use crate::rejection::{BookingConflict, Malformed};
@@ -175,16 +175,8 @@ fn ended(state: &State, booking: &Booking, cause: BookingEnd, windows_left: usiz
     Decision::plain(Body::BookingEnded { id: booking.id, cause, lines, windows_left })
 }
 
-fn event_line(state: &State, line: &BookedLine) -> EventLine {
-    let (path, name) = (state.scope(line.scope).path.clone(), state.resource(line.resource).name.clone());
-    EventLine {
-        scope: line.scope,
-        path,
-        resource: line.resource,
-        name,
-        held: line.amount,
-        used: line.amount.clamped(0),
-    }
+fn event_line(state: &State, &BookedLine { scope, resource, amount }: &BookedLine) -> EventLine {
+    lines::event_line(state, &HoldLine { scope, resource, held: amount, used: amount.clamped(0) })
 }
 
 /// A booking on which a new hold with these lines can draw now.

@@ -105,6 +105,13 @@ impl<'a> Charge<'a> {
         if self.change.accrues() { growth.max(1) } else { growth }
     }
 
+    #[inline]
+    pub(super) fn needs_room(&self, admission: Admission) -> bool {
+        admission.is_checked
+            && self.asked(admission) > 0
+            && (self.depth > 0 || !planted(Bug::AncestorUnchecked))
+    }
+
     /// Whether its total stays within the share of its scope, and its token bucket can count the debt.
     #[inline]
     fn is_within_bounds(&self, cx: Context<'_>, admission: Admission) -> bool {
@@ -124,7 +131,7 @@ impl<'a> Charge<'a> {
     }
 
     /// The account after the change; `None` when it cannot be counted exactly.
-    fn touched(&self, cx: Context<'_>, admission: Admission) -> Option<Touched> {
+    pub(super) fn touched(&self, cx: Context<'_>, admission: Admission) -> Option<Touched> {
         let (metering, width) = (admission.metering, cx.state.width());
         let (used, held) = self.counters(cx.state);
         let Change { used: more_used, held: more_held, .. } = self.change;
@@ -212,6 +219,12 @@ pub(super) fn charges(
     charges
 }
 
+pub(super) fn add<'a>(charges: &mut Vec<Charge<'a>>, more: Vec<Charge<'a>>) {
+    charges.extend(more);
+    merge(charges);
+    charges.retain(|charge| !charge.change.is_zero());
+}
+
 /// Adds the periods that a reversal frees or leaves alone, former ancestors among them.
 pub(super) fn add_offsets<'a>(state: &'a State, charges: &mut Vec<Charge<'a>>, reversal: &Reversal) {
     charges.extend(reversal.offsets.iter().map(|(&(scope, resource), &offset)| {
@@ -241,12 +254,6 @@ fn merge(charges: &mut Vec<Charge<'_>>) {
     });
 }
 
-/// What is admitted.
-pub(super) struct Admitted {
-    pub(super) touched: Vec<Touched>,
-    pub(super) overruns: Vec<Overrun>,
-}
-
 /// How strictly charges are judged.
 #[derive(Clone, Copy)]
 pub(super) struct Admission {
@@ -257,8 +264,7 @@ pub(super) struct Admission {
     pub(super) metering: Metering,
     /// Whether limits are looked at. What gives back is not refused for its cost.
     pub(super) is_checked: bool,
-    /// Whether it draws on a booking, which an ended grace does not take away.
-    pub(super) is_drawn: bool,
+
     /// Whether a denial says when there will be room, which takes long.
     pub(super) explains: bool,
     /// Whether an uncountable cost is capped instead of rejected: only for time.
@@ -273,7 +279,7 @@ impl Admission {
             hold: None,
             metering: Metering::taking(now),
             is_checked: true,
-            is_drawn: false,
+
             explains: true,
             caps_cost: false,
         }
@@ -285,65 +291,20 @@ impl Admission {
     }
 }
 
-/// Every account after its charge, if there is room for all that grows. Locks have been checked.
-pub(super) fn admit(
-    cx: Context<'_>,
-    charges: &[Charge<'_>],
-    admission: Admission,
-) -> Result<Admitted, Rejection> {
-    let mut admitted = Admitted { touched: Vec::with_capacity(charges.len()), overruns: Vec::new() };
-    let mut denied = Vec::new();
-    let mut uncountable = Vec::new();
-    for charge in charges {
-        let Some(touched) = charge.touched(cx, admission) else {
-            // What is over a limit anyway is told so, as long as it can be said by how much.
-            let asks = admission.is_checked && charge.asked(admission) > 0;
-            match over(cx, charge, admission).filter(|_| asks || cx.state.width() == Width::Narrow) {
-                Some(Over::Denied(blocking)) => denied.push((charge, blocking)),
-                _ => uncountable.push(quota_name(cx.state, charge.scope, charge.resource)),
-            }
-            continue;
-        };
-        let is_asked = charge.depth > 0 || !planted(Bug::AncestorUnchecked);
-        if admission.is_checked
-            && is_asked
-            && let Some(quota) = charge.quota()
-            && charge.asked(admission) > 0
-        {
-            let mut note = |over| match over {
-                Some(Over::Denied(blocking)) => denied.push((charge, blocking)),
-                Some(Over::Granted(overrun)) => admitted.overruns.push(overrun),
-                None => {}
-            };
-            note(over(cx, charge, admission));
-            if !quota.cap_uses().is_empty() {
-                over_caps(cx, charge, quota, admission).map(Some).for_each(&mut note);
-            }
-            if quota.policy.has_terms() && admission.metering.takes_tokens {
-                note(over_rate(cx, charge, quota, admission));
-            }
-        }
-        if charge.change.used != 0 || charge.change.held != 0 || charge.change.offset != 0 {
-            admitted.touched.push(touched);
-        }
-    }
-    if !uncountable.is_empty() {
-        Err(Rejection::Uncountable(uncountable))
-    } else if !denied.is_empty() {
-        Err(Rejection::Denied(explain::with_times(cx, denied, admission)))
-    } else {
-        Ok(admitted)
-    }
-}
-
 /// A charge over a ceiling or the warning line.
-enum Over {
+pub(super) enum Over {
     Denied(Blocking),
     Granted(Overrun),
 }
 
 /// What a charge goes over. `None` also when it cannot be said by how much.
-fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Over> {
+/// An ended grace does not take away the booking of a draw.
+pub(super) fn over_limit(
+    cx: Context<'_>,
+    charge: &Charge<'_>,
+    admission: Admission,
+    is_drawn: bool,
+) -> Option<Over> {
     let quota = charge.quota()?;
     let (used, held) = charge.taken(cx);
     let taken = used.units() + held.units() + charge.asked(admission);
@@ -355,7 +316,7 @@ fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Ov
 
     if let Some(ceiling) = quota.ceiling_in(cx.state, cx.now).filter(|ceiling| taken > ceiling.amount.units())
     {
-        let is_promised = admission.is_drawn
+        let is_promised = is_drawn
             && cx.state.timelines.contains_key(&(charge.scope.id, charge.resource))
             && quota.effective().is_none_or(|limit| taken <= limit.units());
         if !is_promised {
@@ -370,7 +331,7 @@ fn over(cx: Context<'_>, charge: &Charge<'_>, admission: Admission) -> Option<Ov
     Some(granted(charge, OverrunReason::Soft, blocking(Rule::SoftLimit, soft)?))
 }
 
-fn over_caps(
+pub(super) fn over_caps(
     cx: Context<'_>,
     charge: &Charge<'_>,
     quota: &Quota,
@@ -403,7 +364,12 @@ fn over_caps(
 }
 
 /// Whether a charge lacks tokens.
-fn over_rate(cx: Context<'_>, charge: &Charge<'_>, quota: &Quota, admission: Admission) -> Option<Over> {
+pub(super) fn over_rate(
+    cx: Context<'_>,
+    charge: &Charge<'_>,
+    quota: &Quota,
+    admission: Admission,
+) -> Option<Over> {
     let (tokens, units) = (quota.tokens_at(cx.now)?, charge.change.growth());
     if units <= 0 || tokens.has(units) || quota.policy.terms().enforcement == Enforcement::Off {
         return None;

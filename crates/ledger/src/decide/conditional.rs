@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use super::{Context, Decided, Rejection, State, precondition_failed};
-use crate::command::{Conditional, Subject};
+use super::{Context, Rejection, State, precondition_failed};
+use crate::command::{Action, Conditional, Subject};
 use crate::{HoldId, Malformed, Revision, ScopeId, epoch};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
 
-pub(crate) fn decide(cx: Context<'_>, conditional: &Conditional) -> Decided {
-    let (state, Conditional { command, holds, key, .. }) = (cx.state, conditional);
-    let own = if let Subject::Hold(id) = command.subject() { Some(id) } else { None };
+pub(crate) fn check(cx: Context<'_>, conditional: &Conditional, action: Action<'_>) -> Result<(), Rejection> {
+    let (state, Conditional { holds, key, .. }) = (cx.state, conditional);
+    let own = if let Action::Settle(hold, _) = action { Some(state.hold_named(hold, cx.now)?) } else { None };
     let revision = fence(cx, conditional, own.iter().chain(holds).copied().max())?;
     if revision > state.revision() {
         let problem = format!("is {revision}, which the ledger has not reached");
@@ -24,10 +24,8 @@ pub(crate) fn decide(cx: Context<'_>, conditional: &Conditional) -> Decided {
             return Err(failed(format!("hold {id} is not live, or has changed after revision {revision}")));
         }
     }
-    if let Some(key) = key {
-        check_key(state, key.as_str(), revision, command.subject())?;
-    }
-    command.decide(cx)
+    let subject = own.map_or(action.subject(), Subject::Hold);
+    key.iter().try_for_each(|key| check_key(state, key.as_str(), revision, subject))
 }
 
 /// Refuses a revision that a restore may have lost, and returns the one to compare with.

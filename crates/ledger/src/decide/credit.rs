@@ -2,13 +2,14 @@
 
 use super::charge::touched_by_policy;
 use super::quota::existing;
-use super::{Context, Decided, Decision, Rejection, find, precondition_failed, unchanged};
+use super::{Context, Decided, Rejection, find, precondition_failed, unchanged};
 use crate::bounds::MAX_UNITS;
 use crate::calendar::time_text;
 use crate::command::{AddCredit, CreditName};
 use crate::credit::{
     CREDIT_EXISTS, Credit, CreditChange, CreditEvent, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT,
 };
+use crate::decision::Decision;
 use crate::{Amount, Body, Malformed, ResourceId, ResourceKind, Scope, ScopeId};
 
 pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
@@ -89,8 +90,8 @@ fn decision(
     terms: CreditTerms,
     change: CreditChange,
 ) -> Decision {
-    Decision {
-        body: Body::Credit(Box::new(CreditEvent { scope: scope.id, resource, terms, change })),
-        touched: vec![touched_by_policy(cx, scope, resource, scope.quota(resource))],
-    }
+    Decision::new(
+        Body::Credit(Box::new(CreditEvent { scope: scope.id, resource, terms, change })),
+        vec![touched_by_policy(cx, scope, resource, scope.quota(resource))],
+    )
 }

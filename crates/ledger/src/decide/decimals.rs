@@ -4,10 +4,11 @@
 //! it is cut afterwards. It rises by less than one former unit, so no use crosses it and no clock changes.
 
 use super::overflow::{Exposure, peak_limit};
-use super::{Context, Decided, Decision, unchanged};
+use super::{Context, Decided, unchanged};
 use crate::amount::Amount;
 use crate::bounds::{MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Width};
 use crate::command::UpdateResource;
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::hold::{HoldLine, PackedHold};
 use crate::name::Name;

@@ -191,22 +191,21 @@ impl<'a> Scenario<'a> {
 /// Most decisions are of holds, and pay only for this test.
 #[inline]
 pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
-    match body.plain() {
+    match body {
         Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_) => Vec::new(),
         body => Scenario::after(cx, body).map_or_else(Vec::new, Scenario::conflicts),
     }
 }
 
 #[inline]
-pub(super) fn guard(cx: Context<'_>, body: &Body, is_forced: impl Fn() -> bool) -> Result<(), Rejection> {
-    let refused = conflicts(cx, body).into_iter().find(|conflict| !(conflict.yields_to_force && is_forced()));
+pub(super) fn guard(cx: Context<'_>, body: &Body, is_forced: bool) -> Result<(), Rejection> {
+    let refused = conflicts(cx, body).into_iter().find(|conflict| !(conflict.yields_to_force && is_forced));
     refused.map_or(Ok(()), |conflict| Err(conflict.rejection))
 }
 
 /// Whether a guarantee that rises by schedule still fits.
 pub(crate) fn check_raise(state: &State, place: Place, new: &Policy) -> Result<(), Rejection> {
-    let cx =
-        Context { state, now: state.time(), actor: &Default::default(), places_later: false, force: false };
+    let cx = Context::new(state, state.time());
     let raised = Scenario::with_policy(cx, place, new, |_| new.clone())
         .filter(|_| new.sharing().guaranteed() > state.sharing_at(place).guaranteed());
     raised.into_iter().flat_map(Scenario::conflicts).next().map_or(Ok(()), |conflict| Err(conflict.rejection))
@@ -219,7 +218,7 @@ pub(crate) struct Baseline(BTreeMap<Place, Balance>);
 impl Baseline {
     /// Before a part is folded.
     pub(crate) fn note(&mut self, cx: Context<'_>, body: &Body) {
-        for place in Scenario::after(cx, body.plain()).iter().flat_map(Scenario::places) {
+        for place in Scenario::after(cx, body).iter().flat_map(Scenario::places) {
             self.0.entry(place).or_insert_with(|| Scenario::present(cx).balance(place));
         }
     }

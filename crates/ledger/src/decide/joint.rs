@@ -1,15 +1,19 @@
-//! Limits, rates, cost and bookings in one step: all admit a change, or it is not made.
+//! The one admission, through which every change of a counter goes.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use super::charge::{Admission, Admitted, Change};
-use super::{Context, Rejection, State, bill, booked, booking, charge, firm, overflow, shared};
+use super::charge::{self, Admission, Change, Charge, Over};
+use super::{Context, Rejection, State, bill, booked, booking, explain, firm, overflow, quota_name, shared};
+use crate::LogTime;
 use crate::booking::Booking;
+use crate::bounds::Width;
+use crate::decision::ItemizedCost;
+use crate::event::{Overrun, Touched};
 use crate::hold::{HoldFlags, HoldLine, PackedHold, Tags};
-use crate::itemization::ItemizedCost;
 use crate::labels::Labels;
 use crate::lots::Reversal;
+use crate::rejection::{Blocking, QuotaName};
 use crate::resource::ResourceId;
 use crate::scope::ScopeId;
 use crate::sharing::Waiter;
@@ -18,9 +22,12 @@ use crate::sharing::Waiter;
 pub(super) type LineChange = (ScopeId, ResourceId, Change);
 
 /// What a command does to a hold, or spends without one.
+#[derive(Default)]
 pub(super) struct Step<'a> {
     /// Without their cost.
-    pub(super) changes: Vec<LineChange>,
+    pub(super) changes: &'a [LineChange],
+    /// Their sums at each account, from the root down.
+    pub(super) charges: Vec<Charge<'a>>,
     pub(super) before: Option<&'a PackedHold>,
     /// The lines of the hold afterwards.
     pub(super) after: &'a [HoldLine],
@@ -39,24 +46,20 @@ pub(super) struct Step<'a> {
     pub(super) waiter: Option<&'a Waiter>,
     /// `None` keeps those of `before`.
     pub(super) new_flags: Option<HoldFlags>,
+    /// A move of a scope has charges, and no lines.
+    pub(super) is_move: bool,
+    /// Of an accrual, which only charges a hold up to this time.
+    pub(super) accrues_until: Option<LogTime>,
 }
 
-impl Step<'_> {
-    pub(super) fn new(changes: Vec<LineChange>) -> Self {
-        Self {
-            changes,
-            before: None,
-            after: &[],
-            expires_at: None,
-            booking: None,
-            tags: None,
-            reversal: None,
-            is_actual: false,
-            fallback_labels: None,
-            preemptible: false,
-            waiter: None,
-            new_flags: None,
-        }
+impl<'a> Step<'a> {
+    #[inline]
+    pub(super) fn new(state: &'a State, changes: &'a [LineChange]) -> Self {
+        Self { changes, charges: charge::charges(state, changes.iter().copied()), ..Self::default() }
+    }
+
+    pub(super) fn is_pooled(&self, state: &State) -> bool {
+        self.after.iter().any(|line| state.is_pooled((line.scope, line.resource)))
     }
 
     pub(super) fn labels(&self) -> Labels {
@@ -82,54 +85,120 @@ impl State {
     }
 }
 
-/// The accounts after a step, and its cost. The locks of its own lines have been checked.
-#[inline]
-pub(super) fn admit(
-    cx: Context<'_>,
-    mut step: Step<'_>,
+/// The accounts after a step, with the limits that it passed and its cost.
+pub(super) struct Admitted {
+    pub(super) touched: Vec<Touched>,
+    pub(super) overruns: Vec<Overrun>,
+    pub(super) cost: Option<ItemizedCost>,
+}
+
+/// Admits a step whole, or names all that blocks it. The locks of its own lines have been checked. Each check returns at
+/// once where the step's resources have no price, booking or guarantee.
+pub(super) fn admit<'a>(
+    cx: Context<'a>,
+    step: &mut Step<'a>,
     admission: Admission,
-) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
-    let state = cx.state;
-    let is_pooled = step.after.iter().any(|line| state.is_pooled((line.scope, line.resource)));
-    let may_cost = state.has_prices_or_bookings() || step.reversal.is_some() || step.flags(state).lease;
-    if !may_cost && !is_pooled {
-        let admitted = charge::admit(cx, &charge::charges(state, step.changes.iter().copied()), admission)?;
-        return overflow::check_step(cx, &step, None, admission.is_checked).map(|()| (admitted, None));
-    }
+) -> Result<Admitted, Rejection> {
+    // A draw stays within its booking.
     if let Some(booking) = step.booking.filter(|_| admission.is_checked && !cx.force) {
-        booking::check_left(cx, booking, &step)?;
+        booking::check_left(cx, booking, step)?;
     }
-    let is_refusable = admission.is_checked && !step.is_actual;
-    let bill = if may_cost { bill::of(cx, &step, admission)? } else { None };
-    if is_refusable && !state.price_lists.is_empty() {
-        super::price::check_priced(cx, &step, bill.as_ref().map(|bill| &bill.costing.0))?;
-    }
-    let mut intrusions = booked::intrusions(cx, booked::jumps_of(state, &step));
-    if is_pooled && admission.metering.takes_tokens {
-        if intrusions.is_empty() && !state.timelines.is_empty() {
-            intrusions = firm::unlent(cx, firm::jumps_of(cx, &step), step.before, false);
+
+    // Cost: further charges, on budgets.
+    let cost = bill::add_cost(cx, step, admission)?;
+
+    // Limits, caps and rates, at each account.
+    let (mut touched, mut findings) = (Vec::with_capacity(step.charges.len()), Findings::default());
+    for charge in &step.charges {
+        let over_limit = || charge::over_limit(cx, charge, admission, step.booking.is_some());
+        let Some(after) = charge.touched(cx, admission) else {
+            findings.add_uncountable(cx, charge, admission, over_limit());
+            continue;
+        };
+        if let Some(quota) = charge.quota().filter(|_| charge.needs_room(admission)) {
+            findings.add(charge, over_limit());
+            if !quota.cap_uses().is_empty() {
+                charge::over_caps(cx, charge, quota, admission)
+                    .for_each(|over| findings.add(charge, Some(over)));
+            }
+            if quota.policy.has_terms() && admission.metering.takes_tokens {
+                findings.add(charge, charge::over_rate(cx, charge, quota, admission));
+            }
         }
-        intrusions.extend(shared::intrusions(cx, &step));
+        if charge.change.used != 0 || charge.change.held != 0 || charge.change.offset != 0 {
+            touched.push(after);
+        }
     }
-    let (mut billed, cost) = bill.map_or((Vec::new(), None), |bill| (bill.changes, Some(bill.costing)));
-    if is_refusable && step.flags(state).defer_cost {
-        billed.extend(bill::deferred(cx, &step));
+
+    // Bookings: room that is promised for later.
+    let mut intrusions = booked::of_step(cx, step);
+
+    // Guarantees and earmarks: room that is kept for others.
+    if admission.metering.takes_tokens && step.is_pooled(cx.state) {
+        if intrusions.is_empty() && !cx.state.timelines.is_empty() {
+            intrusions = firm::unlent(cx, firm::jumps_of(cx, step), step.before, false);
+        }
+        intrusions.extend(shared::intrusions(cx, step));
     }
-    if is_refusable && !billed.is_empty() {
-        charge::check_locks(state, &charge::charges(state, billed.iter().copied()))?;
+    let overruns = findings.verdict(cx, intrusions, admission)?;
+
+    // Time cannot be refused, so the hold's later cost must be countable now.
+    if step.accrues_until.is_none() {
+        let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());
+        overflow::check_step(cx, step, billing, admission.is_checked)?;
     }
-    step.changes.extend(billed);
-    let mut charges = charge::charges(state, step.changes.iter().copied());
-    if let Some(reversal) = step.reversal {
-        charge::add_offsets(state, &mut charges, reversal);
+    Ok(Admitted { touched, overruns, cost })
+}
+
+/// The results of the checks at the accounts.
+#[derive(Default)]
+struct Findings<'a> {
+    denied: Vec<(&'a Charge<'a>, Blocking)>,
+    overruns: Vec<Overrun>,
+    uncountable: Vec<QuotaName>,
+}
+
+impl<'a> Findings<'a> {
+    #[inline]
+    fn add(&mut self, charge: &'a Charge<'a>, over: Option<Over>) {
+        match over {
+            Some(Over::Denied(blocking)) => self.denied.push((charge, blocking)),
+            Some(Over::Granted(overrun)) => self.overruns.push(overrun),
+            None => {}
+        }
     }
-    let admitted = charge::admit(cx, &charges, Admission { is_drawn: step.booking.is_some(), ..admission });
-    let admitted = booked::join(admitted, intrusions, admission.force)?;
-    overflow::check_step(
-        cx,
-        &step,
-        cost.as_ref().and_then(|(cost, _)| cost.billing.as_ref()),
-        admission.is_checked,
-    )?;
-    Ok((admitted, cost))
+
+    /// A charge that is over its limit anyway is denied for that.
+    fn add_uncountable(
+        &mut self,
+        cx: Context<'_>,
+        charge: &'a Charge<'a>,
+        admission: Admission,
+        over: Option<Over>,
+    ) {
+        match over.filter(|_| charge.needs_room(admission) || cx.state.width() == Width::Narrow) {
+            Some(Over::Denied(blocking)) => self.denied.push((charge, blocking)),
+            _ => self.uncountable.push(quota_name(cx.state, charge.scope, charge.resource)),
+        }
+    }
+
+    #[inline]
+    fn verdict(
+        mut self,
+        cx: Context<'_>,
+        mut intrusions: Vec<Overrun>,
+        admission: Admission,
+    ) -> Result<Vec<Overrun>, Rejection> {
+        if !self.uncountable.is_empty() {
+            return Err(Rejection::Uncountable(self.uncountable));
+        }
+        if self.denied.is_empty() && (intrusions.is_empty() || admission.force) {
+            self.overruns.append(&mut intrusions);
+            return Ok(self.overruns);
+        }
+        let mut denied = explain::with_times(cx, self.denied, admission);
+        denied.extend(intrusions.into_iter().map(|overrun| overrun.blocking));
+        denied.sort_by_key(|blocking| blocking.quota.scope.segments().count());
+        Err(Rejection::Denied(denied))
+    }
 }

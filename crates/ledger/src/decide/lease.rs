@@ -9,15 +9,17 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::charge::{Admission, Change, charges, check_locks};
-use super::joint::{LineChange, Step};
-use super::reserve::{check_governed, expiry, rooms};
+use super::joint::{self, LineChange, Step};
+use super::lines::{check_governed, event_line};
+use super::reserve::{expiry, rooms};
 use super::settle::{closed, expired};
 use super::transfer::most;
-use super::{Context, Decided, Decision, Rejection, joint, precondition_failed, price, quota_name};
+use super::{Context, Decided, Rejection, precondition_failed, price, quota_name};
 use crate::billing::{BillingLine, CostKey, Costing};
 use crate::bounds::MAX_UNITS;
 use crate::command::ReportLease;
-use crate::event::{EventLine, HoldAfter, Spend};
+use crate::decision::Decision;
+use crate::event::{HoldAfter, Spend};
 use crate::hold::{HoldLine, Tags};
 use crate::meter::Metering;
 use crate::price::{COST, Flow};
@@ -108,7 +110,7 @@ impl<'a> Budget<'a> {
             self.resources().map(|resource| (self.scope, resource, Change::of(0, 1))).collect();
         check_governed(state, std::iter::once((state.scope(self.scope), self.resource)))?;
         check_locks(state, &charges(state, changes.iter().copied()))?;
-        price::check_priced(self.cx, &Step { tags, ..Step::new(changes[..1].to_vec()) }, None)
+        price::check_priced(self.cx, &Step { tags, changes: &changes[..1], ..Step::default() }, None)
     }
 
     fn expiry(&self, ttl_ms: u64) -> Result<Option<NonZeroU64>, Rejection> {
@@ -120,8 +122,8 @@ impl<'a> Budget<'a> {
     }
 }
 
-pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
-    let (state, id) = (cx.state, command.hold);
+pub(crate) fn report(cx: Context<'_>, id: HoldId, command: &ReportLease) -> Decided {
+    let state = cx.state;
     let hold = state.live_hold(id).ok_or_else(|| closed(state, id))?;
     if !state.hold_flags(id).lease {
         return Err(precondition_failed("NOT_A_LEASE", vec![format!("hold {id} is no lease: commit it")]));
@@ -152,12 +154,9 @@ pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
     let expires_at = command.ttl_ms.map(|ttl| budget.expiry(ttl)).transpose()?.flatten().max(hold.expires_at);
     let attempt = |more: i128, explains: bool| {
         let after = HoldLine { held: line.held.clamped(left + more), used, ..line };
-        let step = Step {
-            before: Some(hold),
-            after: &[after],
-            expires_at,
-            ..Step::new(vec![(line.scope, line.resource, Change::of(spent, more - spent))])
-        };
+        let changes = [(line.scope, line.resource, Change::of(spent, more - spent))];
+        let step =
+            &mut Step { before: Some(hold), after: &[after], expires_at, ..Step::new(state, &changes) };
         let admission = Admission { hold: Some(id), explains, ..Admission::new(cx.now, false) };
         joint::admit(cx, step, admission).map(|admitted| (after, admitted))
     };
@@ -167,13 +166,13 @@ pub(crate) fn report(cx: Context<'_>, command: &ReportLease) -> Decided {
     let wanted = if outlasts { 0 } else { budget.share(countable, 0) };
     let attempted = attempt(wanted, false)
         .or_else(|_| attempt(most(wanted, 1, |more| attempt(more, false).is_ok()), true));
-    let (after, (admitted, cost)) = attempted?;
+    let (after, admitted) = attempted?;
     if after.held.is_zero() {
         return finish();
     }
-    let after = HoldAfter { lines: vec![event_line(state, after)], expires_at };
+    let after = HoldAfter { lines: vec![event_line(state, &after)], expires_at };
     let body = Body::LeaseReported { hold: id, origin: hold.origin(), after, overruns: admitted.overruns };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// The client may have spent all that it had not reported.
@@ -181,27 +180,24 @@ pub(super) fn forfeit(cx: Context<'_>, id: HoldId) -> Decided {
     let hold = cx.state.live_hold(id).expect("a deadline is that of a live hold");
     let admission =
         Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::expired(cx.state, cx.now, hold)) };
-    let mut decision = close(cx, hold, hold.lines[0].held.units(), admission)?;
-    if decision.body.itemization().is_some() {
-        decision.body.itemization_mut().spent_at = admission.metering.spent_at;
-    }
-    Ok(decision)
+    let closed = close(cx, hold, hold.lines[0].held.units(), admission)?;
+    Ok(Decision { spent_at: admission.metering.spent_at, ..closed })
 }
 
 fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) -> Decided {
     let line = hold.lines[0];
-    let change = (line.scope, line.resource, Change::of(spent, -line.held.units()));
-    let step = Step { before: Some(hold), ..Step::new(vec![change]) };
-    let (admitted, cost) = joint::admit(cx, step, admission)?;
+    let changes = [(line.scope, line.resource, Change::of(spent, -line.held.units()))];
+    let step = &mut Step { before: Some(hold), ..Step::new(cx.state, &changes) };
+    let admitted = joint::admit(cx, step, admission)?;
     let spent = HoldLine { held: line.held.clamped(0), used: line.held.clamped(spent), ..line };
     let spend = Spend {
         hold: Some(hold.id),
         origin: hold.origin(),
-        lines: (!spent.is_empty()).then(|| event_line(cx.state, spent)).into_iter().collect(),
+        lines: (!spent.is_empty()).then(|| event_line(cx.state, &spent)).into_iter().collect(),
         labels: hold.labels(),
         overruns: admitted.overruns,
     };
-    Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(Body::Consumed(Box::new(spend)), admitted.touched) })
 }
 
 /// The cost of a spend, at the price at which the lease was last admitted. After a move that price is no longer on the
@@ -218,11 +214,6 @@ pub(super) fn flows(state: &State, lease: &PackedHold, labels: &Labels, spent: A
         Some(Flow { priced, budget, units: cost(spent, price).min(estimate.units()), price })
     };
     billing.lines.iter().filter_map(flow).filter(|flow| flow.units > 0).collect()
-}
-
-fn event_line(state: &State, HoldLine { scope, resource, held, used }: HoldLine) -> EventLine {
-    let (path, name) = (state.scope(scope).path.clone(), state.resource(resource).name.clone());
-    EventLine { scope, path, resource, name, held, used }
 }
 
 /// Other commands could take from a lease what its client is spending.

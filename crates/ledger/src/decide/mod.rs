@@ -45,6 +45,7 @@ mod joint;
 mod lasting;
 pub(super) mod lease;
 mod leeway;
+mod lines;
 mod overflow;
 pub(super) mod pending;
 mod place;
@@ -64,21 +65,22 @@ pub(super) mod template;
 pub(super) mod transfer;
 pub(super) mod tree;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+
+use crate::command::{Action, AuditedOperation, Operation};
+use crate::decision::Decision;
+use crate::event::Body;
+use crate::name::{Name, Path};
+use crate::rejection::{Malformed, QuotaName, Rejection};
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::state::{Due, State};
+use crate::version::UpgradeCluster;
+use crate::{LogTime, Revision, access, automation};
 
 pub(super) use place::{check_tree, check_where_it_is, exceeded_limits};
 pub(super) use policy::resolve;
 pub(super) use template::applied;
-
-use super::command::{AuditedOperation, ByHoldKey, Command, Forced, Keyed, MoveScope};
-use super::event::{Body, Touched};
-use super::name::{Name, Path};
-use super::rejection::{Malformed, QuotaName, Rejection};
-use super::resource::ResourceId;
-use super::scope::Scope;
-use super::state::{Due, State};
-use super::version::UpgradeCluster;
-use super::{LogTime, Revision};
 
 /// What a decision is made from.
 #[derive(Clone, Copy)]
@@ -93,58 +95,76 @@ pub(super) struct Context<'a> {
     pub(super) force: bool,
 }
 
-/// What is going to happen.
-pub(super) struct Decision {
-    pub(super) body: Body,
-    pub(super) touched: Vec<Touched>,
-}
-
-impl Decision {
-    /// Something that touches no counters.
-    fn plain(body: Body) -> Self {
-        Self { body, touched: Vec::new() }
+impl<'a> Context<'a> {
+    /// Without an actor, as for time.
+    pub(super) fn new(state: &'a State, now: LogTime) -> Self {
+        static NOBODY: LazyLock<Arc<str>> = LazyLock::new(Arc::default);
+        Self { state, now, actor: &NOBODY, places_later: false, force: false }
     }
 }
 
 pub(super) type Decided = Result<Decision, Rejection>;
 
-/// Decides a command. Bookings and guarantees are guarded here, so that no way to lower a limit can forget them.
+/// Bookings and guarantees are guarded here, so that no way to lower a limit can forget them.
 #[inline]
-pub(super) fn command(cx: Context<'_>, command: &Command) -> Decided {
-    if matches!(command, Command::Reserve(_) | Command::Commit(_) | Command::Release(_) | Command::Consume(_))
-    {
-        return command.decide(cx);
+pub(super) fn operation(cx: Context<'_>, operation: &Operation<'_>) -> Decided {
+    let cx = Context { force: cx.force || operation.force, ..cx };
+    if let Some(condition) = operation.condition {
+        conditional::check(cx, condition, operation.action)?;
     }
-    let decision = command.decide(cx)?;
+    if matches!(operation.action, Action::Reserve(_) | Action::Settle(..) | Action::Consume(_)) {
+        return unguarded(cx, &operation.action);
+    }
+    let decision = unguarded(cx, &operation.action)?;
     if !cx.places_later {
-        let is_forced = || {
-            cx.force
-                || matches!(
-                    command.unkeyed(),
-                    Command::Forced(_) | Command::MoveScope(MoveScope { force: true, .. })
-                )
-        };
+        let is_forced = cx.force || matches!(decision.body, Body::ScopeMoved { forced: true, .. });
         guarantee::guard(cx, &decision.body, is_forced)?;
     }
-    if cx.state.timelines.is_empty() { Ok(decision) } else { booked::guard(cx, decision) }
+    booked::guard(cx, decision)
 }
 
-pub(super) fn forced(cx: Context<'_>, forced: &Forced) -> Decided {
-    command(Context { force: true, ..cx }, forced.command())
-}
-
-/// Stands for the rule of a command that consists of others.
-pub(super) fn in_parts<T>(_: Context<'_>, _: &T) -> Decided {
-    unreachable!("`bulk` takes such a command apart first")
-}
-
-/// The key was looked up before, and is remembered afterwards.
-pub(super) fn keyed(cx: Context<'_>, keyed: &Keyed) -> Decided {
-    keyed.command().decide(cx)
-}
-
-pub(super) fn by_hold_key(cx: Context<'_>, by_key: &ByHoldKey) -> Decided {
-    by_key.on(cx.state.hold_with_key(by_key.key(), cx.now)?).decide(cx)
+pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
+    match *action {
+        Action::Reserve(it) => queue::reserve_or_wait(cx, it),
+        Action::Settle(hold, it) => settle::settle(cx, cx.state.hold_named(hold, cx.now)?, it),
+        Action::CreateScope(it) => tree::create(cx, it),
+        Action::UpdateScope(it) => tree::update(cx, it),
+        Action::MoveScope(it) => tree::relocate(cx, it),
+        Action::DeleteScope(it) => tree::delete(cx, it),
+        Action::DeleteIdleScope(it) => automation::delete_idle(cx, it),
+        Action::RegisterResource(it) => tree::register_resource(cx, it),
+        Action::UpdateResource(it) => decimals::update_resource(cx, it),
+        Action::DeleteResource(it) => tree::delete_resource(cx, it),
+        Action::SetQuota(it) => quota::set(cx, it),
+        Action::AdjustQuota(it) => quota::adjust(cx, it),
+        Action::DeleteQuota(it) => quota::delete(cx, it),
+        Action::LockQuota(it) => quota::lock(cx, it),
+        Action::UnlockQuota(it) => quota::unlock(cx, it),
+        Action::OverrideQuota(it) => schedule::replace(cx, it),
+        Action::CancelSchedule(it) => schedule::cancel(cx, it),
+        Action::TransferQuota(it) => transfer::transfer(cx, it),
+        Action::PutTemplate(it) => template::put(cx, it),
+        Action::Consume(it) => spend::consume(cx, it),
+        Action::Refund(it) => spend::refund(cx, it),
+        Action::AddCredit(it) => credit::add(cx, it),
+        Action::VoidCredit(it) => credit::void(cx, it),
+        Action::ResetQuota(it) => spend::reset(cx, it),
+        Action::CountDenials(it) => spend::count_denials(cx, it),
+        Action::SetPrice(it) => price::set(cx, it),
+        Action::CreateBooking(it) => booking::create(cx, it),
+        Action::CancelBooking(it) => booking::cancel(cx, it),
+        Action::CompactEvents(it) => compact(cx, it),
+        Action::UpgradeCluster(it) => upgrade(cx, it),
+        Action::UpdateClusterSettings(it) => settings::update(cx, it),
+        Action::RecordOperation(it) => record_operation(cx, it),
+        Action::Access(it) => access::decide(cx, it),
+        Action::Automation(it) => automation::decide(cx, it),
+        // The key is remembered as that of any command.
+        Action::ClaimKey => Ok(unchanged("ClaimKey", 0)),
+        Action::Batch(_) | Action::ApplyPlan(_) | Action::ApplyTemplate(_) | Action::ExtendBooking(_) => {
+            unreachable!("`bulk` takes it apart first")
+        }
+    }
 }
 
 /// Lets go of the oldest events. The state does not need them.
@@ -205,11 +225,6 @@ pub(super) fn unchanged(command: &'static str, version: u64) -> Decision {
 pub(super) fn record_operation(cx: Context<'_>, operation: &AuditedOperation) -> Decided {
     cx.state.check_operation(operation).map_err(Rejection::Malformed)?;
     Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
-}
-
-/// The key is remembered as that of any command.
-pub(super) fn claim_key(_: Context<'_>, _digest: &str) -> Decided {
-    Ok(unchanged("ClaimKey", 0))
 }
 
 fn precondition_failed(reason: &str, violations: Vec<String>) -> Rejection {

@@ -1,12 +1,13 @@
 //! Setting prices.
 
 use super::joint::Step;
-use super::reserve::check_known;
-use super::{Context, Decided, Decision, Rejection, overflow, precondition_failed, quota_name};
+use super::lines::check_known;
+use super::{Context, Decided, Rejection, overflow, precondition_failed, quota_name};
 use crate::amount::Amount;
 use crate::billing::Costing;
 use crate::calendar::time_text;
 use crate::command::SetPrice;
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::price::{COST, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step};
 use crate::price_list::{MAX_ENTRIES, MAX_SHAPES, PriceListed};
@@ -110,6 +111,7 @@ pub(super) fn check_priced(
     let labels = step.labels();
     let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
         change.growth() > 0
+            && cx.state.has_price_list(*resource)
             && !charges.iter().any(|charge| (charge.key.scope, charge.key.priced) == (*scope, *resource))
             && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
     });

@@ -1,16 +1,17 @@
 //! Taking a place in the queue, and leaving it.
 
-use super::reserve::{Request, held_lines, reserve_from};
-use super::{Context, Decided, Decision, Rejection, State, precondition_failed, shared};
-use crate::command::{Line, Mode, Reserve, ReserveShared};
-use crate::event::EventLine;
+use super::lines::event_lines;
+use super::reserve::{self, held_lines};
+use super::{Context, Decided, Rejection, State, precondition_failed, shared};
+use crate::command::{Line, Mode, Reservation, Reserve};
+use crate::decision::Decision;
 use crate::hold::{HoldLine, Origin};
 use crate::rejection::{Blocking, Malformed, Rule};
-use crate::sharing::{QueueChange, QueueEvent, Scheduled, WaitTerms, Waiter};
+use crate::sharing::{QueueChange, QueueEvent, WaitTerms, Waiter};
 use crate::{Body, HoldId, LogTime, ResourceKind};
 
-pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
-    let ReserveShared { reserve, scheduling, wait_ms } = command;
+pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> Decided {
+    let Reservation { terms: reserve, scheduling, wait_ms, .. } = reservation;
     let is_budget = |line: &Line| {
         cx.state
             .resource_id(&line.resource)
@@ -22,33 +23,28 @@ pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
             "is for capacities, and all lines are of budgets",
         )));
     }
-    let rejection =
-        match reserve_from(cx, reserve, Request { preemptible: scheduling.preemptible, ..Request::PLAIN }) {
-            Ok(decision) if scheduling.preemptible => {
-                return Ok(with_scheduled(
-                    decision,
-                    Scheduled { scheduling: *scheduling, flags: reserve.flags, queued: None },
-                ));
-            }
-            Ok(decision) => return Ok(decision),
-            Err(rejection) => rejection,
-        };
+    let Some(wait_ms) = wait_ms else { return reserve::reserve(cx, reservation, None, true) };
+    let rejection = match reserve::reserve(cx, reservation, None, true) {
+        Ok(decision) => return Ok(decision),
+        Err(rejection) => rejection,
+    };
     let can_fit = match &rejection {
         Rejection::Denied(blocking) => blocking.iter().all(|blocking| blocking.waiting_can_help),
         rejection => matches!(rejection, Rejection::Locked(_)),
     };
-    let Some(wait_ms) = wait_ms.filter(|_| can_fit) else { return Err(rejection) };
+    if !can_fit {
+        return Err(rejection);
+    }
     // A lock is told before any ceiling.
-    let is_possible = |lines: &Vec<EventLine>| {
-        !matches!(rejection, Rejection::Locked(_))
-            || shared::fits_empty_pool(cx, &cx.state.demand(&crate::evolve::hold_lines(lines)))
+    let is_possible = |lines: &Vec<HoldLine>| {
+        !matches!(rejection, Rejection::Locked(_)) || shared::fits_empty_pool(cx, &cx.state.demand(lines))
     };
     let lines = held_lines(cx.state, reserve)?.filter(is_possible).ok_or(rejection)?;
     let tags = reserve.tags.clone();
     let origin = Origin::of(cx.actor.clone(), tags.as_deref());
     let terms = WaitTerms {
         deadline: cx.now.saturating_add(wait_ms),
-        scheduling: *scheduling,
+        scheduling,
         flags: reserve.flags,
         commit: reserve.commit,
         ttl_ms: reserve.ttl_ms,
@@ -57,20 +53,15 @@ pub(crate) fn reserve(cx: Context<'_>, command: &ReserveShared) -> Decided {
     Ok(Decision::plain(Body::Queue(Box::new(QueueEvent {
         hold: cx.state.next_hold(),
         origin,
-        lines,
+        lines: event_lines(cx.state, &lines),
         change: QueueChange::Queued(terms),
     }))))
-}
-
-fn with_scheduled(mut decision: Decision, scheduled: Scheduled) -> Decision {
-    decision.body.itemization_mut().scheduled = Some(scheduled);
-    decision
 }
 
 /// Decides the reservation of a waiter anew.
 pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided {
     let WaitTerms { scheduling, flags, commit, ttl_ms, tags, .. } = waiter.terms.clone();
-    let lines = event_lines(cx.state, &waiter.lines).map(|line| Line {
+    let lines = event_lines(cx.state, &waiter.lines).into_iter().map(|line| Line {
         scope: line.path,
         resource: line.name,
         amount: line.held.number(),
@@ -80,26 +71,7 @@ pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided
     let reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
         .map_err(Rejection::Malformed)?
         .with_flags(flags);
-    let decision = reserve_from(
-        cx,
-        &reserve,
-        Request { booking: None, explains, preemptible: scheduling.preemptible, waiter: Some(waiter) },
-    )?;
-    Ok(with_scheduled(
-        decision,
-        Scheduled { scheduling, flags, queued: Some((waiter.queued_at, waiter.origin().actor)) },
-    ))
-}
-
-fn event_lines(state: &State, lines: &[HoldLine]) -> impl Iterator<Item = EventLine> {
-    lines.iter().map(|&HoldLine { scope, resource, held, used }| EventLine {
-        scope,
-        path: state.scope(scope).path.clone(),
-        resource,
-        name: state.resource(resource).name.clone(),
-        held,
-        used,
-    })
+    reserve::reserve(cx, Reservation { scheduling, ..Reservation::of(&reserve) }, Some(waiter), explains)
 }
 
 /// A change of a waiter or of a victim.
@@ -109,7 +81,7 @@ pub(crate) fn event(state: &State, id: HoldId, change: QueueChange) -> Decision 
     Decision::plain(Body::Queue(Box::new(QueueEvent {
         hold: id,
         origin,
-        lines: event_lines(state, lines).collect(),
+        lines: event_lines(state, lines),
         change,
     })))
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::charge::touched_by_policy;
 use super::place::Limits;
 use super::{
-    Context, Decided, Decision, Rejection, State, booked, find, overflow, policy, quota_name, schedule,
-    unchanged,
+    Context, Decided, Rejection, State, booked, find, overflow, policy, quota_name, schedule, unchanged,
 };
 use crate::Revision;
 use crate::amount::{Amount, MAX_AMOUNT};
 use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::meter::PeriodUse;
 use crate::quota::{Limit, Lock, OnReduce, Planned, Policy, PolicyField, Quota};
@@ -97,7 +97,7 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteQuota) -> Decided {
         version: next_version(cx.state, scope, resource),
         previous: quota.policy.clone(),
     };
-    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, None)] })
+    Ok(Decision::new(body, vec![touched_by_policy(cx, scope, resource, None)]))
 }
 
 pub(crate) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
@@ -110,7 +110,7 @@ pub(crate) fn lock(cx: Context<'_>, command: &LockQuota) -> Decided {
     let lock = Lock { reason: command.reason.clone(), actor: Arc::clone(cx.actor) };
     let version = next_version(cx.state, scope, resource);
     let body = Body::QuotaLocked { scope: scope.id, resource, lock, version };
-    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] })
+    Ok(Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(quota))]))
 }
 
 pub(crate) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
@@ -122,7 +122,7 @@ pub(crate) fn unlock(cx: Context<'_>, command: &UnlockQuota) -> Decided {
     }
     let version = next_version(cx.state, scope, resource);
     let body = Body::QuotaUnlocked { scope: scope.id, resource, version };
-    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] })
+    Ok(Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(quota))]))
 }
 
 /// Makes a policy that of a quota, if it fits its place and what is taken.
@@ -157,7 +157,7 @@ pub(crate) fn policy_set(
         drain,
         scheduled,
     };
-    Decision { body, touched: vec![touched] }
+    Decision::new(body, vec![touched])
 }
 
 /// What happens to what is over when somebody replaces a policy: refused, or how much is to be given

@@ -114,7 +114,7 @@ fn projected_steps<'a>(cx: Context<'a>, waiter: &'a Waiter, is_booked: bool) -> 
 }
 
 fn end_of(hold: &PackedHold) -> Step<'_> {
-    Step { before: Some(hold), ..Step::new(Vec::new()) }
+    Step { before: Some(hold), ..Step::default() }
 }
 
 fn grant_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Step<'a> {
@@ -125,7 +125,7 @@ fn grant_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Ste
     let expires_at = reserve::expiry(cx, lines.iter().flat_map(quotas), terms.ttl_ms)
         .unwrap_or_default()
         .filter(|_| !terms.commit);
-    Step { after: lines, expires_at, new_flags: Some(terms.flags), ..Step::new(Vec::new()) }
+    Step { after: lines, expires_at, new_flags: Some(terms.flags), ..Step::default() }
 }
 
 impl<'a> Search<'a> {

@@ -19,8 +19,7 @@ type Renewal = (HoldId, Jump);
 pub(crate) fn notes(state: &State, id: BookingId, windows: &[Window]) -> Vec<Note> {
     // A later part of a batch may have cancelled it.
     let Ok(booking) = state.booking(id) else { return Vec::new() };
-    let cx =
-        Context { state, now: state.time(), actor: &Default::default(), places_later: false, force: false };
+    let cx = Context::new(state, state.time());
     let mut found: Vec<_> = at_risk(cx, booking, windows).into_iter().collect();
     // The caller sees the booked scopes, so other scopes must not use up the notes.
     found.sort_by_cached_key(|(place, _)| {

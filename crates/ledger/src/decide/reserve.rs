@@ -1,233 +1,183 @@
 //! Reserving: at every scope of every line's path, or nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
-use super::charge::{Admission, Change, Charge, admit, charges, check_locks};
-use super::joint::Step;
+use smallvec::SmallVec;
+
+use super::charge::{Admission, Change, Charge, charges, check_locks};
+use super::joint::{self, Admitted, LineChange, Step};
+use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::transfer::most;
-use super::{Context, Decided, Decision, Rejection, State, booking, joint, lease, quota_name};
-use crate::amount::{Amount, MAX_AMOUNT};
-use crate::booking::Booking;
-use crate::command::{Line, Mode, Reserve, ReserveBooked};
-use crate::event::{Annotated, Body, EventLine, Reserved};
+use super::{Context, Decided, Rejection, State, booking, lease, quota_name};
+use crate::amount::MAX_AMOUNT;
+use crate::command::{Line, Mode, Reservation, Reserve};
+use crate::decision::Decision;
+use crate::event::{Body, Reserved};
 use crate::hold::HoldLine;
 use crate::quota::Quota;
-use crate::rejection::{Malformed, Mismatch};
+use crate::rejection::Mismatch;
 use crate::resource::ResourceId;
 use crate::scope::{Scope, ScopeId};
-use crate::sharing::{Scheduled, Scheduling, Waiter};
+use crate::sharing::Waiter;
 
-/// A line whose names were found.
-#[derive(Clone, Copy)]
-struct Found<'a> {
-    line: &'a Line,
-    scope: &'a Scope,
-    resource: ResourceId,
-    amount: Amount,
-    /// The least to be granted.
-    minimum: Amount,
-}
-
-/// How a reservation is decided, beyond its command.
-#[derive(Clone, Copy)]
-pub(super) struct Request<'a> {
-    pub(super) booking: Option<u64>,
-    pub(super) explains: bool,
-    pub(super) preemptible: bool,
-    pub(super) waiter: Option<&'a Waiter>,
-}
-
-impl Request<'_> {
-    pub(super) const PLAIN: Self = Self { booking: None, explains: true, preemptible: false, waiter: None };
-
-    #[inline]
-    fn hold(self, state: &State) -> u64 {
-        self.waiter.map_or_else(|| state.next_hold(), |waiter| waiter.id)
-    }
-}
-
-pub(crate) fn reserve(cx: Context<'_>, command: &Reserve) -> Decided {
-    reserve_from(cx, command, Request::PLAIN)
-}
-
-/// As [`reserve`], but a denial does not look for the time at which it would fit.
-pub(crate) fn reserve_unexplained(cx: Context<'_>, command: &Reserve, preemptible: bool) -> Decided {
-    reserve_from(cx, command, Request { explains: false, preemptible, ..Request::PLAIN })
-}
-
-pub(crate) fn reserve_booked(cx: Context<'_>, command: &ReserveBooked) -> Decided {
-    reserve_from(cx, &command.reserve, Request { booking: Some(command.booking), ..Request::PLAIN })
-}
-
-#[inline]
-pub(super) fn reserve_from(cx: Context<'_>, command: &Reserve, request: Request<'_>) -> Decided {
-    let Request { booking, explains, .. } = request;
-    let mut lines = find_lines(cx.state, command.lines())?;
-    let booking = booking.map(|id| booking::open(cx, id, &hold_lines(&lines, command.commit))).transpose()?;
-    let mut charged = charges_of(cx.state, &lines, command.commit);
-    // Of a single line the charges are its path.
-    if lines.len() > 1 || !charged.iter().filter_map(Charge::quota).any(Quota::governs) {
-        // A booked line was governed when it was promised.
-        let promised = booking.filter(|_| cx.state.is_exact()).map_or(&[][..], |booking| &booking.lines);
-        let is_booked = |found: &Found<'_>| {
-            promised
-                .iter()
-                .any(|line| line.resource == found.resource && cx.state.is_within(found.scope.id, line.scope))
-        };
-        check_governed(
-            cx.state,
-            lines.iter().filter(|found| !is_booked(found)).map(|found| (found.scope, found.resource)),
-        )?;
-    }
-    check_locks(cx.state, &charged)?;
-    check_sequences(cx.state, &lines)?;
-    let expires_at = match command.commit {
-        true => None,
-        false => expiry(cx, charged.iter().filter_map(quota_of), command.ttl_ms)?,
-    };
-    if cx.state.has_prices_or_bookings()
-        || command.flags.any()
-        || lines.iter().any(|found| cx.state.is_pooled((found.scope.id, found.resource)))
-    {
-        return reserve_jointly(cx, command, lines, expires_at, booking, request);
-    }
-    let mut granted = None;
-    if command.mode == Mode::Partial && cut(cx, &mut lines) {
-        charged = charges_of(cx.state, &lines, command.commit);
-        granted = Some(lines.iter().map(|found| found.amount.number()).collect());
-    }
-    let force = command.mode == Mode::Force;
-    let admitted = admit(cx, &charged, Admission { explains, ..Admission::new(cx.now, force) })?;
-    let reserved = Reserved {
-        hold: request.hold(cx.state),
-        lines: event_lines(lines, command.commit),
-        committed: command.commit,
-        forced: force,
-        expires_at,
-        tags: command.tags.clone(),
-        granted,
-        overruns: admitted.overruns,
-    };
-    Ok(Decision { body: Body::Reserved(reserved), touched: admitted.touched })
-}
-
-/// The rest of a reservation where something is priced, booked, shared or flagged.
-fn reserve_jointly(
+/// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
+pub(crate) fn reserve(
     cx: Context<'_>,
-    command: &Reserve,
-    mut lines: Vec<Found<'_>>,
-    expires_at: Option<NonZeroU64>,
-    booking: Option<&Booking>,
-    request: Request<'_>,
+    reservation: Reservation<'_>,
+    waiter: Option<&Waiter>,
+    explains: bool,
 ) -> Decided {
-    let window_end = booking
-        .filter(|_| !command.commit && !command.flags.lasting)
-        .and_then(|booking| NonZeroU64::new(booking.windows[0].end));
-    let mut expires_at = expires_at.into_iter().chain(window_end).min();
+    let (state, Reservation { terms, booking, scheduling, .. }) = (cx.state, reservation);
+    let Reserve { commit, flags, mode, .. } = *terms;
+    let mut lines = find_reserved(state, terms.lines())?;
+    let asked = NewHold::of(&lines, commit);
+    let step = &mut Step {
+        booking: booking.map(|id| booking::open(cx, id, &asked.lines)).transpose()?,
+        tags: terms.tags.as_ref(),
+        preemptible: scheduling.preemptible,
+        waiter,
+        new_flags: Some(flags),
+        after: &asked.lines,
+        ..Step::new(state, &asked.changes)
+    };
+    check_open(state, step)?;
+    check_sequences(state, terms.lines(), &lines)?;
+    if !commit {
+        let window_end =
+            step.booking.filter(|_| !flags.lasting).and_then(|it| NonZeroU64::new(it.windows[0].end));
+        let by_ttl = expiry(cx, step.charges.iter().filter_map(quota_of), terms.ttl_ms)?;
+        step.expires_at = by_ttl.into_iter().chain(window_end).min();
+    }
     let mut is_cut = false;
-    if command.flags.lease {
-        let Found { scope, resource, amount, minimum, .. } = lines[0];
-        let budget = lease::Budget::of(cx, (scope.id, resource), command.tags.as_ref())?;
-        expires_at = expires_at.map(|asked| budget.first_end(asked)).transpose()?;
+    if flags.lease {
+        let Found { scope, resource, amount, minimum } = lines[0];
+        let budget = lease::Budget::of(cx, (scope.id, resource), step.tags)?;
+        step.expires_at = step.expires_at.map(|asked| budget.first_end(asked)).transpose()?;
         lines[0].amount = amount.clamped(budget.share(amount.units(), 1)).max(minimum);
         is_cut = lines[0].amount != amount;
     }
-    let forced = command.mode == Mode::Force;
-    let attempt = |lines: &[Found<'_>], explains: bool| {
-        let after = hold_lines(lines, command.commit);
-        let changes = after
-            .iter()
-            .map(|line| (line.scope, line.resource, Change::of(line.used.units(), line.held.units())));
-        let step = Step {
-            after: &after,
-            expires_at,
-            booking,
-            tags: command.tags.as_ref(),
-            preemptible: request.preemptible,
-            waiter: request.waiter,
-            new_flags: Some(command.flags),
-            ..Step::new(changes.collect())
-        };
-        joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })
-    };
-    if command.mode == Mode::Partial && attempt(&lines, false).is_err() {
-        // Cost and bookings have no closed form for what fits.
-        for position in 0..lines.len() {
-            let Found { amount, minimum, .. } = lines[position];
-            let fits = |more: i128| {
-                let mut tried = lines[..=position].to_vec();
-                tried[position].amount = minimum.clamped(minimum.units() + more);
-                attempt(&tried, false).is_ok()
-            };
-            let more = most(amount.units() - minimum.units(), 1, fits);
-            lines[position].amount = minimum.clamped(minimum.units() + more);
-        }
-        is_cut = true;
+    if mode == Mode::Partial {
+        is_cut |= cut_to_fit(cx, step, &mut lines, commit);
     }
-    let granted = is_cut.then(|| lines.iter().map(|found| found.amount.number()).collect());
-    let (admitted, cost) = attempt(&lines, request.explains)?;
+    let smaller = is_cut.then(|| NewHold::of(&lines, commit));
+    if let Some(smaller) = &smaller {
+        *step = smaller.in_place_of(state, step);
+    }
+    let forced = mode == Mode::Force;
+    let Admitted { touched, overruns, cost } =
+        joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })?;
     let reserved = Reserved {
-        hold: request.hold(cx.state),
-        lines: event_lines(lines, command.commit),
-        committed: command.commit,
+        hold: waiter.map_or_else(|| state.next_hold(), |waiter| waiter.id),
+        lines: event_lines(state, step.after),
+        committed: commit,
         forced,
-        expires_at,
-        tags: command.tags.clone(),
-        granted,
-        overruns: admitted.overruns,
+        expires_at: step.expires_at,
+        tags: terms.tags.clone(),
+        granted: is_cut.then(|| lines.iter().map(|found| found.amount.number()).collect()),
+        overruns,
     };
-    let (cost, items) = cost.unzip();
-    let annotated = Annotated {
-        body: Body::Reserved(reserved),
+    let queued = waiter.map(|waiter| (waiter.queued_at, waiter.origin().actor));
+    Ok(Decision {
         cost,
-        booking: booking.map(|booking| booking.id),
-        broken: Vec::new(),
-    };
-    let mut body = annotated.into_body().with_items(items);
-    if command.flags.any() {
-        body.itemization_mut().scheduled =
-            Some(Scheduled { scheduling: Scheduling::default(), flags: command.flags, queued: None });
+        booking,
+        flags,
+        scheduling,
+        queued,
+        ..Decision::new(Body::Reserved(reserved), touched)
+    })
+}
+
+/// Each line of a new hold or a spend needs a quota, and no lock.
+#[inline]
+pub(super) fn check_open(state: &State, step: &Step<'_>) -> Result<(), Rejection> {
+    // Of a single line the charges are its path.
+    if step.changes.len() > 1 || !step.charges.iter().filter_map(Charge::quota).any(Quota::governs) {
+        // A booked line was governed when it was promised.
+        let promised = step.booking.filter(|_| state.is_exact()).map_or(&[][..], |booking| &booking.lines);
+        let unbooked = step.changes.iter().filter(|(scope, resource, _)| {
+            !promised.iter().any(|line| line.resource == *resource && state.is_within(*scope, line.scope))
+        });
+        check_governed(state, unbooked.map(|(scope, resource, _)| (state.scope(*scope), *resource)))?;
     }
-    Ok(Decision { body, touched: admitted.touched })
+    check_locks(state, &step.charges)
+}
+
+/// Cuts each line, in order, to the most that is admitted after those before it, and says whether any was cut. Once a
+/// line's minimum does not fit, the later lines ask for theirs: the denial then names only real obstacles.
+fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit: bool) -> bool {
+    let state = cx.state;
+    if state.version() < 15
+        && !state.has_prices_or_bookings()
+        && !step.flags(state).any()
+        && !step.is_pooled(state)
+    {
+        return cut(cx, lines);
+    }
+    let fits = |lines: &[Found<'_>]| {
+        let admission = Admission { explains: false, ..Admission::new(cx.now, false) };
+        joint::admit(cx, &mut NewHold::of(lines, commit).in_place_of(state, step), admission).is_ok()
+    };
+    if fits(lines) {
+        return false;
+    }
+    // Cost and bookings have no closed form for the room that they leave.
+    for position in 0..lines.len() {
+        let found @ Found { amount, minimum, .. } = lines[position];
+        let with = |more: i128| Found { amount: minimum.clamped(minimum.units() + more), ..found };
+        let more = most(amount.units() - minimum.units(), 1, |more| {
+            fits(&[&lines[..position], &[with(more)]].concat())
+        });
+        lines[position] = with(more);
+    }
+    true
 }
 
 /// The lines of a waiter; `None` if those of one quota add up to more than a request may name.
-pub(super) fn held_lines(state: &State, command: &Reserve) -> Result<Option<Vec<EventLine>>, Rejection> {
-    let lines = event_lines(find_lines(state, command.lines())?, false);
-    let is_amount = |line: &EventLine| {
-        line.held.of_units(line.held.units()).is_some_and(|held| held.number() <= MAX_AMOUNT)
-    };
-    Ok(lines.iter().all(is_amount).then_some(lines))
+pub(super) fn held_lines(state: &State, command: &Reserve) -> Result<Option<Vec<HoldLine>>, Rejection> {
+    let lines = NewHold::of(&find_reserved(state, command.lines())?, false).lines;
+    let mut places = BTreeSet::new();
+    let fit = lines
+        .iter()
+        .all(|line| line.held.number() <= MAX_AMOUNT && places.insert((line.scope, line.resource)));
+    Ok(fit.then(|| lines.into_vec()))
 }
 
-/// As the hold would have them. A sum that cannot be counted is refused with the charges.
-fn hold_lines(lines: &[Found<'_>], commit: bool) -> Vec<HoldLine> {
-    let mut merged: Vec<HoldLine> = Vec::with_capacity(lines.len());
-    for found in lines {
-        let zero = found.amount.clamped(0);
-        let (held, used) = if commit { (zero, found.amount) } else { (found.amount, zero) };
-        let is_same = |line: &&mut HoldLine| {
-            line.scope == found.scope.id
-                && line.resource == found.resource
-                && line.live().checked_add(found.amount).is_some()
-        };
-        match merged.iter_mut().find(is_same) {
-            Some(line) => {
-                (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
+/// The lines of a reservation as its hold would have them, and as changes.
+struct NewHold {
+    lines: SmallVec<[HoldLine; 1]>,
+    changes: SmallVec<[LineChange; 1]>,
+}
+
+impl NewHold {
+    /// Merges the lines of one account. A sum that cannot be counted is refused with the charges.
+    #[inline]
+    fn of(lines: &[Found<'_>], commit: bool) -> Self {
+        let mut merged = SmallVec::<[HoldLine; 1]>::new();
+        for found in lines {
+            let zero = found.amount.clamped(0);
+            let (held, used) = if commit { (zero, found.amount) } else { (found.amount, zero) };
+            let is_same = |line: &&mut HoldLine| {
+                line.scope == found.scope.id
+                    && line.resource == found.resource
+                    && line.live().checked_add(found.amount).is_some()
+            };
+            match merged.iter_mut().find(is_same) {
+                Some(line) => {
+                    (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
+                }
+                None => merged.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used }),
             }
-            None => merged.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used }),
         }
+        let changes =
+            merged.iter().map(|it| (it.scope, it.resource, Change::of(it.used.units(), it.held.units())));
+        Self { changes: changes.collect(), lines: merged }
     }
-    merged
-}
 
-fn charges_of<'a>(state: &'a State, lines: &[Found<'_>], commit: bool) -> Vec<Charge<'a>> {
-    let change = |amount: Amount| match commit {
-        true => Change::of(amount.units(), 0),
-        false => Change::held(amount),
-    };
-    charges(state, lines.iter().map(|found| (found.scope.id, found.resource, change(found.amount))))
+    fn in_place_of<'a>(&'a self, state: &'a State, step: &Step<'a>) -> Step<'a> {
+        let charges = charges(state, self.changes.iter().copied());
+        Step { changes: &self.changes, charges, after: &self.lines, ..*step }
+    }
 }
 
 /// Cuts each line, in order, to what fits after those before it, down to its minimum. A line that
@@ -270,107 +220,12 @@ pub(super) fn rooms(
     })
 }
 
-/// What a hold takes: lines of the same (scope, resource) are one.
-fn event_lines(lines: Vec<Found<'_>>, commit: bool) -> Vec<EventLine> {
-    let mut taken: Vec<EventLine> = Vec::with_capacity(lines.len());
-    for found in lines {
-        let zero = found.amount.saturating_sub(found.amount);
-        let (held, used) = if commit { (zero, found.amount) } else { (found.amount, zero) };
-        let same =
-            taken.iter_mut().find(|line| line.scope == found.scope.id && line.resource == found.resource);
-        if let Some(line) = same {
-            (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
-            continue;
-        }
-        taken.push(EventLine {
-            scope: found.scope.id,
-            path: found.line.scope.clone(),
-            resource: found.resource,
-            name: found.line.resource.clone(),
-            held,
-            used,
-        });
-    }
-    taken
-}
-
-fn find_lines<'a>(state: &'a State, lines: &'a [Line]) -> Result<Vec<Found<'a>>, Rejection> {
-    let mut found = Vec::with_capacity(lines.len());
-    let mut unknown_scopes = Vec::new();
-    let mut unknown_resources = Vec::new();
-    for (position, line) in lines.iter().enumerate() {
-        let scope = state.scope_at(&line.scope);
-        if scope.is_none() {
-            push_once(&mut unknown_scopes, &line.scope);
-        }
-        let Some(resource) = resource_at(state, scope, &line.resource) else {
-            push_once(&mut unknown_resources, &line.resource);
-            continue;
-        };
-        // Malformed comes before unknown, whatever the line.
-        let at_scale = |field: &str, number| {
-            Amount::new(number, state.resource(resource).decimals).map_err(|error| {
-                Rejection::Malformed(Malformed::new(format!("lines[{position}].{field}"), error))
-            })
-        };
-        let amount = at_scale("amount", line.amount)?;
-        let minimum = match line.minimum {
-            Some(minimum) => at_scale("minimum", minimum)?,
-            None => amount,
-        };
-        if let Some(scope) = scope {
-            found.push(Found { line, scope, resource, amount, minimum });
-        }
-    }
-    check_known(unknown_scopes, unknown_resources)?;
-    Ok(found)
-}
-
-/// Most scopes count one resource: then it need not be looked for.
-#[inline]
-pub(super) fn resource_at(state: &State, scope: Option<&Scope>, name: &crate::Name) -> Option<ResourceId> {
-    let counted = scope.and_then(|scope| scope.accounts().first()).map(|account| account.resource);
-    counted.filter(|id| state.resource(*id).name == *name).or_else(|| state.resource_id(name))
-}
-
-/// All unknown scopes before all unknown resources.
-pub(super) fn check_known(scopes: Vec<crate::Path>, resources: Vec<crate::Name>) -> Result<(), Rejection> {
-    if !scopes.is_empty() {
-        return Err(Rejection::UnknownScopes(scopes));
-    }
-    if !resources.is_empty() {
-        return Err(Rejection::UnknownResources(resources));
-    }
-    Ok(())
-}
-
-/// Names may come back in other lines, not only in the next one; there are few.
-pub(super) fn push_once<T: Clone + PartialEq>(names: &mut Vec<T>, name: &T) {
-    if !names.contains(name) {
-        names.push(name.clone());
-    }
-}
-
-/// Some scope on the path of every line must say what is allowed.
-pub(super) fn check_governed<'a>(
-    state: &State,
-    lines: impl Iterator<Item = (&'a Scope, ResourceId)>,
-) -> Result<(), Rejection> {
-    let governs = |scope: &Scope, resource| scope.quota(resource).is_some_and(Quota::governs);
-    let mut ungoverned = Vec::new();
-    for (scope, resource) in lines {
-        if !state.path_up(scope.id).any(|scope| governs(scope, resource)) {
-            push_once(&mut ungoverned, &quota_name(state, scope, resource));
-        }
-    }
-    if ungoverned.is_empty() { Ok(()) } else { Err(Rejection::UnknownQuotas(ungoverned)) }
-}
-
-fn check_sequences(state: &State, lines: &[Found<'_>]) -> Result<(), Rejection> {
+fn check_sequences(state: &State, asked: &[Line], lines: &[Found<'_>]) -> Result<(), Rejection> {
     let mismatches: Vec<_> = lines
         .iter()
-        .filter_map(|found| {
-            let expected = found.line.if_sequence?;
+        .zip(asked)
+        .filter_map(|(found, line)| {
+            let expected = line.if_sequence?;
             let actual = found.scope.account(found.resource).map_or(0, |account| account.sequence);
             (expected != actual).then(|| Mismatch {
                 quota: quota_name(state, found.scope, found.resource),

@@ -6,9 +6,10 @@ use super::charge::touched_by_policy;
 use super::place::Limits;
 use super::policy::limit_at_scale;
 use super::quota::{check_version, drained, existing, next_version, policy_set, reduced, under};
-use super::{Context, Decided, Decision, Rejection, State, find, overflow, pending, quota_name, transfer};
+use super::{Context, Decided, Rejection, State, find, overflow, pending, quota_name, transfer};
 use crate::LogTime;
 use crate::command::{CancelSchedule, OverrideQuota};
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::quota::{ClockKind, Clocks, Limit, MAX_SCHEDULED, Planned, Policy, Quota, Scheduled};
 use crate::rejection::Malformed;
@@ -47,7 +48,7 @@ pub(super) fn change(
         drain: None,
     };
     let touched = touched_by_policy(cx, scope, resource, Some(present.unwrap_or(&inherit)));
-    Ok(Decision { body, touched: vec![touched] })
+    Ok(Decision::new(body, vec![touched]))
 }
 
 /// Replaces a limit for a while.
@@ -91,7 +92,7 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     };
     let version = next_version(cx.state, scope, resource);
     let body = Body::QuotaScheduled { scope: scope.id, resource, item, version, drain };
-    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] })
+    Ok(Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(&after))]))
 }
 
 /// Takes back what was scheduled; what is active ends, and what is lent goes back.
@@ -118,7 +119,7 @@ pub(crate) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
         version: next_version(cx.state, scope, resource),
         drain,
     };
-    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] })
+    Ok(Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(&after))]))
 }
 
 /// What happens to a quota whose deadline has come: the first thing that is due.
@@ -170,7 +171,7 @@ fn clock_ended(
     let mut ended = quota.clone();
     ended.end(clock);
     let touched = touched_by_policy(cx, scope, resource, Some(&ended));
-    Decision { body: Body::ClockEnded { scope: scope.id, resource, clock }, touched: vec![touched] }
+    Decision::new(Body::ClockEnded { scope: scope.id, resource, clock }, vec![touched])
 }
 
 fn change_due(
@@ -191,7 +192,7 @@ fn change_due(
                 rejection: Box::new(rejection),
                 version: next_version(cx.state, scope, resource),
             };
-            return Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(quota))] };
+            return Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(quota))]);
         }
     };
     let after = under(cx, scope, resource, &policy);
@@ -230,7 +231,7 @@ fn switch(
         version: next_version(cx.state, scope, resource),
         drain: drained(cx, scope, resource, &after, on_reduce),
     };
-    Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&after))] }
+    Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(&after))])
 }
 
 fn check_count(state: &State, scope: &Scope, resource: ResourceId) -> Result<(), Rejection> {

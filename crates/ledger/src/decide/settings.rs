@@ -1,6 +1,7 @@
 //! Cluster settings.
 
-use super::{Context, Decided, Decision, unchanged};
+use super::{Context, Decided, unchanged};
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::settings::Settings;
 

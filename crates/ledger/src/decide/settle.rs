@@ -4,26 +4,25 @@
 //! for all of them.
 
 use quorate_base::planted::{Bug, planted};
+use smallvec::SmallVec;
 
-use super::charge::{Admission, Admitted, Change, charges, check_locks};
-use super::joint::Step;
+use super::charge::{Admission, Change, charges, check_locks};
+use super::joint::{self, Admitted, Step};
+use super::lines::{Found, check_governed, event_line, find_lines};
 use super::overflow::uncountable;
-use super::reserve::{check_governed, check_known, expiry, push_once, resource_at};
+use super::reserve::expiry;
 use super::spend::own_spend;
 use super::{
-    Context, Decided, Decision, Rejection, State, joint, lease, precondition_failed, queue, quota_name,
-    unchanged,
+    Context, Decided, Rejection, State, actual, lease, precondition_failed, queue, quota_name, unchanged,
 };
-use crate::amount::Amount;
-use crate::command::{Commit, HoldAmount, Release, Renew, Resize};
+use crate::command::{Commit, HoldAmount, Settlement};
+use crate::decision::Decision;
 use crate::event::{Body, EventLine, HoldAfter, Spend};
 use crate::hold::{HoldFlags, HoldId, HoldLine, HoldState, PackedHold};
-use crate::itemization::ItemizedCost;
 use crate::lots::{Reversal, Selection};
 use crate::meter::Metering;
-use crate::rejection::{Malformed, QuotaName, TooSmall};
-use crate::resource::{ResourceId, ResourceKind};
-use crate::scope::Scope;
+use crate::rejection::TooSmall;
+use crate::resource::ResourceKind;
 use crate::sharing::{QueueChange, WaitEnd};
 use crate::version::Version;
 
@@ -64,10 +63,26 @@ impl Part {
     }
 }
 
+pub(crate) fn settle(cx: Context<'_>, id: HoldId, settlement: Settlement<'_>) -> Decided {
+    match settlement {
+        Settlement::Commit { commit: command, close } => commit(cx, id, command, close),
+        Settlement::Actual(command) => actual::commit(cx, id, command),
+        Settlement::Release(lines) => release(cx, id, lines),
+        Settlement::Renew { ttl_ms } => renew(cx, id, ttl_ms),
+        Settlement::Resize(lines) => resize(cx, id, lines),
+        Settlement::StartCost => start_cost(cx, id),
+        Settlement::Report(command) => lease::report(cx, id, command),
+    }
+}
+
 /// The hold of a commit, and what its lines become.
-fn committed<'a>(cx: Context<'a>, command: &Commit) -> Result<(&'a PackedHold, Vec<Part>), Rejection> {
+fn committed<'a>(
+    cx: Context<'a>,
+    id: HoldId,
+    command: &Commit,
+) -> Result<(&'a PackedHold, Vec<Part>), Rejection> {
     let named = find_lines(cx.state, &command.lines)?;
-    let (hold, mut parts) = alive(cx, command.hold)?;
+    let (hold, mut parts) = alive(cx, id)?;
     check_held(hold, &parts)?;
     if named.is_empty() {
         for part in &mut parts {
@@ -89,13 +104,12 @@ fn committed<'a>(cx: Context<'a>, command: &Commit) -> Result<(&'a PackedHold, V
     Ok((hold, parts))
 }
 
-pub(crate) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
-    let (hold, mut parts) = committed(cx, command)?;
+fn commit_and_close(cx: Context<'_>, hold: &PackedHold, mut parts: Vec<Part>) -> Decided {
     for (line, part) in hold.lines.iter().zip(&mut parts) {
         let is_budget = cx.state.resource(line.resource).kind == ResourceKind::Budget;
         *part = Part { held: 0, used: if is_budget { part.used } else { 0 } };
     }
-    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Closed)?;
+    let admitted = check_growth(cx, hold, &parts, Spent::Closed)?;
     let spent: Vec<Part> = hold
         .lines
         .iter()
@@ -109,15 +123,15 @@ pub(crate) fn commit_and_close(cx: Context<'_>, command: &Commit) -> Decided {
         labels: hold.labels(),
         overruns: admitted.overruns,
     };
-    Ok(Decision { body: Body::Consumed(Box::new(spend)).with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(Body::Consumed(Box::new(spend)), admitted.touched) })
 }
 
-pub(crate) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
-    let (hold, mut parts) = committed(cx, command)?;
-    if parts.iter().all(|part| part.held + part.used == 0) {
-        return commit_and_close(cx, command);
+fn commit(cx: Context<'_>, id: HoldId, command: &Commit, close: bool) -> Decided {
+    let (hold, mut parts) = committed(cx, id, command)?;
+    if close || parts.iter().all(|part| part.held + part.used == 0) {
+        return commit_and_close(cx, hold, parts);
     }
-    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Stays)?;
+    let admitted = check_growth(cx, hold, &parts, Spent::Stays)?;
     if planted(Bug::PartialCommitLosesRest) {
         parts.iter_mut().for_each(|part| part.held = 0);
     }
@@ -126,15 +140,15 @@ pub(crate) fn commit(cx: Context<'_>, command: &Commit) -> Decided {
         all.clone().all(|(before, after)| *after == Part { held: 0, used: before.used + before.held });
     let after = if plain { None } else { Some(hold_after(cx.state, hold, &parts)) };
     let body = Body::Committed { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
-pub(crate) fn release(cx: Context<'_>, command: &Release) -> Decided {
-    if command.lines.is_empty() && cx.state.waiter(command.hold).is_some() {
-        return Ok(queue::event(cx.state, command.hold, QueueChange::Dequeued(WaitEnd::Cancelled)));
+fn release(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
+    if lines.is_empty() && cx.state.waiter(id).is_some() {
+        return Ok(queue::event(cx.state, id, QueueChange::Dequeued(WaitEnd::Cancelled)));
     }
-    let named = find_lines(cx.state, &command.lines)?;
-    let (hold, mut parts) = alive(cx, command.hold)?;
+    let named = find_lines(cx.state, lines)?;
+    let (hold, mut parts) = alive(cx, id)?;
     if named.is_empty() {
         parts.fill(Part { held: 0, used: 0 });
     } else {
@@ -143,65 +157,65 @@ pub(crate) fn release(cx: Context<'_>, command: &Release) -> Decided {
             parts[position] = parts[position].less(named.amount.units());
         }
     }
-    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Released)?;
+    let admitted = check_growth(cx, hold, &parts, Spent::Released)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Released { hold: hold.id, origin: hold.origin(), after };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
-pub(crate) fn renew(cx: Context<'_>, command: &Renew) -> Decided {
-    let (hold, parts) = alive(cx, command.hold)?;
+pub(crate) fn renew(cx: Context<'_>, id: HoldId, ttl_ms: u64) -> Decided {
+    let (hold, parts) = alive(cx, id)?;
     check_held(hold, &parts)?;
     let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change::of(0, 1)));
     let charges = charges(cx.state, all);
     let quotas = charges
         .iter()
         .filter_map(|charge| charge.quota().map(|quota| (charge.scope, charge.resource, quota)));
-    let expires_at = expiry(cx, quotas, Some(command.ttl_ms))?.expect("a time to live has an end");
+    let expires_at = expiry(cx, quotas, Some(ttl_ms))?.expect("a time to live has an end");
     let notice =
         cx.state.preemptible(hold.id).filter(|terms| !terms.confirm_release).and_then(|terms| terms.notice);
     let expires_at = notice
         .and_then(|notice| std::num::NonZeroU64::new(notice.until.max(cx.now + 1)))
         .map_or(expires_at, |until| until.min(expires_at));
-    let step = Step {
+    let step = &mut Step {
         before: Some(hold),
         after: &hold.lines,
         expires_at: Some(expires_at),
         booking: cx.state.booking_of(hold.id),
-        ..Step::new(Vec::new())
+        ..Step::default()
     };
     let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
-    let (admitted, cost) = joint::admit(
+    let admitted = joint::admit(
         cx,
         step,
         Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) },
     )?;
     let body = Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// The work runs already, so no budget and no lock refuses it.
-pub(crate) fn start_cost(cx: Context<'_>, &id: &HoldId) -> Decided {
+fn start_cost(cx: Context<'_>, id: HoldId) -> Decided {
     let ((hold, _), flags) = (alive(cx, id)?, cx.state.hold_flags(id));
     if !flags.defer_cost {
         return Ok(unchanged("StartCost", 0));
     }
-    let step = Step {
+    let step = &mut Step {
         before: Some(hold),
         after: &hold.lines,
         expires_at: hold.expires_at,
         booking: cx.state.booking_of(id),
         new_flags: Some(HoldFlags { defer_cost: false, ..flags }),
-        ..Step::new(Vec::new())
+        ..Step::default()
     };
-    let (admitted, cost) = joint::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
+    let admitted = joint::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
     let body = Body::CostStarted { hold: id, origin: hold.origin() };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
-pub(crate) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
-    let named = find_lines(cx.state, &command.lines)?;
-    let (hold, mut parts) = alive(cx, command.hold)?;
+fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
+    let named = find_lines(cx.state, lines)?;
+    let (hold, mut parts) = alive(cx, id)?;
     let before = parts.clone();
     let (is_held, is_over) = (has_held(&parts), is_over(cx, hold));
     for (position, named) in positions(cx.state, hold, &parts, &named, |_, _| true)?.into_iter().zip(&named) {
@@ -221,7 +235,7 @@ pub(crate) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
         return Ok(unchanged("Resize", 0));
     }
     let spent = if cx.state.version() < CORRECTIONS_SINCE { Spent::Stays } else { Spent::Corrected };
-    let (admitted, cost) = check_growth(cx, hold, &parts, spent)?;
+    let admitted = check_growth(cx, hold, &parts, spent)?;
     let after = hold_after(cx.state, hold, &parts);
     let body = if after.lines.is_empty() {
         // Whoever follows the events knows this one as the end of a hold.
@@ -229,7 +243,7 @@ pub(crate) fn resize(cx: Context<'_>, command: &Resize) -> Decided {
     } else {
         Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns }
     };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// What is held goes back, since its time is up.
@@ -248,10 +262,10 @@ pub(crate) fn evict(cx: Context<'_>, id: HoldId) -> Decided {
 fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decided {
     let hold = cx.state.live_hold(id).expect("a deadline is that of a live hold");
     let parts: Vec<Part> = hold.lines.iter().map(|line| Part { held: 0, used: used(line) }).collect();
-    let (admitted, cost) = check_growth(cx, hold, &parts, Spent::Expired)?;
+    let admitted = check_growth(cx, hold, &parts, Spent::Expired)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
@@ -303,43 +317,12 @@ fn check_held(hold: &PackedHold, parts: &[Part]) -> Result<(), Rejection> {
     Err(Rejection::HoldClosed { hold: hold.id, state: HoldState::Committed, revision: hold.revision })
 }
 
-/// A line that is meant, its names found.
-pub(super) struct Named<'a> {
-    pub(super) scope: &'a Scope,
-    pub(super) resource: ResourceId,
-    pub(super) amount: Amount,
-}
-
-pub(super) fn find_lines<'a>(state: &'a State, lines: &[HoldAmount]) -> Result<Vec<Named<'a>>, Rejection> {
-    let mut found = Vec::with_capacity(lines.len());
-    let mut unknown_scopes = Vec::new();
-    let mut unknown_resources = Vec::new();
-    for (position, line) in lines.iter().enumerate() {
-        let scope = state.scope_at(&line.scope);
-        if scope.is_none() {
-            push_once(&mut unknown_scopes, &line.scope);
-        }
-        let Some(resource) = resource_at(state, scope, &line.resource) else {
-            push_once(&mut unknown_resources, &line.resource);
-            continue;
-        };
-        let amount = Amount::new(line.amount, state.resource(resource).decimals).map_err(|error| {
-            Rejection::Malformed(Malformed::new(format!("lines[{position}].amount"), error))
-        })?;
-        if let Some(scope) = scope {
-            found.push(Named { scope, resource, amount });
-        }
-    }
-    check_known(unknown_scopes, unknown_resources)?;
-    Ok(found)
-}
-
 /// Where in a hold the named lines are. All that it does not have, or has too little of, are told.
 fn positions(
     state: &State,
     hold: &PackedHold,
     parts: &[Part],
-    named: &[Named<'_>],
+    named: &[Found<'_>],
     enough: impl Fn(i128, i128) -> bool,
 ) -> Result<Vec<usize>, Rejection> {
     let mut positions = Vec::with_capacity(named.len());
@@ -373,7 +356,7 @@ fn check_growth(
     hold: &PackedHold,
     parts: &[Part],
     spent: Spent,
-) -> Result<(Admitted, Option<ItemizedCost>), Rejection> {
+) -> Result<Admitted, Rejection> {
     let reversal = (spent == Spent::Corrected).then(|| correction(cx, hold, parts)).flatten();
     let change = |(line, part): (&HoldLine, &Part)| {
         let before = Part::of(line);
@@ -416,19 +399,19 @@ fn check_growth(
     let is_countable =
         |(line, part): &(&HoldLine, &Part)| line.held.of_units(part.held + part.used).is_some();
     let lines = || hold.lines.iter().zip(parts);
-    let stays = (is_checked || cx.state.has_prices_or_bookings()) && spent != Spent::Closed;
-    let after: Vec<HoldLine> = lines()
-        .filter(|line| stays && is_countable(line))
+
+    let after: SmallVec<[HoldLine; 2]> = lines()
+        .filter(|line| spent != Spent::Closed && is_countable(line))
         .map(line_after)
         .filter(|line| !line.is_empty())
         .collect();
-    let step = Step {
+    let step = &mut Step {
         before: Some(hold),
         after: &after,
         expires_at: hold.expires_at.filter(|_| has_held(parts)),
         booking: cx.state.booking_of(hold.id),
         reversal: reversal.as_ref(),
-        ..Step::new(changes)
+        ..Step::new(cx.state, &changes)
     };
     let admitted = joint::admit(
         cx,
@@ -475,16 +458,7 @@ fn hold_after(state: &State, hold: &PackedHold, parts: &[Part]) -> HoldAfter {
         .filter(|(line, part)| part.held + part.used > 0 && state.find_scope(line.scope).is_some())
         .map(|(line, part)| {
             let amount = |units| line.held.total(units);
-            let QuotaName { scope: path, resource: name } =
-                quota_name(state, state.scope(line.scope), line.resource);
-            EventLine {
-                scope: line.scope,
-                path,
-                resource: line.resource,
-                name,
-                held: amount(part.held),
-                used: amount(part.used),
-            }
+            event_line(state, &HoldLine { held: amount(part.held), used: amount(part.used), ..*line })
         })
         .collect();
     let held = lines.iter().any(|line| !line.held.is_zero());

@@ -282,7 +282,8 @@ pub(crate) fn room(
                 after,
                 expires_at,
                 preemptible,
-                ..Step::new(vec![(scope, resource, Change::of(0, units))])
+                changes: &[(scope, resource, Change::of(0, units))],
+                ..Step::default()
             },
         )
         .iter()

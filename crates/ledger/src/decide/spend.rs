@@ -2,43 +2,38 @@
 
 use std::sync::Arc;
 
-use super::charge::{Admission, Change, Charge, admit, charges, check_locks, touched_by_policy};
-use super::joint::Step;
+use smallvec::SmallVec;
+
+use super::charge::{Admission, Change, touched_by_policy};
+use super::joint::{self, Step};
+use super::lines::{Found, event_line, find_lines_of_kind};
 use super::quota::{check_version, existing, next_version};
-use super::reserve::check_governed;
-use super::settle::{Named, find_lines};
-use super::{Context, Decided, Decision, Rejection, State, find, joint, precondition_failed, unchanged};
+use super::reserve::check_open;
+use super::{Context, Decided, Rejection, State, find, precondition_failed, unchanged};
 use crate::billing::Costing;
-use crate::command::{Consume, CountDenials, HoldAmount, Refund, ResetQuota};
-use crate::event::{Body, EventLine, Overrun, Spend};
-use crate::hold::{Origin, Tags};
+use crate::command::{Consume, CountDenials, Refund, ResetQuota};
+use crate::decision::Decision;
+use crate::event::{Body, Overrun, Spend};
+use crate::hold::{HoldLine, Origin, Tags};
 use crate::lots::Selection;
 use crate::meter::Metering;
-use crate::quota::Quota;
 use crate::rejection::Malformed;
 use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::ScopeId;
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
-    let charged = charges(cx.state, changes(&lines, 1));
-    // Of a single line the charges are its path.
-    if lines.len() > 1 || !charged.iter().filter_map(Charge::quota).any(Quota::governs) {
-        check_governed(cx.state, lines.iter().map(|line| (line.scope, line.resource)))?;
-    }
-    check_locks(cx.state, &charged)?;
-    let admission = Admission::new(cx.now, command.force);
-    let (admitted, cost) = match cx.state.has_prices_or_bookings() {
-        true => joint::admit(cx, step(&lines, 1, command.tags.as_ref()), admission)?,
-        false => (admit(cx, &charged, admission)?, None),
-    };
+    let changes: SmallVec<[_; 2]> = changes(&lines, 1).collect();
+    let step = &mut Step { tags: command.tags.as_ref(), ..Step::new(cx.state, &changes) };
+    check_open(cx.state, step)?;
+    let admitted = joint::admit(cx, step, Admission::new(cx.now, command.force))?;
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
-    let too_large = |line: &Named<'_>| {
+    let too_large = |line: &Found<'_>| {
         let spent = line.amount.clamped(own_spend(cx.state, line.scope.id, line.resource));
         let (scope, name, amount) = (&line.scope.path, &cx.state.resource(line.resource).name, line.amount);
         (amount > spent)
@@ -54,10 +49,15 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
     let labels = Costing::labels_of(command.tags.as_ref());
     let reversal =
         cx.state.is_exact().then(|| cx.state.reversal(asked, Selection::At(spent_at, &labels), cx.now));
-    let step = Step { reversal: reversal.as_ref(), ..step(&lines, -1, command.tags.as_ref()) };
-    let (admitted, cost) = joint::admit(cx, step, admission)?;
+    let changes: Vec<_> = changes(&lines, -1).collect();
+    let step = &mut Step {
+        reversal: reversal.as_ref(),
+        tags: command.tags.as_ref(),
+        ..Step::new(cx.state, &changes)
+    };
+    let admitted = joint::admit(cx, step, admission)?;
     let body = Body::Refunded { spend: spend(cx, &lines, command.tags.as_ref(), Vec::new()), spent_at };
-    Ok(Decision { body: body.with_cost(cost), touched: admitted.touched })
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// The units of a budget that a scope has spent without its children.
@@ -66,50 +66,20 @@ pub(crate) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i1
     used(scope) - state.scope(scope).children.values().map(|child| used(*child)).sum::<i128>()
 }
 
-pub(super) fn find_lines_of_kind<'a>(
-    state: &'a State,
-    lines: &[HoldAmount],
-    kind: ResourceKind,
-) -> Result<Vec<Named<'a>>, Rejection> {
-    let found = find_lines(state, lines)?;
-    let Some(position) = found.iter().position(|line| state.resource(line.resource).kind != kind) else {
-        return Ok(found);
-    };
-    let problem = match kind {
-        ResourceKind::Budget => "a capacity: only budgets are spent; reserve it instead",
-        ResourceKind::Capacity => "a budget: only capacities are booked",
-    };
-    let problem = format!("is {}, {problem}", lines[position].resource);
-    Err(Rejection::Malformed(Malformed::new(format!("lines[{position}].resource"), problem)))
-}
-
-fn step<'a>(lines: &[Named<'_>], sign: i128, tags: Option<&'a Arc<Tags>>) -> Step<'a> {
-    Step { tags, ..Step::new(changes(lines, sign).collect()) }
-}
-
-pub(super) fn changes(lines: &[Named<'_>], sign: i128) -> impl ExactSizeIterator<Item = joint::LineChange> {
+pub(super) fn changes(lines: &[Found<'_>], sign: i128) -> impl ExactSizeIterator<Item = joint::LineChange> {
     lines.iter().map(move |line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)))
 }
 
 pub(super) fn spend(
     cx: Context<'_>,
-    lines: &[Named<'_>],
+    lines: &[Found<'_>],
     tags: Option<&Arc<Tags>>,
     overruns: Vec<Overrun>,
 ) -> Box<Spend> {
-    let line = |line: &Named<'_>| EventLine {
-        scope: line.scope.id,
-        path: line.scope.path.clone(),
-        resource: line.resource,
-        name: cx.state.resource(line.resource).name.clone(),
-        held: line.amount.clamped(0),
-        used: line.amount,
+    let line = |&Found { scope, resource, amount, .. }| {
+        event_line(cx.state, &HoldLine { scope: scope.id, resource, held: amount.clamped(0), used: amount })
     };
-    let origin = Origin {
-        actor: Arc::clone(cx.actor),
-        consumer: tags.and_then(|tags| tags.consumer.clone()),
-        job: tags.and_then(|tags| tags.job.clone()),
-    };
+    let origin = Origin::of(Arc::clone(cx.actor), tags.map(Arc::as_ref));
     Box::new(Spend {
         hold: None,
         origin,
@@ -136,7 +106,7 @@ pub(crate) fn reset(cx: Context<'_>, command: &ResetQuota) -> Decided {
         used,
         version: next_version(cx.state, scope, resource),
     };
-    Ok(Decision { body, touched: vec![touched_by_policy(cx, scope, resource, Some(&quota))] })
+    Ok(Decision::new(body, vec![touched_by_policy(cx, scope, resource, Some(&quota))]))
 }
 
 /// Leaves out the quotas that are gone since the leader looked.
@@ -149,6 +119,6 @@ pub(crate) fn count_denials(cx: Context<'_>, command: &CountDenials) -> Decided 
     Ok(if counts.is_empty() {
         unchanged("CountDenials", 0)
     } else {
-        Decision { body: Body::DenialsCounted { counts }, touched }
+        Decision::new(Body::DenialsCounted { counts }, touched)
     })
 }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Context, Decided, Decision, Rejection, policy, unchanged};
+use super::{Context, Decided, Rejection, policy, unchanged};
 use crate::command::PutTemplate;
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::name::Name;
 use crate::rejection::Malformed;

@@ -6,10 +6,11 @@ use super::quota::{
     below_use, check_combination, check_keeps, check_version, conflict, drained, existing, next_version,
     under,
 };
-use super::{Context, Decided, Decision, Rejection, State, overflow, policy, quota_name};
+use super::{Context, Decided, Rejection, State, overflow, policy, quota_name};
 use crate::Revision;
 use crate::amount::{Amount, MAX_AMOUNT};
 use crate::command::TransferQuota;
+use crate::decision::Decision;
 use crate::event::{Body, Touched, TransferSide};
 use crate::quota::{Limit, Policy};
 use crate::rejection::Malformed;
@@ -76,7 +77,7 @@ pub(crate) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
         amount,
         until: command.until,
     };
-    Ok(Decision { body, touched: touched(cx, resource, &[(from, &lowered), (to, &raised)]) })
+    Ok(Decision::new(body, touched(cx, resource, &[(from, &lowered), (to, &raised)])))
 }
 
 /// There is room for one more that goes back.
@@ -201,7 +202,7 @@ pub(super) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Dec
         received,
         asked,
     };
-    Ok(Decision { body, touched: touched(cx, resource, &sides) })
+    Ok(Decision::new(body, touched(cx, resource, &sides)))
 }
 
 /// One side of a transfer whose limit is an amount.

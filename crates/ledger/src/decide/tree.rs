@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::charge::{Admission, Change, Charge, admit, check_locks};
+use super::charge::{Admission, Change, Charge, check_locks};
+use super::joint::{self, Step};
 use super::place::{check_below_another, check_tree};
-use super::{
-    Context, Decided, Decision, Rejection, State, booked, overflow, precondition_failed, quota_name,
-    unchanged,
-};
+use super::{Context, Decided, Rejection, State, overflow, precondition_failed, quota_name, unchanged};
 use crate::booking::Booking;
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
+use crate::decision::Decision;
 use crate::event::Body;
 use crate::meter::Metering;
 use crate::name::{MAX_DEPTH, Name, Path};
@@ -136,13 +135,7 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
         check_below_another(state, scope, parent)?;
     }
     let admission = Admission { metering: Metering::moving(cx.now), ..Admission::new(cx.now, command.force) };
-    let arrivals =
-        charges.iter().map(|charge| ((charge.scope.id, charge.resource), 0, charge.change.growth()));
-    let admitted = booked::join(
-        admit(cx, &charges, admission),
-        booked::intrusions(cx, arrivals.collect()),
-        command.force,
-    )?;
+    let admitted = joint::admit(cx, &mut Step { charges, is_move: true, ..Step::default() }, admission)?;
     if scope.parent != Some(parent.id) && state.prices.keys().any(|key| key.scope.is_some()) {
         let tariff = Tariff { moved: Some((scope.id, parent.id)), ..state.tariff() };
         overflow::check_repricing(cx, tariff, Some(scope.id), |_| true)?;
@@ -154,7 +147,7 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
         forced: command.force,
         overruns: admitted.overruns,
     };
-    Ok(Decision { body, touched: admitted.touched })
+    Ok(Decision::new(body, admitted.touched))
 }
 
 /// Nothing lies above a root, so no usage moves and no limit is in the way.

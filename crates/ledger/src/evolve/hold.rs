@@ -2,7 +2,8 @@
 
 use quorate_base::planted::{Bug, planted};
 
-use crate::event::{Event, EventLine, HoldAfter, Reserved};
+use crate::decision::FlatEvent;
+use crate::event::{EventLine, HoldAfter, Reserved};
 use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState, PackedHold};
 use crate::name::MAX_DEPTH;
 use crate::rows::RowKey;
@@ -11,15 +12,12 @@ use crate::sharing::PoolKey;
 use crate::state::State;
 
 impl State {
-    pub(super) fn reserve(&mut self, event: &Event, reserved: &Reserved) {
-        let scheduled = event.body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
-        let actor = match scheduled.and_then(|scheduled| scheduled.queued.as_ref()) {
-            Some((_, actor)) => actor.clone(),
+    pub(super) fn reserve(&mut self, event: &FlatEvent<'_>, reserved: &Reserved) {
+        let actor = match event.queued_by {
+            Some(actor) => actor.clone(),
             None => self.plain_actor(event.cause.request().expect("time grants only waiters").2),
         };
-        if let Some(scheduled) = scheduled {
-            self.fold_scheduled(reserved.hold, scheduled);
-        }
+        self.fold_scheduled(reserved.hold, event);
         self.mark(RowKey::Hold(reserved.hold));
         self.put_hold(Hold {
             id: reserved.hold,
@@ -48,7 +46,13 @@ impl State {
     }
 
     /// A hold becomes what an event says, or is closed when nothing is left.
-    pub(crate) fn settle(&mut self, event: &Event, id: HoldId, after: Option<&HoldAfter>, closed: HoldState) {
+    pub(crate) fn settle(
+        &mut self,
+        event: &FlatEvent<'_>,
+        id: HoldId,
+        after: Option<&HoldAfter>,
+        closed: HoldState,
+    ) {
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }

@@ -12,22 +12,23 @@ mod time;
 mod tree;
 
 pub(crate) use self::hold::lines as hold_lines;
-pub(crate) use self::time::{Settled, hold_of};
-use super::access::IdSpaces;
-use super::epoch::Epoch;
-use super::event::{Body, Cause, Event, Touched};
-use super::floors::Floors;
-use super::hold::{HoldFlags, HoldState};
-use super::itemization::CreditPayment;
-use super::lots::Reversal;
-use super::meter::Metering;
-use super::outcome::{Details, Grant, Granted};
-use super::quota::Quota;
-use super::resource::ResourceId;
-use super::rows::{Count, RowKey};
-use super::scope::{Account, ScopeId};
-use super::state::{Due, State};
-use super::{LogTime, epoch, template};
+pub(crate) use self::time::Settled;
+use crate::access::IdSpaces;
+use crate::decision::FlatEvent;
+use crate::epoch::{self, Epoch};
+use crate::event::{Body, Cause, Event, Touched};
+use crate::floors::Floors;
+use crate::hold::{HoldFlags, HoldState};
+use crate::itemization::CreditPayment;
+use crate::lots::Reversal;
+use crate::meter::Metering;
+use crate::outcome::{Details, Grant, Granted};
+use crate::quota::Quota;
+use crate::resource::ResourceId;
+use crate::rows::{Count, RowKey};
+use crate::scope::{Account, ScopeId};
+use crate::state::{Due, State};
+use crate::{LogTime, template};
 
 impl State {
     /// Folds the next event into the state, and remembers the request it answers.
@@ -36,6 +37,7 @@ impl State {
     ///
     /// When the event is not the next one or names what is not there.
     pub fn evolve(&mut self, event: &Event) {
+        let event = &event.flat();
         self.fold(event);
         let Some((id, fingerprint, actor)) = event.cause.request() else {
             return;
@@ -50,7 +52,7 @@ impl State {
                 Ok(combined(std::mem::take(&mut self.parts)))
             }
         };
-        if let Cause::Keyed(cause) = &event.cause {
+        if let Cause::Keyed(cause) = event.cause {
             self.remember_key(&cause.key, cause.key_fingerprint, verdict.clone());
         }
         self.remember(IdSpaces::default().own(*id, *fingerprint, actor), verdict);
@@ -63,13 +65,13 @@ impl State {
     ///
     /// As [`State::evolve`].
     pub fn follow(&mut self, event: &Event) {
-        self.fold(event);
+        self.fold(&event.flat());
         self.changed.clear();
     }
 
     /// Folds the next event into the state and nothing else. The payments of credits follow from the state, and are
     /// recorded only for readers.
-    pub(super) fn fold(&mut self, event: &Event) -> Vec<CreditPayment> {
+    pub(super) fn fold(&mut self, event: &FlatEvent<'_>) -> Vec<CreditPayment> {
         assert_eq!(event.revision, self.revision + 1, "events are folded without a gap");
         assert!(event.time >= self.time, "log time never goes back");
         self.mark(RowKey::Ledger);
@@ -84,7 +86,8 @@ impl State {
         self.turn_before_backlog(event, metering.at);
         let funded = self.funded_by(event, metering.at);
         self.fold_body(event, metering.at);
-        for touched in &event.touched {
+        self.fold_billing_and_draw(event);
+        for touched in event.touched {
             self.touch(touched, floors, metering, &settled, spends.as_ref().map(|spends| &spends.reversal));
         }
         if let Some(spends) = spends {
@@ -238,15 +241,8 @@ impl State {
         }
     }
 
-    fn fold_body(&mut self, event: &Event, at: LogTime) {
-        self.fold_plain(event, at);
-        if let Body::Annotated(annotated) = &event.body {
-            self.fold_annotations(annotated);
-        }
-    }
-
-    fn fold_plain(&mut self, event: &Event, at: LogTime) {
-        match event.body.plain() {
+    fn fold_body(&mut self, event: &FlatEvent<'_>, at: LogTime) {
+        match event.body {
             Body::ScopeCreated { scope, path, kind, labels, rules } => {
                 self.create_scope(*scope, path, kind, labels, rules.as_ref());
             }

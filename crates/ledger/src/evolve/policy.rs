@@ -1,7 +1,8 @@
 //! Folding what happens to quotas and transfers.
 
 use crate::LogTime;
-use crate::event::{Body, Event, Overrun, OverrunReason, TransferSide};
+use crate::decision::FlatEvent;
+use crate::event::{Body, Overrun, OverrunReason, TransferSide};
 use crate::quota::{Limit, Planned, Quota, Scheduled};
 use crate::resource::ResourceId;
 use crate::rows::RowKey;
@@ -11,9 +12,9 @@ use crate::transfer::Transfer;
 
 impl State {
     /// The change takes effect `at` a time, which is before the event's if it was overdue.
-    pub(super) fn fold_policy(&mut self, event: &Event, at: LogTime) {
+    pub(super) fn fold_policy(&mut self, event: &FlatEvent<'_>, at: LogTime) {
         let cluster_version = self.version();
-        match event.body.plain() {
+        match event.body {
             Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
                 if policy.timing().period.is_some()
                     && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())

@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::LogTime;
 use crate::billing::Billing;
 use crate::booking::timeline::Place;
 use crate::booking::{BookedLine, Booking};
 use crate::calendar::Every;
 use crate::command::{CountDenials, MAX_COUNTED};
 use crate::decide::quota_name;
-use crate::event::{Annotated, Body, Event, EventLine};
+use crate::decision::FlatEvent;
+use crate::event::{Body, EventLine};
 use crate::hold::{HoldId, HoldLine, HoldState};
 use crate::meter::Metering;
-use crate::price::PriceKey;
+use crate::price::{self, PriceKey};
 use crate::quota::{Policy, Quota};
 use crate::rejection::Rejection;
 use crate::rows::RowKey;
@@ -20,35 +22,17 @@ use crate::scope::ScopeId;
 use crate::state::State;
 use crate::template::Template;
 use crate::timing::Timing;
-use crate::{LogTime, price};
 
 /// By account, the units that an event charges after they had been accruing.
 pub(crate) type Settled = BTreeMap<Place, i128>;
 
-pub(crate) fn hold_of(body: &Body) -> Option<HoldId> {
-    match body {
-        Body::Reserved(reserved) => Some(reserved.hold),
-        Body::Consumed(spend) => spend.hold,
-        Body::Itemized(itemized) => hold_of(&itemized.0),
-        Body::Committed { hold, .. }
-        | Body::Released { hold, .. }
-        | Body::Expired { hold, .. }
-        | Body::Renewed { hold, .. }
-        | Body::CostStarted { hold, .. }
-        | Body::Resized { hold, .. }
-        | Body::LeaseReported { hold, .. }
-        | Body::Accrued { hold, .. } => Some(*hold),
-        _ => None,
-    }
-}
-
 impl State {
-    pub(crate) fn fold_timed(&mut self, event: &Event) {
-        match event.body.plain() {
+    pub(crate) fn fold_timed(&mut self, event: &FlatEvent<'_>) {
+        match event.body {
             Body::Consumed(spend) => {
                 if let Some(hold) = spend.hold {
                     self.settle(event, hold, None, HoldState::Committed);
-                } else if let Some(expired) = event.body.actual_of() {
+                } else if let Some(expired) = event.actual_of {
                     self.settle_late(expired);
                 }
                 self.count_overruns(&spend.overruns);
@@ -126,15 +110,15 @@ impl State {
         }
     }
 
-    pub(crate) fn fold_annotations(&mut self, annotated: &Annotated) {
-        let Some(hold) = hold_of(&annotated.body) else { return };
-        if let Some(cost) = &annotated.cost
+    pub(crate) fn fold_billing_and_draw(&mut self, event: &FlatEvent<'_>) {
+        let Some(hold) = event.hold() else { return };
+        if let Some(cost) = event.cost
             && cost.billing.as_ref() != self.billing(hold)
         {
             self.mark(RowKey::Billing(hold));
             self.set_billing(hold, cost.billing.clone());
         }
-        if let Some(booking) = annotated.booking {
+        if let Some(booking) = event.booking {
             self.mark(RowKey::Booking(booking));
             self.set_draw(booking, hold, true);
         }
@@ -142,9 +126,9 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
-    pub(crate) fn metering(&self, event: &Event) -> Metering {
+    pub(crate) fn metering(&self, event: &FlatEvent<'_>) -> Metering {
         let now = event.time;
-        let metering = match event.body.plain() {
+        let metering = match event.body {
             Body::Consumed(spend)
                 if let Some(lease) = spend.hold.filter(|id| self.hold_flags(*id).lease)
                     && let Some(lease) = self.live_hold(lease).filter(|lease| lease.is_expired(now)) =>
@@ -170,23 +154,21 @@ impl State {
             | Body::OverrideSwitched { .. }
             | Body::ClockEnded { .. }
             | Body::TransferReturned { asked: None, .. } => Metering::passive(self.effective_time(now)),
-            Body::Credit(_) if event.cause == crate::Cause::Time => {
+            Body::Credit(_) if *event.cause == crate::Cause::Time => {
                 Metering::passive(self.effective_time(now))
             }
             _ => Metering::passive(now),
         };
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
-        let hold = hold_of(event.body.plain()).filter(|_| takes_back).and_then(|id| self.live_hold(id));
+        let hold = event.hold().filter(|_| takes_back).and_then(|id| self.live_hold(id));
         hold.map_or(metering, |hold| metering.of_hold(self, hold))
     }
 
     /// Before the event is folded.
     #[inline]
-    pub(crate) fn settled_by(&self, event: &Event) -> Settled {
+    pub(crate) fn settled_by(&self, event: &FlatEvent<'_>) -> Settled {
         let mut settled = Settled::new();
-        if let Body::Annotated(annotated) = &event.body
-            && let Some(billing) = hold_of(&annotated.body).and_then(|hold| self.billing(hold))
-        {
+        if let Some(billing) = event.cost.and(event.hold()).and_then(|hold| self.billing(hold)) {
             for line in billing.lines.iter().filter(|_| !billing.prepaid) {
                 for scope in self.path_up(line.key.scope) {
                     *settled.entry((scope.id, line.key.budget)).or_default() +=
@@ -199,17 +181,17 @@ impl State {
 
     /// After the counters: notes which budgets are dry, and when the others will be.
     #[inline]
-    pub(crate) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
+    pub(crate) fn fold_exhaustion(&mut self, event: &FlatEvent<'_>, metering: Metering) {
         if self.prices.is_empty() && self.burns.is_empty() {
             return;
         }
         let is_told = matches!(event.body, Body::BudgetExhausted { .. });
-        for touched in &event.touched {
+        for touched in event.touched {
             let (scope, budget) = (touched.scope, touched.resource);
             // An accrual through a boundary belongs to the period that ends; the estimate that it frees, to the next.
             let frees = || {
                 self.is_exact()
-                    && matches!(event.body.plain(), Body::Accrued { .. })
+                    && matches!(event.body, Body::Accrued { .. })
                     && touched.used_change < -touched.held_change
             };
             let dry = self.scope(scope).quota(budget).map(Quota::meter).filter(|meter| meter.exhausted);

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{Key, KeyFingerprint, KeyHash, KeyOutcome};
 use crate::Revision;
-use crate::event::{Cause, Event};
+use crate::decision::FlatEvent;
+use crate::event::Cause;
 use crate::hold::HoldId;
 use crate::outcome::Grant;
 use crate::rising::Rising;
@@ -74,8 +75,8 @@ impl State {
 
     /// Gives a new hold the key of its reservation. The key of an atomic batch names no hold: it may make many.
     #[inline]
-    pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &Event) {
-        if let Cause::Keyed(cause) = &event.cause
+    pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &FlatEvent<'_>) {
+        if let Cause::Keyed(cause) = event.cause
             && event.part.is_none()
         {
             self.mark(RowKey::HoldKey(hold));

@@ -15,21 +15,22 @@ mod table;
 
 use std::sync::Arc;
 
+use crate::LogTime;
+use crate::access::Identity;
+use crate::command::{Action, Command, HoldRef, Keyed, Operation};
+use crate::hold::HoldId;
+use crate::outcome::{Granted, Outcome, Verdict};
+use crate::rejection::{Malformed, Rejection};
+use crate::request::{Fingerprint, RequestId};
+use crate::rows::RowKey;
+use crate::settings::Setting;
+use crate::state::State;
+use crate::text::check_printable;
+
 pub use self::holds::HoldKey;
 pub(super) use self::holds::HoldKeys;
 pub(super) use self::table::KeyTable;
 pub use self::table::{KeyOutcome, KeySlot, KeyUsage};
-use super::LogTime;
-use super::access::Identity;
-use super::command::{Command, Keyed};
-use super::hold::HoldId;
-use super::outcome::{Granted, Outcome, Verdict};
-use super::rejection::{Malformed, Rejection};
-use super::request::{Fingerprint, RequestId};
-use super::rows::RowKey;
-use super::settings::Setting;
-use super::state::State;
-use super::text::check_printable;
 
 /// Most bytes of a key.
 pub const MAX_KEY_BYTES: usize = 255;
@@ -131,6 +132,14 @@ fn wait_text(ms: u64) -> String {
 }
 
 impl State {
+    #[inline]
+    pub(crate) fn hold_named(&self, hold: HoldRef<'_>, now: LogTime) -> Result<HoldId, Rejection> {
+        match hold {
+            HoldRef::Id(id) => Ok(id),
+            HoldRef::Key(key) => self.hold_with_key(key, now),
+        }
+    }
+
     /// What was decided under a key, if that still holds at a time.
     fn first_outcome(&self, key: &Key, now: LogTime) -> Option<KeyOutcome> {
         self.hold_keys
@@ -141,7 +150,7 @@ impl State {
 
     /// Whether a command has a key that is remembered, so that it changes nothing.
     pub fn knows_key_of(&self, command: &Command) -> bool {
-        matches!(command, Command::Keyed(keyed) if self.first_outcome(&keyed.key, self.time).is_some())
+        command.operation().key.is_some_and(|keyed| self.first_outcome(&keyed.key, self.time).is_some())
     }
 
     /// The answer to a command whose key is remembered.
@@ -161,15 +170,15 @@ impl State {
     /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
     pub(super) fn check_room_for_key(
         &self,
-        command: &Command,
+        operation: &Operation<'_>,
         is_tenant: bool,
         now: LogTime,
     ) -> Result<(), Rejection> {
-        let Command::Keyed(keyed) = command else { return Ok(()) };
+        let Operation { key: Some(keyed), action, .. } = *operation else { return Ok(()) };
         let capacity = self.settings().get(Setting::KeyCapacity);
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
-        let lacks_hold = || matches!(&keyed.command, Command::ByHoldKey(by_key) if self.hold_with_key(by_key.key(), now).is_err());
-        let takes = || !self.gives_back(&keyed.command) || lacks_hold();
+        let lacks_hold = || matches!(action, Action::Settle(hold, _) if self.hold_named(hold, now).is_err());
+        let takes = || !self.gives_back(keyed.command()) || lacks_hold();
         match self.keys.full_until(capacity, now) {
             None if is_tenant && self.keys.is_share_taken(keyed.key.hash, capacity, now) && takes() => {
                 let violation = "this principal has used its share of the table of idempotency keys, so nothing was \

@@ -10,11 +10,11 @@ use crate::access::Identity;
 use crate::billing::CostKey;
 use crate::booking::timeline::Place;
 use crate::bounds::MAX_TOTAL;
-use crate::evolve::hold_of;
+use crate::decision::FlatEvent;
 use crate::price::COST;
 use crate::quota::Quota;
 use crate::rows::RowKey;
-use crate::{Amount, Body, Event, HoldId, LogTime, ResourceId, ResourceKind, Scope, State};
+use crate::{Amount, Body, HoldId, LogTime, ResourceId, ResourceKind, Scope, State};
 
 /// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
 const MAX_LOTS: usize = 32;
@@ -33,10 +33,9 @@ pub(crate) struct Spends {
 impl State {
     /// Before the event is folded. `None` if it concerns no lot and no receipt.
     #[inline]
-    pub(crate) fn spends_of(&self, event: &Event) -> Option<Box<Spends>> {
-        let hold = hold_of(event.body.plain());
-        let may_spend =
-            hold.is_some() || matches!(event.body.plain(), Body::Consumed(_) | Body::Refunded { .. });
+    pub(crate) fn spends_of(&self, event: &FlatEvent<'_>) -> Option<Box<Spends>> {
+        let hold = event.hold();
+        let may_spend = hold.is_some() || matches!(event.body, Body::Consumed(_) | Body::Refunded { .. });
         let is_recorded = |scope, resource| {
             self.resource(resource).kind == ResourceKind::Budget
                 && (!self.lots.is_empty()
@@ -49,14 +48,15 @@ impl State {
             || event.touched.iter().any(|it| self.resource(it.resource).kind == ResourceKind::Budget);
         let is_concerned = may_spend
             && self.is_exact()
-            && (matches!(&event.body, Body::Annotated(annotated) if annotated.cost.is_some() || has_budget())
+            && (event.cost.is_some()
+                || event.has_extras && has_budget()
                 || hold.is_some_and(|hold| self.receipts.contains_key(&hold))
                 || event.touched.iter().any(|touched| is_recorded(touched.scope, touched.resource)));
         is_concerned.then(|| Box::new(self.find_spends(event, hold)))
     }
 
     /// A `released` event does not tell a correction from a release, so the lines are derived from the counters.
-    fn find_spends(&self, event: &Event, hold: Option<HoldId>) -> Spends {
+    fn find_spends(&self, event: &FlatEvent<'_>, hold: Option<HoldId>) -> Spends {
         let (mut lines, mut charges) = (BTreeMap::<Place, i128>::new(), BTreeMap::new());
         for touched in
             event.touched.iter().filter(|it| self.resource(it.resource).kind == ResourceKind::Budget)
@@ -67,15 +67,13 @@ impl State {
                 *lines.entry((parent, touched.resource)).or_default() -= change;
             }
         }
-        if let Body::Annotated(annotated) = &event.body {
-            for charged in annotated.cost.iter().flat_map(|cost| &cost.charges) {
-                let units = self.units_of(charged.key.budget, charged.amount);
-                *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
-                charges.insert(charged.key, units);
-            }
+        for charged in event.cost.iter().flat_map(|cost| &cost.charges) {
+            let units = self.units_of(charged.key.budget, charged.amount);
+            *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
+            charges.insert(charged.key, units);
         }
         let unlabelled = Default::default();
-        let selection = match event.body.plain() {
+        let selection = match event.body {
             Body::Refunded { spent_at, spend } => Selection::At(*spent_at, &spend.labels),
             _ => hold
                 .and_then(|id| self.live_hold(id))
@@ -94,13 +92,13 @@ impl State {
     }
 
     /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
-    pub(crate) fn record_spends(&mut self, event: &Event, spends: Spends, time: LogTime) {
+    pub(crate) fn record_spends(&mut self, event: &FlatEvent<'_>, spends: Spends, time: LogTime) {
         let Spends { mut lines, charges, reversal, queued_by } = spends;
         let Reversal { lots, mut receipt, unknown, notes, .. } = reversal;
         for ((scope, budget), text) in notes {
             self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
         }
-        let is_hold_live = hold_of(event.body.plain()).is_some_and(|hold| self.live_hold(hold).is_some());
+        let is_hold_live = event.hold().is_some_and(|hold| self.live_hold(hold).is_some());
         unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
         lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
         lines.retain(|_, units| *units > 0);
@@ -114,7 +112,7 @@ impl State {
         for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
             let paid = cost.and_then(|budget| {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
-                let items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
+                let items = event.items.iter();
                 let items = items.filter(|item| {
                     item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
                 });
@@ -148,7 +146,7 @@ impl State {
                 );
             }
         }
-        let Some(hold) = hold_of(event.body.plain()) else { return };
+        let Some(hold) = event.hold() else { return };
         if self.live_hold(hold).is_none() {
             return self.set_receipt(hold, Default::default());
         }

@@ -14,16 +14,16 @@ mod pack;
 use std::sync::Arc;
 
 use self::order::Removal;
-use super::access::{Identity, SYSTEM};
-use super::apply::apply;
-use super::automation::Reactor;
-use super::command::{ApplyAndPrune, Command, Plan, Supplement};
-use super::decide::Context;
-use super::event::{Body, Cause, Event};
-use super::rejection::Rejection;
-use super::request::Request;
-use super::state::State;
-use super::{LogTime, bulk, prune};
+use crate::access::{Identity, SYSTEM};
+use crate::apply::apply;
+use crate::automation::Reactor;
+use crate::command::{ApplyAndPrune, Command, Plan, Supplement};
+use crate::decide::{self, Context};
+use crate::event::{Body, Cause, Event};
+use crate::rejection::Rejection;
+use crate::request::Request;
+use crate::state::State;
+use crate::{LogTime, bulk, prune};
 
 /// Most resources, templates, scopes and quotas of a plan that is rolled out.
 pub const MAX_ITEMS: usize = 1_000_000;
@@ -188,14 +188,14 @@ fn request(
     let blank = blank();
     for template in &mut plan_of(&mut command).templates {
         let Some(expected) = template.if_version.take() else { continue };
-        let decision = Command::PutTemplate(template.clone()).decide(context(state, time, &blank));
+        let decision = decide::template::put(context(state, time, &blank), template);
         let is_put = decision.is_ok_and(|decision| {
             matches!(decision.body, Body::Unchanged { version, .. } if version.checked_sub(1) == Some(expected))
         });
         template.if_version = (!is_put).then_some(expected);
     }
     if let Some(asker) = state.asker(&actor, time) {
-        asker.permit(state, time)?.request(&command)?;
+        asker.permit(state, time)?.request(&command.operation())?;
     }
     Ok(Request { actor, command, ..blank })
 }
@@ -231,7 +231,8 @@ fn run(state: &mut State, time: LogTime, request: &Request, most: usize) -> Resu
     let cause =
         Cause::Request { id: request.id, fingerprint: request.fingerprint, actor: request.actor.clone() };
     let now = time.max(state.time());
-    let done = bulk::parts_up_to(state, now, request, &cause, most).expect("plans and batches have parts");
+    let done = bulk::parts(state, now, request, &request.command.operation(), &cause, most)
+        .expect("plans and batches have parts");
     // Nobody writes the rows of this state.
     state.changed.clear();
     done.or_else(|decision| match decision.body {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use super::pass::{LOOKAHEAD, Pass, Stage};
 use super::{Cursor, Earmark, PoolKey, Progress, QueueChange, QueueScanned, WaitEnd, Waiter};
 use crate::apply::happened;
-use crate::decide::{Context, Decision, queue, reclaim, shared};
+use crate::decide::{Context, queue, reclaim, shared};
+use crate::decision::Decision;
 use crate::rejection::{Blocking, Rule};
 use crate::settings::Setting;
 use crate::{Body, Cause, Event, HoldId, LogTime, Rejection, ScopeId, State, sweep};
@@ -78,7 +79,7 @@ struct Run<'a> {
     now: LogTime,
     events: &'a mut Vec<Event>,
     scheduler: &'a mut Scheduler,
-    nobody: Arc<str>,
+
     /// When time alone may unblock a waiter that was examined.
     retry_at: Option<LogTime>,
 }
@@ -90,11 +91,11 @@ impl<'a> Run<'a> {
         events: &'a mut Vec<Event>,
         scheduler: &'a mut Scheduler,
     ) -> Self {
-        Self { state, now, events, scheduler, nobody: Arc::default(), retry_at: None }
+        Self { state, now, events, scheduler, retry_at: None }
     }
 
     fn context(&self) -> Context<'_> {
-        Context { state: self.state, now: self.now, actor: &self.nobody, places_later: false, force: false }
+        Context::new(self.state, self.now)
     }
 
     fn spend(&mut self, cost: usize) {
@@ -122,10 +123,7 @@ impl<'a> Run<'a> {
         let progress = Progress { retry_at: self.retry_at.take(), cursor };
         if progress != self.progress(root) && self.state.is_awaited(root) {
             let path = self.state.scope(root).path.clone();
-            self.record(Decision {
-                body: Body::QueueScanned(Box::new(QueueScanned { root, path, progress })),
-                touched: Vec::new(),
-            });
+            self.record(Decision::plain(Body::QueueScanned(Box::new(QueueScanned { root, path, progress }))));
         }
     }
 

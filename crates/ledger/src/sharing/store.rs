@@ -8,12 +8,13 @@ use super::load::{LoadNode, View};
 use super::order::{QueueNode, Shape};
 use super::{
     Earmark, Notice, PoolKey, PoolRow, Preemptible, Progress, QueueChange, QueueEvent, QueueScanned,
-    Scheduled, Scheduling, WaitEnd, Waiter,
+    Scheduling, WaitEnd, Waiter,
 };
 use crate::booking::timeline::Place;
+use crate::decision::FlatEvent;
 use crate::hold::HoldFlags;
 use crate::rows::{BadRows, RowKey};
-use crate::{Body, Event, HoldId, HoldState, LogTime, ResourceId, ResourceKind, Revision, ScopeId, State};
+use crate::{Body, HoldId, HoldState, LogTime, ResourceId, ResourceKind, Revision, ScopeId, State};
 
 /// Lowest priority first, then the newest.
 pub(crate) type VictimOrder = (i32, Reverse<LogTime>, Reverse<HoldId>);
@@ -358,7 +359,11 @@ impl State {
         Ok(())
     }
 
-    pub(crate) fn fold_queue(&mut self, event: &Event, QueueEvent { hold, lines, change, .. }: &QueueEvent) {
+    pub(crate) fn fold_queue(
+        &mut self,
+        event: &FlatEvent<'_>,
+        QueueEvent { hold, lines, change, .. }: &QueueEvent,
+    ) {
         let (id, revision) = (*hold, event.revision);
         match change {
             QueueChange::Queued(terms) => {
@@ -416,12 +421,14 @@ impl State {
         }
     }
 
-    pub(crate) fn fold_scheduled(&mut self, id: HoldId, scheduled: &Scheduled) {
-        if scheduled.queued.is_some() {
+    pub(crate) fn fold_scheduled(&mut self, id: HoldId, event: &FlatEvent<'_>) {
+        if event.queued_by.is_some() {
             self.drop_waiter(id);
         }
-        self.set_hold_flags(id, scheduled.flags);
-        if let Scheduling { preemptible: true, priority, confirm_release } = scheduled.scheduling {
+        if event.flags.any() {
+            self.set_hold_flags(id, event.flags);
+        }
+        if let Scheduling { preemptible: true, priority, confirm_release } = event.scheduling {
             self.put_pool_row(PoolRow::Preemptible(
                 id,
                 Preemptible { priority, confirm_release, notice: None },
@@ -445,7 +452,7 @@ impl State {
 
     /// The last step of folding any event.
     #[inline]
-    pub(crate) fn note_for_pool(&mut self, event: &Event) {
+    pub(crate) fn note_for_pool(&mut self, event: &FlatEvent<'_>) {
         if self.pool.is_active() && !self.is_outside_pools(event) {
             event
                 .touched
@@ -459,18 +466,18 @@ impl State {
     }
 
     /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
-    fn is_outside_pools(&self, event: &Event) -> bool {
+    fn is_outside_pools(&self, event: &FlatEvent<'_>) -> bool {
         matches!(
-            event.body.plain(),
+            event.body,
             Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_)
-        ) && event.touched.first().map(|touched| self.root_of(touched.scope)).is_some_and(|root| {
+        ) & event.touched.first().map(|touched| self.root_of(touched.scope)).is_some_and(|root| {
             !self.pool.queues.contains_key(&root) && self.pool.resources_at(root).next().is_none()
         })
     }
 
     /// Notes the trees in which an event may let a waiter proceed.
-    fn wake(&mut self, event: &Event) {
-        let scope = match event.body.plain() {
+    fn wake(&mut self, event: &FlatEvent<'_>) {
+        let scope = match event.body {
             // A new hold can be a victim, make its scope a borrower, or move the bottleneck of the head.
             Body::Reserved(reserved) => reserved
                 .lines

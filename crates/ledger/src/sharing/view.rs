@@ -70,12 +70,7 @@ impl State {
 
     /// The answer that a waiter would get now; `None` if it fits.
     pub fn obstacle(&self, waiter: &Waiter, now: LogTime) -> Option<Rejection> {
-        queue::grant(
-            Context { state: self, now, actor: &Arc::default(), places_later: false, force: false },
-            waiter,
-            true,
-        )
-        .err()
+        queue::grant(Context::new(self, now), waiter, true).err()
     }
 
     /// The waiters in the tree of a scope, ordered by the present shares.
@@ -146,11 +141,6 @@ impl State {
         is_visible: &dyn Fn(ScopeId) -> bool,
     ) -> Option<Amount> {
         let place = Some((scope, resource)).filter(|place| self.is_pooled(*place))?;
-        shared::room(
-            Context { state: self, now, actor: &Arc::default(), places_later: false, force: false },
-            place,
-            preemptible,
-            is_visible,
-        )
+        shared::room(Context::new(self, now), place, preemptible, is_visible)
     }
 }

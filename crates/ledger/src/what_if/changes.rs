@@ -24,7 +24,7 @@ impl Replay {
 
     /// `None`, here and below, if the fork refuses it.
     fn change(&mut self, command: &Command, event: &Event) -> Option<()> {
-        match event.body.plain() {
+        match event.flat().body {
             Body::QuotaSet { policy, .. } => self.set_quota(event.touched.first()?, Some(policy)),
             Body::QuotaDeleted { .. } => self.set_quota(event.touched.first()?, None),
             Body::QuotaScheduled { item, .. }

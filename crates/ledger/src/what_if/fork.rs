@@ -1,16 +1,14 @@
 //! The hypothetical state of a replay.
 
-use std::sync::Arc;
-
 use crate::apply::{carry_out, happened_as};
 use crate::automation::{AutomationEvent, Reactor, Source, auto_create};
-use crate::decide::{Context, Decision};
+use crate::decide::{self, Context};
+use crate::decision::Decision;
 use crate::outcome::Verdict;
 use crate::sharing::Scheduler;
 use crate::sweep::{settle_first, sweep};
 use crate::{
     Body, Cause, Command, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId, ScopeId, State,
-    decide,
 };
 
 /// A ledger without permissions, request ids or keys: the recorded requests have passed those already.
@@ -22,7 +20,6 @@ pub(super) struct Fork {
     /// The events since the last `react`; the reactor has seen the first `followed`.
     events: Vec<Event>,
     followed: usize,
-    nobody: Arc<str>,
 }
 
 impl Fork {
@@ -36,7 +33,6 @@ impl Fork {
             reactor: Reactor::for_preview(),
             events: Vec::new(),
             followed: 0,
-            nobody: Arc::default(),
         }
     }
 
@@ -90,20 +86,21 @@ impl Fork {
 
     /// Decides a request for quota by the ledger's rules.
     pub(super) fn decide(&mut self, command: Command) -> Verdict {
-        let (actor, reason) = (Arc::clone(&self.nobody), Arc::clone(&self.nobody));
-        let request = Request { id: any_id(), fingerprint: [0; 16], actor, reason, command };
-        carry_out(&mut self.state, self.now, &request, None, &mut self.events)
+        let request =
+            Request { id: any_id(), fingerprint: [0; 16], actor: "".into(), reason: "".into(), command };
+        carry_out(&mut self.state, self.now, &request, &request.command.operation(), None, &mut self.events)
     }
 
     /// Makes the missing scopes of a request, if rules allow it. Deciding the request tells why they do not.
     pub(super) fn auto_create(&mut self, command: &Command, missing: &[Path]) -> bool {
-        auto_create(&mut self.state, self.now, command, missing, &mut self.events) == Ok(true)
+        auto_create(&mut self.state, self.now, &command.operation().action, missing, &mut self.events)
+            == Ok(true)
     }
 
     /// Carries out a change of configuration regardless of nesting and bookings. False if it is refused anyway.
     pub(super) fn force(&mut self, command: &Command) -> bool {
-        settle_first(&mut self.state, self.now, command, &mut self.events);
-        decide::command(self.context(), command).map(|decision| self.record(decision)).is_ok()
+        settle_first(&mut self.state, self.now, &command.operation().action, &mut self.events);
+        decide::operation(self.context(), &command.operation()).map(|decision| self.record(decision)).is_ok()
     }
 
     /// Sets a quota by hand, also below what is in use.
@@ -113,7 +110,7 @@ impl Fork {
 
     /// Folds an event that touches no account.
     pub(super) fn fold(&mut self, body: Body) {
-        self.record(Decision { body, touched: Vec::new() });
+        self.record(Decision::plain(body));
     }
 
     fn setting(&self, scope: ScopeId, resource: ResourceId, policy: Policy) -> Decision {
@@ -121,12 +118,12 @@ impl Fork {
     }
 
     fn record(&mut self, decision: Decision) {
-        let cause = Cause::Request { id: any_id(), fingerprint: [0; 16], actor: Arc::clone(&self.nobody) };
+        let cause = Cause::Request { id: any_id(), fingerprint: [0; 16], actor: "".into() };
         happened_as(&mut self.state, self.now, cause, None, decision, &mut self.events);
     }
 
     fn context(&self) -> Context<'_> {
-        Context { state: &self.state, now: self.now, actor: &self.nobody, places_later: true, force: true }
+        Context { places_later: true, force: true, ..Context::new(&self.state, self.now) }
     }
 }
 

@@ -166,12 +166,12 @@ impl Replay {
     }
 
     fn forget(&mut self, event: &Event) {
-        let closed = queue::ended(event).or(event.body.actual_of());
+        let closed = queue::ended(event).or(event.flat().actual_of);
         if let Some(hold) = closed.filter(|hold| self.actual.unsettled.get(*hold).is_none()) {
             if let Some(in_fork) = self.ids.remove(&hold).unwrap_or(Some(hold)) {
                 self.rescheduled.remove(&in_fork);
             }
-        } else if let Body::BookingEnded { id, .. } = event.body.plain()
+        } else if let Body::BookingEnded { id, .. } = event.flat().body
             && self.actual.booking(*id).is_err()
         {
             self.ids.remove(id);

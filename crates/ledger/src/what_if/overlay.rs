@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fork::Fork;
 use crate::automation::{AssignmentRule, AutomationChange, Named};
-use crate::command::{NewPolicy, PlannedScope, PutTemplate, TemplateQuota};
+use crate::command::{Action, Document, NewPolicy, PlannedScope, PutTemplate, TemplateQuota};
 use crate::decide::resolve;
 use crate::quota::Planned;
 use crate::template::Template;
@@ -31,11 +31,9 @@ pub struct Overlay {
 impl Overlay {
     /// From the command that would apply a plan. Its names and policies are checked against the present state.
     pub fn new(present: &State, command: &Command) -> Result<Self, Rejection> {
-        let (command, rules) = match command {
-            Command::ApplyWithGrants(command) => (command.plan(), command.rules()),
-            command => (command, Default::default()),
+        let Action::ApplyPlan(Document { plan, rules, prune: None, .. }) = command.operation().action else {
+            unreachable!("a what-if does not prune")
         };
-        let Command::ApplyPlan(plan) = command else { unreachable!("a what-if does not prune") };
         let mut overlay = Self { is_stale: true, ..Self::default() };
         let planned: BTreeSet<&Name> = plan.resources.iter().map(|resource| &resource.name).collect();
         for (position, template) in plan.templates.iter().enumerate() {

@@ -55,7 +55,7 @@ impl Replay {
             Some(waiter) => (Status::Waiting, state.obstacle(waiter, state.time())),
             None => (Status::Granted(event.time), None),
         };
-        let (in_fact, actual_obstacle) = match event.body.plain() {
+        let (in_fact, actual_obstacle) = match event.flat().body {
             Body::Rejected { rejection, .. } => (Status::Ungranted, Some(Rejection::clone(rejection))),
             Body::Queue(queue) => status(&self.actual, queue.hold),
             _ => (Status::Granted(event.time), None),
@@ -75,7 +75,7 @@ impl Replay {
 
     /// Before a recorded event is folded.
     pub(super) fn follow_actual_queue(&mut self, event: &Event) {
-        match event.body.plain() {
+        match event.flat().body {
             // Nobody will release it, unless it ends under the plan too.
             Body::Expired { hold, after: None, .. } if is_victim(&self.actual, *hold) => {
                 let spared = self.id_in_fork(*hold).filter(|id| {
@@ -143,7 +143,7 @@ fn is_victim(state: &State, hold: HoldId) -> bool {
 
 /// The waiter that an event takes out of the queue.
 fn dequeued(event: &Event) -> Option<(HoldId, Status)> {
-    match event.body.plain() {
+    match event.flat().body {
         Body::Reserved(reserved) if event.cause.request().is_none() => {
             Some((reserved.hold, Status::Granted(event.time)))
         }

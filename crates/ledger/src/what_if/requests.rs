@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::report::Shift;
 use super::{Replay, queue};
-use crate::command::{Batch, Forced, Line, Release, Reserve, Subject};
+use crate::command::{Action, Batch, Forced, Line, Release, Reservation, Reserve, Subject};
 use crate::decide::quota_name;
 use crate::outcome::Verdict;
 use crate::rejection::QuotaName;
@@ -74,7 +74,7 @@ impl Replay {
                     self.begin_wait(id, request, event);
                 }
             }
-            if matches!(event.body.plain(), Body::Reserved(reserved) if reserved.granted != grant.details().granted)
+            if matches!(event.flat().body, Body::Reserved(reserved) if reserved.granted != grant.details().granted)
             {
                 changed.extend(lines_of(&self.fork.state, std::slice::from_ref(command)));
             }
@@ -154,10 +154,10 @@ impl Replay {
     }
 
     fn names_what_exists(&self, command: &Command) -> bool {
-        match (command, command.subject()) {
-            (Command::Conditional(conditional), _) => self.names_what_exists(&conditional.command),
-            (Command::ReserveBooked(booked), _) => self.actual.booking(booked.booking).is_ok(),
-            (_, Subject::Booking(id)) => self.actual.booking(id).is_ok(),
+        match (command.operation().action, command.subject()) {
+            (Action::Reserve(Reservation { booking: Some(id), .. }), _) | (_, Subject::Booking(id)) => {
+                self.actual.booking(id).is_ok()
+            }
             (_, Subject::Hold(id)) => self.actual.live_hold(id).is_some(),
             _ => true,
         }
@@ -205,7 +205,7 @@ impl Replay {
     }
 
     fn actual_lines(&self, event: &Event) -> BTreeSet<QuotaName> {
-        match event.body.plain() {
+        match event.flat().body {
             Body::Consumed(spend) => spend.lines.iter().map(|line| named(&line.path, &line.name)).collect(),
             _ => hold_of(event).into_iter().flat_map(|hold| lines_of_hold(&self.actual, hold)).collect(),
         }
@@ -230,7 +230,7 @@ fn is_demand(command: &Command) -> bool {
 }
 
 fn is_batch(request: &Request) -> bool {
-    matches!(request.command.unkeyed(), Command::Batch(_))
+    matches!(request.command.subject(), Subject::Each(_))
 }
 
 fn parts_of<'a>(request: &Request, grant: &'a Grant) -> &'a [Grant] {
@@ -249,7 +249,7 @@ fn drop_sequences(reserve: &mut Reserve) {
 }
 
 fn made_by(event: &Event) -> Option<u64> {
-    match event.body.plain() {
+    match event.flat().body {
         Body::Reserved(reserved) => Some(reserved.hold),
         Body::BookingCreated { id, .. } => Some(*id),
         Body::Queue(queue) if matches!(queue.change, QueueChange::Queued(_)) => Some(queue.hold),
@@ -258,16 +258,11 @@ fn made_by(event: &Event) -> Option<u64> {
 }
 
 fn hold_of(event: &Event) -> Option<HoldId> {
-    match event.body.plain() {
-        Body::Committed { hold, .. }
-        | Body::Released { hold, .. }
-        | Body::Renewed { hold, .. }
-        | Body::CostStarted { hold, .. }
-        | Body::LeaseReported { hold, .. }
-        | Body::Resized { hold, .. } => Some(*hold),
+    let event = event.flat();
+    match event.body {
+        Body::Reserved(_) => None,
         Body::Queue(queue) => Some(queue.hold),
-        Body::Consumed(spend) => spend.hold.or(event.body.actual_of()),
-        _ => None,
+        _ => event.hold().or(event.actual_of),
     }
 }
 
