@@ -8,14 +8,13 @@
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use super::LogTime;
-use super::amount::Amount;
-use super::calendar::{DAY_MS, HOUR_MS};
-use super::name::MAX_DEPTH;
-use super::resource::ResourceId;
-use super::scope::Scope;
-use super::state::State;
-use super::version::Version;
+use crate::amount::Amount;
+use crate::calendar::{DAY_MS, HOUR_MS};
+use crate::name::MAX_DEPTH;
+use crate::resource::ResourceId;
+use crate::scope::Scope;
+use crate::state::State;
+use crate::{LogTime, rules};
 
 /// The largest amount, limit or price a command may name: 10^18.
 pub const MAX_AMOUNT: Decimal = Decimal::from_parts(0xA764_0000, 0x0DE0_B6B3, 0, false, 0);
@@ -63,8 +62,6 @@ const _: () = {
     assert!(MAX_HOURLY.checked_mul(END_OF_TIME as i128).is_some(), "a line accrues exactly");
 };
 
-const WIDE_SINCE: Version = 14;
-
 /// The arithmetic of a cluster version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Width {
@@ -106,7 +103,7 @@ impl Width {
 impl State {
     #[inline]
     pub(super) fn width(&self) -> Width {
-        if self.version() < WIDE_SINCE { Width::Narrow } else { Width::Wide }
+        if self.has(rules::WIDE_ARITHMETIC) { Width::Wide } else { Width::Narrow }
     }
 
     /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no

@@ -15,6 +15,7 @@ use super::bounds::END_OF_TIME;
 use super::quota::MAX_DURATION_MS;
 
 const SECOND_MS: u64 = 1000;
+pub(crate) const MINUTE_MS: u64 = 60 * SECOND_MS;
 pub(super) const HOUR_MS: u64 = 3600 * SECOND_MS;
 pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
 /// The mean of the Gregorian calendar.

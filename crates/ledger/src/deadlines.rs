@@ -4,7 +4,7 @@ use crate::decision::FlatEvent;
 use crate::quota::{Planned, Policy};
 use crate::settings::Setting;
 use crate::state::{Due, State};
-use crate::{HoldId, LogTime, ResourceId, ScopeId};
+use crate::{HoldId, LogTime, ResourceId, ScopeId, rules};
 
 /// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
 pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;
@@ -13,12 +13,13 @@ impl State {
     /// The next deadline up to a time, after so many of cost in this entry. Accruals go before a change of policy at the
     /// same time, which turns the period.
     pub(crate) fn next_due(&self, now: LogTime, charged: u64) -> Option<Due> {
-        let defers = self.is_exact() && charged >= self.settings().get(Setting::AccrualBatch);
+        let defers =
+            self.has(rules::ACCRUAL_BACKLOG) && charged >= self.settings().get(Setting::AccrualBatch);
         let horizon = if defers { now.saturating_sub(MAX_BACKLOG_MS) } else { now };
         let cost = self.cost_deadlines.first().filter(|(time, _)| *time <= horizon);
         let policy = self.policy_deadlines.first().filter(|(time, _)| *time <= now);
         let order = |&&(time, due): &&(LogTime, Due)| {
-            (time, !(self.is_exact() && matches!(due, Due::Billing(_))), due)
+            (time, !(self.has(rules::EXACT_PERIODS) && matches!(due, Due::Billing(_))), due)
         };
         cost.into_iter().chain(policy).min_by_key(order).map(|(_, due)| *due)
     }
@@ -26,7 +27,7 @@ impl State {
     /// Whether accruals that were due by a time still wait.
     #[inline]
     pub(crate) fn has_backlog(&self, time: LogTime) -> bool {
-        self.cost_deadlines.first().is_some_and(|(due, _)| *due <= time) && self.is_exact()
+        self.cost_deadlines.first().is_some_and(|(due, _)| *due <= time) && self.has(rules::ACCRUAL_BACKLOG)
     }
 
     pub(crate) fn is_in_backlog(&self, hold: HoldId, now: LogTime) -> bool {
@@ -67,7 +68,7 @@ impl State {
         };
         self.policy_deadlines
             .first()
-            .filter(|(_, due)| self.is_exact() && is_periodic(*due))
+            .filter(|(_, due)| self.has(rules::EXACT_PERIODS) && is_periodic(*due))
             .map_or(now, |(time, _)| now.min(*time))
     }
 

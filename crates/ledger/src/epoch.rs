@@ -8,13 +8,10 @@ use crate::event::{Body, Cause, Event};
 use crate::hold::HoldId;
 use crate::state::State;
 use crate::version::Version;
-use crate::{LogTime, Revision};
+use crate::{LogTime, Revision, rules};
 
 /// The first cluster version with epochs.
-pub const SINCE: Version = 13;
-
-/// From this version on, epochs also fence conditions, template versions, and the ids of schedules and loans.
-pub const FENCED_SINCE: Version = 15;
+pub const EPOCHS_SINCE: Version = 13;
 
 /// Hold ids per millisecond between two epochs. Ranges overlap only if the lost future averaged a million events a
 /// second; ids stay below 2^53, which JSON numbers hold exactly, until the year 2255.
@@ -81,7 +78,7 @@ impl State {
     /// The id of the current epoch, if conditions and page tokens carry it.
     #[doc(hidden)]
     pub fn fencing_epoch(&self) -> Option<u64> {
-        Some(self.epoch().id).filter(|id| *id > 0 && self.version() >= FENCED_SINCE)
+        Some(self.epoch().id).filter(|id| *id > 0 && self.has(rules::EPOCH_FENCES))
     }
 
     /// The id of a schedule or a loan that an event creates.

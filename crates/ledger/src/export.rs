@@ -3,18 +3,18 @@
 //!
 //! What is taken, locked, scheduled or on loan is no part of a plan.
 
-use super::automation::Source;
-use super::bulk::as_said;
-use super::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, Supplement, TemplateQuota};
-use super::name::Name;
-use super::price::{PriceKey, step_at};
-use super::rejection::QuotaName;
-use super::scope::{Scope, ScopeId};
-use super::sharing::load::View;
-use super::state::State;
-use super::template::Template;
-use super::tree::ChildPolicy;
-use super::{Amount, Limit, LogTime, Quota, ResourceId};
+use crate::automation::Source;
+use crate::bulk::as_said;
+use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, Supplement, TemplateQuota};
+use crate::name::Name;
+use crate::price::{PriceKey, step_at};
+use crate::rejection::QuotaName;
+use crate::scope::{Scope, ScopeId};
+use crate::sharing::load::View;
+use crate::state::State;
+use crate::template::Template;
+use crate::tree::ChildPolicy;
+use crate::{Amount, Limit, LogTime, Quota, ResourceId, rules};
 
 /// All resources and templates, and the scopes at and below one; all scopes without one.
 pub fn export(state: &State, within: Option<ScopeId>) -> Plan {
@@ -141,7 +141,7 @@ fn has_planned_guarantee_below(state: &State, scope: &Scope, resource: ResourceI
 
 /// The prices and exceptions of a scope. Empty at a cluster version that could not apply them.
 pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
-    if !state.is_exact() {
+    if !state.has(rules::PLAN_SUPPLEMENTS) {
         return Supplement::default();
     }
     let name = |id| QuotaName { scope: scope.path.clone(), resource: state.resource(id).name.clone() };
@@ -165,9 +165,11 @@ pub fn global_prices(state: &State, resource: ResourceId, now: LogTime) -> Vec<S
     let keys = state
         .prices_from(Some(PriceKey { resource, scope: None, budget: ResourceId(0) }))
         .map(|(key, _)| key);
-    keys.take_while(|key| state.is_exact() && key.resource == resource && key.scope.is_none())
-        .flat_map(|key| current_prices(state, key, now))
-        .collect()
+    keys.take_while(|key| {
+        state.has(rules::PLAN_SUPPLEMENTS) && key.resource == resource && key.scope.is_none()
+    })
+    .flat_map(|key| current_prices(state, key, now))
+    .collect()
 }
 
 fn current_prices(state: &State, key: PriceKey, now: LogTime) -> impl Iterator<Item = SetPrice> {

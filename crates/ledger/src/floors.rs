@@ -4,14 +4,11 @@
 //! Whatever comes to a path continues above a high-water mark: that of the whole ledger, and those in the
 //! `path_history` of the scopes above.
 
-use super::resource::ResourceId;
-use super::rows::RowKey;
-use super::scope::ScopeId;
-use super::state::State;
-use super::version::Version;
-
-/// The first cluster version with floors.
-pub(super) const SINCE: Version = 13;
+use crate::resource::ResourceId;
+use crate::rows::RowKey;
+use crate::rules;
+use crate::scope::ScopeId;
+use crate::state::State;
 
 /// What new versions and sequences must exceed. All are 0 at cluster version 12.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -67,7 +64,7 @@ impl State {
     /// At the upgrade to version 13, before which deletions and moves left no record. An event raises a number by at
     /// most one, so the revision bounds them all.
     pub(super) fn begin_floors(&mut self) {
-        if self.version() < SINCE && !self.scopes.is_empty() {
+        if !self.has(rules::NUMBER_FLOORS) && !self.scopes.is_empty() {
             self.skip_numbers_through(self.revision);
         }
     }
@@ -87,7 +84,7 @@ impl State {
         let before = self.floors();
         let version = before.version.max(account.version);
         let floors = Floors { version, sequence: before.sequence.max(account.sequence), ..before };
-        if self.version() >= SINCE && floors != before {
+        if self.has(rules::NUMBER_FLOORS) && floors != before {
             self.mark(RowKey::Globals);
             self.globals.floors = floors;
         }
@@ -95,7 +92,7 @@ impl State {
 
     /// A subtree has come from below `parent`: its numbers leave the old ones, and rise above what the new ones may have had.
     pub(super) fn renumber_subtree(&mut self, top: ScopeId, parent: Option<ScopeId>) {
-        if self.version() < SINCE {
+        if !self.has(rules::NUMBER_FLOORS) {
             return;
         }
         let floors = self.floors_at(top);

@@ -108,6 +108,7 @@ pub mod resource;
 mod rising;
 pub mod rollout;
 pub mod rows;
+pub mod rules;
 pub mod scope;
 pub mod settings;
 #[doc(hidden)]

@@ -3,16 +3,16 @@
 //! A meter is stored as of its last change, and computed for the present when it is used or read. So time does no work
 //! per quota. The counters of accounts and events stay lifetime totals.
 
-use super::amount::Amount;
-use super::bounds::{MAX_DEFICIT, MAX_TOTAL, Width};
-use super::credit::CreditMeter;
-use super::hold::PackedHold;
-use super::quota::{Clocks, Policy, Quota};
-use super::scope::{Account, ScopeId};
-use super::state::State;
-use super::timing::Rate;
-use super::version::{EXACT_SINCE, Version};
-use super::{LogTime, Revision};
+use crate::amount::Amount;
+use crate::bounds::{MAX_DEFICIT, MAX_TOTAL, Width};
+use crate::credit::CreditMeter;
+use crate::hold::PackedHold;
+use crate::quota::{Clocks, Policy, Quota};
+use crate::scope::{Account, ScopeId};
+use crate::state::State;
+use crate::timing::Rate;
+use crate::version::Version;
+use crate::{LogTime, Revision, rules};
 
 /// What a quota counts over time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -134,7 +134,7 @@ impl Metering {
 
     /// Without lots, a correction frees only a period in which its hold was made.
     pub(super) fn of_hold(self, state: &State, hold: &PackedHold) -> Self {
-        if state.is_exact() {
+        if state.has(rules::LOTS) {
             Self { reversed_from: Some(hold.created_at), ..self }
         } else {
             Self { held_since: hold.created_at, ..self }
@@ -156,7 +156,7 @@ impl Metering {
         let boundary = state
             .billing(hold.id)
             .and_then(|billing| billing.due)
-            .filter(|due| state.is_exact() && *due <= now);
+            .filter(|due| state.has(rules::EXACT_PERIODS) && *due <= now);
         let spent_at = Some(hold.expires_at.map_or(now, |end| now.min(end.get() - 1)));
         Self { spent_at, ..boundary.map_or(Self::passive(now), Self::accrued) }
     }
@@ -164,7 +164,7 @@ impl Metering {
     /// Without lots, a refund frees every period that had begun by `spent_at`.
     pub(super) fn refund(state: &State, now: LogTime, spent_at: LogTime) -> Self {
         Self {
-            spent_at: Some(if state.is_exact() { now } else { spent_at }),
+            spent_at: Some(if state.has(rules::LOTS) { now } else { spent_at }),
             reversed_from: Some(spent_at),
             ..Self::passive(now)
         }
@@ -365,7 +365,7 @@ impl Quota {
                 rolled_over: kept.map_or(zero, |period| period.rolled_over.min(new.rollover.unwrap_or(zero))),
             });
         } else if old.period.is_some() {
-            meter.suspended = meter.period.take().filter(|_| version >= EXACT_SINCE);
+            meter.suspended = meter.period.take().filter(|_| rules::SUSPENDED_PERIODS.holds_at(version));
         }
         if old.bucket() != new.bucket() {
             let carried = tokens.zip(new.bucket()).filter(|(tokens, _)| tokens.deficit > 0);
@@ -451,8 +451,10 @@ impl State {
     pub fn standing(&self, scope: ScopeId, account: &Account, now: LogTime) -> Standing {
         let period = account.quota.as_ref().and_then(|quota| quota.period_at(now));
         let width = self.width();
-        let is_overridden =
-            || self.is_exact() && account.quota.as_ref().and_then(Quota::active_override).is_some();
+        let is_overridden = || {
+            self.has(rules::OVERRIDE_ROLLOVER)
+                && account.quota.as_ref().and_then(Quota::active_override).is_some()
+        };
         let raised = |limit: Amount| {
             period.filter(|_| !is_overridden()).map_or(limit, |period| width.sum(limit, period.rolled_over))
         };

@@ -3,10 +3,10 @@
 //! Remembering each such path would grow without bound. It is summed up at the scope above instead, which keeps one
 //! tenant's deletions out of another's numbers.
 
-use super::rows::{BadRows, RowKey};
-use super::scope::ScopeId;
-use super::state::State;
-use super::{Revision, floors};
+use crate::rows::{BadRows, RowKey};
+use crate::scope::ScopeId;
+use crate::state::State;
+use crate::{Revision, rules};
 
 /// Of the path of one scope and those below it; of the top for the paths of roots. The default has no row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -48,7 +48,7 @@ impl State {
     }
 
     fn change_path_history(&mut self, at: Option<ScopeId>, history: PathHistory) {
-        if self.version() >= floors::SINCE && history != self.path_history(at) {
+        if self.has(rules::NUMBER_FLOORS) && history != self.path_history(at) {
             self.mark(RowKey::PathHistory(at));
             self.set_path_history(at, history);
         }

@@ -5,11 +5,12 @@
 
 use smallvec::{SmallVec, smallvec};
 
-use super::calendar::Every;
-use super::quota::Policy;
-use super::resource::ResourceId;
-use super::scope::{Account, ScopeId};
-use super::state::State;
+use crate::calendar::Every;
+use crate::quota::Policy;
+use crate::resource::ResourceId;
+use crate::rules;
+use crate::scope::{Account, ScopeId};
+use crate::state::State;
 
 /// The mean length of a period in milliseconds; 0 for none.
 pub(super) type PeriodLength = u64;
@@ -35,7 +36,7 @@ pub(super) fn limit_of(account: Option<&Account>) -> Option<Promise> {
 impl State {
     /// Whether nesting compares the limits of two periods.
     pub(super) fn compares(&self, one: PeriodLength, other: PeriodLength) -> bool {
-        one == other || !self.is_exact()
+        one == other || !self.has(rules::NESTING_BY_PERIOD)
     }
 
     /// The period of a stored quota.

@@ -5,15 +5,16 @@ use std::sync::Arc;
 use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
-use super::amount::Amount;
+use crate::amount::Amount;
+use crate::credit::CreditMeter;
+use crate::meter::{Bucket, Meter};
+use crate::pacing::{CapUse, Pacing};
+use crate::sharing::Sharing;
+use crate::state::State;
+use crate::timing::Timing;
+use crate::{LogTime, Revision, rules};
+
 pub use super::bounds::{MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
-use super::credit::CreditMeter;
-use super::meter::{Bucket, Meter};
-use super::pacing::{CapUse, Pacing};
-use super::sharing::Sharing;
-use super::state::State;
-use super::timing::Timing;
-use super::{LogTime, Revision};
 
 /// Most changes and overrides that wait on one quota.
 pub const MAX_SCHEDULED: usize = 32;
@@ -576,8 +577,10 @@ impl Quota {
     #[doc(hidden)]
     pub fn ceiling_in(&self, state: &State, now: LogTime) -> Option<Ceiling> {
         let Ceiling { amount, rule } = self.ceiling(now)?;
-        let overridden =
-            self.active_override().filter(|_| !state.is_exact()).and_then(|_| self.period_at(now));
+        let overridden = self
+            .active_override()
+            .filter(|_| !state.has(rules::OVERRIDE_ROLLOVER))
+            .and_then(|_| self.period_at(now));
         let more = overridden.map_or(0, |period| period.rolled_over.units());
         Some(Ceiling { amount: state.width().total(amount, amount.units() + more), rule })
     }

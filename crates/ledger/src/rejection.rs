@@ -410,6 +410,15 @@ impl Blocking {
     }
 }
 
+pub(crate) fn precondition_failed(reason: &str, violations: Vec<String>) -> Rejection {
+    Rejection::PreconditionFailed { reason: reason.into(), violations }
+}
+
+/// A failed precondition with one violation.
+pub(crate) fn refusal(reason: &str, violation: impl Into<String>) -> Rejection {
+    precondition_failed(reason, vec![violation.into()])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use super::rejection::Malformed;
-use super::request;
-use super::state::State;
-use super::version::Version;
-
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+use crate::calendar::DAY_MS;
+use crate::rejection::Malformed;
+use crate::request;
+use crate::state::State;
+use crate::version::Version;
 
 /// One setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

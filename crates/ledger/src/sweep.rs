@@ -10,7 +10,7 @@ use crate::decide::{self, Context};
 use crate::decision::Decision;
 use crate::state::Due;
 use crate::warm::{TOGETHER, warm_due};
-use crate::{Body, Cause, Event, HoldId, LogTime, PackedHold, State};
+use crate::{Body, Cause, Event, HoldId, LogTime, PackedHold, State, rules};
 
 /// What time does by itself: first to quotas and transfers, then to holds.
 pub(super) fn sweep(
@@ -124,7 +124,7 @@ fn settle_moving(state: &mut State, now: LogTime, action: &Action<'_>, events: &
     let moved =
         |action| if let Action::MoveScope(it) = action { Some(state.scope_at(&it.from)?.id) } else { None };
     let scopes: BTreeSet<_> = match *action {
-        _ if state.billings.is_empty() || !state.is_exact() => return,
+        _ if state.billings.is_empty() || !state.has(rules::EXACT_PERIODS) => return,
         // With its renames, since a later part can move a scope by its new name.
         Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
         Action::MoveScope(it) if it.from.parent() != it.to.parent() => moved(*action).into_iter().collect(),

@@ -1,16 +1,12 @@
 //! What a policy says about time: its period and its rate.
 
-use super::amount::Amount;
-use super::automation::Autoscale;
-use super::bounds::MAX_BUCKET;
-use super::calendar::{Anchor, Calendar, Every, Zone};
-use super::pacing::Pacing;
-use super::quota::PolicyField;
-use super::rejection::Malformed;
-use super::version::Version;
-
-/// The first cluster version with periods, rates, prices and bookings.
-pub(super) const SINCE: Version = 13;
+use crate::amount::Amount;
+use crate::automation::Autoscale;
+use crate::bounds::MAX_BUCKET;
+use crate::calendar::{Anchor, Calendar, Every, Zone};
+use crate::pacing::Pacing;
+use crate::quota::PolicyField;
+use crate::rejection::Malformed;
 
 /// So much per duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

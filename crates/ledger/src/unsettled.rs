@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::calendar::HOUR_MS;
 use crate::hold::{Closing, Tags};
 use crate::rows::RowKey;
-use crate::{HoldId, HoldState, LogTime, PackedHold, Path, ResourceKind, ScopeId, State};
+use crate::{HoldId, HoldState, LogTime, PackedHold, Path, ResourceKind, ScopeId, State, rules};
 
 /// Beyond so many the hold that expired first is forgotten.
 const MAX_UNSETTLED: usize = 100_000;
@@ -113,8 +113,11 @@ impl State {
                 .iter()
                 .any(|line| !line.held.is_zero() && self.resource(line.resource).kind == ResourceKind::Budget)
         };
-        let Some(mut unsettled) =
-            self.live_hold(id).filter(|_| self.is_exact()).filter(holds_budget).map(Unsettled::from)
+        let Some(mut unsettled) = self
+            .live_hold(id)
+            .filter(|_| self.has(rules::LATE_ACTUALS))
+            .filter(holds_budget)
+            .map(Unsettled::from)
         else {
             return;
         };

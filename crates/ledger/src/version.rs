@@ -1,13 +1,14 @@
 //! The cluster version: which commands there are, and by which rules they are decided.
 //!
 //! It is part of the state and rises by an event, so every node and every later audit decides an entry by the rules
-//! that held at that entry. A rule that changes asks [`State::version`] and keeps its old branch.
+//! that held at that entry. Each rule that came with a version has a name in `rules`.
 
 use crate::access::{AccessChange, Permissions};
 use crate::automation::{Alert, AlertKind, AutomationChange};
 use crate::command::{Command, policy};
 use crate::rejection::{Malformed, Rejection};
 use crate::request::Request;
+use crate::rules::Since;
 use crate::state::State;
 use crate::text::EXTENDED_SINCE;
 
@@ -19,9 +20,6 @@ pub const OLDEST: Version = 12;
 
 /// The newest version that this release supports.
 pub const NEWEST: Version = 15;
-
-/// The first version with the corrected rules that CHANGELOG.md lists.
-pub(super) const EXACT_SINCE: Version = 14;
 
 /// Raises the cluster version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,8 +87,8 @@ impl State {
     }
 
     #[inline]
-    pub(super) fn is_exact(&self) -> bool {
-        self.version() >= EXACT_SINCE
+    pub(crate) fn has(&self, rule: Since) -> bool {
+        rule.holds_at(self.version())
     }
 }
 

@@ -49,7 +49,7 @@ pub fn unfinished(log: &dyn LogStore) -> Result<Option<String>, StoreError> {
 /// From now until [`Bootstrap::write`] is done, no node starts on this directory.
 pub(crate) async fn begin(stores: &Opened, verb: &'static str) -> Result<(), StoreError> {
     // An older release would not see the marker.
-    stores.state.raise_format(epoch::SINCE)?;
+    stores.state.raise_format(epoch::EPOCHS_SINCE)?;
     let mut batch = Batch::default();
     batch.put(Space::Meta, keys::UNFINISHED, verb);
     write_synced(&*stores.log, batch).await

@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
 
-use super::{Allowed, Permission, Permit, refusal};
+use super::{Allowed, Permission, Permit};
 use crate::billing::HOUR;
 use crate::booking::timeline::{Place, overlapping};
 use crate::booking::{BookedLine, Booking};
 use crate::calendar::Window;
 use crate::decide::quota_name;
 use crate::event::EventLine;
-
 use crate::price::Flow;
 use crate::quota::Planned;
+use crate::rejection::refusal;
 use crate::settings::Setting;
 use crate::{Amount, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 

@@ -8,14 +8,15 @@ use super::permission::shipped;
 use super::rights::lacks;
 use super::{
     ADMIN, ANONYMOUS, API_KEY_EXISTS, Allowed, ApiKey, Permission, Permissions, Permit, Principal,
-    PrincipalName, TokenHash, UNKNOWN_API_KEY, UNKNOWN_ROLE, permission_denied, refusal,
+    PrincipalName, TokenHash, UNKNOWN_API_KEY, UNKNOWN_ROLE, permission_denied,
 };
 use crate::automation::{AssignmentRule, Named};
 use crate::command::{MAX_BATCH, Supplement};
 use crate::decide::{self, Context, Decided};
 use crate::decision::Decision;
+use crate::rejection::refusal;
 use crate::rows::RowKey;
-use crate::{Body, Command, LogTime, Malformed, Name, Path, Rejection, ScopeId, State};
+use crate::{Body, Command, LogTime, Malformed, Name, Path, Rejection, ScopeId, State, rules};
 
 /// Each is looked at for every line of a command.
 const MAX_GRANTS: usize = 1_024;
@@ -465,7 +466,7 @@ impl State {
             }
             AccessChange::CreateKey(key, role, scope) => {
                 let grant = stored(self, role, scope);
-                let origin = self.is_exact().then(|| self.origin_of_new_key(signed));
+                let origin = self.has(rules::KEY_ORIGINS).then(|| self.origin_of_new_key(signed));
                 self.change_principal(&key.name, |principal| {
                     principal.key = Some(api_key(key, grant.0, origin));
                     principal.grants.insert(grant);

@@ -39,7 +39,7 @@ pub use self::permission::{ADMIN, Permission, Permissions, SHIPPED_ROLES};
 pub(super) use self::permit::{Allowed, Permit};
 pub(super) use self::rights::Asker;
 pub use self::rights::Rights;
-use super::rejection::Rejection;
+use crate::rejection::{Rejection, refusal};
 
 /// The reason of a rejection: there is no valid identity.
 pub const UNAUTHENTICATED: &str = "UNAUTHENTICATED";
@@ -57,10 +57,6 @@ pub const UNKNOWN_ROLE: &str = "UNKNOWN_ROLE";
 pub const UNKNOWN_GRANT: &str = "UNKNOWN_GRANT";
 /// The reason of a rejection: the name or the token of an API key is taken.
 pub const API_KEY_EXISTS: &str = "API_KEY_EXISTS";
-
-fn refusal(reason: &str, violation: impl Into<String>) -> Rejection {
-    Rejection::PreconditionFailed { reason: reason.into(), violations: vec![violation.into()] }
-}
 
 /// The rejection of a call without a valid identity.
 pub fn unauthenticated(problem: impl Into<String>) -> Rejection {

@@ -1,6 +1,6 @@
 //! Permissions, and roles as sets of them.
 
-use crate::{Malformed, Name, State};
+use crate::{Malformed, Name, State, rules};
 
 macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
@@ -167,9 +167,10 @@ impl State {
     /// The shipped roles at the cluster version.
     #[doc(hidden)]
     pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
-        let unknown = if self.is_exact() { 0 } else { Permissions::SINCE_14.0 };
+        let unknown = if self.has(rules::GATEWAY_ROLES) { 0 } else { Permissions::SINCE_14.0 };
         let newer = NEWER_ROLES.into_iter().filter(|(name, _)| {
-            self.is_exact() && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
+            self.has(rules::GATEWAY_ROLES)
+                && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
         });
         SHIPPED_ROLES.into_iter().map(move |(name, all)| (name, Permissions(all.0 & !unknown))).chain(newer)
     }

@@ -13,7 +13,7 @@ use crate::command::{
 };
 use crate::decision::Decision;
 use crate::event::OverrunReason;
-use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State};
+use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State, rules};
 
 pub(crate) type Allowed = Result<(), Rejection>;
 
@@ -135,7 +135,7 @@ impl<'a> Permit<'a> {
     /// After a command is decided: force ends where the grant does.
     #[inline]
     pub(crate) fn decision(self, Decision { body, actual_of, .. }: &Decision) -> Allowed {
-        if self.state.is_exact() {
+        if self.state.has(rules::SIDE_EFFECT_PERMISSIONS) {
             self.side_effects(body)?;
         }
         let overruns = match body {

@@ -2,8 +2,9 @@
 
 use super::permit::Allowed;
 use super::rights::lacks;
-use super::{Identity, Permission, Permit, credential_of, permission_denied, refusal};
+use super::{Identity, Permission, Permit, credential_of, permission_denied};
 use crate::decide::{Context, guarantee};
+use crate::rejection::refusal;
 use crate::settings::Setting;
 use crate::sharing::{Scheduling, Waiter};
 use crate::{Body, LogTime, Path, State};

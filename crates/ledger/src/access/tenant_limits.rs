@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::{Allowed, Permission, Permissions, Permit, Rights};
 use crate::automation::AutomationEvent;
 use crate::command::{Action, Document};
+use crate::rejection::refusal;
 use crate::settings::Setting;
 use crate::{Path, Rejection, Scope, State};
 
@@ -30,7 +31,7 @@ impl<'a> Permit<'a> {
             Some(root)
                 if !fits(self.state.hold_count(root.id).unsigned_abs() + self.state.queue_depth(root.id)) =>
             {
-                Err(super::refusal(
+                Err(refusal(
                     "TOO_MANY_HOLDS",
                     format!(
                         "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
@@ -54,7 +55,7 @@ impl<'a> Permit<'a> {
             let violation = format!(
                 "{root} has {limit} rules and alerts; an administrator can raise that: quorate cluster settings --scope-limit N"
             );
-            return Err(super::refusal("TOO_MANY_RULES", violation));
+            return Err(refusal("TOO_MANY_RULES", violation));
         }
         match event {
             AutomationEvent::RulePut(_, rule) if rule.auto_create > 0 => {
@@ -121,5 +122,5 @@ fn too_many_scopes(root: &Path, limit: u64) -> Rejection {
     let violation = format!(
         "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
     );
-    super::refusal("TOO_MANY_SCOPES", violation)
+    refusal("TOO_MANY_SCOPES", violation)
 }

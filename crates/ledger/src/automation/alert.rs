@@ -1,6 +1,7 @@
 //! The definition of an alert.
 
-use super::{DAY_MS, HOUR_MS, MINUTE_MS, Placed, notice};
+use super::{Placed, notice};
+use crate::calendar::{DAY_MS, HOUR_MS, MINUTE_MS};
 use crate::{LogTime, Malformed, Name, Resource, ResourceKind, Revision, ScopeId, State};
 
 const MAX_CHANNELS: usize = 8;

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::react::Recorder;
 use super::rule::Candidate;
-use super::{AutomationEvent, Entry, Named, RuleApplied, refusal};
+use super::{AutomationEvent, Entry, Named, RuleApplied};
 use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reservation};
 use crate::decide::{self, automatic};
 use crate::decision::Decision;
+use crate::rejection::refusal;
 use crate::rows::RowKey;
 use crate::{
     Body, Command, Event, Labels, LogTime, Name, Path, Policy, Rejection, ResourceId, Revision, Scope,
-    ScopeId, State,
+    ScopeId, State, rules,
 };
 
 /// Who decides a quota of a scope that a rule has matched.
@@ -264,7 +265,7 @@ pub(crate) fn auto_create_for_batch(
     batch: &[Command],
     events: &mut Vec<Event>,
 ) -> Result<bool, Rejection> {
-    if !state.is_exact() || state.automation.rules.is_empty() {
+    if !state.has(rules::BATCH_AUTO_CREATE) || state.automation.rules.is_empty() {
         return Ok(false);
     }
     let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
@@ -294,7 +295,9 @@ pub(crate) fn auto_create(
 ) -> Result<bool, Rejection> {
     let resources: BTreeSet<&Name> = match action {
         _ if state.automation.rules.is_empty() => return Ok(false),
-        Action::Reserve(Reservation { booking: Some(_), .. }) if state.version() < 15 => return Ok(false),
+        Action::Reserve(Reservation { booking: Some(_), .. }) if !state.has(rules::BOOKED_AUTO_CREATE) => {
+            return Ok(false);
+        }
         Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
         Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
         _ => return Ok(false),

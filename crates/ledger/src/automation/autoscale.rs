@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use rust_decimal::Decimal;
 
-use super::MINUTE_MS;
+use crate::calendar::MINUTE_MS;
 use crate::quota::MAX_DURATION_MS;
 use crate::{Amount, Limit, Malformed, Policy, ResourceId, Scope, State};
 

@@ -3,11 +3,11 @@
 use super::notice::Occasion;
 use super::{
     Alert, AssignmentRule, AutomationEvent, ConditionKey, Monitor, Placed, Severity, UNKNOWN_ALERT,
-    UNKNOWN_RULE, refusal,
+    UNKNOWN_RULE,
 };
 use crate::access::{Allowed, Permission, Permit};
 use crate::decide::{Context, Decided, unchanged};
-use crate::rejection::QuotaName;
+use crate::rejection::{QuotaName, refusal};
 use crate::{Malformed, Name, Path, Rejection, Revision, ScopeId, State};
 
 /// At one scope. They bound the work for a new scope, and for a quota that is touched.

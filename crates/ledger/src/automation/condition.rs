@@ -7,10 +7,9 @@ use quorate_base::planted::{Bug, planted};
 use smallvec::SmallVec;
 
 use super::notice::Occasion;
-use super::{
-    AlertKind, AutomationEvent, DAY_MS, Entry, EntryKey, Monitor, Notice, Placed, QuotaId, Severity,
-};
-use crate::calendar::{span_text, time_text};
+use super::{AlertKind, AutomationEvent, Entry, EntryKey, Monitor, Notice, Placed, Severity};
+use crate::booking::timeline::Place;
+use crate::calendar::{DAY_MS, span_text, time_text};
 use crate::event::Touched;
 use crate::meter::Standing;
 use crate::quota::ClockKind;
@@ -269,7 +268,7 @@ impl State {
     }
 
     /// Notes when each alert on a quota is due.
-    pub(super) fn observe(&mut self, (scope, resource): QuotaId) {
+    pub(super) fn observe(&mut self, (scope, resource): Place) {
         let watching =
             self.alerts_over(scope).map(|monitor| ConditionKey { scope, resource, alert: monitor.id });
         let mut keys: SmallVec<[_; 8]> =
@@ -314,7 +313,7 @@ impl State {
         }
     }
 
-    pub(super) fn note_denials(&mut self, (scope, resource): QuotaId, count: u64) {
+    pub(super) fn note_denials(&mut self, (scope, resource): Place, count: u64) {
         let counting =
             self.alerts_over(scope).filter(|monitor| monitor.value.alert.kind == AlertKind::Denials);
         let counting = counting.map(|monitor| {

@@ -1,10 +1,11 @@
 //! Idle scopes: auto-create would make each again with the same room, so deleting one resets no limit.
 
-use super::{Source, refusal};
+use super::Source;
 use crate::command::DeleteScope;
 use crate::decide::{Context, Decided, tree};
+use crate::rejection::refusal;
 use crate::scope::Account;
-use crate::{LogTime, Path, Scope, State};
+use crate::{LogTime, Path, Scope, State, rules};
 
 pub(crate) fn delete_idle(cx: Context<'_>, path: &Path) -> Decided {
     if let Some(reason) = cx.state.scope_at(path).and_then(|scope| cx.state.reason_to_keep(scope, cx.now)) {
@@ -18,7 +19,7 @@ impl State {
     #[doc(hidden)]
     pub fn is_idle(&self, path: &Path, now: LogTime) -> bool {
         let cx = Context::new(self, now);
-        self.is_exact() && delete_idle(cx, path).is_ok()
+        self.has(rules::IDLE_SCOPES) && delete_idle(cx, path).is_ok()
     }
 
     /// Children, live holds, loans and bookings are left out, since they prevent any deletion.

@@ -52,20 +52,9 @@ pub use self::scan::Scan;
 pub use self::selector::{Pattern, Selector};
 pub(super) use self::store::Automation;
 pub use self::store::{Entry, EntryKey, Placed};
-use super::{Rejection, ResourceId, ScopeId};
 
 pub const UNKNOWN_RULE: &str = "UNKNOWN_RULE";
 pub const UNKNOWN_ALERT: &str = "UNKNOWN_ALERT";
-
-type QuotaId = (ScopeId, ResourceId);
-
-const MINUTE_MS: u64 = 60_000;
-const HOUR_MS: u64 = 60 * MINUTE_MS;
-const DAY_MS: u64 = 24 * HOUR_MS;
-
-fn refusal(reason: &str, violation: String) -> Rejection {
-    Rejection::PreconditionFailed { reason: reason.into(), violations: vec![violation] }
-}
 
 /// With one decimal, cut toward zero. `whole` is above 0.
 fn percent_text(part: i128, whole: i128) -> String {

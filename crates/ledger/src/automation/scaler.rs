@@ -7,10 +7,9 @@ use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
 use super::react::Recorder;
-use super::{
-    AutomationEvent, Autoscale, DAY_MS, Entry, EntryKey, HOUR_MS, LimitScaled, QuotaId, Step, percent_text,
-};
-use crate::calendar::span_text;
+use super::{AutomationEvent, Autoscale, Entry, EntryKey, LimitScaled, Step, percent_text};
+use crate::booking::timeline::Place;
+use crate::calendar::{DAY_MS, HOUR_MS, span_text};
 use crate::decide::transfer::most;
 use crate::decide::{Context, automatic, quota_name};
 use crate::sharing::load::View;
@@ -110,7 +109,7 @@ impl Reading<'_> {
     }
 
     /// The largest change that is allowed, with its sign.
-    fn change(&self, cx: Context<'_>, (_, resource): QuotaId, direction: Direction) -> i128 {
+    fn change(&self, cx: Context<'_>, (_, resource): Place, direction: Direction) -> i128 {
         let grain = self.grain();
         let step = match self.autoscale.step {
             Step::Amount(amount) => amount.units(),
@@ -168,7 +167,7 @@ impl Reading<'_> {
 
 impl State {
     /// The controller of an autoscaled quota.
-    pub fn scaler(&self, quota: QuotaId) -> Option<&Scaler> {
+    pub fn scaler(&self, quota: Place) -> Option<&Scaler> {
         self.automation.scalers.get(&quota)
     }
 
@@ -177,7 +176,7 @@ impl State {
         self.automation.scalers.values()
     }
 
-    fn reading(&self, (id, resource): QuotaId, scaler: &Scaler, now: LogTime) -> Option<Reading<'_>> {
+    fn reading(&self, (id, resource): Place, scaler: &Scaler, now: LogTime) -> Option<Reading<'_>> {
         let account = self.account(id, resource)?;
         let quota = account.quota.as_ref()?;
         let (autoscale, Limit::Amount(limit)) = (quota.policy.autoscale()?, quota.policy.limit) else {
@@ -206,12 +205,12 @@ impl State {
         })
     }
 
-    pub(super) fn is_scalable(&self, quota: QuotaId, scaler: &Scaler) -> bool {
+    pub(super) fn is_scalable(&self, quota: Place, scaler: &Scaler) -> bool {
         self.reading(quota, scaler, self.time).is_some()
     }
 
     /// Stores a controller with the pressure of this moment, or removes it if the quota is not autoscaled.
-    pub(super) fn assess(&mut self, quota: QuotaId, mut scaler: Scaler) {
+    pub(super) fn assess(&mut self, quota: Place, mut scaler: Scaler) {
         let Some(reading) = self.reading(quota, &scaler, self.time) else {
             return self.remove_entry(EntryKey::Scaler(quota.0, quota.1));
         };
@@ -256,7 +255,7 @@ impl State {
 
 impl Recorder<'_> {
     /// Decides a controller that is due.
-    pub(super) fn scale(&mut self, quota: QuotaId) {
+    pub(super) fn scale(&mut self, quota: Place) {
         let (cx, scaler) = (self.context(), self.state.automation.scalers[&quota]);
         let reading = cx.state.reading(quota, &scaler, cx.now).expect("a controller has its quota");
         // A period may have turned since the quota was last touched.

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::{
     Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Named, Notice, Notification,
-    QuotaId, Scaler, Scan,
+    Scaler, Scan,
 };
+use crate::booking::timeline::Place;
 use crate::rows::{BadRows, RowKey};
 use crate::{LogTime, Name, Path, ResourceId, Revision, Scope, ScopeId, State};
 
@@ -122,7 +123,7 @@ pub(crate) struct Automation {
     pub(super) rules: Registry<AssignmentRule>,
     pub(super) assignments: BTreeMap<ScopeId, Assignment>,
     pub(super) scans: BTreeMap<ScopeId, Scan>,
-    pub(super) scalers: BTreeMap<QuotaId, Scaler>,
+    pub(super) scalers: BTreeMap<Place, Scaler>,
     pub(super) alerts: Registry<Monitor>,
     pub(super) conditions: BTreeMap<ConditionKey, Condition>,
     pub(super) notifications: BTreeMap<Revision, Notification>,

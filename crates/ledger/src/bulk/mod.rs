@@ -33,8 +33,7 @@ use crate::settings::Setting;
 use crate::state::State;
 use crate::transfer::Transfer;
 use crate::tree::ChildPolicy;
-use crate::version::Version;
-use crate::{LogTime, floors, prune};
+use crate::{LogTime, prune, rules};
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
 /// for each. All of it is in memory until it is done, on each node, and a few commands can touch very much: a scope that
@@ -124,9 +123,6 @@ pub(super) fn parts(
     Some(Ok(events))
 }
 
-/// Before this cluster version the event of an applied template could step over the bound, which then did not hold.
-const STRICT_BOUND_SINCE: Version = 13;
-
 /// The parts of one request, as far as they have been carried out.
 struct Parts<'a> {
     state: &'a mut State,
@@ -204,8 +200,9 @@ impl Parts<'_> {
         }
         if let Body::ScopeMoved { scope, .. } = &decision.body {
             // The accounts that go along may be renumbered.
-            let renumbered =
-                |scope: &Scope| if self.state.version() < floors::SINCE { 0 } else { scope.accounts().len() };
+            let renumbered = |scope: &Scope| {
+                if !self.state.has(rules::NUMBER_FLOORS) { 0 } else { scope.accounts().len() }
+            };
             self.touched += self.state.subtree(*scope).map(|scope| 1 + renumbered(scope)).sum::<usize>() - 1;
         }
         if matches!(operation.cost(), Cost::Ledger) && self.most == MAX_BATCH {
@@ -252,7 +249,7 @@ impl Parts<'_> {
 
     /// A dry run of a large plan is never logged, so it is strict at every version.
     fn is_bound_strict(&self) -> bool {
-        self.most > MAX_BATCH || self.state.version() >= STRICT_BOUND_SINCE
+        self.most > MAX_BATCH || self.state.has(rules::STRICT_PART_BOUND)
     }
 
     fn check_touched(&self) -> Done {
@@ -287,7 +284,9 @@ impl Parts<'_> {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 let previous = previous.as_ref().filter(|old| old.period_length() == policy.period_length());
                 let limits = policy.effective().zip(previous.and_then(Policy::effective));
-                let trend = limits.filter(|_| self.state.is_exact()).map(|(new, old)| new.cmp(&old));
+                let trend = limits
+                    .filter(|_| self.state.has(rules::CHILD_LIMITS_YIELD))
+                    .map(|(new, old)| new.cmp(&old));
                 self.places.push(Place::Quota(*scope, *resource, trend));
             }
             Body::TransferReturned { from, to, resource, .. } => {
@@ -490,7 +489,7 @@ impl Parts<'_> {
     /// A plan names the least decimals that it needs, so it still applies after they were raised.
     fn planned_resource(&mut self, planned: &Resource) -> Done {
         let present = self.state.resource_id(&planned.name).map(|id| self.state.resource(id));
-        let can_rise = self.state.version() >= UpdateResource::SINCE;
+        let can_rise = self.state.has(rules::RAISED_DECIMALS);
         match present.filter(|present| present.unit == planned.unit && present.kind == planned.kind) {
             Some(present) if present.decimals == planned.decimals => Ok(()),
             Some(present) if can_rise && present.decimals > planned.decimals => Ok(()),

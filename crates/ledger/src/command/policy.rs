@@ -13,8 +13,8 @@ use crate::quota::{
 };
 use crate::rejection::Malformed;
 use crate::timing::Timing;
-use crate::version::Version;
-use crate::{LogTime, Revision, timing, version};
+use crate::version::{self, Version};
+use crate::{LogTime, Revision};
 
 /// A limit as a client names it, not yet at the scale of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -327,7 +327,7 @@ impl TransferQuota {
 pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
     let since = |policy: &NewPolicy| match policy {
         _ if !policy.pacing.is_empty() => 14,
-        _ if policy.timing != Timing::NONE => timing::SINCE,
+        _ if policy.timing != Timing::NONE => 13,
         _ => version::OLDEST,
     };
     policies.map(since).fold(version::OLDEST, Version::max)
@@ -337,7 +337,7 @@ impl SetQuota {
     pub(crate) fn since(&self) -> Version {
         let of_mask = match self.fields.iter().flatten().max() {
             Some(field) if *field >= PolicyField::Caps => 14,
-            Some(field) if *field >= PolicyField::Period => timing::SINCE,
+            Some(field) if *field >= PolicyField::Period => 13,
             _ => version::OLDEST,
         };
         of_mask.max(since([&self.policy].into_iter()))

@@ -3,7 +3,6 @@
 use crate::name::Name;
 use crate::rejection::Malformed;
 use crate::resource::checked_decimals;
-use crate::version::Version;
 
 /// Raises the decimals of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,9 +12,6 @@ pub struct UpdateResource {
 }
 
 impl UpdateResource {
-    /// The first cluster version at which decimals can rise.
-    pub(crate) const SINCE: Version = 13;
-
     /// Refuses more decimals than a resource may have.
     pub fn new(resource: Name, decimals: u32) -> Result<Self, Malformed> {
         Ok(Self { resource, decimals: checked_decimals("decimals", decimals)? })

@@ -10,7 +10,7 @@ use crate::event::Overrun;
 use crate::evolve::Settled;
 use crate::itemization::CreditPayment;
 use crate::rejection::Rule;
-use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceKind, State};
+use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceKind, State, rules};
 
 /// A refund looks for spent credits among so many of the newest.
 const REFILLABLE: u32 = 256;
@@ -99,7 +99,7 @@ impl State {
     /// Before its first credit, a quota knows its debt only from forced requests.
     pub(crate) fn note_overage(&mut self, &Overrun { scope, resource, ref blocking, .. }: &Overrun) {
         let (counted, now) = (self.resource(resource), self.time);
-        if !self.is_exact()
+        if !self.has(rules::OVERAGE_DEBT)
             || counted.kind != ResourceKind::Budget
             || matches!(blocking.rule, Rule::Rate | Rule::Cap)
             || self.wallets.contains_key(&(scope, resource))

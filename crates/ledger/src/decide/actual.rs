@@ -8,10 +8,11 @@ use super::lines::{Found, find_lines_of_kind};
 use super::overflow::uncountable;
 use super::settle::closed;
 use super::spend::{changes, spend};
-use super::{Context, Decided, Rejection, lease, precondition_failed};
+use super::{Context, Decided, Rejection, lease};
 use crate::command::{CommitActual, HoldAmount};
 use crate::decision::Decision;
 use crate::hold::{HoldId, HoldLine, Tags};
+use crate::rejection::refusal;
 use crate::{Body, HoldState, ResourceKind, State};
 
 pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
@@ -33,7 +34,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
             "hold {id} has no line at {}: actual use is charged to the scopes that were held",
             line.scope.path
         );
-        return Err(precondition_failed("SCOPE_NOT_HELD", vec![problem]));
+        return Err(refusal("SCOPE_NOT_HELD", problem));
     }
     lines.retain(|line| !line.amount.is_zero());
     let held = call.tags.as_deref().cloned().unwrap_or_default();

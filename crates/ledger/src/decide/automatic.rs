@@ -7,7 +7,7 @@ use super::{Context, Decided, booked, guarantee, policy};
 use crate::access::Permission;
 use crate::quota::Terms;
 use crate::tree::ChildPolicy;
-use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
+use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State, rules};
 
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;
@@ -18,7 +18,7 @@ pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Pol
 
 /// As [`set`], but the limits and guarantees below give way: a tenant must not hold up its own downgrade.
 pub(crate) fn assign(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
-    if !cx.state.is_exact() {
+    if !cx.state.has(rules::CHILD_LIMITS_YIELD) {
         return set(cx, scope, resource, new);
     }
     if !may_exceed(cx.state, scope, resource) {
@@ -35,7 +35,9 @@ fn may_exceed(state: &State, scope: &Scope, resource: ResourceId) -> bool {
 
 /// Whether a principal that may put the rule of a scope may not read the limit above that scope.
 fn is_limit_hidden(state: &State, scope: &Scope, resource: ResourceId) -> bool {
-    let Some(rule) = state.winning_rule(scope).filter(|_| state.is_exact()) else { return false };
+    let Some(rule) = state.winning_rule(scope).filter(|_| state.has(rules::HIDDEN_LIMITS)) else {
+        return false;
+    };
     let has_none = |above: &&Scope| {
         above.id == scope.id || above.quota(resource).and_then(|quota| quota.policy.effective()).is_none()
     };

@@ -23,7 +23,7 @@ use crate::price::Flow;
 use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::ScopeId;
 use crate::state::Due;
-use crate::{Labels, LogTime, Quota};
+use crate::{Labels, LogTime, Quota, rules};
 
 /// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.
 const PAST_PERIODS: u64 = 32;
@@ -195,7 +195,7 @@ fn through(
     // A boundary after the deadline stays due, in case the expiry is recorded later still.
     let due = due
         .filter(|due| step.expires_at.is_none_or(|end| *due <= end.get()))
-        .or(boundary.filter(|_| state.is_exact()));
+        .or(boundary.filter(|_| state.has(rules::EXACT_PERIODS)));
     let due = if flags.lease { step.expires_at.map(NonZeroU64::get) } else { due }.filter(|due| *due > time);
     let billing =
         (due.is_some() || !lines.is_empty()).then_some(Billing { since: time, due, prepaid, lines });
@@ -213,7 +213,7 @@ fn itemize(
     reversal: Option<&Reversal>,
     mut lines: Vec<LineItem>,
 ) -> Vec<LineItem> {
-    if !state.is_exact() {
+    if !state.has(rules::LINE_ITEMS) {
         return Vec::new();
     }
     let number = |resource, units| Amount::zero(state.resource(resource).decimals).signed(units);
@@ -279,7 +279,7 @@ fn add_spends(
     let mut refundable = BTreeMap::new();
     for &(scope, resource, Change { used, .. }) in *changes {
         let counted = state.resource(resource);
-        if used == 0 || used < 0 && state.is_exact() || counted.kind == ResourceKind::Capacity {
+        if used == 0 || used < 0 && state.has(rules::LOTS) || counted.kind == ResourceKind::Capacity {
             continue;
         }
         let quantity = Amount::zero(counted.decimals).clamped(used.abs());
@@ -355,7 +355,11 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
         let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());
         let period = quota.period_at(since.max(oldest))?;
         // A command may have turned the period while this hold was in the backlog.
-        Some(if cx.state.is_exact() && since.max(oldest) < period.start { period.start } else { period.end })
+        Some(if cx.state.has(rules::ACCRUAL_BACKLOG) && since.max(oldest) < period.start {
+            period.start
+        } else {
+            period.end
+        })
     };
     quotas.flat_map(|quota| [of_period(quota), of_caps(quota)]).flatten().min()
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::explain::{coming_limits, returns};
 use super::joint::Step;
-use super::{Context, Decided, Rejection, State, precondition_failed, quota_name};
+use super::{Context, Decided, Rejection, State, quota_name};
 use crate::amount::Amount;
 use crate::booking::timeline::{Jump, Place, Timeline, overlapping};
 use crate::booking::{BookedLine, BookingId};
@@ -14,10 +14,10 @@ use crate::decision::Decision;
 use crate::event::{Body, Overrun, OverrunReason, TransferSide};
 use crate::hold::HoldLine;
 use crate::quota::{Limit, Quota};
-use crate::rejection::{Blocking, Rule};
+use crate::rejection::{Blocking, Rule, precondition_failed};
 use crate::resource::ResourceId;
 use crate::scope::{Scope, ScopeId};
-use crate::{LogTime, Revision};
+use crate::{LogTime, Revision, rules};
 
 /// Most bookings or holds that a conflict names.
 pub(super) const MOST_NAMED: usize = 16;
@@ -330,7 +330,7 @@ pub(super) fn check_stays_governed(
     scope: &Scope,
     resource: ResourceId,
 ) -> Result<(), Rejection> {
-    if !state.is_exact() || !state.timelines.contains_key(&(scope.id, resource)) {
+    if !state.has(rules::BOOKINGS_STAY_GOVERNED) || !state.timelines.contains_key(&(scope.id, resource)) {
         return Ok(());
     }
     let relies = |line: &BookedLine| {

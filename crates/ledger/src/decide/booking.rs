@@ -6,7 +6,7 @@ use super::booked::{Excess, MOST_NAMED, Outlook};
 use super::charge::{Change, Charge, charges, check_locks};
 use super::joint::Step;
 use super::lines::{self, check_governed, find_lines_of_kind};
-use super::{Context, Decided, Rejection, State, firm, precondition_failed, quota_name};
+use super::{Context, Decided, Rejection, State, firm, quota_name};
 use crate::LogTime;
 use crate::booking::timeline::{Jump, during};
 use crate::booking::{BookedLine, Booking, BookingEnd, BookingId, MAX_DRAWS};
@@ -15,7 +15,7 @@ use crate::command::CreateBooking;
 use crate::decision::Decision;
 use crate::event::{Body, EventLine};
 use crate::hold::HoldLine;
-use crate::rejection::{BookingConflict, Malformed};
+use crate::rejection::{BookingConflict, Malformed, precondition_failed, refusal};
 use crate::resource::ResourceKind;
 
 /// How many conflicts a refusal looks beyond for a window that fits.
@@ -191,7 +191,7 @@ pub(super) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Re
     } else {
         return Ok(booking);
     };
-    Err(precondition_failed(reason, vec![format!("booking {id} {problem}")]))
+    Err(refusal(reason, format!("booking {id} {problem}")))
 }
 
 /// The holds of a booking take no more than it has.

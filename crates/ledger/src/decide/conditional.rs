@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Context, Rejection, State, precondition_failed};
+use super::{Context, Rejection, State};
 use crate::command::{Action, Conditional, Subject};
-use crate::{HoldId, Malformed, Revision, ScopeId, epoch};
+use crate::rejection::refusal;
+use crate::{HoldId, Malformed, Revision, ScopeId, rules};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
@@ -33,7 +34,7 @@ fn fence(cx: Context<'_>, conditional: &Conditional, newest: Option<HoldId>) -> 
     let (state, &Conditional { revision, epoch_id, .. }) = (cx.state, conditional);
     // A hold of the current epoch shows that its sender has read this history.
     let is_current = epoch_id.is_none() && newest.is_some_and(|hold| hold > state.epoch().hold_offset());
-    if state.version() < epoch::FENCED_SINCE || is_current {
+    if !state.has(rules::EPOCH_FENCES) || is_current {
         return Ok(revision);
     }
     match (state.check_position(revision, epoch_id, cx.now), epoch_id, newest) {
@@ -72,5 +73,5 @@ fn check_key(state: &State, key: &str, revision: Revision, subject: Subject<'_>)
 }
 
 fn failed(violation: String) -> Rejection {
-    precondition_failed(Conditional::FAILED, vec![violation])
+    refusal(Conditional::FAILED, violation)
 }

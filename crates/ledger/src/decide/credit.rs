@@ -2,7 +2,7 @@
 
 use super::charge::touched_by_policy;
 use super::quota::existing;
-use super::{Context, Decided, Rejection, find, precondition_failed, unchanged};
+use super::{Context, Decided, Rejection, find, unchanged};
 use crate::bounds::MAX_UNITS;
 use crate::calendar::time_text;
 use crate::command::{AddCredit, CreditName};
@@ -10,13 +10,14 @@ use crate::credit::{
     CREDIT_EXISTS, Credit, CreditChange, CreditEvent, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT,
 };
 use crate::decision::Decision;
+use crate::rejection::refusal;
 use crate::{Amount, Body, Malformed, ResourceId, ResourceKind, Scope, ScopeId};
 
 pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let CreditName { scope: path, resource: budget, name } = &command.credit;
     let (scope, resource) = find(cx.state, path, budget)?;
     let malformed = |field, problem: String| Rejection::Malformed(Malformed::new(field, problem));
-    let refusal = |reason, problem| Err(precondition_failed(reason, vec![problem]));
+
     let counted = cx.state.resource(resource);
     if counted.kind == ResourceKind::Capacity {
         return Err(malformed("resource", format!("is {budget}, a capacity: only budgets have credits")));
@@ -27,30 +28,30 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     match cx.state.credit_named(scope.id, resource, name).map(|credit| credit.terms.amount) {
         Some(issued) if issued == amount => return Ok(unchanged("AddCredit", 0)),
         Some(issued) => {
-            return refusal(
+            return Err(refusal(
                 CREDIT_EXISTS,
                 format!("{path} already has the credit \"{name}\" of {issued} {budget}; use another name"),
-            );
+            ));
         }
         None => {}
     }
     if !existing(cx.state, scope, resource).is_ok_and(|quota| quota.policy.effective().is_some()) {
-        return refusal(
+        return Err(refusal(
             "CREDIT_NEEDS_LIMIT",
             format!(
                 "credits are spent above a limit, and {path} has none of {budget}; for a prepaid account: quorate quota set {path} {budget} 0"
             ),
-        );
+        ));
     }
     if let Some(until) = command.until.filter(|until| *until <= cx.now) {
         return Err(malformed("until_ms", format!("is past: {}", time_text(until))));
     }
     let open = || cx.state.open_credits((scope.id, resource));
     if open().count() >= MAX_OPEN {
-        return refusal(
+        return Err(refusal(
             "TOO_MANY_CREDITS",
             format!("{path} has {MAX_OPEN} unspent credits of {budget}, which is the most"),
-        );
+        ));
     }
     if open().map(Credit::unspent).sum::<i128>() + amount.units() > MAX_UNITS {
         return Err(super::overflow::uncountable(cx.state, (scope.id, resource)));
@@ -66,8 +67,7 @@ pub(crate) fn void(
     CreditName { scope: path, resource: budget, name }: &CreditName,
 ) -> Decided {
     let (scope, resource) = find(cx.state, path, budget)?;
-    let unknown =
-        || precondition_failed(UNKNOWN_CREDIT, vec![format!("{path} has no credit \"{name}\" of {budget}")]);
+    let unknown = || refusal(UNKNOWN_CREDIT, format!("{path} has no credit \"{name}\" of {budget}"));
     let credit = cx.state.credit_named(scope.id, resource, name).ok_or_else(unknown)?;
     Ok(match credit.phase {
         Phase::Ended(_) => unchanged("VoidCredit", 0),

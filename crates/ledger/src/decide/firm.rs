@@ -12,7 +12,7 @@ use crate::booking::timeline::{Jump, Place};
 use crate::event::Overrun;
 use crate::hold::HoldLine;
 use crate::quota::Planned;
-use crate::rejection::Rule;
+use crate::rejection::{Rule, refusal};
 use crate::sharing::Waiter;
 use crate::sharing::load::{Demand, Loads, View};
 use crate::{Amount, LogTime, PackedHold, Quota, Revision};
@@ -114,7 +114,7 @@ pub(super) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
     }
     let problem =
         format!("a pool with guarantees takes {MAX_BOOKED_WINDOWS} booked windows; book fewer repeats");
-    Err(super::precondition_failed("TOO_MANY_BOOKINGS", vec![problem]))
+    Err(refusal("TOO_MANY_BOOKINGS", problem))
 }
 
 pub(super) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
@@ -125,7 +125,7 @@ pub(super) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rej
         "a booking is firm, and this one would take {} guaranteed to others; book less, or another time",
         blocking.quota.resource
     );
-    Err(super::precondition_failed("BOOKING_OVER_GUARANTEE", vec![problem]))
+    Err(refusal("BOOKING_OVER_GUARANTEE", problem))
 }
 
 /// When the lines of a hold count. A drawn line counts as its booking until the window ends.

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{Context, Rejection, State, booked, firm, precondition_failed};
+use super::{Context, Rejection, State, booked, firm};
 use crate::booking::timeline::Place;
 use crate::quota::Planned;
+use crate::rejection::refusal;
 use crate::sharing::load::{Loads, View};
 use crate::{Amount, Body, Policy, Quota, Revision, ScopeId};
 
@@ -69,7 +70,7 @@ impl Balance {
         Some(Conflict {
             scope,
             yields_to_force,
-            rejection: precondition_failed("GUARANTEE_CONFLICT", vec![format!("{problem}; {advice}")]),
+            rejection: refusal("GUARANTEE_CONFLICT", format!("{problem}; {advice}")),
         })
     }
 }

@@ -9,12 +9,9 @@ use super::transfer::{Side, most};
 use crate::name::Path;
 use crate::quota::{Limit, Policy};
 use crate::resource::ResourceId;
+use crate::rules;
 use crate::scope::Scope;
 use crate::transfer::Transfer;
-use crate::version::Version;
-
-/// The first cluster version at which plans and templates declare the lasting limit.
-const SINCE: Version = 13;
 
 impl State {
     /// What a policy of a quota becomes when its loans return, as far as its other settings allow; `None` when it stays.
@@ -38,7 +35,8 @@ impl State {
         resource: ResourceId,
     ) -> Option<Cow<'a, Policy>> {
         let policy = &scope.quota(resource)?.policy;
-        let lasting = self.lasting_policy(scope, resource, policy).filter(|_| self.version() >= SINCE);
+        let lasting =
+            self.lasting_policy(scope, resource, policy).filter(|_| self.has(rules::LASTING_LIMITS));
         Some(lasting.map_or(Cow::Borrowed(policy), Cow::Owned))
     }
 
@@ -55,7 +53,7 @@ impl State {
     ) -> Result<Policy, Transfer> {
         let lent = self.net_lent(scope, resource);
         let limit = match declared.limit {
-            Limit::Amount(limit) if self.version() >= SINCE => limit,
+            Limit::Amount(limit) if self.has(rules::LASTING_LIMITS) => limit,
             _ => return Ok(declared.clone()),
         };
         Side { scope, policy: declared, limit }.moved(-lent).ok_or_else(|| {
@@ -67,7 +65,7 @@ impl State {
     /// Whether a scope has lent something that a plan may have to call back.
     pub(crate) fn lends_under_plans(&self, path: &Path) -> bool {
         let lends = |scope: &Scope| self.loans_at(scope.id).any(|loan| loan.from == scope.id);
-        self.version() >= SINCE && self.scope_at(path).is_some_and(lends)
+        self.has(rules::LASTING_LIMITS) && self.scope_at(path).is_some_and(lends)
     }
 
     /// What a quota has lent less what it has borrowed, in units.

@@ -14,7 +14,7 @@ use super::lines::{check_governed, event_line};
 use super::reserve::{expiry, rooms};
 use super::settle::{closed, expired};
 use super::transfer::most;
-use super::{Context, Decided, Rejection, precondition_failed, price, quota_name};
+use super::{Context, Decided, Rejection, price, quota_name};
 use crate::billing::{BillingLine, CostKey, Costing};
 use crate::bounds::MAX_UNITS;
 use crate::command::ReportLease;
@@ -23,7 +23,7 @@ use crate::event::{HoldAfter, Spend};
 use crate::hold::{HoldLine, Tags};
 use crate::meter::Metering;
 use crate::price::{COST, Flow};
-use crate::rejection::TooSmall;
+use crate::rejection::{TooSmall, refusal};
 use crate::{Amount, Body, HoldId, Labels, Malformed, PackedHold, ResourceId, ResourceKind, ScopeId, State};
 
 /// A new lease lives this long, or half of its time to live.
@@ -85,7 +85,7 @@ impl<'a> Budget<'a> {
             return Ok(end);
         }
         let problem = format!("a period, a cap or a price ends in {left_ms} ms: spend singly until then");
-        Err(precondition_failed("LEASE_TOO_SHORT", vec![problem]))
+        Err(refusal("LEASE_TOO_SHORT", problem))
     }
 
     /// At most room ÷ (2 × leases), so that little is stranded in idle leases when the budget runs out.
@@ -126,7 +126,7 @@ pub(crate) fn report(cx: Context<'_>, id: HoldId, command: &ReportLease) -> Deci
     let state = cx.state;
     let hold = state.live_hold(id).ok_or_else(|| closed(state, id))?;
     if !state.hold_flags(id).lease {
-        return Err(precondition_failed("NOT_A_LEASE", vec![format!("hold {id} is no lease: commit it")]));
+        return Err(refusal("NOT_A_LEASE", format!("hold {id} is no lease: commit it")));
     }
     if hold.is_expired(cx.now) {
         return Err(expired(hold));
@@ -222,5 +222,5 @@ pub(super) fn refuse(state: &State, id: HoldId) -> Result<(), Rejection> {
         return Ok(());
     }
     let problem = format!("hold {id} is a lease, which takes only reports; see: quorate lease --help");
-    Err(precondition_failed("HOLD_IS_LEASE", vec![problem]))
+    Err(refusal("HOLD_IS_LEASE", problem))
 }

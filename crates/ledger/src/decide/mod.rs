@@ -227,10 +227,6 @@ pub(super) fn record_operation(cx: Context<'_>, operation: &AuditedOperation) ->
     Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
 }
 
-fn precondition_failed(reason: &str, violations: Vec<String>) -> Rejection {
-    Rejection::PreconditionFailed { reason: reason.into(), violations }
-}
-
 /// The scope and resource a policy command names.
 fn find<'a>(state: &'a State, scope: &Path, resource: &Name) -> Result<(&'a Scope, ResourceId), Rejection> {
     let scope = state.scope_at(scope).ok_or_else(|| Rejection::UnknownScopes(vec![scope.clone()]))?;

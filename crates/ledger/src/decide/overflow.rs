@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use super::joint::Step;
-use super::{Context, precondition_failed, quota_name};
+use super::{Context, quota_name};
 use crate::LogTime;
 use crate::amount::Amount;
 use crate::billing::{Billing, CostKey};
@@ -18,7 +18,7 @@ use crate::calendar::HOUR_MS;
 use crate::hold::{HoldLine, PackedHold};
 use crate::price::Tariff;
 use crate::quota::{Limit, Planned, Policy, Quota};
-use crate::rejection::Rejection;
+use crate::rejection::{Rejection, precondition_failed};
 use crate::resource::{ResourceId, ResourceKind};
 use crate::scope::{Scope, ScopeId};
 use crate::state::State;

@@ -10,7 +10,7 @@ use crate::calendar::{Window, time_text};
 use crate::notes::{MAX_NOTES, Note};
 use crate::quota::{Planned, PolicyField, Quota, Scheduled};
 use crate::tree::ChildPolicy;
-use crate::{Amount, Limit, LogTime, Policy, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::{Amount, Limit, LogTime, Policy, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// Most quotas with a deadline that are searched for conflicts, besides ancestors.
 const MAX_SEARCHED: usize = 256;
@@ -54,7 +54,9 @@ fn fitted(policy: &Policy, limit: Amount) -> Policy {
 }
 
 fn is_binding(state: &State, scope: &Scope, resource: ResourceId, item: &Scheduled, new: &Policy) -> bool {
-    let Some(quota) = scope.quota(resource).filter(|_| state.is_exact()) else { return false };
+    let Some(quota) = scope.quota(resource).filter(|_| state.has(rules::BINDING_SCHEDULES)) else {
+        return false;
+    };
     // A first limit is a cut too, but may add to the sum above.
     let fits_above =
         || Limits { state, resource, replaced: &[(scope.id, Some(new))] }.check_above(scope).is_ok();

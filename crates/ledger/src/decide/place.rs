@@ -9,6 +9,7 @@ use crate::promise::PeriodLength;
 use crate::quota::{Limit, Policy};
 use crate::rejection::Rejection;
 use crate::resource::ResourceId;
+use crate::rules;
 use crate::scope::{Scope, ScopeId};
 use crate::tree::ChildPolicy;
 
@@ -135,12 +136,16 @@ impl<'a> Limits<'a> {
 
     /// As [`Self::check`], but the limits below give way to force.
     pub(super) fn check_change(&self, cx: Context<'_>, scope: &Scope) -> Result<(), Rejection> {
-        if cx.force && self.state.is_exact() { self.check_above(scope) } else { self.check(scope) }
+        if cx.force && self.state.has(rules::CHILD_LIMITS_YIELD) {
+            self.check_above(scope)
+        } else {
+            self.check(scope)
+        }
     }
 
     /// A scheduled or forced cut can leave limits that do not nest. A change that makes that no worse passes.
     fn may_stay_over(&self, scope: &Scope) -> bool {
-        self.state.is_exact() && self.replaced.iter().any(|(id, _)| *id == scope.id)
+        self.state.has(rules::CHILD_LIMITS_YIELD) && self.replaced.iter().any(|(id, _)| *id == scope.id)
     }
 
     /// Whether a limit is not known to fit what lies below: a lower one that was replaced by it did.
@@ -317,7 +322,7 @@ pub(super) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
         };
         // Under the same limit as before, nothing changes.
         let counted = limits.nearest_from(moved.parent).is_some_and(|(now, _)| now.id == above.id);
-        if counted && state.is_exact() {
+        if counted && state.has(rules::CHILD_LIMITS_YIELD) {
             continue;
         }
         let own = (moved, limits.says(moved));

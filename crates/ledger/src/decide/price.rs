@@ -2,7 +2,7 @@
 
 use super::joint::Step;
 use super::lines::check_known;
-use super::{Context, Decided, Rejection, overflow, precondition_failed, quota_name};
+use super::{Context, Decided, Rejection, overflow, quota_name};
 use crate::amount::Amount;
 use crate::billing::Costing;
 use crate::calendar::time_text;
@@ -11,7 +11,7 @@ use crate::decision::Decision;
 use crate::event::Body;
 use crate::price::{COST, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step};
 use crate::price_list::{MAX_ENTRIES, MAX_SHAPES, PriceListed};
-use crate::rejection::Malformed;
+use crate::rejection::{Malformed, precondition_failed, refusal};
 use crate::resource::ResourceKind;
 use crate::scope::Scope;
 
@@ -36,13 +36,13 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
             "{} is past, and a price never takes effect backwards; leave the time out for now",
             time_text(step.from)
         );
-        return Err(precondition_failed("PRICE_IN_THE_PAST", vec![problem]));
+        return Err(refusal("PRICE_IN_THE_PAST", problem));
     }
     let steps = with_step(state.price_steps(key, command.entry.as_ref()), step);
     if steps.len() == MAX_STEPS && steps[0].from > cx.now {
         let problem =
             format!("{} has {} scheduled prices there, which is the most", command.resource, MAX_STEPS - 1);
-        return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
+        return Err(refusal("TOO_MANY_PRICES", problem));
     }
 
     let names = (command.resource.clone(), command.scope.clone(), command.into.clone());
@@ -84,7 +84,7 @@ fn check_entry(
             "{} can have prices for {MAX_ENTRIES} label sets there, with {MAX_SHAPES} combinations of keys",
             names.0
         );
-        return Err(precondition_failed("TOO_MANY_PRICES", vec![problem]));
+        return Err(refusal("TOO_MANY_PRICES", problem));
     }
     let Some(rival) = step
         .amount
@@ -97,7 +97,7 @@ fn check_entry(
         labels.text(),
         rival.labels.text()
     );
-    Err(precondition_failed("AMBIGUOUS_PRICE", vec![problem]))
+    Err(refusal("AMBIGUOUS_PRICE", problem))
 }
 
 /// Rejects the growing lines that lack a required price.

@@ -2,11 +2,11 @@
 
 use super::lines::event_lines;
 use super::reserve::{self, held_lines};
-use super::{Context, Decided, Rejection, State, precondition_failed, shared};
+use super::{Context, Decided, Rejection, State, shared};
 use crate::command::{Line, Mode, Reservation, Reserve};
 use crate::decision::Decision;
 use crate::hold::{HoldLine, Origin};
-use crate::rejection::{Blocking, Malformed, Rule};
+use crate::rejection::{Blocking, Malformed, Rule, refusal};
 use crate::sharing::{QueueChange, QueueEvent, WaitTerms, Waiter};
 use crate::{Body, HoldId, LogTime, ResourceKind};
 
@@ -87,11 +87,11 @@ pub(crate) fn event(state: &State, id: HoldId, change: QueueChange) -> Decision 
 }
 
 pub(super) fn still_waiting(id: HoldId) -> Rejection {
-    precondition_failed(
+    refusal(
         "HOLD_WAITING",
-        vec![format!(
+        format!(
             "hold {id} is still waiting, and can only be released whole; see: quorate queue explain {id}"
-        )],
+        ),
     )
 }
 

@@ -7,7 +7,6 @@ use super::place::Limits;
 use super::{
     Context, Decided, Rejection, State, booked, find, overflow, policy, quota_name, schedule, unchanged,
 };
-use crate::Revision;
 use crate::amount::{Amount, MAX_AMOUNT};
 use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
 use crate::decision::Decision;
@@ -17,6 +16,7 @@ use crate::quota::{Limit, Lock, OnReduce, Planned, Policy, PolicyField, Quota};
 use crate::rejection::{BelowUse, Malformed, Mismatch, Taken};
 use crate::resource::ResourceId;
 use crate::scope::{Account, Scope};
+use crate::{Revision, rules};
 
 pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     let SetQuota { policy: new, fields, .. } = command;
@@ -219,7 +219,7 @@ pub(super) fn under(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: &
 /// The account whose load a new limit must cover: with the new quota's period, and no rollover under an override.
 fn account_under(cx: Context<'_>, scope: &Scope, resource: ResourceId, quota: &Quota) -> Option<Account> {
     let mut account = scope.account(resource)?.clone();
-    if cx.state.is_exact() {
+    if cx.state.has(rules::OVERRIDE_ROLLOVER) {
         let quota = account.quota.insert(quota.clone());
         if let Some(period) = quota.period_at(cx.now).filter(|_| quota.active_override().is_some()) {
             quota.meter_mut().period = Some(PeriodUse { rolled_over: period.used.clamped(0), ..period });

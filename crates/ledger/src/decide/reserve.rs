@@ -18,6 +18,7 @@ use crate::hold::HoldLine;
 use crate::quota::Quota;
 use crate::rejection::Mismatch;
 use crate::resource::ResourceId;
+use crate::rules;
 use crate::scope::{Scope, ScopeId};
 use crate::sharing::Waiter;
 
@@ -94,7 +95,10 @@ pub(super) fn check_open(state: &State, step: &Step<'_>) -> Result<(), Rejection
     // Of a single line the charges are its path.
     if step.changes.len() > 1 || !step.charges.iter().filter_map(Charge::quota).any(Quota::governs) {
         // A booked line was governed when it was promised.
-        let promised = step.booking.filter(|_| state.is_exact()).map_or(&[][..], |booking| &booking.lines);
+        let promised = step
+            .booking
+            .filter(|_| state.has(rules::BOOKINGS_STAY_GOVERNED))
+            .map_or(&[][..], |booking| &booking.lines);
         let unbooked = step.changes.iter().filter(|(scope, resource, _)| {
             !promised.iter().any(|line| line.resource == *resource && state.is_within(*scope, line.scope))
         });
@@ -107,7 +111,7 @@ pub(super) fn check_open(state: &State, step: &Step<'_>) -> Result<(), Rejection
 /// line's minimum does not fit, the later lines ask for theirs: the denial then names only real obstacles.
 fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit: bool) -> bool {
     let state = cx.state;
-    if state.version() < 15
+    if !state.has(rules::UNIFORM_PARTIALS)
         && !state.has_prices_or_bookings()
         && !step.flags(state).any()
         && !step.is_pooled(state)

@@ -12,22 +12,17 @@ use super::lines::{Found, check_governed, event_line, find_lines};
 use super::overflow::uncountable;
 use super::reserve::expiry;
 use super::spend::own_spend;
-use super::{
-    Context, Decided, Rejection, State, actual, lease, precondition_failed, queue, quota_name, unchanged,
-};
+use super::{Context, Decided, Rejection, State, actual, lease, queue, quota_name, unchanged};
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::decision::Decision;
 use crate::event::{Body, EventLine, HoldAfter, Spend};
 use crate::hold::{HoldFlags, HoldId, HoldLine, HoldState, PackedHold};
 use crate::lots::{Reversal, Selection};
 use crate::meter::Metering;
-use crate::rejection::TooSmall;
+use crate::rejection::{TooSmall, refusal};
 use crate::resource::ResourceKind;
+use crate::rules;
 use crate::sharing::{QueueChange, WaitEnd};
-use crate::version::Version;
-
-/// The first cluster version at which a resize corrects committed budget.
-const CORRECTIONS_SINCE: Version = 13;
 
 /// What becomes of committed budget that a hold gives up.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -234,7 +229,7 @@ fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     if parts == before {
         return Ok(unchanged("Resize", 0));
     }
-    let spent = if cx.state.version() < CORRECTIONS_SINCE { Spent::Stays } else { Spent::Corrected };
+    let spent = if !cx.state.has(rules::RESIZE_CORRECTS) { Spent::Stays } else { Spent::Corrected };
     let admitted = check_growth(cx, hold, &parts, spent)?;
     let after = hold_after(cx.state, hold, &parts);
     let body = if after.lines.is_empty() {
@@ -381,10 +376,7 @@ fn check_growth(
                 .iter()
                 .any(|(_, resource, _)| cx.state.resource(*resource).kind == ResourceKind::Capacity)
         {
-            return Err(precondition_failed(
-                "HOLD_PREEMPTED",
-                vec![format!("hold {} is preempted, and cannot grow", hold.id)],
-            ));
+            return Err(refusal("HOLD_PREEMPTED", format!("hold {} is preempted, and cannot grow", hold.id)));
         }
         let lines = growing.iter().map(|(scope, resource, _)| (cx.state.scope(*scope), *resource));
         check_governed(cx.state, lines)?;
@@ -445,7 +437,7 @@ fn correction(cx: Context<'_>, hold: &PackedHold, parts: &[Part]) -> Option<Reve
     let mut lines = lines
         .filter(|(place, units)| *units > 0 && cx.state.resource(place.1).kind == ResourceKind::Budget)
         .peekable();
-    (cx.state.is_exact() && lines.peek().is_some())
+    (cx.state.has(rules::LOTS) && lines.peek().is_some())
         .then(|| cx.state.reversal(lines, Selection::Of(hold), cx.now))
 }
 

@@ -6,12 +6,12 @@ use super::booked::Outlook;
 use super::charge::Change;
 use super::joint::Step;
 use super::transfer::most;
-use super::{Context, Rejection, State, firm, precondition_failed, quota_name};
+use super::{Context, Rejection, State, firm, quota_name};
 use crate::booking::timeline::Place;
 use crate::calendar::Window;
 use crate::event::{Overrun, OverrunReason};
 use crate::hold::HoldLine;
-use crate::rejection::{Blocking, Rule};
+use crate::rejection::{Blocking, Rule, refusal};
 use crate::sharing::load::{Demand, Loads, View};
 use crate::sharing::{Earmark, Waiter};
 use crate::{Amount, LogTime, Quota, ResourceKind, ScopeId};
@@ -103,11 +103,9 @@ pub(super) fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window
             .map(|_| &state.resource(place.1).name)
     });
     short.map_or(Ok(()), |name| {
-        Err(precondition_failed(
+        Err(refusal(
             "ROOM_EARMARKED",
-            vec![format!(
-                "the {name} are earmarked for a waiter; book a later time, or try again after its grant"
-            )],
+            format!("the {name} are earmarked for a waiter; book a later time, or try again after its grant"),
         ))
     })
 }

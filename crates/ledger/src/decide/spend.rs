@@ -9,7 +9,7 @@ use super::joint::{self, Step};
 use super::lines::{Found, event_line, find_lines_of_kind};
 use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
-use super::{Context, Decided, Rejection, State, find, precondition_failed, unchanged};
+use super::{Context, Decided, Rejection, State, find, unchanged};
 use crate::billing::Costing;
 use crate::command::{Consume, CountDenials, Refund, ResetQuota};
 use crate::decision::Decision;
@@ -17,8 +17,9 @@ use crate::event::{Body, Overrun, Spend};
 use crate::hold::{HoldLine, Origin, Tags};
 use crate::lots::Selection;
 use crate::meter::Metering;
-use crate::rejection::Malformed;
+use crate::rejection::{Malformed, precondition_failed};
 use crate::resource::{ResourceId, ResourceKind};
+use crate::rules;
 use crate::scope::ScopeId;
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
@@ -48,7 +49,7 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
     let asked = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units()));
     let labels = Costing::labels_of(command.tags.as_ref());
     let reversal =
-        cx.state.is_exact().then(|| cx.state.reversal(asked, Selection::At(spent_at, &labels), cx.now));
+        cx.state.has(rules::LOTS).then(|| cx.state.reversal(asked, Selection::At(spent_at, &labels), cx.now));
     let changes: Vec<_> = changes(&lines, -1).collect();
     let step = &mut Step {
         reversal: reversal.as_ref(),

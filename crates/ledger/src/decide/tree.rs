@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::charge::{Admission, Change, Charge, check_locks};
 use super::joint::{self, Step};
 use super::place::{check_below_another, check_tree};
-use super::{Context, Decided, Rejection, State, overflow, precondition_failed, quota_name, unchanged};
+use super::{Context, Decided, Rejection, State, overflow, quota_name, unchanged};
 use crate::booking::Booking;
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 use crate::decision::Decision;
@@ -14,12 +14,12 @@ use crate::meter::Metering;
 use crate::name::{MAX_DEPTH, Name, Path};
 use crate::price::Tariff;
 use crate::quota::Quota;
-use crate::rejection::Taken;
+use crate::rejection::{Taken, precondition_failed, refusal};
 use crate::resource::{Resource, ResourceId, ResourceKind};
 use crate::scope::{Account, Scope, ScopeId};
 use crate::transfer::MAX_LOANS;
 use crate::tree::{Level, Schema, TreeRules};
-use crate::{Amount, Revision, timing};
+use crate::{Amount, Revision, rules};
 
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";
@@ -281,11 +281,11 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
             "{0} has unspent credits: void them first; see: quorate credit list {0}",
             state.scope(at).path
         );
-        return Err(super::precondition_failed("HAS_CREDITS", vec![problem]));
+        return Err(refusal("HAS_CREDITS", problem));
     }
     if state.subtree(scope.id).any(|gone| state.is_awaited(gone.id)) {
         let problem = format!("{0} has waiters: release them first; see: quorate queue list {0}", scope.path);
-        return Err(precondition_failed("HAS_WAITERS", vec![problem]));
+        return Err(refusal("HAS_WAITERS", problem));
     }
     check_unbooked(state, scope)?;
     Ok(Decision::plain(Body::ScopeDeleted {
@@ -297,9 +297,9 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
 
 /// What was spent stays with the ancestors, unless a live hold could still correct it.
 fn resources_in_use(state: &State, scope: &Scope) -> BTreeSet<ResourceId> {
-    let keeps_spend = state.version() >= timing::SINCE;
+    let keeps_spend = state.has(rules::SPEND_OUTLIVES_SCOPE);
     let mut in_use = if keeps_spend { state.resources_held_within(scope.id) } else { BTreeSet::new() };
-    in_use.retain(|resource| state.is_exact() || scope.account(*resource).is_some());
+    in_use.retain(|resource| state.has(rules::HOLDS_KEEP_SCOPES) || scope.account(*resource).is_some());
     for account in scope.accounts() {
         let is_budget = state.resource(account.resource).kind == ResourceKind::Budget;
         let blocking = if keeps_spend && is_budget { account.held } else { account.taken() };
@@ -330,7 +330,7 @@ fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
         let problem = drawing.map(|booking| {
             format!("a hold at or below {} draws on booking {}: release it first", scope.path, booking.id)
         });
-        return problem.map_or(Ok(()), |problem| Err(precondition_failed("HAS_BOOKINGS", vec![problem])));
+        return problem.map_or(Ok(()), |problem| Err(refusal("HAS_BOOKINGS", problem)));
     }
     let here = state
         .bookings_from(0)
@@ -372,8 +372,9 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
     let holds = state.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
     let holds = holds.map(|hold| format!("hold {} has a line of {name}", hold.id));
     let is_priced = state.prices.keys().any(|key| {
-        (key.resource == id || key.budget == id) && !(state.is_exact() && state.has_ended(*key, cx.now))
-    }) || state.is_exact()
+        (key.resource == id || key.budget == id)
+            && !(state.has(rules::ENDED_PRICES) && state.has_ended(*key, cx.now))
+    }) || state.has(rules::ENDED_PRICES)
         && state
             .billings
             .values()

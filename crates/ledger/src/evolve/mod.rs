@@ -15,7 +15,7 @@ pub(crate) use self::hold::lines as hold_lines;
 pub(crate) use self::time::Settled;
 use crate::access::IdSpaces;
 use crate::decision::FlatEvent;
-use crate::epoch::{self, Epoch};
+use crate::epoch::{EPOCHS_SINCE, Epoch};
 use crate::event::{Body, Cause, Event, Touched};
 use crate::floors::Floors;
 use crate::hold::{HoldFlags, HoldState};
@@ -28,7 +28,7 @@ use crate::resource::ResourceId;
 use crate::rows::{Count, RowKey};
 use crate::scope::{Account, ScopeId};
 use crate::state::{Due, State};
-use crate::{LogTime, template};
+use crate::{LogTime, rules, template};
 
 impl State {
     /// Folds the next event into the state, and remembers the request it answers.
@@ -319,7 +319,7 @@ impl State {
                 self.begin_floors();
                 self.globals.version = *version;
                 self.directory.invalidate();
-                if *is_new && self.is_exact() {
+                if *is_new && self.has(rules::NEW_LEDGER_SETTINGS) {
                     self.globals.settings.begin_new_ledger();
                 }
                 self.watch_all_exhaustions();
@@ -330,9 +330,9 @@ impl State {
             }
             Body::EpochStarted { id, .. } => {
                 self.mark(RowKey::Globals);
-                if self.version() < epoch::SINCE {
+                if !self.has(rules::REQUEST_FLOOR) {
                     self.upgrade_request_floor(None);
-                    self.globals.version = epoch::SINCE;
+                    self.globals.version = EPOCHS_SINCE;
                 }
                 self.globals.epochs.push(Epoch { id: *id, first: event.revision });
                 // As for hold ids, the range of the epoch lies above all numbers of the lost future.

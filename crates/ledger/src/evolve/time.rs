@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::LogTime;
 use crate::billing::Billing;
 use crate::booking::timeline::Place;
 use crate::booking::{BookedLine, Booking};
@@ -22,6 +21,7 @@ use crate::scope::ScopeId;
 use crate::state::State;
 use crate::template::Template;
 use crate::timing::Timing;
+use crate::{LogTime, rules};
 
 /// By account, the units that an event charges after they had been accruing.
 pub(crate) type Settled = BTreeMap<Place, i128>;
@@ -55,10 +55,10 @@ impl State {
                 self.mark(RowKey::Price(*key));
                 let steps = self.prices.entry(*key).or_default();
                 *steps = price::with_step(steps, *step);
-                let affected = self.is_exact().then(|| self.priced_through(key.resource));
+                let affected = self.has(rules::SCOPED_REPRICING).then(|| self.priced_through(key.resource));
                 self.settle_by(
                     step.from,
-                    key.scope.filter(|_| self.is_exact()),
+                    key.scope.filter(|_| self.has(rules::SCOPED_REPRICING)),
                     affected.as_ref(),
                     |state, line| {
                         state.tariff().next_change(line.scope, line.resource, step.from) == Some(step.from)
@@ -190,7 +190,7 @@ impl State {
             let (scope, budget) = (touched.scope, touched.resource);
             // An accrual through a boundary belongs to the period that ends; the estimate that it frees, to the next.
             let frees = || {
-                self.is_exact()
+                self.has(rules::EXACT_PERIODS)
                     && matches!(event.body, Body::Accrued { .. })
                     && touched.used_change < -touched.held_change
             };

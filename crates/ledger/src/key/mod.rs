@@ -20,7 +20,7 @@ use crate::access::Identity;
 use crate::command::{Action, Command, HoldRef, Keyed, Operation};
 use crate::hold::HoldId;
 use crate::outcome::{Granted, Outcome, Verdict};
-use crate::rejection::{Malformed, Rejection};
+use crate::rejection::{Malformed, Rejection, refusal};
 use crate::request::{Fingerprint, RequestId};
 use crate::rows::RowKey;
 use crate::settings::Setting;
@@ -118,10 +118,6 @@ impl KeyedCause {
     }
 }
 
-fn failed(reason: &str, violation: String) -> Rejection {
-    Rejection::PreconditionFailed { reason: reason.into(), violations: vec![violation] }
-}
-
 /// A wait in words, rounded up.
 fn wait_text(ms: u64) -> String {
     match ms.div_ceil(1_000) {
@@ -164,7 +160,7 @@ impl State {
              a new key",
             keyed.key.text
         );
-        Some(Outcome { revision, replayed: false, verdict: Err(Box::new(failed(KEY_REUSED, violation))) })
+        Some(Outcome { revision, replayed: false, verdict: Err(Box::new(refusal(KEY_REUSED, violation))) })
     }
 
     /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
@@ -183,7 +179,7 @@ impl State {
             None if is_tenant && self.keys.is_share_taken(keyed.key.hash, capacity, now) && takes() => {
                 let violation = "this principal has used its share of the table of idempotency keys, so nothing was \
                      done or recorded; retry when its older keys have expired";
-                Err(failed(KEY_TABLE_FULL, violation.to_owned()))
+                Err(refusal(KEY_TABLE_FULL, violation.to_owned()))
             }
             Some(until) if takes() => {
                 let violation = format!(
@@ -191,7 +187,7 @@ impl State {
                      retry in {}, when its oldest key expires, or make room: quorate cluster settings --key-capacity N",
                     wait_text(until - now)
                 );
-                Err(failed(KEY_TABLE_FULL, violation))
+                Err(refusal(KEY_TABLE_FULL, violation))
             }
             _ => Ok(()),
         }
@@ -204,7 +200,7 @@ impl State {
             Some(
                 Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } | Granted::Lease { hold, .. },
             ) => Ok(hold),
-            _ => Err(failed(
+            _ => Err(refusal(
                 UNKNOWN_HOLD_KEY,
                 format!("no live hold was reserved with the key \"{}\"", key.text),
             )),

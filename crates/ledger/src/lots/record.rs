@@ -14,7 +14,7 @@ use crate::decision::FlatEvent;
 use crate::price::COST;
 use crate::quota::Quota;
 use crate::rows::RowKey;
-use crate::{Amount, Body, HoldId, LogTime, ResourceId, ResourceKind, Scope, State};
+use crate::{Amount, Body, HoldId, LogTime, ResourceId, ResourceKind, Scope, State, rules};
 
 /// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
 const MAX_LOTS: usize = 32;
@@ -47,7 +47,7 @@ impl State {
         let has_budget =
             || event.touched.iter().any(|it| self.resource(it.resource).kind == ResourceKind::Budget);
         let is_concerned = may_spend
-            && self.is_exact()
+            && self.has(rules::LOTS)
             && (event.cost.is_some()
                 || event.has_extras && has_budget()
                 || hold.is_some_and(|hold| self.receipts.contains_key(&hold))

@@ -25,15 +25,15 @@ use std::sync::Arc;
 use quorate_base::planted::{Bug, planted};
 
 use self::shares::Shares;
-use super::access::{Owner, Remembered, owner_of};
-use super::command::Command;
-use super::outcome::Verdict;
-use super::rising::Rising;
-use super::rows::RowKey;
-use super::settings::Setting;
-use super::state::State;
-use super::version::Version;
-use super::{LogTime, Revision};
+use crate::access::{Owner, Remembered, owner_of};
+use crate::calendar::MINUTE_MS;
+use crate::command::Command;
+use crate::outcome::Verdict;
+use crate::rising::Rising;
+use crate::rows::RowKey;
+use crate::settings::Setting;
+use crate::state::State;
+use crate::{LogTime, Revision, rules};
 
 /// How long a decided request is remembered, in milliseconds of log time.
 pub const WINDOW_MS: u64 = 60 * 60 * 1000;
@@ -50,14 +50,8 @@ pub const CAPACITY: usize = 2_000_000;
 /// After the capacity was lowered, each request shrinks the table by so much: at once it would stall the log.
 const SHRINK_PER_REQUEST: usize = 64;
 
-/// From this cluster version on, log time alone makes no id expire.
-pub const FLOOR_IS_FORGOTTEN_SINCE: Version = 13;
-
 /// An id made so long before a ledger reached that version stays refused: no retry comes a year late.
 const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
-
-/// How exactly the time of a decision is known.
-const MINUTE_MS: u64 = 60 * 1000;
 
 /// The UUID version of the ids under which the requests of principals are remembered.
 const OWNED: u128 = 8;
@@ -299,7 +293,7 @@ impl State {
     /// The greatest id that is refused as expired at a log time.
     #[inline]
     pub(crate) fn request_floor_at(&self, now: LogTime) -> RequestId {
-        if self.version() >= FLOOR_IS_FORGOTTEN_SINCE {
+        if self.has(rules::REQUEST_FLOOR) {
             self.requests.floor
         } else {
             self.requests.floor.max(before_window(now))
@@ -362,7 +356,7 @@ impl State {
     pub(super) fn note_minute(&mut self) {
         let minute = self.time / MINUTE_MS;
         let last = self.globals.recent_minutes.last_key_value().map(|(minute, _)| *minute);
-        if last == Some(minute) || self.version() < FLOOR_IS_FORGOTTEN_SINCE {
+        if last == Some(minute) || !self.has(rules::REQUEST_FLOOR) {
             return;
         }
         self.mark(RowKey::Globals);
@@ -382,7 +376,7 @@ impl State {
         let ancient = RequestId::just_before(self.time.saturating_sub(ANCIENT_MS));
         match reopened_from_ms {
             Some(from_ms) => self.requests.floor = RequestId::just_before(from_ms),
-            None if self.version() < FLOOR_IS_FORGOTTEN_SINCE => {
+            None if !self.has(rules::REQUEST_FLOOR) => {
                 self.requests.floor = self.requests.floor.max(ancient);
             }
             None => {}

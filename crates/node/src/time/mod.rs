@@ -34,7 +34,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_engine::raft::peers::Purpose;
 use quorate_engine::raft::{Member, NodeId};
 use quorate_ledger::apply::{RefusedClock, Stamp};
-use quorate_ledger::request::FLOOR_IS_FORGOTTEN_SINCE;
+use quorate_ledger::rules::REQUEST_FLOOR;
 use quorate_ledger::{LogTime, State};
 use quorate_proto::peer::v1 as peer;
 use tokio::sync::Mutex;
@@ -71,7 +71,7 @@ impl Times {
     pub fn for_request_id(self, state: &State, principal: &str) -> u64 {
         match self.locked_out_until(state, principal) {
             // At version 12 such an id would be forgotten at once, and stand in the way of the rescue by an upgrade.
-            Some(first_ms) if state.version() >= FLOOR_IS_FORGOTTEN_SINCE => first_ms,
+            Some(first_ms) if REQUEST_FLOOR.holds_at(state.version()) => first_ms,
             _ => self.day,
         }
     }

@@ -2,7 +2,8 @@
 
 use quorate_describe::{span_text, utc};
 use quorate_ledger::State;
-use quorate_ledger::request::{FLOOR_IS_FORGOTTEN_SINCE, WINDOW_MS};
+use quorate_ledger::request::WINDOW_MS;
+use quorate_ledger::rules::REQUEST_FLOOR;
 
 use super::Times;
 use super::slew::SLOWDOWN;
@@ -40,7 +41,7 @@ impl TimeReport {
                 ),
             });
             problems.extend(self.times.locked_out_until(state, "").map(|first_ms| {
-                if state.version() < FLOOR_IS_FORGOTTEN_SINCE {
+                if !REQUEST_FLOOR.holds_at(state.version()) {
                     "new request ids are refused as expired until you run: quorate cluster upgrade".to_owned()
                 } else {
                     format!("request ids from before {} are refused as expired", utc(first_ms))
