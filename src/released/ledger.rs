@@ -10,14 +10,14 @@ pub use quorate_ledger::{
 
 pub mod access {
     pub use quorate_ledger::access::{
-        ADMIN, ANONYMOUS, API_KEY_EXISTS, AccessChange, ApiKey, Assignment, Identity, NewKey,
-        PERMISSION_DENIED, Permission, Permissions, PlanWithGrants, Principal, PrincipalId, PrincipalName,
-        Rights, SHIPPED_ROLES, SYSTEM, TokenHash, UNAUTHENTICATED, UNKNOWN_API_KEY, UNKNOWN_GRANT,
-        UNKNOWN_ROLE, credential_of, permission_denied, unauthenticated,
+        ADMIN, ANONYMOUS, API_KEY_EXISTS, ApiKey, Identity, PERMISSION_DENIED, Permission, Permissions,
+        Principal, PrincipalId, PrincipalName, Rights, SHIPPED_ROLES, SYSTEM, TokenHash, UNAUTHENTICATED,
+        UNKNOWN_API_KEY, UNKNOWN_GRANT, UNKNOWN_ROLE, credential_of, permission_denied, unauthenticated,
     };
+    pub use quorate_ledger::command::{AccessChange, Assignment, NewKey, PlanWithGrants};
 }
 pub mod amount {
-    pub use quorate_ledger::amount::{Amount, AmountError, MAX_AMOUNT, MAX_DECIMALS, number_of};
+    pub use quorate_ledger::value::{Amount, AmountError, MAX_AMOUNT, MAX_DECIMALS, number_of};
 }
 pub mod apply {
     pub use quorate_ledger::apply::{
@@ -26,22 +26,24 @@ pub mod apply {
 }
 pub mod automation {
     pub use quorate_ledger::automation::{
-        Alert, AlertKind, Assignment, AssignmentRule, AutomationChange, AutomationEvent, Autoscale,
-        Condition, ConditionKey, Cursor, DenialWindow, Direction, Entry, EntryKey, LimitScaled, MAX_BACKLOG,
-        Monitor, Named, Notice, Notification, Pattern, Placed, RuleApplied, Scaler, Scan, ScanAdvanced,
-        Selector, Severity, Source, Step,
+        Alert, AlertKind, Assignment, AssignmentRule, Condition, ConditionKey, Cursor, DenialWindow,
+        Direction, Entry, EntryKey, MAX_BACKLOG, Monitor, Notice, Notification, Pattern, Placed, Scaler,
+        Scan, Selector, Severity, Source,
     };
+    pub use quorate_ledger::command::{AutomationChange, Named};
+    pub use quorate_ledger::event::{AutomationEvent, LimitScaled, RuleApplied, ScanAdvanced};
+    pub use quorate_ledger::tree::{Autoscale, Step};
 }
 pub mod billing {
-    pub use quorate_ledger::billing::{Billing, BillingLine, Charged, CostKey, Costing};
+    pub use quorate_ledger::money::{Billing, BillingLine, Charged, CostKey, Costing};
 }
 pub mod booking {
-    pub use quorate_ledger::booking::{
+    pub use quorate_ledger::pool::{
         BookedLine, Booking, BookingEnd, BookingId, MAX_DRAWS, MAX_WINDOWS, UNKNOWN_BOOKING,
     };
 }
 pub mod calendar {
-    pub use quorate_ledger::calendar::{Anchor, Calendar, Every, Window, Zone};
+    pub use quorate_ledger::value::{Anchor, Calendar, Every, Window, Zone};
 }
 pub mod command {
     pub use quorate_ledger::command::{
@@ -54,33 +56,32 @@ pub mod command {
     };
 
     pub mod hold {
-        pub use quorate_ledger::command::hold::{
+        pub use quorate_ledger::command::{
             Commit, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize,
         };
     }
     pub mod plan {
-        pub use quorate_ledger::command::plan::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
+        pub use quorate_ledger::command::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
     }
     pub mod policy {
-        pub use quorate_ledger::command::policy::{
+        pub use quorate_ledger::command::{
             AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, NewLimit, NewPolicy, OverrideQuota,
             SetQuota, TransferQuota, UnlockQuota,
         };
     }
     pub mod template {
-        pub use quorate_ledger::command::template::{
-            ApplyTemplate, MAX_TEMPLATE_QUOTAS, PutTemplate, TemplateQuota,
-        };
+        pub use quorate_ledger::command::{ApplyTemplate, MAX_TEMPLATE_QUOTAS, PutTemplate, TemplateQuota};
     }
     pub mod tree {
-        pub use quorate_ledger::command::tree::{CreateScope, DeleteScope, MoveScope, UpdateScope};
+        pub use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
     }
 }
 pub mod drift {
-    pub use quorate_ledger::drift::{Drift, QuotaDrift, drift};
+    pub use quorate_ledger::query::{Drift, QuotaDrift, drift};
 }
 pub mod epoch {
-    pub use quorate_ledger::epoch::{Epoch, EpochCause};
+    pub use quorate_ledger::event::EpochCause;
+    pub use quorate_ledger::state::Epoch;
 }
 pub mod event {
     pub use quorate_ledger::event::{
@@ -89,10 +90,10 @@ pub mod event {
     };
 }
 pub mod export {
-    pub use quorate_ledger::export::{export, export_to, is_at_most};
+    pub use quorate_ledger::query::{export, export_to, is_at_most};
 }
 pub mod floors {
-    pub use quorate_ledger::floors::Floors;
+    pub use quorate_ledger::tree::Floors;
 }
 pub mod hold {
     pub use quorate_ledger::hold::{
@@ -100,78 +101,83 @@ pub mod hold {
     };
 }
 pub mod holders {
-    pub use quorate_ledger::holders::Holder;
+    pub use quorate_ledger::query::Holder;
 }
 pub mod key {
-    pub use quorate_ledger::key::{
+    pub use quorate_ledger::event::KeyedCause;
+    pub use quorate_ledger::retry::{
         HoldKey, KEY_REUSED, KEY_TABLE_FULL, Key, KeyFingerprint, KeyHash, KeyOutcome, KeySlot, KeyUsage,
-        KeyedCause, MAX_KEY_BYTES, UNKNOWN_HOLD_KEY,
+        MAX_KEY_BYTES, UNKNOWN_HOLD_KEY,
     };
 }
 pub mod labels {
-    pub use quorate_ledger::labels::{Labels, MAX_LABEL, MAX_LABELS};
+    pub use quorate_ledger::value::{Labels, MAX_LABEL, MAX_LABELS};
 }
 pub mod loading {
-    pub use quorate_ledger::loading::Loading;
+    pub use quorate_ledger::Loading;
 }
 pub mod meter {
-    pub use quorate_ledger::meter::{Bucket, Meter, PeriodUse, Standing, Tokens};
+    pub use quorate_ledger::tree::{Bucket, Meter, PeriodUse, Standing, Tokens};
 }
 pub mod name {
-    pub use quorate_ledger::name::{MAX_DEPTH, MAX_NAME, Name, NameError, Path};
+    pub use quorate_ledger::value::{MAX_DEPTH, MAX_NAME, Name, NameError, Path};
 }
 pub mod outcome {
     pub use quorate_ledger::outcome::{Details, Grant, Granted, Outcome, Verdict};
 }
 pub mod price {
-    pub use quorate_ledger::price::{COST, MAX_STEPS, PriceKey, PriceStep, step_at};
+    pub use quorate_ledger::money::{COST, MAX_STEPS, PriceKey, PriceStep, step_at};
 }
 pub mod quota {
-    pub use quorate_ledger::quota::{
-        Ceiling, Clock, ClockKind, Clocks, Enforcement, Limit, Live, Lock, MAX_DURATION_MS, MAX_OVERCOMMIT,
-        MAX_SCHEDULED, OVERCOMMIT_DECIMALS, OnReduce, Planned, Policy, PolicyField, Quota, Scheduled, Terms,
+    pub use quorate_ledger::tree::{
+        Ceiling, Clock, ClockKind, Clocks, Enforcement, Limit, Live, Lock, MAX_SCHEDULED, OnReduce, Planned,
+        Policy, PolicyField, Quota, Scheduled, Terms,
     };
+    pub use quorate_ledger::value::{MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
 }
 pub mod rejection {
-    pub use quorate_ledger::rejection::{
-        BelowUse, Blocking, BookingConflict, Malformed, Mismatch, QuotaName, Rejection, Rule, Taken, TooSmall,
+    pub use quorate_ledger::outcome::{
+        BelowUse, Blocking, BookingConflict, Mismatch, QuotaName, Rejection, Taken, TooSmall,
     };
+    pub use quorate_ledger::tree::Rule;
+    pub use quorate_ledger::value::Malformed;
 }
 pub mod request {
-    pub use quorate_ledger::request::{
-        AHEAD_MS, CAPACITY, Decided, Fingerprint, Request, RequestId, WINDOW_MS,
-    };
+    pub use quorate_ledger::command::Request;
+    pub use quorate_ledger::retry::{AHEAD_MS, CAPACITY, Decided, Fingerprint, RequestId, WINDOW_MS};
 }
 pub mod resource {
-    pub use quorate_ledger::resource::{Raised, Resource, ResourceId, ResourceKind};
+    pub use quorate_ledger::tree::{Raised, Resource, ResourceId, ResourceKind};
 }
 pub mod rows {
-    pub use quorate_ledger::rows::{BadRows, Changes, Count, PathHistory, Row, RowKey, TemplateId};
+    pub use quorate_ledger::state::{BadRows, Changes, Count, Row, RowKey};
+    pub use quorate_ledger::tree::{PathHistory, TemplateId};
 }
 pub mod scope {
-    pub use quorate_ledger::scope::{Account, Scope, ScopeId};
+    pub use quorate_ledger::tree::{Account, Scope, ScopeId};
 }
 pub mod settings {
-    pub use quorate_ledger::settings::{Setting, Settings};
+    pub use quorate_ledger::value::{Setting, Settings};
 }
 pub mod state {
     pub use quorate_ledger::state::{Due, Globals, State};
 }
 pub mod template {
-    pub use quorate_ledger::template::{Applied, Template};
+    pub use quorate_ledger::tree::{Applied, Template};
 }
 pub mod timing {
-    pub use quorate_ledger::timing::{Rate, Timing};
+    pub use quorate_ledger::tree::{Rate, Timing};
 }
 pub mod transfer {
-    pub use quorate_ledger::transfer::{MAX_LOANS, Transfer};
+    pub use quorate_ledger::tree::{MAX_LOANS, Transfer};
 }
 pub mod tree {
     pub use quorate_ledger::tree::{ChildPolicy, Level, SHIPPED, Schema, TreeRules};
 }
 pub mod version {
-    pub use quorate_ledger::version::{NEWEST, OLDEST, UnusedIds, UpgradeCluster, Version};
+    pub use quorate_ledger::command::{UnusedIds, UpgradeCluster};
+    pub use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 }
 pub mod warm {
-    pub use quorate_ledger::warm::{TOGETHER, warm_rows};
+    pub use quorate_ledger::apply::{TOGETHER, warm_rows};
 }

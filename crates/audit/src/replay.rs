@@ -11,7 +11,7 @@ use quorate_codec::digest::StateDigest;
 use quorate_codec::event::{Position, Recorded};
 use quorate_codec::{Corrupt, batch, block, event};
 use quorate_ledger as ledger;
-use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::event::EpochCause;
 use quorate_ledger::{Request, ResourceId, Revision, State};
 use quorate_proto::v1;
 

@@ -195,7 +195,7 @@ impl ClusterCommand {
             Self::Upgrade { to } => {
                 let response = client.upgrade_cluster(to.unwrap_or(0)).await?;
                 context.output.show(&response, upgraded)?;
-                if to.is_none() && response.version < quorate_ledger::version::NEWEST {
+                if to.is_none() && response.version < quorate_ledger::value::version::NEWEST {
                     context.output.note("warning: the node asked runs an older release than this program");
                 }
                 return Ok(());

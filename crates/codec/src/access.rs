@@ -1,9 +1,8 @@
 //! API keys, grants and roles: as commands, events and rows.
 
 pub(crate) use quorate_ledger::access::Permission;
-use quorate_ledger::access::{
-    AccessChange, ApiKey, Assignment, KeyOrigin, NewKey, Permissions, Principal, PrincipalName, TokenHash,
-};
+use quorate_ledger::access::{ApiKey, KeyOrigin, Permissions, Principal, PrincipalName, TokenHash};
+use quorate_ledger::command::{AccessChange, Assignment, NewKey};
 use quorate_ledger::{Malformed, Path, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

@@ -1,8 +1,8 @@
 //! Bookings as they are stored, and why one does not fit.
 
-use quorate_ledger::booking::{BookedLine, Booking};
-use quorate_ledger::calendar::Window;
-use quorate_ledger::rejection::BookingConflict;
+use quorate_ledger::outcome::BookingConflict;
+use quorate_ledger::pool::{BookedLine, Booking};
+use quorate_ledger::value::Window;
 use quorate_ledger::{Rejection, ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

@@ -1,11 +1,12 @@
 //! What prices add to events and to the state.
 
-use quorate_ledger::billing::{Billing, BillingLine, Charged, CostKey, Costing, HOUR};
-use quorate_ledger::bounds::MAX_HOURLY;
-use quorate_ledger::itemization::{CreditPayment, Itemization, LineItem};
-use quorate_ledger::price::{PriceKey, PriceStep};
-use quorate_ledger::price_list::PriceEntry;
-use quorate_ledger::rows::Row;
+use quorate_ledger::event::Itemization;
+use quorate_ledger::money::{
+    Billing, BillingLine, Charged, CostKey, Costing, CreditPayment, HOUR, LineItem, PriceEntry, PriceKey,
+    PriceStep,
+};
+use quorate_ledger::state::Row;
+use quorate_ledger::value::MAX_HOURLY;
 use quorate_ledger::{ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 
 use indexmap::IndexMap;
-use quorate_ledger::rows::Count;
+use quorate_ledger::state::Count;
 use quorate_ledger::{ResourceId, ScopeId};
 use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;

@@ -1,8 +1,10 @@
 //! Credits as commands, events, rows and views.
 
 use quorate_ledger::command::{AddCredit, CreditName};
-use quorate_ledger::credit::{Credit, CreditChange, CreditEvent, CreditMeter, CreditTerms, Ending, Phase};
-use quorate_ledger::rows::Row;
+use quorate_ledger::event::{CreditChange, CreditEvent};
+use quorate_ledger::money::{Credit, CreditTerms, Ending, Phase};
+use quorate_ledger::state::Row;
+use quorate_ledger::tree::CreditMeter;
 use quorate_ledger::{Body, Command, Malformed, ResourceId, ScopeId, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

@@ -10,7 +10,7 @@ use std::io::Write as _;
 use prost::Message;
 use prost::encoding::{WireType, decode_varint, encode_varint, encoded_len_varint};
 use quorate_ledger::Amount;
-use quorate_ledger::amount::number_of;
+use quorate_ledger::value::number_of;
 use rust_decimal::Decimal;
 
 use super::sum::Sum;

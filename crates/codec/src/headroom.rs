@@ -1,6 +1,6 @@
 //! The amount that a scope can obtain under its own quota and those above it, before bookings and prices.
 
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_ledger::{Amount, LogTime, Quota, ResourceId, Scope, State};
 
 use super::view;

@@ -1,8 +1,8 @@
 //! Idempotency keys: their hash, and where they stand in the messages of commands.
 
 use quorate_ledger::command::{ByHoldKey, Keyed};
-pub use quorate_ledger::key::MAX_KEY_BYTES;
-use quorate_ledger::key::{Key, KeyHash};
+pub use quorate_ledger::retry::MAX_KEY_BYTES;
+use quorate_ledger::retry::{Key, KeyHash};
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 

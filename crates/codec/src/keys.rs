@@ -51,10 +51,10 @@
 use std::ops::RangeInclusive;
 
 use quorate_ledger::automation::EntryKey;
-use quorate_ledger::key::KeySlot;
-use quorate_ledger::price::PriceKey;
-use quorate_ledger::rows::RowKey;
-use quorate_ledger::sharing::PoolKey;
+use quorate_ledger::money::PriceKey;
+use quorate_ledger::pool::PoolKey;
+use quorate_ledger::retry::KeySlot;
+use quorate_ledger::state::RowKey;
 use quorate_ledger::{HoldId, RequestId, Revision};
 
 /// Who this node is.
@@ -234,7 +234,7 @@ pub fn keyframe_of(key: &[u8]) -> Option<(Revision, bool)> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_ledger::rows::TemplateId;
+    use quorate_ledger::tree::TemplateId;
     use quorate_ledger::{ResourceId, ScopeId};
 
     use super::*;
@@ -243,7 +243,7 @@ mod tests {
     fn records_have_the_same_order_as_their_rows() {
         let request = |time: u8| RequestId::floor_from_bytes([time; 16]);
         let price =
-            |scope| quorate_ledger::price::PriceKey { resource: ResourceId(1), scope, budget: ResourceId(2) };
+            |scope| quorate_ledger::money::PriceKey { resource: ResourceId(1), scope, budget: ResourceId(2) };
         let ordered = [
             RowKey::Ledger,
             RowKey::Globals,

@@ -1,7 +1,7 @@
 //! Masks: which fields of a policy are meant.
 
 use quorate_ledger::Malformed;
-use quorate_ledger::quota::PolicyField;
+use quorate_ledger::tree::PolicyField;
 use quorate_proto::{FieldMask, v1};
 
 /// The mask that names these fields.

@@ -3,9 +3,10 @@
 //! Fields are named in errors from "plan" on. Knows nothing of what there is: that is compared in
 //! the ledger.
 
-use quorate_ledger::access::PlanWithGrants;
-use quorate_ledger::command::{ApplyAndPrune, MAX_BATCH, Plan, PlannedQuota, PlannedScope, Supplement};
-use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::command::{
+    ApplyAndPrune, MAX_BATCH, Plan, PlanWithGrants, PlannedQuota, PlannedScope, Supplement,
+};
+use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 

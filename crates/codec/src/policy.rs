@@ -5,8 +5,7 @@
 //! its resource. Whether the parts of a policy fit together is the ledger's business.
 
 use quorate_ledger::command::{NewLimit, NewPolicy};
-use quorate_ledger::quota::{Clock, Enforcement, OnReduce, Planned, Scheduled, Terms};
-use quorate_ledger::timing::Timing;
+use quorate_ledger::tree::{Clock, Enforcement, OnReduce, Planned, Scheduled, Terms, Timing};
 use quorate_ledger::{Limit, Lock, Malformed, Policy, ResourceId, as_said};
 use quorate_proto::v1;
 
@@ -293,7 +292,7 @@ fn decode_on_reduce(on_reduce: i32) -> Option<OnReduce> {
 #[cfg(test)]
 mod tests {
     use quorate_ledger::Amount;
-    use quorate_ledger::amount::MAX_AMOUNT;
+    use quorate_ledger::value::MAX_AMOUNT;
 
     use super::*;
 

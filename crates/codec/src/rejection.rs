@@ -1,7 +1,8 @@
 //! Rejections: why a command is not carried out.
 
 use prost::Message;
-use quorate_ledger::rejection::{BelowUse, Blocking, Mismatch, QuotaName, Rule, Taken, TooSmall};
+use quorate_ledger::outcome::{BelowUse, Blocking, Mismatch, QuotaName, Taken, TooSmall};
+use quorate_ledger::tree::Rule;
 use quorate_ledger::{Lock, Malformed, Name, Path, Rejection};
 use quorate_proto::v1;
 use quorate_proto::v1::rejection as message;

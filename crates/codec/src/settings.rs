@@ -1,8 +1,8 @@
 //! Cluster settings from and to their message.
 
 use quorate_ledger::Malformed;
-pub use quorate_ledger::settings::Setting;
-use quorate_ledger::settings::Settings;
+pub use quorate_ledger::value::Setting;
+use quorate_ledger::value::Settings;
 use quorate_proto::v1;
 
 fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64> {

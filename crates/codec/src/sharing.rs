@@ -1,7 +1,7 @@
 //! The parts of a queue that events, rows and reads have in common.
 
 use quorate_ledger::hold::HoldFlags;
-use quorate_ledger::sharing::{Cursor, Earmark, Progress, Scheduling, WaitTerms};
+use quorate_ledger::pool::{Cursor, Earmark, Progress, Scheduling, WaitTerms};
 use quorate_ledger::{HoldId, ScopeId};
 use quorate_proto::v1;
 

@@ -13,18 +13,16 @@ use quorate_ledger::command::*;
 use quorate_ledger::event::*;
 use quorate_ledger::hold::{Closing, HoldLine, Origin, Tags};
 use quorate_ledger::outcome::Details;
-use quorate_ledger::quota::*;
-use quorate_ledger::rejection::*;
-use quorate_ledger::request::Decided;
-use quorate_ledger::rows::{Row, TemplateId};
-use quorate_ledger::scope::Account;
-use quorate_ledger::template::Template;
-use quorate_ledger::transfer::Transfer;
-use quorate_ledger::tree::{ChildPolicy, Schema, TreeRules};
+use quorate_ledger::outcome::rejection::*;
+use quorate_ledger::retry::Decided;
+use quorate_ledger::state::Row;
+use quorate_ledger::tree::quota::*;
+use quorate_ledger::tree::{
+    Account, Applied, ChildPolicy, Schema, Template, TemplateId, Transfer, TreeRules,
+};
 use quorate_ledger::{
     Amount, Body, Cause, Command, Event, Grant, Granted, Hold, HoldState, Labels, Limit, Lock, Malformed,
     Name, Path, Policy, Quota, Rejection, Request, RequestId, Resource, ResourceId, ResourceKind, ScopeId,
-    template,
 };
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
@@ -706,7 +704,7 @@ fn hold_bodies() -> Vec<Body> {
         Body::LeaseReported { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::Resized { hold: 3, origin: origin(), after: after(), overruns: overruns() },
         Body::TimeRefused { clock: 0, node: 2 },
-        Body::EpochStarted { epoch: 2, id: 77, cause: quorate_ledger::epoch::EpochCause::Recovery },
+        Body::EpochStarted { epoch: 2, id: 77, cause: quorate_ledger::event::EpochCause::Recovery },
         Body::Rejected { command: "Reserve".into(), rejection: Box::new(Rejection::UnknownHold(1)) },
         Body::Unchanged { command: "LockQuota".into(), version: 3 },
     ]
@@ -803,7 +801,7 @@ fn all_rows() -> Vec<Row> {
     let id = request_id();
     let verdict = Err(Box::new(Rejection::UnknownHold(1)));
     let granted = |hold, expires_at| Ok(Grant::plain(Granted::Hold { hold, expires_at }));
-    let applied = template::Applied { template: name("small"), version: 2, quotas: vec![(ResourceId(0), 9)] };
+    let applied = Applied { template: name("small"), version: 2, quotas: vec![(ResourceId(0), 9)] };
     let scope = |parent, rules, template| Row::Scope {
         id: ScopeId(3),
         name: "ml".into(),

@@ -1,12 +1,8 @@
 //! The period, the rate and the guarantee of a policy, and the meters of a quota.
 
-use quorate_ledger::bounds::MAX_DEFICIT;
-use quorate_ledger::calendar::{Anchor, Every, Window, Zone, parse_span, span_text};
 use quorate_ledger::command::NewPolicy;
-use quorate_ledger::meter::{Bucket, Meter, PeriodUse};
-use quorate_ledger::pacing::{Cap, CapUse, Pacing};
-use quorate_ledger::sharing::Sharing;
-use quorate_ledger::timing::{Rate, Timing};
+use quorate_ledger::tree::{Bucket, Cap, CapUse, Meter, Pacing, PeriodUse, Rate, Sharing, Timing};
+use quorate_ledger::value::{Anchor, Every, MAX_DEFICIT, Window, Zone, parse_span, span_text};
 use quorate_ledger::{Malformed, ResourceId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

@@ -2,8 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::notes::Note;
-use quorate_ledger::outcome::{Details, Verdict};
+use quorate_ledger::outcome::{Details, Note, Verdict};
 use quorate_ledger::{Grant, Granted};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::verdict::Verdict as Message;

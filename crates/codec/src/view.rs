@@ -2,15 +2,11 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::booking::Booking;
-use quorate_ledger::drift::Drift;
 use quorate_ledger::hold::{Closing, HoldLine};
-use quorate_ledger::holders::Holder;
-use quorate_ledger::meter::Standing;
-use quorate_ledger::price::{PriceKey, PriceStep};
-use quorate_ledger::quota::{Ceiling, ClockKind};
-use quorate_ledger::sharing::{Scheduling, Waiter};
-use quorate_ledger::template::Template;
+use quorate_ledger::money::{PriceKey, PriceStep};
+use quorate_ledger::pool::{Booking, Scheduling, Waiter};
+use quorate_ledger::query::{Drift, Holder};
+use quorate_ledger::tree::{Ceiling, ClockKind, Standing, Template};
 use quorate_ledger::{
     Hold, HoldId, Limit, LogTime, PackedHold, Path, Policy, Quota, Resource, ResourceId, ResourceKind, Scope,
     ScopeId, State,
@@ -164,7 +160,7 @@ fn counters(standing: &Standing, ceiling: Option<Ceiling>, headroom: &Headroom) 
 }
 
 fn loans(state: &State, scope: &Scope, resource: ResourceId) -> Vec<v1::Loan> {
-    let loan = |transfer: &quorate_ledger::transfer::Transfer| v1::Loan {
+    let loan = |transfer: &quorate_ledger::tree::Transfer| v1::Loan {
         transfer_id: transfer.id,
         from: state.scope(transfer.from).path.to_string(),
         to: state.scope(transfer.to).path.to_string(),

@@ -51,101 +51,35 @@
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 pub mod access;
-pub mod amount;
 pub mod apply;
-pub mod archive;
 pub mod automation;
-pub mod billing;
-pub mod booking;
-pub mod bounds;
-mod bulk;
-pub mod calendar;
-mod changed;
 pub mod command;
-mod cost;
-#[doc(hidden)]
-pub mod credit;
-mod deadlines;
 mod decide;
-mod decision;
-pub mod drift;
-mod dry_run;
-pub mod epoch;
 pub mod event;
 mod evolve;
-pub mod export;
-pub mod floors;
 pub mod hold;
-mod hold_index;
-pub mod holders;
-mod index;
-#[doc(hidden)]
-pub mod itemization;
-pub mod key;
-pub mod labels;
-pub mod loading;
-#[doc(hidden)]
-pub mod lots;
-pub mod meter;
-pub mod name;
-mod non_growing;
-#[doc(hidden)]
-pub mod notes;
+pub mod money;
 pub mod outcome;
-#[doc(hidden)]
-pub mod pacing;
-mod path_history;
-pub mod price;
-#[doc(hidden)]
-pub mod price_list;
-mod promise;
-mod prune;
-pub mod quota;
-pub mod rejection;
-pub mod request;
-mod rescale;
-pub mod resource;
-mod rising;
-pub mod rollout;
-pub mod rows;
-pub mod rules;
-pub mod scope;
-pub mod settings;
-#[doc(hidden)]
-pub mod sharing;
+pub mod pool;
+pub mod query;
+pub mod retry;
 pub mod state;
-mod sweep;
-pub mod template;
-pub mod text;
-pub mod timing;
-pub mod transfer;
 pub mod tree;
-#[doc(hidden)]
-pub mod unsettled;
-mod verdict;
-pub mod version;
-#[cfg(test)]
-mod visits;
-pub mod warm;
-pub mod what_if;
+pub mod value;
 
-pub use amount::Amount;
+pub use apply::bulk::as_said;
 pub use apply::{Applied, Applying, Stamp, apply, preview, preview_with};
-pub use bulk::as_said;
-pub use command::Command;
-pub use dry_run::{DryRun, DryRunVisitor, dry_run_each};
+pub use command::{Command, Request};
 pub use event::{Body, Cause, Event};
+pub use evolve::loading::Loading;
+pub use hold::index::by_tag::Tag;
 pub use hold::{Hold, HoldId, HoldState, PackedHold};
-pub use hold_index::Tag;
-pub use labels::Labels;
-pub use name::{Name, Path};
-pub use outcome::{Grant, Granted, Outcome};
-pub use quota::{Limit, Lock, Policy, Quota};
-pub use rejection::{Malformed, Rejection};
-pub use request::{Fingerprint, Request, RequestId};
-pub use resource::{Resource, ResourceId, ResourceKind};
-pub use scope::{Scope, ScopeId};
+pub use outcome::{Grant, Granted, Outcome, Rejection};
+pub use query::{DryRun, DryRunVisitor, dry_run_each};
+pub use retry::{Fingerprint, RequestId};
 pub use state::State;
+pub use tree::{Limit, Lock, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, ScopeId};
+pub use value::{Amount, Labels, Malformed, Name, Path};
 
 /// Position of an event in the ledger: 1, 2, 3, … with no gap. 0 is "before the first".
 pub type Revision = u64;

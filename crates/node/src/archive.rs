@@ -11,7 +11,7 @@ use quorate_engine::archive::export::History;
 use quorate_engine::archive::segment::Segment;
 use quorate_engine::archive::{Archive, ArchiveError, ArchiveSettings, Listing, SegmentName};
 use quorate_ledger::Revision;
-use quorate_ledger::archive::Archived;
+use quorate_ledger::state::Archived;
 use tokio::time::{Instant, timeout_at};
 
 use crate::Error;

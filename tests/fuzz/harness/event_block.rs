@@ -9,7 +9,7 @@ use quorate::ledger::rejection::Blocking;
 use quorate::ledger::{Body, Cause, Event, Rejection};
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
-use quorate_ledger::sharing::QueueChange;
+use quorate_ledger::event::QueueChange;
 
 use super::{decimals, seen};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_describe::utc;
 use quorate_ledger::access::Identity;
-use quorate_ledger::epoch::Epoch;
+use quorate_ledger::state::Epoch;
 use quorate_ledger::{Quota, Revision, State};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;

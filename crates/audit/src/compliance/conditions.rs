@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::access::{ANONYMOUS, Principal};
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::scope::Account;
+use quorate_ledger::tree::{Account, Enforcement};
 use quorate_ledger::{LogTime, Name, Path, Quota, ResourceId, Scope, ScopeId, State};
 use rust_decimal::Decimal;
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_codec as codec;
-use quorate_ledger::access::AccessChange;
+use quorate_ledger::command::AccessChange;
 use quorate_ledger::{Body, Event, LogTime, ResourceId, Revision, ScopeId, State};
 use quorate_proto::v1;
 

@@ -7,7 +7,7 @@ use quorate_base::values::kubernetes;
 use quorate_base::values::kubernetes::{BYTES, unit};
 use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::v1;
-use quorate_ledger::amount::MAX_AMOUNT;
+use quorate_ledger::value::MAX_AMOUNT;
 use rust_decimal::{Decimal, RoundingStrategy};
 
 use super::problem::{Position, Problem, excerpt};

@@ -3,8 +3,8 @@
 use clap::ValueEnum;
 use quorate_base::values::quantity::Quantity;
 use quorate_client::v1;
-use quorate_ledger::bounds::MAX_DECIMALS;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
+use quorate_ledger::value::MAX_DECIMALS;
 use rust_decimal::Decimal;
 
 pub(crate) const MILLION: Decimal = Decimal::from_parts(1_000_000, 0, 0, false, 0);

@@ -1,8 +1,8 @@
 //! The commands.
 
-use quorate_ledger::automation::AutomationChange as Change;
-use quorate_ledger::quota::MAX_DURATION_MS;
-use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::command::AutomationChange as Change;
+use quorate_ledger::outcome::QuotaName;
+use quorate_ledger::value::MAX_DURATION_MS;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 

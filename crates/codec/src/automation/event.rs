@@ -1,7 +1,7 @@
 //! The events.
 
-use quorate_ledger::automation::{AutomationEvent as Event, LimitScaled, RuleApplied, ScanAdvanced};
-use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::event::{AutomationEvent as Event, LimitScaled, RuleApplied, ScanAdvanced};
+use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::{Body, Malformed};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;

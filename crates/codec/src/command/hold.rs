@@ -7,7 +7,7 @@ use quorate_ledger::command::{
     ReserveBooked, ReserveShared, Resize,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
-use quorate_ledger::sharing::Scheduling;
+use quorate_ledger::pool::Scheduling;
 use quorate_ledger::{Command, Malformed, Name, Path};
 use quorate_proto::v1;
 

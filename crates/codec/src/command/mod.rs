@@ -25,8 +25,9 @@ pub(super) mod tree;
 
 pub use hold::condition_mut;
 pub(super) use plain::{read_plain_reserve, write_plain_reserve};
-use quorate_ledger::command::{Batch, ExtendBooking, Forced, MAX_BATCH, UpdateResource};
-use quorate_ledger::version::{UnusedIds, UpgradeCluster};
+use quorate_ledger::command::{
+    Batch, ExtendBooking, Forced, MAX_BATCH, UnusedIds, UpdateResource, UpgradeCluster,
+};
 use quorate_ledger::{Command, Labels, LogTime, Malformed, Name, Path, RequestId};
 pub(super) use quorate_proto::storage::v1::request::Command as Logged;
 use quorate_proto::v1;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use quorate_ledger::command::{Line, MAX_LINES, Mode, Reserve};
 use quorate_ledger::hold::Tags;
-use quorate_ledger::labels::MAX_LABELS;
+use quorate_ledger::value::MAX_LABELS;
 use quorate_ledger::{Command, Labels, Name, Path};
 use smallvec::SmallVec;
 
@@ -133,7 +133,7 @@ fn line(message: &[u8], last: &mut Option<Name>) -> Option<Line> {
 #[cfg(test)]
 mod tests {
     use prost::Message as _;
-    use quorate_ledger::text::MAX_BYTES;
+    use quorate_ledger::value::MAX_BYTES;
     use quorate_ledger::{RequestId, Stamp};
     use quorate_proto::v1;
 

@@ -3,7 +3,7 @@
 use quorate_ledger::command::{
     AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, OverrideQuota, SetQuota, TransferQuota, UnlockQuota,
 };
-use quorate_ledger::quota::PolicyField;
+use quorate_ledger::tree::PolicyField;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 

@@ -2,7 +2,7 @@
 
 use quorate_ledger::command::{Consume, CountDenials, CreateBooking, Refund, Repeat, ResetQuota, SetPrice};
 use quorate_ledger::hold::Tags;
-use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 

@@ -2,9 +2,9 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Reserved};
+use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Reserved, Scheduled};
 use quorate_ledger::hold::{HoldFlags, Origin};
-use quorate_ledger::sharing::{Scheduled, Scheduling};
+use quorate_ledger::pool::Scheduling;
 use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
 use quorate_proto::v1;
 

@@ -1,7 +1,7 @@
 //! What happened to quotas.
 
 use quorate_ledger::event::TransferSide;
-use quorate_ledger::quota::ClockKind;
+use quorate_ledger::tree::ClockKind;
 use quorate_ledger::{Body, Policy, ResourceId, ScopeId};
 use quorate_proto::v1;
 

@@ -1,6 +1,6 @@
 //! Events of waiters and victims.
 
-use quorate_ledger::sharing::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
+use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
 use quorate_ledger::{Body, ScopeId};
 use quorate_proto::v1;
 

@@ -1,11 +1,9 @@
 //! What was spent, priced and booked.
 
-use quorate_ledger::booking::BookingEnd;
-use quorate_ledger::calendar::Window;
-use quorate_ledger::event::{EventLine, Spend};
-use quorate_ledger::itemization::Itemization;
-use quorate_ledger::price::{PriceKey, PriceStep};
-use quorate_ledger::price_list::PriceListed;
+use quorate_ledger::event::{EventLine, Itemization, PriceListed, Spend};
+use quorate_ledger::money::{PriceKey, PriceStep};
+use quorate_ledger::pool::BookingEnd;
+use quorate_ledger::value::Window;
 use quorate_ledger::{Body, Name, Path, ResourceId, ScopeId};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;

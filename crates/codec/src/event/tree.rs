@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::amount::MAX_DECIMALS;
-use quorate_ledger::resource::Raised;
-use quorate_ledger::template::Template;
-use quorate_ledger::tree::{Schema, TreeRules};
+use quorate_ledger::tree::{Raised, Schema, Template, TreeRules};
+use quorate_ledger::value::MAX_DECIMALS;
 use quorate_ledger::{Body, Labels, Name, Path, ResourceId, ScopeId};
 use quorate_proto::v1;
 

@@ -11,7 +11,7 @@ use std::slice;
 use quorate_ledger::access::split_signed;
 use quorate_ledger::event::{EventLine, HoldAfter, Reserved, Touched};
 use quorate_ledger::hold::Origin;
-use quorate_ledger::quota::Clock;
+use quorate_ledger::tree::Clock;
 use quorate_ledger::{Body, Cause, Event, Request};
 use quorate_proto::v1;
 

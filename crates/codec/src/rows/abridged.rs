@@ -20,9 +20,9 @@ use std::borrow::Cow;
 use std::iter::Peekable;
 use std::num::NonZeroU64;
 
-use quorate_ledger::amount::MAX_DECIMALS;
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::request::Decided;
+use quorate_ledger::retry::Decided;
+use quorate_ledger::value::MAX_DECIMALS;
 use quorate_ledger::{Amount, Grant, Granted, PackedHold, RequestId, ResourceId, ScopeId};
 
 use super::{
@@ -257,10 +257,9 @@ fn read_requests(
 mod tests {
     use std::sync::Arc;
 
-    use quorate_ledger::Hold;
-    use quorate_ledger::Labels;
     use quorate_ledger::hold::Tags;
-    use quorate_ledger::rows::Row;
+    use quorate_ledger::state::Row;
+    use quorate_ledger::{Hold, Labels};
 
     use super::*;
     use crate::rows::encode;

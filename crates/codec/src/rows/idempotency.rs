@@ -1,8 +1,8 @@
 //! Rows of idempotency keys.
 
 use quorate_ledger::HoldId;
-use quorate_ledger::key::{HoldKey, Key, KeyOutcome, KeySlot};
-use quorate_ledger::rows::Row;
+use quorate_ledger::retry::{HoldKey, Key, KeyOutcome, KeySlot};
+use quorate_ledger::state::Row;
 use quorate_proto::storage::v1 as storage;
 
 use super::WHAT;

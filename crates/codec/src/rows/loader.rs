@@ -1,8 +1,7 @@
 //! From records of rows to a state.
 
-use quorate_ledger::loading::Loading;
-use quorate_ledger::rows::Row;
-use quorate_ledger::{Resource, ResourceId, Revision, State};
+use quorate_ledger::state::Row;
+use quorate_ledger::{Loading, Resource, ResourceId, Revision, State};
 
 use crate::counted::Counted;
 use crate::{Corrupt, rows};

@@ -1,7 +1,7 @@
 //! The rows of lots and receipts.
 
-use quorate_ledger::lots::{Claim, Lot, Paid, Receipt, UNITS};
-use quorate_ledger::rows::Row;
+use quorate_ledger::money::{Claim, Lot, Paid, Receipt, UNITS};
+use quorate_ledger::state::Row;
 use quorate_ledger::{HoldId, ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 

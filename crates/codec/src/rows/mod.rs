@@ -11,18 +11,12 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use quorate_ledger::access::Permissions;
-use quorate_ledger::epoch::Epoch;
-use quorate_ledger::hold::{Closing, HoldLine};
-use quorate_ledger::meter::Meter;
-use quorate_ledger::quota::{Clocks, Live};
-use quorate_ledger::request::Decided;
-use quorate_ledger::rows::{Count, PathHistory, Row, RowKey, TemplateId};
-use quorate_ledger::scope::Account;
-use quorate_ledger::sharing::PoolRow;
-use quorate_ledger::state::Globals;
-use quorate_ledger::transfer::Transfer;
-use quorate_ledger::unsettled::Unsettled;
-use quorate_ledger::{Hold, Name, PackedHold, Quota, RequestId, ResourceId, ScopeId, State, template};
+use quorate_ledger::hold::{Closing, HoldLine, Unsettled};
+use quorate_ledger::pool::PoolRow;
+use quorate_ledger::retry::Decided;
+use quorate_ledger::state::{Count, Epoch, Globals, Row, RowKey};
+use quorate_ledger::tree::{Account, Applied, Clocks, Live, Meter, PathHistory, TemplateId, Transfer};
+use quorate_ledger::{Hold, Name, PackedHold, Quota, RequestId, ResourceId, ScopeId, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::row::Row as Message;
 
@@ -375,7 +369,7 @@ fn decode_globals(row: storage::GlobalsRow) -> Result<Globals, Corrupt> {
 fn decode_scope(row: storage::ScopeRow) -> Result<Row, Corrupt> {
     let malformed = Corrupt::from_malformed(WHAT);
     let template = |applied: storage::AppliedTemplate| {
-        Ok::<_, Corrupt>(template::Applied {
+        Ok::<_, Corrupt>(Applied {
             template: name("template", &applied.template).map_err(&malformed)?,
             version: applied.version,
             quotas: decode_versions(&applied.quotas),

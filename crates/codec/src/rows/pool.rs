@@ -2,7 +2,7 @@
 
 use quorate_ledger::ScopeId;
 use quorate_ledger::hold::{HoldFlags, HoldLine};
-use quorate_ledger::sharing::{Notice, PoolRow, Preemptible, Waiter};
+use quorate_ledger::pool::{Notice, PoolRow, Preemptible, Waiter};
 use quorate_proto::storage::v1 as storage;
 
 use super::{Message, WHAT, decode_hold_line};

@@ -1,14 +1,12 @@
 //! Samples of actual use, caps, credits and prices by label.
 
-use quorate_ledger::billing::CostKey;
-use quorate_ledger::calendar::{Every, Window};
-use quorate_ledger::credit::{Credit, CreditChange, CreditEvent, CreditMeter, CreditTerms, Ending, Phase};
-use quorate_ledger::itemization::{CreditPayment, Itemization, LineItem};
-use quorate_ledger::pacing::{Cap, CapUse, Pacing};
-use quorate_ledger::price::{PriceKey, PriceStep};
-use quorate_ledger::price_list::{PriceEntry, PriceListed};
-use quorate_ledger::timing::{Rate, Timing};
-use quorate_ledger::unsettled::Unsettled;
+use quorate_ledger::event::{CreditChange, CreditEvent, Itemization, PriceListed};
+use quorate_ledger::hold::Unsettled;
+use quorate_ledger::money::{
+    CostKey, Credit, CreditPayment, CreditTerms, Ending, LineItem, Phase, PriceEntry, PriceKey, PriceStep,
+};
+use quorate_ledger::tree::{Cap, CapUse, CreditMeter, Pacing, Rate, Timing};
+use quorate_ledger::value::{Every, Window};
 
 use super::*;
 

@@ -1,13 +1,12 @@
 //! Guarantees, waiters, victims and extended bookings: samples for the round trips, and their own tests.
 
-use quorate_ledger::calendar::Window;
+use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, Scheduled, WaitEnd};
 use quorate_ledger::hold::HoldFlags;
-use quorate_ledger::pacing::Pacing;
-use quorate_ledger::sharing::{
-    Cursor, Earmark, Notice, PoolRow, Preemptible, Progress, QueueChange, QueueEvent, QueueScanned,
-    Scheduled, Scheduling, Sharing, WaitEnd, WaitTerms, Waiter,
+use quorate_ledger::pool::{
+    Cursor, Earmark, Notice, PoolRow, Preemptible, Progress, Scheduling, WaitTerms, Waiter,
 };
-use quorate_ledger::timing::Timing;
+use quorate_ledger::tree::{Pacing, Sharing, Timing};
+use quorate_ledger::value::Window;
 
 use super::*;
 

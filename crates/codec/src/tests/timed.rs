@@ -1,11 +1,9 @@
 //! Samples of what has to do with periods, rates, prices and bookings.
 
-use quorate_ledger::billing::{Billing, BillingLine, Charged, CostKey, Costing};
-use quorate_ledger::booking::{BookedLine, Booking, BookingEnd};
-use quorate_ledger::calendar::{Anchor, Every, Window, Zone};
-use quorate_ledger::meter::{Bucket, Meter, PeriodUse};
-use quorate_ledger::price::{PriceKey, PriceStep};
-use quorate_ledger::timing::{Rate, Timing};
+use quorate_ledger::money::{Billing, BillingLine, Charged, CostKey, Costing, PriceKey, PriceStep};
+use quorate_ledger::pool::{BookedLine, Booking, BookingEnd};
+use quorate_ledger::tree::{Bucket, Meter, PeriodUse, Rate, Timing};
+use quorate_ledger::value::{Anchor, Every, Window, Zone};
 
 use super::*;
 

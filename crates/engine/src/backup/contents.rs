@@ -5,8 +5,7 @@ use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;
 use quorate_codec::proof::signed_note::Checkpoint;
 use quorate_codec::{Corrupt, block, keys, local, rows};
-use quorate_ledger::rows::{Row, RowKey};
-use quorate_ledger::state::Globals;
+use quorate_ledger::state::{Globals, Row, RowKey};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{STATE_SPACES, Space};
 

@@ -5,7 +5,7 @@ use std::io::Read;
 use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_codec::proof::signed_note::{Checkpoint, NoteVerifier, SignedNote};
 use quorate_ledger::Revision;
-use quorate_ledger::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::backup_frame::Frame;
 use quorate_store::Space;

@@ -14,7 +14,7 @@ use quorate_base::panics::isolate;
 use quorate_codec::event::abridged::Reader;
 use quorate_codec::event::stored::{Gist, Stored, Touched};
 use quorate_codec::{Corrupt, block};
-use quorate_ledger::version::Version;
+use quorate_ledger::value::version::Version;
 use quorate_ledger::{LogTime, Revision};
 use quorate_store::Batch;
 

@@ -2,7 +2,7 @@
 //! readers and restarts see whole records.
 
 use quorate_codec::block;
-use quorate_ledger::version::Version;
+use quorate_ledger::value::version::Version;
 use quorate_ledger::{LogTime, Revision};
 
 use super::usage::{Period, Retention};

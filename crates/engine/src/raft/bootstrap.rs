@@ -14,7 +14,8 @@ use prost::Message as _;
 use quorate_codec::event::Position;
 use quorate_codec::sha256::sha256;
 use quorate_codec::{event, keys, local};
-use quorate_ledger::{Event, LogTime, Revision, epoch};
+use quorate_ledger::state::EPOCHS_SINCE;
+use quorate_ledger::{Event, LogTime, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_store::{Batch, Durability, LogStore, Opened, Space, StoreError};
@@ -49,7 +50,7 @@ pub fn unfinished(log: &dyn LogStore) -> Result<Option<String>, StoreError> {
 /// From now until [`Bootstrap::write`] is done, no node starts on this directory.
 pub(crate) async fn begin(stores: &Opened, verb: &'static str) -> Result<(), StoreError> {
     // An older release would not see the marker.
-    stores.state.raise_format(epoch::EPOCHS_SINCE)?;
+    stores.state.raise_format(EPOCHS_SINCE)?;
     let mut batch = Batch::default();
     batch.put(Space::Meta, keys::UNFINISHED, verb);
     write_synced(&*stores.log, batch).await

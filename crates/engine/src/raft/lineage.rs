@@ -49,7 +49,7 @@ fn epoch_id(epochs: &Epochs) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use quorate_ledger::epoch::Epoch;
+    use quorate_ledger::state::Epoch;
     use quorate_proto::storage::v1::Lineage;
 
     use super::*;

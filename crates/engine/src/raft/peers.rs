@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use quorate_base::net::{Net, Origin};
-use quorate_ledger::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use tonic::metadata::MetadataValue;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;

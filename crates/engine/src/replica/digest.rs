@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_codec::counted::Counted;
 use quorate_codec::digest::{DigestOfRows, StateDigest};
 use quorate_codec::{Corrupt, keys, rows};
-use quorate_ledger::rows::Row;
+use quorate_ledger::state::Row;
 use quorate_ledger::{LogTime, Revision, State};
 use tokio::time::sleep;
 

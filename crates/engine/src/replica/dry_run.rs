@@ -101,7 +101,7 @@ mod tests {
         Replica::open(SimulatedStore::new(disk).open().unwrap().state).unwrap()
     }
 
-    fn rows(state: &State) -> Vec<ledger::rows::Row> {
+    fn rows(state: &State) -> Vec<ledger::state::Row> {
         state.rows().collect()
     }
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use quorate_codec::batch::epoch_clock;
 use quorate_codec::{Corrupt, event, keys};
 use quorate_ledger::Revision;
-use quorate_ledger::epoch::Epoch;
+use quorate_ledger::state::Epoch;
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{Batch, Space};
 

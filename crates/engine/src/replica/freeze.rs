@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_base::long_work::aside;
 use quorate_base::panics::fatal;
 use quorate_ledger::Revision;
-use quorate_ledger::version::Version;
+use quorate_ledger::value::version::Version;
 use quorate_store::{Snapshot, StoreError};
 use tokio::time::sleep;
 

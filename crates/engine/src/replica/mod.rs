@@ -53,7 +53,7 @@ use quorate_base::panics::fatal;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Reader;
 use quorate_codec::{batch, counted, event, keys, local};
-use quorate_ledger::rows::{Changes, RowKey};
+use quorate_ledger::state::{Changes, RowKey};
 use quorate_ledger::{Event, LogTime, Outcome, Revision, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{Batch, Received, Snapshot, Space, StateStore, StoreError};

@@ -4,9 +4,9 @@
 //! One space after the other, they are in the order of their keys.
 
 use quorate_codec::{keys, rows};
-use quorate_ledger::key::KeySlot;
-use quorate_ledger::rows::RowKey;
-use quorate_ledger::warm::{TOGETHER, warm_rows};
+use quorate_ledger::apply::{TOGETHER, warm_rows};
+use quorate_ledger::retry::KeySlot;
+use quorate_ledger::state::RowKey;
 use quorate_ledger::{RequestId, Revision, State};
 use quorate_store::{Batch, Space, StateStore, StoreError};
 
@@ -124,7 +124,7 @@ pub fn scan(
 
 #[cfg(test)]
 mod tests {
-    use quorate_ledger::rows::TemplateId;
+    use quorate_ledger::tree::TemplateId;
     use quorate_ledger::{ResourceId, ScopeId};
 
     use super::*;

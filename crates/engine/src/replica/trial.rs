@@ -3,7 +3,7 @@
 use quorate_codec::batch;
 use quorate_codec::batch::Reader;
 use quorate_codec::event::Position;
-use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::event::EpochCause;
 use quorate_ledger::{Event, LogTime, Stamp};
 use quorate_store::Batch;
 

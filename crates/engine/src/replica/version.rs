@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, RwLockWriteGuard};
 
-use quorate_ledger::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use quorate_store as store;
 use quorate_store::StoreError;
 

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use quorate_codec::counted::Counted;
 use quorate_codec::{Corrupt, keys};
-use quorate_ledger::rows::{Count, RowKey};
+use quorate_ledger::state::{Count, RowKey};
 use quorate_ledger::{Revision, ScopeId, State};
 use quorate_store::{Space, StateStore};
 

@@ -8,8 +8,8 @@ use quorate_engine::raft::types::Entry;
 use quorate_engine::replica::Replica as Applied;
 use quorate_ledger::Command;
 use quorate_ledger::command::{DeleteScope, NewPolicy, Release};
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::rows::RowKey;
+use quorate_ledger::state::RowKey;
+use quorate_ledger::tree::Enforcement;
 use quorate_store::{Space, StateStore};
 
 use crate::past::{install, seen, snapshot_of};

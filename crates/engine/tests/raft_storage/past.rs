@@ -14,7 +14,7 @@ use quorate_engine::replica::events::OpenBlock;
 use quorate_engine::replica::point_in_time::PastError;
 use quorate_engine::replica::{Replica as Applied, keyframe};
 use quorate_ledger::command::{CreateScope, DeleteScope};
-use quorate_ledger::rows::{Row, RowKey};
+use quorate_ledger::state::{Row, RowKey};
 use quorate_ledger::{Command, Labels, Path, RequestId, ResourceId, State};
 use quorate_store::{Batch, Space, StateStore};
 use tokio::task::yield_now;

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::{Asker, KeyOrigin, Permission, PrincipalName};
-use crate::rows::RowKey;
-use crate::{LogTime, Name, Path, ScopeId, State};
+use super::{Asker, KeyOrigin, PrincipalName};
+use crate::LogTime;
+use crate::state::State;
+use crate::tree::ScopeId;
+use crate::value::{Name, Path};
 
 /// The SHA-256 of a token.
 pub type TokenHash = [u8; 32];
@@ -72,16 +74,16 @@ impl ApiKey {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Directory {
-    principals: BTreeMap<PrincipalId, Principal>,
+    pub(crate) principals: BTreeMap<PrincipalId, Principal>,
     by_name: BTreeMap<PrincipalName, PrincipalId>,
     by_hash: BTreeMap<TokenHash, PrincipalId>,
-    by_home: BTreeSet<(Option<ScopeId>, PrincipalId)>,
+    pub(crate) by_home: BTreeSet<(Option<ScopeId>, PrincipalId)>,
     by_parent: BTreeSet<(PrincipalId, PrincipalId)>,
-    by_grant: BTreeSet<(Option<ScopeId>, PrincipalId)>,
+    pub(crate) by_grant: BTreeSet<(Option<ScopeId>, PrincipalId)>,
     /// Changes whenever somebody's rights may. It has no row, and serves caches only.
-    pub(super) generation: u64,
+    pub(crate) generation: u64,
     /// Of the last request, at a generation and a time.
-    pub(super) last: Option<(u64, LogTime, Arc<Asker>)>,
+    pub(crate) last: Option<(u64, LogTime, Arc<Asker>)>,
 }
 
 impl Directory {
@@ -118,7 +120,7 @@ impl Directory {
         }
     }
 
-    pub(super) fn children(&self, id: PrincipalId) -> impl Iterator<Item = &Principal> {
+    pub(crate) fn children(&self, id: PrincipalId) -> impl Iterator<Item = &Principal> {
         self.by_parent.range((id, 0)..=(id, PrincipalId::MAX)).map(|(_, child)| &self.principals[child])
     }
 
@@ -150,51 +152,8 @@ impl State {
         names.map(|(_, id)| &self.directory.principals[id])
     }
 
-    /// The grants of a principal whose scopes are still there; `None` is the top.
-    pub fn grants_of<'a>(
-        &'a self,
-        principal: &'a Principal,
-    ) -> impl Iterator<Item = (Option<&'a Path>, &'a Name)> {
-        principal.grants.iter().filter_map(|(scope, role)| match scope {
-            Some(id) => Some((Some(self.path_of(*id)?), role)),
-            None => Some((None, role)),
-        })
-    }
-
-    /// Whether a grant at exactly this scope may have a permission. Custom roles count: a what-if fork has none.
-    pub(crate) fn is_granted_at(&self, scope: ScopeId, permission: Permission) -> bool {
-        let ids = self.directory.by_grant.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
-        ids.flat_map(|(_, id)| &self.directory.principals[id].grants).any(|(at, role)| {
-            *at == Some(scope)
-                && self.shipped_roles().all(|(name, all)| name != role.as_str() || all.has(permission))
-        })
-    }
-
-    /// Where a key is administered; `None` is the top.
-    pub fn home_of<'a>(&'a self, principal: &'a Principal) -> Option<&'a Path> {
-        self.path_of(principal.key.as_ref()?.home?)
-    }
-
-    /// Hands the keys of a scope that is being deleted to its parent, whose administrators had them already.
-    pub(crate) fn rehome_keys(&mut self, scope: ScopeId) {
-        let parent = self.scope(scope).parent;
-        let homed = self.directory.by_home.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
-        let principals: Vec<Principal> = homed.map(|(_, id)| self.directory.principals[id].clone()).collect();
-        for mut principal in principals {
-            principal.key.as_mut().expect("only a key has a home").home = parent;
-            self.mark(RowKey::Principal(principal.id));
-            self.directory.set(principal.id, Some(principal));
-        }
-    }
-
     /// `None` when the scope is gone.
     pub(crate) fn path_of(&self, id: ScopeId) -> Option<&Path> {
         Some(&self.scopes.get(id.0 as usize)?.as_deref()?.path)
-    }
-
-    /// Differs from before whenever somebody's rights may have changed; 0 on an open cluster.
-    #[doc(hidden)]
-    pub fn access_generation(&self) -> u64 {
-        if self.has_auth() { 1 + self.directory.generation } else { 0 }
     }
 }

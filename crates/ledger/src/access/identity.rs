@@ -9,8 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::TokenHash;
-use crate::text::{check_length, check_printable, is_space};
-use crate::{Command, Malformed, Request};
+use crate::value::{Malformed, check_length, check_printable, is_space};
 
 const SEPARATOR: char = '\u{1f}';
 
@@ -182,16 +181,16 @@ impl<'a> Identity<'a> {
         self.tenant_group().unwrap_or(self.principal)
     }
 
-    pub(super) fn tenant_group(&self) -> Option<&'a str> {
+    pub(crate) fn tenant_group(&self) -> Option<&'a str> {
         self.groups.first()?.strip_prefix(TENANT).filter(|_| self.is_key())
     }
 
-    pub(super) fn is_key(&self) -> bool {
+    pub(crate) fn is_key(&self) -> bool {
         is_key(self.principal)
     }
 
     /// The node itself, or somebody who has shown access to its disk.
-    pub(super) fn is_trusted(&self) -> bool {
+    pub(crate) fn is_trusted(&self) -> bool {
         self.principal == SYSTEM || self.principal.starts_with("recovery:")
     }
 }
@@ -203,32 +202,11 @@ pub fn split_signed(signed: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 #[inline]
-pub(super) fn is_signed(actor: &str) -> bool {
+pub(crate) fn is_signed(actor: &str) -> bool {
     actor.bytes().any(|byte| byte == SEPARATOR as u8)
 }
 
 #[inline]
-pub(super) fn identity_of(signed: &str) -> Option<Identity<'_>> {
+pub(crate) fn identity_of(signed: &str) -> Option<Identity<'_>> {
     is_signed(signed).then(|| Identity::of(signed).1)
-}
-
-impl Request {
-    /// Whose turn it is in a fair queue: the tenant, or on an open cluster the actor.
-    #[doc(hidden)]
-    pub fn queue_name(&self) -> Arc<str> {
-        identity_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), |identity| identity.tenant().into())
-    }
-
-    /// The same with the idempotency keys of its principal; `None` if that changes nothing.
-    #[inline]
-    #[doc(hidden)]
-    pub fn with_own_keys(&self) -> Option<Self> {
-        if !matches!(self.command, Command::Keyed(_) | Command::ByHoldKey(_) | Command::Batch(_)) {
-            return None;
-        }
-        let identity = identity_of(&self.actor)?;
-        let mut request = self.clone();
-        request.command.own_keys(&identity);
-        Some(request)
-    }
 }

@@ -14,32 +14,19 @@
 //! | `origin` | the maker and the tenant of an API key |
 //! | `change` | the commands that change keys, grants and roles |
 
-mod booking;
-mod change;
 mod directory;
 mod identity;
-mod indirect;
 mod origin;
-mod own_ids;
 mod permission;
-mod permit;
-mod queue;
 mod rights;
-mod tenant_limits;
 
-pub(super) use self::change::decide;
-pub use self::change::{AccessChange, Assignment, NewKey, PlanWithGrants};
-pub(super) use self::directory::Directory;
-pub use self::directory::{ApiKey, Principal, PrincipalId, TokenHash};
-pub use self::identity::{ANONYMOUS, Identity, PrincipalName, SYSTEM, credential_of, split_signed};
-pub use self::origin::KeyOrigin;
-pub(crate) use self::own_ids::Owner;
-pub(super) use self::own_ids::{IdSpaces, Remembered, owned, owner_of};
-pub use self::permission::{ADMIN, Permission, Permissions, SHIPPED_ROLES};
-pub(super) use self::permit::{Allowed, Permit};
-pub(super) use self::rights::Asker;
-pub use self::rights::Rights;
-use crate::rejection::{Rejection, refusal};
+use crate::outcome::{Rejection, refusal};
+
+pub use self::directory::*;
+pub use self::identity::*;
+pub use self::origin::*;
+pub use self::permission::*;
+pub use self::rights::*;
 
 /// The reason of a rejection: there is no valid identity.
 pub const UNAUTHENTICATED: &str = "UNAUTHENTICATED";

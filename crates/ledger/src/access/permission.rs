@@ -1,6 +1,6 @@
 //! Permissions, and roles as sets of them.
 
-use crate::{Malformed, Name, State, rules};
+use crate::value::{Malformed, Name};
 
 macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
@@ -74,7 +74,7 @@ impl Permission {
 
 /// A set of permissions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Permissions(u32);
+pub struct Permissions(pub(crate) u32);
 
 impl Permissions {
     /// Every permission.
@@ -151,7 +151,7 @@ pub const SHIPPED_ROLES: [(&str, Permissions); 5] = {
 };
 
 /// Shipped from cluster version 14 on, unless a custom role has the name.
-const NEWER_ROLES: [(&str, Permissions); 2] = {
+pub(crate) const NEWER_ROLES: [(&str, Permissions); 2] = {
     use Permission::*;
     [
         ("gateway", Permissions::of(&[Check, Reserve, Settle, Actuals, View])),
@@ -159,38 +159,6 @@ const NEWER_ROLES: [(&str, Permissions); 2] = {
     ]
 };
 
-pub(super) fn shipped(name: &Name) -> Option<Permissions> {
+pub(crate) fn shipped(name: &Name) -> Option<Permissions> {
     SHIPPED_ROLES.iter().find(|(shipped, _)| *shipped == name.as_str()).map(|(_, permissions)| *permissions)
-}
-
-impl State {
-    /// The shipped roles at the cluster version.
-    #[doc(hidden)]
-    pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
-        let unknown = if self.has(rules::GATEWAY_ROLES) { 0 } else { Permissions::SINCE_14.0 };
-        let newer = NEWER_ROLES.into_iter().filter(|(name, _)| {
-            self.has(rules::GATEWAY_ROLES)
-                && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
-        });
-        SHIPPED_ROLES.into_iter().map(move |(name, all)| (name, Permissions(all.0 & !unknown))).chain(newer)
-    }
-
-    /// Whether authentication was turned on.
-    #[inline]
-    pub fn has_auth(&self) -> bool {
-        self.globals.roles.is_some()
-    }
-
-    /// The permissions of a shipped or a custom role.
-    pub fn role(&self, name: &Name) -> Option<Permissions> {
-        let shipped = self.shipped_roles().find(|(shipped, _)| *shipped == name.as_str());
-        shipped
-            .map(|(_, permissions)| permissions)
-            .or_else(|| self.globals.roles.as_ref()?.get(name).copied())
-    }
-
-    /// The custom roles, by name.
-    pub fn custom_roles(&self) -> impl Iterator<Item = (&Name, Permissions)> {
-        self.globals.roles.iter().flatten().map(|(name, permissions)| (name, *permissions))
-    }
 }

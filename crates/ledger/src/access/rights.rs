@@ -2,23 +2,21 @@
 
 use std::sync::Arc;
 
-use super::identity::is_signed;
-use super::{
-    ANONYMOUS, Identity, Permission, Permissions, Permit, Principal, credential_of, permission_denied,
-    unauthenticated,
-};
-use crate::{HoldId, LogTime, Path, Rejection, Revision, State};
+use super::{Permission, Permissions, permission_denied};
+use crate::Revision;
+use crate::outcome::Rejection;
+use crate::value::Path;
 
 /// The sum of a principal's grants, at one revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rights {
-    top: Permissions,
+    pub(crate) top: Permissions,
     /// Ascending, each path once.
-    subtrees: Vec<(Path, Permissions)>,
+    pub(crate) subtrees: Vec<(Path, Permissions)>,
     /// Those of them whose path another scope may have had, with the revision at which they came there.
-    arrivals: Vec<(Path, Revision)>,
+    pub(crate) arrivals: Vec<(Path, Revision)>,
     /// Its name, unless it is an API key or anonymous.
-    pub(super) subject: Option<Arc<str>>,
+    pub(crate) subject: Option<Arc<str>>,
 }
 
 fn is_within(path: &str, top: &Path) -> bool {
@@ -30,7 +28,7 @@ impl Rights {
     pub const ALL: Self =
         Self { top: Permissions::ALL, subtrees: Vec::new(), arrivals: Vec::new(), subject: None };
 
-    fn add(&mut self, scope: Option<&Path>, permissions: Permissions) {
+    pub(crate) fn add(&mut self, scope: Option<&Path>, permissions: Permissions) {
         let Some(scope) = scope else { return self.top = self.top.with(permissions) };
         match self.subtrees.binary_search_by(|(path, _)| path.cmp(scope)) {
             Ok(at) => self.subtrees[at].1 = self.subtrees[at].1.with(permissions),
@@ -133,20 +131,10 @@ impl Rights {
         let above = self.at(path.rsplit_once('/').map_or("", |(parent, _)| parent));
         above.has(permission) || [permission, Permission::OwnLimit].iter().all(|it| self.at(path).has(*it))
     }
-
-    /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
-    pub fn sees_hold(&self, state: &State, id: HoldId) -> bool {
-        let sees = |scope| state.path_of(scope).is_some_and(|path| self.sees(path.as_str()));
-        match state.lines_named(id) {
-            _ if !self.is_confined() => true,
-            Some(lines) => lines.iter().any(|line| sees(line.scope)),
-            None => state.closed.scope_of(id).is_some_and(sees),
-        }
-    }
 }
 
 #[cold]
-pub(super) fn lacks(permission: Permission, scope: Option<&Path>) -> Rejection {
+pub(crate) fn lacks(permission: Permission, scope: Option<&Path>) -> Rejection {
     let place = scope.map_or("the top (/)", Path::as_str);
     permission_denied(format!(
         "this needs the permission {} at {place}; see: quorate auth whoami",
@@ -157,19 +145,14 @@ pub(super) fn lacks(permission: Permission, scope: Option<&Path>) -> Rejection {
 /// The signed actor of a request, taken apart.
 #[derive(Debug)]
 pub(crate) struct Asker {
-    signed: Arc<str>,
+    pub(crate) signed: Arc<str>,
     /// What holds, locks and bookings record.
     pub(crate) actor: Arc<str>,
-    principal: Arc<str>,
-    rights: Result<Rights, Rejection>,
+    pub(crate) principal: Arc<str>,
+    pub(crate) rights: Result<Rights, Rejection>,
 }
 
 impl Asker {
-    #[inline]
-    pub(crate) fn permit<'a>(&'a self, state: &'a State, now: LogTime) -> Result<Permit<'a>, Rejection> {
-        Ok(Permit::new(state, self.rights.as_ref().map_err(Rejection::clone)?, &self.principal, now))
-    }
-
     #[inline]
     pub(crate) fn is_confined(&self) -> bool {
         self.rights.as_ref().is_ok_and(Rights::is_confined)
@@ -189,92 +172,6 @@ impl Asker {
             actor: Arc::clone(&self.actor),
             principal: Arc::clone(&self.principal),
             rights,
-        }
-    }
-}
-
-impl State {
-    /// The principals whose grants count for an identity.
-    pub fn principals_of<'a>(&'a self, identity: &'a Identity<'_>) -> impl Iterator<Item = &'a Principal> {
-        let own = self.principal(if identity.principal.is_empty() { ANONYMOUS } else { identity.principal });
-        let groups = identity
-            .groups
-            .iter()
-            .filter(|_| identity.tenant_group().is_none())
-            .filter_map(|group| self.principal(&identity.group_principal(group)));
-        own.into_iter().chain(groups)
-    }
-
-    /// What an identity may do at a time, or why it is not accepted.
-    pub fn rights_of(&self, identity: &Identity<'_>, now: LogTime) -> Result<Rights, Rejection> {
-        let is_anonymous = identity.principal.is_empty();
-        if !self.has_auth() && !is_anonymous {
-            return Err(unauthenticated("authentication is off, so there are no principals"));
-        }
-        if !self.has_auth() || identity.is_trusted() {
-            return Ok(Rights::ALL);
-        }
-        if !is_anonymous && identity.is_key() {
-            let key = self.principal(identity.principal).and_then(|principal| principal.key.as_ref());
-            match key.filter(|key| credential_of(&key.hash) == identity.credential) {
-                None => return Err(unauthenticated("the token is unknown, or was revoked or rotated")),
-                Some(key) if key.expires_at.is_some_and(|end| now >= end) => {
-                    return Err(unauthenticated("the token has expired"));
-                }
-                Some(_) => {}
-            }
-        }
-        let subject = (!is_anonymous && !identity.is_key()).then(|| identity.principal.into());
-        let mut rights = Rights { subject, ..Rights::default() };
-        for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
-            rights.add(scope, self.role(role).unwrap_or_default());
-        }
-        if !self.path_histories.is_empty() {
-            let arrival =
-                |(path, _): &(Path, _)| Some((path.clone(), self.arrival_of(self.scope_at(path)?.id)));
-            rights.arrivals =
-                rights.subtrees.iter().filter_map(arrival).filter(|(_, arrived)| *arrived > 0).collect();
-        }
-        if is_anonymous && rights.anywhere().is_empty() {
-            return Err(unauthenticated("this cluster needs a token or a client certificate"));
-        }
-        Ok(rights)
-    }
-
-    /// `None` for an unsigned request to an open cluster, which may do everything.
-    #[inline]
-    pub(crate) fn asker(&mut self, signed: &Arc<str>, now: LogTime) -> Option<Arc<Asker>> {
-        (self.has_auth() || is_signed(signed)).then(|| self.find_asker(signed, now))
-    }
-
-    /// Requests in a row mostly come from one caller, so the last answer is kept.
-    fn find_asker(&mut self, signed: &Arc<str>, now: LogTime) -> Arc<Asker> {
-        let generation = self.directory.generation;
-        if let Some((then, time, asker)) = &self.directory.last
-            && (*then, *time) == (generation, now)
-            && asker.signed == *signed
-        {
-            return Arc::clone(asker);
-        }
-        let (actor, identity) = Identity::of(signed);
-        let actor = if actor.len() == signed.len() { Arc::clone(signed) } else { actor.into() };
-        let asker = Arc::new(Asker {
-            signed: Arc::clone(signed),
-            actor,
-            principal: identity.principal.into(),
-            rights: self.rights_of(&identity, now),
-        });
-        self.directory.last = Some((generation, now, Arc::clone(&asker)));
-        asker
-    }
-
-    /// An actor without its signature.
-    #[inline]
-    pub(crate) fn plain_actor(&mut self, signed: &Arc<str>) -> Arc<str> {
-        if self.has_auth() {
-            Arc::clone(&self.find_asker(signed, self.time).actor)
-        } else {
-            Arc::clone(signed)
         }
     }
 }

@@ -1,8 +1,13 @@
 //! The definition of an alert.
 
-use super::{Placed, notice};
-use crate::calendar::{DAY_MS, HOUR_MS, MINUTE_MS};
-use crate::{LogTime, Malformed, Name, Resource, ResourceKind, Revision, ScopeId, State};
+use std::sync::Arc;
+
+use super::{Notice, Placed, check_template};
+use crate::decide::automation::condition::QUIET;
+use crate::state::State;
+use crate::tree::{Resource, ResourceId, ResourceKind, ScopeId};
+use crate::value::{DAY_MS, HOUR_MS, MINUTE_MS, Malformed, Name};
+use crate::{LogTime, Revision};
 
 const MAX_CHANNELS: usize = 8;
 const MAX_PERCENT: u32 = 1000;
@@ -121,7 +126,7 @@ impl Alert {
         if self.channels.len() > MAX_CHANNELS {
             return Err(Malformed::new("channels", format!("has more than {MAX_CHANNELS}")));
         }
-        notice::check_template(&self.message).map_err(|problem| Malformed::new("message", problem))?;
+        check_template(&self.message).map_err(|problem| Malformed::new("message", problem))?;
         Ok(self)
     }
 
@@ -145,12 +150,12 @@ impl Alert {
         Err(Malformed::new(field, problem))
     }
 
-    pub(super) fn threshold(&self, severity: Severity) -> Option<u32> {
+    pub(crate) fn threshold(&self, severity: Severity) -> Option<u32> {
         Some([0, self.warning_percent, self.critical_percent][severity as usize])
             .filter(|percent| *percent > 0)
     }
 
-    pub(super) fn lowest_threshold(&self) -> Option<u32> {
+    pub(crate) fn lowest_threshold(&self) -> Option<u32> {
         Severity::ALL.into_iter().find_map(|severity| self.threshold(severity))
     }
 
@@ -159,6 +164,37 @@ impl Alert {
         self.resource.as_ref().is_none_or(|name| *name == resource.name)
             && (self.kind != AlertKind::Budget || resource.kind == ResourceKind::Budget)
     }
+}
+
+/// A quota, and the id of an alert.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "the fields of its message")]
+pub struct ConditionKey {
+    pub scope: ScopeId,
+    pub resource: ResourceId,
+    pub alert: Revision,
+}
+
+/// Kept only while something is firing, counted or due. It outlives its alert and its quota until it has resolved.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Condition {
+    /// At most one of each severity.
+    pub incidents: Vec<Arc<Notice>>,
+    /// Of an alert on denials.
+    pub denials: Option<DenialWindow>,
+    /// When it fires or resolves, if nothing else happens.
+    pub due: Option<LogTime>,
+}
+
+/// A fixed window that begins with a denial.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DenialWindow {
+    /// The time of the first.
+    pub first: LogTime,
+    /// The time of the last.
+    pub last: LogTime,
+    /// Their number.
+    pub count: u64,
 }
 
 impl State {
@@ -175,5 +211,36 @@ impl State {
     /// The alert with this id.
     pub fn alert(&self, id: Revision) -> Option<&Placed<Monitor>> {
         self.automation.alerts.get(id)
+    }
+
+    /// What has fired and not resolved, by incident id, from this one on.
+    pub fn incidents_from(&self, id: Revision) -> impl Iterator<Item = &Notice> {
+        self.automation.incidents.range(id..).map(|(_, notice)| &**notice)
+    }
+
+    /// The state of an alert on a quota.
+    pub fn condition(&self, key: ConditionKey) -> &Condition {
+        self.automation.conditions.get(&key).unwrap_or(&QUIET)
+    }
+
+    pub(crate) fn alerts_over(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> {
+        self.path_up(scope).flat_map(|above| self.automation.alerts.at(above.id))
+    }
+
+    /// The conditions of a scope on the resources from `first` to `last`.
+    pub(crate) fn conditions_at(
+        &self,
+        scope: ScopeId,
+        first: ResourceId,
+        last: ResourceId,
+    ) -> impl Iterator<Item = ConditionKey> {
+        let key = |resource, alert| ConditionKey { scope, resource, alert };
+        self.automation.conditions.range(key(first, 0)..=key(last, Revision::MAX)).map(|(key, _)| *key)
+    }
+}
+
+impl Condition {
+    pub(crate) fn incident(&self, severity: Severity) -> Option<&Notice> {
+        self.incidents.iter().find(|incident| incident.severity == severity).map(Arc::as_ref)
     }
 }

@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Entry, EntryKey, Notice};
-use crate::{LogTime, Name, Revision, State};
+use super::Notice;
+use crate::state::State;
+use crate::value::Name;
+use crate::{LogTime, Revision};
 
 /// The most notifications that wait for one channel. Beyond it the oldest is dropped and counted.
 pub const MAX_BACKLOG: usize = 100_000;
@@ -52,51 +54,5 @@ impl State {
     /// Every channel that ever had a notification.
     pub fn channels(&self) -> impl Iterator<Item = (&Name, &Cursor)> {
         self.automation.cursors.iter()
-    }
-
-    pub(super) fn enqueue(&mut self, notice: &Notice, resolved: bool) {
-        for channel in &notice.channels {
-            if self.backlog(channel) >= MAX_BACKLOG {
-                self.dequeue(channel, Revision::MAX);
-                self.change_cursor(channel, |cursor| cursor.dropped += 1);
-            } else if !self.automation.cursors.contains_key(channel) {
-                self.change_cursor(channel, |_| {});
-            }
-        }
-        if !notice.channels.is_empty() {
-            self.put_entry(Entry::Notification(Notification {
-                revision: self.revision,
-                time: self.time,
-                resolved,
-                notice: notice.clone(),
-            }));
-        }
-    }
-
-    pub(super) fn advance_channel(&mut self, channel: &Name, through: Revision) {
-        while self.dequeue(channel, through) {}
-        self.change_cursor(channel, |cursor| cursor.through = through);
-    }
-
-    /// Takes the oldest from a backlog, if there is one up to `through`.
-    fn dequeue(&mut self, channel: &Name, through: Revision) -> bool {
-        let Some(mut oldest) =
-            self.undelivered(channel).next().filter(|oldest| oldest.revision <= through).cloned()
-        else {
-            return false;
-        };
-        oldest.notice.channels.retain(|other| other != channel);
-        if oldest.notice.channels.is_empty() {
-            self.remove_entry(EntryKey::Notification(oldest.revision));
-        } else {
-            self.put_entry(Entry::Notification(oldest));
-        }
-        true
-    }
-
-    fn change_cursor(&mut self, channel: &Name, change: impl FnOnce(&mut Cursor)) {
-        let mut cursors = self.automation.cursors.clone();
-        change(cursors.entry(channel.clone()).or_default());
-        self.put_entry(Entry::Cursors(cursors));
     }
 }

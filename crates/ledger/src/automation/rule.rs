@@ -3,7 +3,10 @@
 use std::cmp::Reverse;
 
 use super::{Pattern, Placed, Selector};
-use crate::{Labels, Name, Path, Revision, Scope, ScopeId, State};
+use crate::Revision;
+use crate::state::State;
+use crate::tree::{Scope, ScopeId};
+use crate::value::{Labels, Name, Path};
 
 /// The rule of `scope update --default-template`, which gives way to the others at its scope.
 const DEFAULT: &str = "default";
@@ -24,11 +27,11 @@ type Rule = Placed<AssignmentRule>;
 
 /// A scope as rules see it. It need not exist yet.
 #[derive(Clone, Copy)]
-pub(super) struct Candidate<'a> {
-    pub(super) parent: Option<ScopeId>,
-    pub(super) path: &'a Path,
-    pub(super) kind: &'a Name,
-    pub(super) labels: &'a Labels,
+pub(crate) struct Candidate<'a> {
+    pub(crate) parent: Option<ScopeId>,
+    pub(crate) path: &'a Path,
+    pub(crate) kind: &'a Name,
+    pub(crate) labels: &'a Labels,
 }
 
 impl<'a> From<&'a Scope> for Candidate<'a> {
@@ -60,7 +63,7 @@ impl State {
     }
 
     /// The rules that look at the children of a scope.
-    pub(super) fn rules_over(&self, parent: Option<ScopeId>) -> impl Iterator<Item = &Rule> {
+    pub(crate) fn rules_over(&self, parent: Option<ScopeId>) -> impl Iterator<Item = &Rule> {
         parent.into_iter().flat_map(|id| self.path_up(id)).flat_map(|above| self.rules_at(above.id))
     }
 
@@ -69,7 +72,7 @@ impl State {
         self.matching_rules(scope.into()).min_by_key(|rule| self.precedence(rule))
     }
 
-    pub(super) fn matching_rules<'a>(&'a self, candidate: Candidate<'_>) -> impl Iterator<Item = &'a Rule> {
+    pub(crate) fn matching_rules<'a>(&'a self, candidate: Candidate<'_>) -> impl Iterator<Item = &'a Rule> {
         self.rules_over(candidate.parent).filter(move |rule| self.mismatch(rule, candidate).is_none())
     }
 

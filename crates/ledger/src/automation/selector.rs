@@ -1,8 +1,6 @@
 //! Label selectors as in Kubernetes, and path patterns.
 
-use crate::Labels;
-use crate::labels::{check_key, check_text};
-use crate::text::check_printable;
+use crate::value::{Labels, check_key, check_printable, check_text};
 
 const MAX_SELECTOR_BYTES: usize = 1024;
 const MAX_PATTERN_BYTES: usize = 256;

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{
-    Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Named, Notice, Notification,
-    Scaler, Scan,
+    Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Notice, Notification, Scaler, Scan,
 };
-use crate::booking::timeline::Place;
-use crate::rows::{BadRows, RowKey};
-use crate::{LogTime, Name, Path, ResourceId, Revision, Scope, ScopeId, State};
+use crate::command::Named;
+use crate::state::State;
+use crate::tree::{Place, ResourceId, Scope, ScopeId};
+use crate::value::{Name, Path};
+use crate::{LogTime, Revision};
 
 /// A rule or an alert at its scope, which it follows through moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +70,7 @@ impl Entry {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Registry<T> {
+pub(crate) struct Registry<T> {
     by_id: BTreeMap<Revision, Arc<Placed<T>>>,
     by_scope: BTreeMap<ScopeId, BTreeMap<Name, Arc<Placed<T>>>>,
 }
@@ -81,19 +82,19 @@ impl<T> Default for Registry<T> {
 }
 
 impl<T> Registry<T> {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    pub(super) fn get(&self, id: Revision) -> Option<&Placed<T>> {
+    pub(crate) fn get(&self, id: Revision) -> Option<&Placed<T>> {
         self.by_id.get(&id).map(Arc::as_ref)
     }
 
-    pub(super) fn named(&self, scope: ScopeId, name: &Name) -> Option<&Placed<T>> {
+    pub(crate) fn named(&self, scope: ScopeId, name: &Name) -> Option<&Placed<T>> {
         self.by_scope.get(&scope)?.get(name).map(Arc::as_ref)
     }
 
-    pub(super) fn at(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<T>> {
+    pub(crate) fn at(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<T>> {
         self.by_scope.get(&scope).into_iter().flat_map(BTreeMap::values).map(Arc::as_ref)
     }
 
@@ -120,20 +121,20 @@ impl<T> Registry<T> {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Automation {
-    pub(super) rules: Registry<AssignmentRule>,
+    pub(crate) rules: Registry<AssignmentRule>,
     pub(super) assignments: BTreeMap<ScopeId, Assignment>,
-    pub(super) scans: BTreeMap<ScopeId, Scan>,
-    pub(super) scalers: BTreeMap<Place, Scaler>,
-    pub(super) alerts: Registry<Monitor>,
-    pub(super) conditions: BTreeMap<ConditionKey, Condition>,
+    pub(crate) scans: BTreeMap<ScopeId, Scan>,
+    pub(crate) scalers: BTreeMap<Place, Scaler>,
+    pub(crate) alerts: Registry<Monitor>,
+    pub(crate) conditions: BTreeMap<ConditionKey, Condition>,
     pub(super) notifications: BTreeMap<Revision, Notification>,
-    pub(super) cursors: BTreeMap<Name, Cursor>,
+    pub(crate) cursors: BTreeMap<Name, Cursor>,
     // The indexes.
     is_active: bool,
     deadlines: BTreeSet<(LogTime, EntryKey)>,
     thresholds: BTreeSet<(u32, Revision)>,
-    pub(super) lowest_threshold: Option<u32>,
-    pub(super) turns: BTreeSet<(Revision, ScopeId)>,
+    pub(crate) lowest_threshold: Option<u32>,
+    pub(crate) turns: BTreeSet<(Revision, ScopeId)>,
     pub(super) incidents: BTreeMap<Revision, Arc<Notice>>,
     pub(super) backlogs: BTreeMap<Name, BTreeSet<Revision>>,
 }
@@ -141,7 +142,7 @@ pub(crate) struct Automation {
 impl Automation {
     /// A ledger that uses none of it pays one branch.
     #[inline]
-    pub(super) fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.is_active
     }
 
@@ -150,7 +151,7 @@ impl Automation {
     }
 
     #[inline]
-    pub(super) fn due_by(&self, now: LogTime) -> Option<EntryKey> {
+    pub(crate) fn due_by(&self, now: LogTime) -> Option<EntryKey> {
         self.deadlines.first().filter(|(time, _)| *time <= now).map(|(_, key)| *key)
     }
 
@@ -266,18 +267,6 @@ impl Automation {
 }
 
 impl State {
-    pub(super) fn put_entry(&mut self, entry: Entry) {
-        self.mark(RowKey::Automation(entry.key()));
-        self.automation.set(entry.key(), Some(entry));
-    }
-
-    pub(super) fn remove_entry(&mut self, key: EntryKey) {
-        if self.automation.get(key).is_some() {
-            self.mark(RowKey::Automation(key));
-            self.automation.set(key, None);
-        }
-    }
-
     /// Whether a subtree has `least` rules and alerts besides those of one name.
     pub(crate) fn has_definitions(&self, root: &Path, except: &Named, least: u64) -> bool {
         let Automation { rules, alerts, .. } = &self.automation;
@@ -291,7 +280,7 @@ impl State {
         (rules.by_id.len() + alerts.by_id.len()) as u64 >= least && within.count() as u64 >= least
     }
 
-    pub(super) fn id_of(&self, path: &Path) -> ScopeId {
+    pub(crate) fn id_of(&self, path: &Path) -> ScopeId {
         self.scope_at(path).expect("an event names a scope that exists").id
     }
 
@@ -300,40 +289,11 @@ impl State {
     #[inline]
     pub fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
         #[cfg(test)]
-        crate::visits::count();
+        count();
         self.scopes.get(id.0 as usize)?.as_deref()
     }
 
     pub(crate) fn has_alerts_at(&self, scope: ScopeId) -> bool {
         self.automation.alerts.at(scope).next().is_some()
-    }
-
-    /// Templates, scopes and accounts are loaded before it.
-    pub(crate) fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
-        let exists = |scope| self.find_scope(scope).is_some();
-        let Automation { rules, alerts, .. } = &self.automation;
-        let fits = match &entry {
-            Entry::Rule(rule) => {
-                exists(rule.scope)
-                    && rules.named(rule.scope, &rule.name).is_none()
-                    && self.template(&rule.value.template).is_some()
-            }
-            Entry::Assignment(scope, assignment) => {
-                exists(*scope)
-                    && assignment.template().is_none_or(|name| self.template(name).is_some())
-                    && assignment.quotas.keys().all(|resource| (resource.0 as usize) < self.resources.len())
-            }
-            Entry::Scan(scope, _) => exists(*scope),
-            Entry::Scaler(scope, resource, scaler) => self.is_scalable((*scope, *resource), scaler),
-            Entry::Alert(alert) => exists(alert.scope) && alerts.named(alert.scope, &alert.name).is_none(),
-            Entry::Condition(key, condition) => condition.incidents.iter().all(|notice| notice.key == *key),
-            Entry::Notification(_) => true,
-            Entry::Cursors(cursors) => !cursors.is_empty(),
-        };
-        if !fits {
-            return Err(BadRows(format!("{:?} does not fit the rows before it", entry.key())));
-        }
-        self.automation.set(entry.key(), Some(entry));
-        Ok(())
     }
 }

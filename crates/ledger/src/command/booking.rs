@@ -2,14 +2,10 @@
 
 use std::sync::Arc;
 
-use super::hold::{HoldAmount, Reserve, check_lines_of_tree};
-use super::policy::check_duration;
-use super::{Command, check_reason};
+use super::{Command, HoldAmount, Reserve, check_duration, check_lines_of_tree, check_reason};
 use crate::LogTime;
-use crate::booking::{BookingId, MAX_WINDOWS};
-use crate::bounds::END_OF_TIME;
-use crate::calendar::{Calendar, DAY_MS, Every, Window, Zone};
-use crate::rejection::Malformed;
+use crate::pool::{BookingId, MAX_WINDOWS};
+use crate::value::{Calendar, DAY_MS, END_OF_TIME, Every, Malformed, Window, Zone};
 
 /// How a booking repeats.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,10 @@
 //! A command that takes effect only if holds are as its sender has read them.
 
 use super::Command;
-use crate::key::Key;
-use crate::{HoldId, Malformed, Revision};
+use crate::Revision;
+use crate::hold::HoldId;
+use crate::retry::Key;
+use crate::value::Malformed;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::hold::check_amount;
-use crate::bounds::END_OF_TIME;
-use crate::text::{check_length, check_printable};
-use crate::{LogTime, Malformed, Name, Path};
+use super::check_amount;
+use crate::LogTime;
+use crate::value::{END_OF_TIME, Malformed, Name, Path, check_length, check_printable};
 
 /// Names a credit.
 #[derive(Debug, Clone, PartialEq, Eq)]

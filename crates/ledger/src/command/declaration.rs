@@ -1,15 +1,13 @@
 //! The released shape of a command. Rules see it as an `Operation`.
 
 use super::*;
+use super::{AccessChange, PlanWithGrants, UpgradeCluster};
 use crate::Revision;
-use crate::access::{AccessChange, PlanWithGrants};
-use crate::booking::BookingId;
 use crate::hold::HoldId;
-use crate::key::Key;
-use crate::name::{Name, Path};
-use crate::resource::Resource;
-use crate::settings::Settings;
-use crate::version::UpgradeCluster;
+use crate::pool::BookingId;
+use crate::retry::Key;
+use crate::tree::Resource;
+use crate::value::{Name, Path, Settings};
 
 macro_rules! commands {
     ($($(#[$doc:meta])* $name:ident($type:ty),)*) => {

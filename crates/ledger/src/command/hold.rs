@@ -5,12 +5,9 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::policy::check_duration;
-use crate::amount::MAX_AMOUNT;
+use super::check_duration;
 use crate::hold::{HoldFlags, HoldId, Tags};
-use crate::labels::{Labels, check_text};
-use crate::name::{Name, Path};
-use crate::rejection::Malformed;
+use crate::value::{Labels, MAX_AMOUNT, Malformed, Name, Path, check_text};
 
 /// Most lines of one reservation.
 pub const MAX_LINES: usize = 64;

@@ -3,8 +3,8 @@
 use super::Command;
 use crate::access::Identity;
 use crate::hold::HoldId;
-use crate::key::{Key, KeyFingerprint};
-use crate::rejection::Malformed;
+use crate::retry::{Key, KeyFingerprint};
+use crate::value::Malformed;
 
 /// A command under an idempotency key. Made by `codec::idempotency`, which knows how to hash.
 #[derive(Debug, Clone, PartialEq, Eq)]

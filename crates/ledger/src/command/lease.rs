@@ -2,11 +2,9 @@
 
 use rust_decimal::Decimal;
 
-use super::hold::check_amount_or_zero;
-use super::policy::check_duration;
-use super::{Mode, Reserve};
-use crate::calendar::HOUR_MS;
-use crate::{HoldId, Malformed};
+use super::{Mode, Reserve, check_amount_or_zero, check_duration};
+use crate::hold::HoldId;
+use crate::value::{HOUR_MS, Malformed};
 
 /// Locks and prices reach a lease only when it is renewed.
 const MAX_TTL_MS: u64 = 24 * HOUR_MS;

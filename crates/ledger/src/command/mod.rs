@@ -13,47 +13,51 @@
 //! | `template` | policies by the dozen |
 //! | `plan`, `supplement` | a whole tree as one document; its prices and exceptions |
 
+mod access;
 mod audit;
+mod automation;
 mod booking;
 mod conditional;
 mod credit;
 mod declaration;
-pub mod hold;
+mod hold;
 mod keyed;
 mod lease;
 mod operation;
-pub mod plan;
-pub mod policy;
+mod plan;
+mod policy;
 mod queue;
+mod request;
 mod resource;
 mod spend;
 mod supplement;
-pub mod template;
-pub mod tree;
+mod template;
+mod tree;
+mod version;
 
-pub use audit::{AuditedOperation, OperationKind};
-pub use booking::{CreateBooking, ExtendBooking, Forced, Repeat, ReserveBooked};
-pub use conditional::Conditional;
-pub use credit::{AddCredit, CreditName};
-pub use declaration::{Command, Subject};
-pub use hold::{Commit, CommitActual, HoldAmount, Line, MAX_LINES, Mode, Release, Renew, Reserve, Resize};
-pub use keyed::{ByHoldKey, Keyed};
-pub use lease::ReportLease;
-pub(crate) use operation::{Action, Document, HoldRef, Operation, Reservation, Settlement};
-pub use plan::{ApplyAndPrune, Plan, PlannedQuota, PlannedScope};
-pub use policy::{
-    AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, NewLimit, NewPolicy, OverrideQuota, SetQuota,
-    TransferQuota, UnlockQuota,
-};
-pub use queue::ReserveShared;
-pub use resource::UpdateResource;
-pub use spend::{Consume, CountDenials, MAX_COUNTED, Refund, ResetQuota, SetPrice};
-pub use supplement::Supplement;
-pub use template::{ApplyTemplate, PutTemplate, TemplateQuota};
-pub use tree::{CreateScope, DeleteScope, MoveScope, UpdateScope};
+use crate::value::Malformed;
 
-use super::automation::AutomationChange;
-use super::rejection::Malformed;
+pub use self::access::*;
+pub use self::audit::*;
+pub use self::automation::*;
+pub use self::booking::*;
+pub use self::conditional::*;
+pub use self::credit::*;
+pub use self::declaration::*;
+pub use self::hold::*;
+pub use self::keyed::*;
+pub use self::lease::*;
+pub(crate) use self::operation::*;
+pub use self::plan::*;
+pub use self::policy::*;
+pub use self::queue::*;
+pub use self::request::*;
+pub use self::resource::*;
+pub use self::spend::*;
+pub use self::supplement::*;
+pub use self::template::*;
+pub use self::tree::*;
+pub use self::version::*;
 
 /// Most characters of a reason.
 pub const MAX_REASON: usize = 256;

@@ -1,17 +1,14 @@
 //! A command as the rules see it. Released commands wrap each other; here each modifier is a field.
 
 use super::*;
+use super::{AccessChange, Assignment, AutomationChange, Named, UpgradeCluster};
 use crate::Revision;
-use crate::access::{AccessChange, Assignment};
-use crate::automation::{AssignmentRule, AutomationChange, Named};
-use crate::booking::BookingId;
+use crate::automation::AssignmentRule;
 use crate::hold::HoldId;
-use crate::key::Key;
-use crate::name::{Name, Path};
-use crate::resource::Resource;
-use crate::settings::Settings;
-use crate::sharing::Scheduling;
-use crate::version::UpgradeCluster;
+use crate::pool::{BookingId, Scheduling};
+use crate::retry::Key;
+use crate::tree::Resource;
+use crate::value::{Name, Path, Settings};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Operation<'a> {

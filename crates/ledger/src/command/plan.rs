@@ -2,14 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::MAX_BATCH;
-use super::policy::NewPolicy;
-use super::template::PutTemplate;
-use crate::labels::Labels;
-use crate::name::{Name, Path};
-use crate::rejection::Malformed;
-use crate::resource::Resource;
-use crate::tree::{ChildPolicy, Schema};
+use super::{MAX_BATCH, NewPolicy, PutTemplate};
+use crate::command;
+use crate::tree::{ChildPolicy, Resource, Schema};
+use crate::value::{Labels, Malformed, Name, Path, version};
 
 /// What there should be. What it does not name stays as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -122,10 +118,10 @@ impl Plan {
 }
 
 impl Plan {
-    pub(crate) fn since(&self) -> crate::version::Version {
+    pub(crate) fn since(&self) -> version::Version {
         let of_templates =
             self.templates.iter().flat_map(|template| &template.quotas).map(|quota| &quota.policy);
         let of_scopes = self.scopes.iter().flat_map(|scope| &scope.quotas).map(|quota| &quota.policy);
-        super::policy::since(of_templates.chain(of_scopes))
+        command::since(of_templates.chain(of_scopes))
     }
 }

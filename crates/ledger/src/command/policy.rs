@@ -4,16 +4,10 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::check_reason;
-use crate::amount::MAX_AMOUNT;
-use crate::name::{Name, Path};
-use crate::pacing::Pacing;
-use crate::quota::{
-    Enforcement, MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS, OnReduce, PolicyField,
-};
-use crate::rejection::Malformed;
-use crate::timing::Timing;
-use crate::version::{self, Version};
+use super::{check_amount, check_reason};
+use crate::tree::{Enforcement, OnReduce, Pacing, PolicyField, Timing};
+use crate::value::version::{self, Version};
+use crate::value::{MAX_AMOUNT, MAX_DURATION_MS, MAX_OVERCOMMIT, Malformed, Name, OVERCOMMIT_DECIMALS, Path};
 use crate::{LogTime, Revision};
 
 /// A limit as a client names it, not yet at the scale of a resource.
@@ -309,7 +303,7 @@ impl TransferQuota {
         if_from_version: Option<u64>,
         if_to_version: Option<u64>,
     ) -> Result<Self, Malformed> {
-        super::hold::check_amount(amount).map_err(|problem| Malformed::new("amount", problem))?;
+        check_amount(amount).map_err(|problem| Malformed::new("amount", problem))?;
         if from == to {
             return Err(Malformed::new("to", "is the scope the amount is taken from"));
         }

@@ -1,9 +1,8 @@
 //! A reservation that may wait, or be preempted.
 
-use super::policy::check_duration;
-use super::{Mode, Reserve};
-use crate::Malformed;
-use crate::sharing::Scheduling;
+use super::{Mode, Reserve, check_duration};
+use crate::pool::Scheduling;
+use crate::value::Malformed;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

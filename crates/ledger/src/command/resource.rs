@@ -1,8 +1,7 @@
 //! Commands on resources.
 
-use crate::name::Name;
-use crate::rejection::Malformed;
-use crate::resource::checked_decimals;
+use crate::tree::checked_decimals;
+use crate::value::{Malformed, Name};
 
 /// Raises the decimals of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]

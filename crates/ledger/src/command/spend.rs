@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::hold::{HoldAmount, check_lines_of_tree};
-use super::policy::check_limit;
+use super::{HoldAmount, check_limit, check_lines_of_tree};
+use crate::LogTime;
 use crate::hold::Tags;
-use crate::name::{Name, Path};
-use crate::price::COST;
-use crate::rejection::{Malformed, QuotaName};
-use crate::{Labels, LogTime, Resource, ResourceKind};
+use crate::money::COST;
+use crate::outcome::QuotaName;
+use crate::tree::{Resource, ResourceKind};
+use crate::value::{Labels, Malformed, Name, Path};
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]

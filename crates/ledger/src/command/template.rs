@@ -2,10 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::check_reason;
-use super::policy::NewPolicy;
-use crate::name::{Name, Path};
-use crate::rejection::Malformed;
+use super::{NewPolicy, check_reason};
+use crate::value::{Malformed, Name, Path};
 
 /// Most quotas of one template.
 pub const MAX_TEMPLATE_QUOTAS: usize = 64;

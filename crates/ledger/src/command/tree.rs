@@ -1,9 +1,7 @@
 //! Commands on scopes.
 
-use crate::labels::Labels;
-use crate::name::{MAX_DEPTH, Name, Path};
-use crate::rejection::Malformed;
 use crate::tree::{ChildPolicy, Schema};
+use crate::value::{Labels, MAX_DEPTH, Malformed, Name, Path};
 
 /// Makes a scope below an existing one, or a new tree.
 #[derive(Debug, Clone, PartialEq, Eq)]

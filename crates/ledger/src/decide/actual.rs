@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use super::charge::{Admission, Change};
-use super::joint::{self, Step};
+use super::admission::charge::{Admission, Change};
+use super::admission::overflow::uncountable;
+use super::admission::{self, Step};
 use super::lines::{Found, find_lines_of_kind};
-use super::overflow::uncountable;
 use super::settle::closed;
 use super::spend::{changes, spend};
-use super::{Context, Decided, Rejection, lease};
+use super::{Context, Decided, lease};
 use crate::command::{CommitActual, HoldAmount};
-use crate::decision::Decision;
-use crate::hold::{HoldId, HoldLine, Tags};
-use crate::rejection::refusal;
-use crate::{Body, HoldState, ResourceKind, State};
+use crate::event::{Body, Decision};
+use crate::hold::{HoldId, HoldLine, HoldState, Tags};
+use crate::outcome::{Rejection, refusal};
+use crate::state::State;
+use crate::tree::ResourceKind;
 
 pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
     let state = cx.state;
@@ -59,7 +60,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         ..Step::new(state, &all)
     };
     let hold = live.map(|_| id);
-    let admitted = joint::admit(
+    let admitted = admission::admit(
         Context { force: true, ..cx },
         step,
         Admission { hold, ..Admission::new(cx.now, true) },

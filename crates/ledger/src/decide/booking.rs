@@ -2,21 +2,20 @@
 
 use std::cmp::Reverse;
 
-use super::booked::{Excess, MOST_NAMED, Outlook};
-use super::charge::{Change, Charge, charges, check_locks};
-use super::joint::Step;
+use super::admission::booked::{Excess, MOST_NAMED, Outlook};
+use super::admission::charge::{Change, Charge, charges, check_locks};
+use super::admission::{Step, firm, shared};
 use super::lines::{self, check_governed, find_lines_of_kind};
-use super::{Context, Decided, Rejection, State, firm, quota_name};
+use super::{Context, Decided, quota_name};
 use crate::LogTime;
-use crate::booking::timeline::{Jump, during};
-use crate::booking::{BookedLine, Booking, BookingEnd, BookingId, MAX_DRAWS};
-use crate::calendar::{Window, time_text};
 use crate::command::CreateBooking;
-use crate::decision::Decision;
-use crate::event::{Body, EventLine};
+use crate::event::{Body, Decision, EventLine};
 use crate::hold::HoldLine;
-use crate::rejection::{BookingConflict, Malformed, precondition_failed, refusal};
-use crate::resource::ResourceKind;
+use crate::outcome::{BookingConflict, Rejection, precondition_failed, refusal};
+use crate::pool::{BookedLine, Booking, BookingEnd, BookingId, Jump, MAX_DRAWS, during};
+use crate::state::State;
+use crate::tree::ResourceKind;
+use crate::value::{Malformed, Window, time_text};
 
 /// How many conflicts a refusal looks beyond for a window that fits.
 const ROUNDS: usize = 10_000;
@@ -50,7 +49,7 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     firm::check_booking(cx, jumps.collect())?;
     let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
     firm::check_window_limit(cx, &demand, windows.len())?;
-    super::shared::check_earmarks(cx, &demand, &windows)?;
+    shared::check_earmarks(cx, &demand, &windows)?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });
@@ -82,7 +81,7 @@ pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decide
     firm::check_booking(cx, firm)?;
     let demand =
         booking.lines.iter().map(|line| ((line.scope, line.resource), line.amount.units())).collect();
-    super::shared::check_earmarks(cx, &demand, &[added])?;
+    shared::check_earmarks(cx, &demand, &[added])?;
     Ok(Decision::plain(Body::BookingExtended {
         id: booking.id,
         lines: booking.lines.iter().map(|line| event_line(state, line)).collect(),

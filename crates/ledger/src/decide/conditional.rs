@@ -2,10 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::{Context, Rejection, State};
+use super::Context;
+use crate::Revision;
 use crate::command::{Action, Conditional, Subject};
-use crate::rejection::refusal;
-use crate::{HoldId, Malformed, Revision, ScopeId, rules};
+use crate::hold::HoldId;
+use crate::outcome::{Rejection, refusal};
+use crate::state::State;
+use crate::tree::ScopeId;
+use crate::value::{Malformed, rules};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;

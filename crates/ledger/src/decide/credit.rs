@@ -1,17 +1,15 @@
 //! Issuing, voiding, starting and expiring credits.
 
-use super::charge::touched_by_policy;
+use super::admission::charge::touched_by_policy;
+use super::admission::overflow;
 use super::quota::existing;
-use super::{Context, Decided, Rejection, find, unchanged};
-use crate::bounds::MAX_UNITS;
-use crate::calendar::time_text;
+use super::{Context, Decided, find, unchanged};
 use crate::command::{AddCredit, CreditName};
-use crate::credit::{
-    CREDIT_EXISTS, Credit, CreditChange, CreditEvent, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT,
-};
-use crate::decision::Decision;
-use crate::rejection::refusal;
-use crate::{Amount, Body, Malformed, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::event::{Body, CreditChange, CreditEvent, Decision};
+use crate::money::{CREDIT_EXISTS, Credit, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT};
+use crate::outcome::{Rejection, refusal};
+use crate::tree::{ResourceId, ResourceKind, Scope, ScopeId};
+use crate::value::{Amount, MAX_UNITS, Malformed, time_text};
 
 pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let CreditName { scope: path, resource: budget, name } = &command.credit;
@@ -54,7 +52,7 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
         ));
     }
     if open().map(Credit::unspent).sum::<i128>() + amount.units() > MAX_UNITS {
-        return Err(super::overflow::uncountable(cx.state, (scope.id, resource)));
+        return Err(overflow::uncountable(cx.state, (scope.id, resource)));
     }
     let from = command.from.unwrap_or(0).max(cx.now);
     let terms =

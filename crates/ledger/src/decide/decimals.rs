@@ -3,21 +3,17 @@
 //! No amount changes its value. Only an effective limit can: limit × overcommit is cut to the decimals, and less of
 //! it is cut afterwards. It rises by less than one former unit, so no use crosses it and no clock changes.
 
-use super::overflow::{Exposure, peak_limit};
+use super::admission::overflow::{Exposure, peak_limit};
 use super::{Context, Decided, unchanged};
-use crate::amount::Amount;
-use crate::bounds::{MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Width};
 use crate::command::UpdateResource;
-use crate::decision::Decision;
-use crate::event::Body;
+use crate::event::{Body, Decision};
 use crate::hold::{HoldLine, PackedHold};
-use crate::name::Name;
-use crate::quota::{Limit, Planned, Policy};
-use crate::rejection::{Malformed, Rejection};
-use crate::resource::{NEW_LEDGER_DECIMALS, Raised, ResourceId};
-use crate::scope::{Account, Scope};
+use crate::outcome::Rejection;
 use crate::state::State;
-use crate::tree::ChildPolicy;
+use crate::tree::{
+    Account, ChildPolicy, Limit, NEW_LEDGER_DECIMALS, Planned, Policy, Raised, ResourceId, Scope,
+};
+use crate::value::{Amount, MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Malformed, Name, Width};
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;

@@ -8,23 +8,21 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::charge::{Admission, Change, charges, check_locks};
-use super::joint::{self, LineChange, Step};
+use super::admission::charge::{Admission, Change, charges, check_locks};
+use super::admission::{self, LineChange, Step};
 use super::lines::{check_governed, event_line};
+use super::quota::transfer::most;
 use super::reserve::{expiry, rooms};
 use super::settle::{closed, expired};
-use super::transfer::most;
-use super::{Context, Decided, Rejection, price, quota_name};
-use crate::billing::{BillingLine, CostKey, Costing};
-use crate::bounds::MAX_UNITS;
+use super::{Context, Decided, price, quota_name};
 use crate::command::ReportLease;
-use crate::decision::Decision;
-use crate::event::{HoldAfter, Spend};
-use crate::hold::{HoldLine, Tags};
-use crate::meter::Metering;
-use crate::price::{COST, Flow};
-use crate::rejection::{TooSmall, refusal};
-use crate::{Amount, Body, HoldId, Labels, Malformed, PackedHold, ResourceId, ResourceKind, ScopeId, State};
+use crate::event::{Body, Decision, HoldAfter, Spend};
+use crate::hold::{HoldId, HoldLine, PackedHold, Tags};
+use crate::money::{BillingLine, COST, CostKey, Costing, Flow};
+use crate::outcome::{Rejection, TooSmall, refusal};
+use crate::state::State;
+use crate::tree::{Metering, ResourceId, ResourceKind, ScopeId};
+use crate::value::{Amount, Labels, MAX_UNITS, Malformed};
 
 /// A new lease lives this long, or half of its time to live.
 const MIN_TTL_MS: u64 = 1_000;
@@ -158,7 +156,7 @@ pub(crate) fn report(cx: Context<'_>, id: HoldId, command: &ReportLease) -> Deci
         let step =
             &mut Step { before: Some(hold), after: &[after], expires_at, ..Step::new(state, &changes) };
         let admission = Admission { hold: Some(id), explains, ..Admission::new(cx.now, false) };
-        joint::admit(cx, step, admission).map(|admitted| (after, admitted))
+        admission::admit(cx, step, admission).map(|admitted| (after, admitted))
     };
     // A boundary that was set after the grant cannot end the lease, but nothing more may be carried across it.
     let outlasts = expires_at.is_some_and(|end| budget.end(end) < end);
@@ -188,7 +186,7 @@ fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) 
     let line = hold.lines[0];
     let changes = [(line.scope, line.resource, Change::of(spent, -line.held.units()))];
     let step = &mut Step { before: Some(hold), ..Step::new(cx.state, &changes) };
-    let admitted = joint::admit(cx, step, admission)?;
+    let admitted = admission::admit(cx, step, admission)?;
     let spent = HoldLine { held: line.held.clamped(0), used: line.held.clamped(spent), ..line };
     let spend = Spend {
         hold: Some(hold.id),

@@ -3,16 +3,13 @@
 use rust_decimal::Decimal;
 
 use super::quota_name;
-use crate::amount::Amount;
 use crate::command::{HoldAmount, Line};
 use crate::event::EventLine;
 use crate::hold::HoldLine;
-use crate::name::{Name, Path};
-use crate::quota::Quota;
-use crate::rejection::{Malformed, Rejection};
-use crate::resource::{ResourceId, ResourceKind};
-use crate::scope::Scope;
+use crate::outcome::Rejection;
 use crate::state::State;
+use crate::tree::{Quota, ResourceId, ResourceKind, Scope};
+use crate::value::{Amount, Malformed, Name, Path};
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]

@@ -29,58 +29,42 @@
 //!
 //! The steps of each stand in the order of precedence that `rejection` documents.
 
-pub(super) mod actual;
-pub(super) mod automatic;
-pub(super) mod bill;
-mod booked;
-pub(super) mod booking;
-mod charge;
-pub(super) mod conditional;
-pub(super) mod credit;
-pub(super) mod decimals;
-mod explain;
-mod firm;
-pub(super) mod guarantee;
-mod joint;
-mod lasting;
-pub(super) mod lease;
-mod leeway;
+pub(crate) mod access;
+mod actual;
+pub(crate) mod admission;
+pub(crate) mod automation;
+pub(crate) mod booking;
+pub(crate) mod conditional;
+mod credit;
+mod decimals;
+mod lease;
 mod lines;
-mod overflow;
-pub(super) mod pending;
-mod place;
-mod policy;
-pub(super) mod price;
-pub(super) mod queue;
-pub(super) mod quota;
-pub(super) mod reclaim;
-pub(super) mod renewals;
-pub(super) mod reserve;
-pub(super) mod schedule;
-pub(super) mod settings;
-pub(super) mod settle;
-pub(super) mod shared;
-pub(super) mod spend;
-pub(super) mod template;
-pub(super) mod transfer;
-pub(super) mod tree;
+pub(crate) mod permit;
+pub(crate) mod price;
+pub(crate) mod queue;
+pub(crate) mod quota;
+pub(crate) mod reclaim;
+pub(crate) mod renewals;
+pub(crate) mod reserve;
+mod settings;
+pub(crate) mod settle;
+mod spend;
+pub(crate) mod template;
+pub(crate) mod tree;
 
 use std::sync::{Arc, LazyLock};
 
-use crate::command::{Action, AuditedOperation, Operation};
-use crate::decision::Decision;
-use crate::event::Body;
-use crate::name::{Name, Path};
-use crate::rejection::{Malformed, QuotaName, Rejection};
-use crate::resource::ResourceId;
-use crate::scope::Scope;
+use self::admission::{bill, booked};
+use self::automation::idle;
+use self::quota::{guarantee, schedule, transfer};
+use self::settings::{compact, record_operation, upgrade};
+use crate::LogTime;
+use crate::command::{Action, Operation};
+use crate::event::{Body, Decision};
+use crate::outcome::{QuotaName, Rejection};
 use crate::state::{Due, State};
-use crate::version::UpgradeCluster;
-use crate::{LogTime, Revision, access, automation};
-
-pub(super) use place::{check_tree, check_where_it_is, exceeded_limits};
-pub(super) use policy::resolve;
-pub(super) use template::applied;
+use crate::tree::{ResourceId, Scope};
+use crate::value::{Name, Path};
 
 /// What a decision is made from.
 #[derive(Clone, Copy)]
@@ -131,7 +115,7 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
         Action::UpdateScope(it) => tree::update(cx, it),
         Action::MoveScope(it) => tree::relocate(cx, it),
         Action::DeleteScope(it) => tree::delete(cx, it),
-        Action::DeleteIdleScope(it) => automation::delete_idle(cx, it),
+        Action::DeleteIdleScope(it) => idle::delete_idle(cx, it),
         Action::RegisterResource(it) => tree::register_resource(cx, it),
         Action::UpdateResource(it) => decimals::update_resource(cx, it),
         Action::DeleteResource(it) => tree::delete_resource(cx, it),
@@ -167,38 +151,6 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
     }
 }
 
-/// Lets go of the oldest events. The state does not need them.
-pub(super) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
-    let (last, previous) = (cx.state.revision(), cx.state.compacted_at());
-    if through > last {
-        let problem = format!("is {through}; the last event is {last}");
-        return Err(Rejection::Malformed(Malformed::new("through_revision", problem)));
-    }
-    if through <= previous {
-        return Ok(unchanged("CompactEvents", 0));
-    }
-    Ok(Decision::plain(Body::EventsCompacted { through, previous }))
-}
-
-pub(super) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
-    let previous = cx.state.version();
-    let version = command.version().max(previous);
-    let unused = command.unused().filter(|unused| unused.to_ms == cx.state.above_request_floor_ms());
-    let reopened_from_ms = unused.map(|unused| unused.from_ms);
-    if version == previous && reopened_from_ms.is_none() {
-        return Ok(unchanged("UpgradeCluster", 0));
-    }
-    let is_new = command.is_of_new_ledger() && version > previous;
-    let raised = if is_new { decimals::of_new_ledger(cx.state) } else { Vec::new() };
-    Ok(Decision::plain(Body::ClusterUpgraded {
-        version,
-        previous,
-        reopened_from_ms,
-        raised,
-        monthly_tiers: is_new,
-    }))
-}
-
 /// What happens on a quota or a transfer, since its time has come. Only an uncountable cost fails, unless forced.
 pub(super) fn due(cx: Context<'_>, due: Due) -> Decided {
     let timely = Context { now: cx.state.effective_time(cx.now), ..cx };
@@ -220,11 +172,6 @@ pub(super) fn rejected(command: &'static str, rejection: Rejection) -> Decision 
 /// What a command leaves behind that asked for what already was.
 pub(super) fn unchanged(command: &'static str, version: u64) -> Decision {
     Decision::plain(Body::Unchanged { command: Arc::from(command), version })
-}
-
-pub(super) fn record_operation(cx: Context<'_>, operation: &AuditedOperation) -> Decided {
-    cx.state.check_operation(operation).map_err(Rejection::Malformed)?;
-    Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
 }
 
 /// The scope and resource a policy command names.

@@ -1,19 +1,16 @@
 //! Setting prices.
 
-use super::joint::Step;
+use super::admission::{Step, overflow};
 use super::lines::check_known;
-use super::{Context, Decided, Rejection, overflow, quota_name};
-use crate::amount::Amount;
-use crate::billing::Costing;
-use crate::calendar::time_text;
+use super::{Context, Decided, quota_name};
 use crate::command::SetPrice;
-use crate::decision::Decision;
-use crate::event::Body;
-use crate::price::{COST, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step};
-use crate::price_list::{MAX_ENTRIES, MAX_SHAPES, PriceListed};
-use crate::rejection::{Malformed, precondition_failed, refusal};
-use crate::resource::ResourceKind;
-use crate::scope::Scope;
+use crate::event::{Body, Decision, PriceListed};
+use crate::money::{
+    COST, Costing, MAX_ENTRIES, MAX_SHAPES, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step,
+};
+use crate::outcome::{Rejection, precondition_failed, refusal};
+use crate::tree::{ResourceKind, Scope};
+use crate::value::{Amount, Malformed, time_text};
 
 /// Most quotas with a limit of 0 that are named.
 const MOST_NAMED: usize = 16;

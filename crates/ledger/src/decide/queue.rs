@@ -1,14 +1,18 @@
 //! Taking a place in the queue, and leaving it.
 
+use super::admission::shared;
 use super::lines::event_lines;
 use super::reserve::{self, held_lines};
-use super::{Context, Decided, Rejection, State, shared};
+use super::{Context, Decided};
+use crate::LogTime;
 use crate::command::{Line, Mode, Reservation, Reserve};
-use crate::decision::Decision;
-use crate::hold::{HoldLine, Origin};
-use crate::rejection::{Blocking, Malformed, Rule, refusal};
-use crate::sharing::{QueueChange, QueueEvent, WaitTerms, Waiter};
-use crate::{Body, HoldId, LogTime, ResourceKind};
+use crate::event::{Body, Decision, QueueChange, QueueEvent};
+use crate::hold::{HoldId, HoldLine, Origin};
+use crate::outcome::{Blocking, Rejection, refusal};
+use crate::pool::{WaitTerms, Waiter};
+use crate::state::State;
+use crate::tree::{ResourceId, ResourceKind, Rule};
+use crate::value::Malformed;
 
 pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> Decided {
     let Reservation { terms: reserve, scheduling, wait_ms, .. } = reservation;
@@ -126,7 +130,7 @@ pub(crate) fn retry_at(cx: Context<'_>, waiter: &Waiter, blocking: &[Blocking]) 
 
 impl State {
     /// The waiters in the way of a change to a resource.
-    pub(super) fn waiters_for(&self, resource: crate::ResourceId) -> impl Iterator<Item = String> {
+    pub(super) fn waiters_for(&self, resource: ResourceId) -> impl Iterator<Item = String> {
         let waiting = self
             .waiters_from(0)
             .filter(move |waiter| waiter.lines.iter().any(|line| line.resource == resource));

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use super::joint::Step;
-use super::{Context, booked, firm, reserve, shared};
-use crate::booking::timeline::Place;
-use crate::hold::HoldLine;
-use crate::sharing::load::{Demand, Loads, View};
-use crate::sharing::store::{FIRST_VICTIM, VictimOrder};
-use crate::sharing::{Earmark, Waiter};
-use crate::{HoldId, LogTime, PackedHold, ScopeId, State};
+use super::admission::{Step, booked, firm, shared};
+use super::{Context, reserve};
+use crate::LogTime;
+use crate::hold::{HoldId, HoldLine, PackedHold};
+use crate::pool::{Demand, Earmark, FIRST_VICTIM, Loads, VictimOrder, View, Waiter};
+use crate::state::State;
+use crate::tree::{Place, ScopeId};
 
 /// Most holds that one search removes.
 const MAX_CANDIDATES: usize = 1024;

@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::booked::{MOST_NAMED, Outlook};
-use super::{Context, State, firm};
-use crate::booking::timeline::{Jump, Place, during};
-use crate::booking::{Booking, BookingId};
-use crate::calendar::{Window, time_text};
-use crate::notes::{MAX_NOTES, Note};
-use crate::sharing::load::View;
-use crate::{HoldId, LogTime};
+use super::Context;
+use super::admission::booked::{MOST_NAMED, Outlook};
+use super::admission::firm;
+use crate::LogTime;
+use crate::hold::HoldId;
+use crate::outcome::{MAX_NOTES, Note};
+use crate::pool::{Booking, BookingId, Jump, View, during};
+use crate::state::State;
+use crate::tree::Place;
+use crate::value::{Window, time_text};
 
 /// A line of a hold, as the load that it adds from its expiry on if it is renewed for ever.
 type Renewal = (HoldId, Jump);

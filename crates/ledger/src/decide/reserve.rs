@@ -5,22 +5,19 @@ use std::num::NonZeroU64;
 
 use smallvec::SmallVec;
 
-use super::charge::{Admission, Change, Charge, charges, check_locks};
-use super::joint::{self, Admitted, LineChange, Step};
+use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
+use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
-use super::transfer::most;
-use super::{Context, Decided, Rejection, State, booking, lease, quota_name};
-use crate::amount::MAX_AMOUNT;
+use super::quota::transfer::most;
+use super::{Context, Decided, booking, lease, quota_name};
 use crate::command::{Line, Mode, Reservation, Reserve};
-use crate::decision::Decision;
-use crate::event::{Body, Reserved};
+use crate::event::{Body, Decision, Reserved};
 use crate::hold::HoldLine;
-use crate::quota::Quota;
-use crate::rejection::Mismatch;
-use crate::resource::ResourceId;
-use crate::rules;
-use crate::scope::{Scope, ScopeId};
-use crate::sharing::Waiter;
+use crate::outcome::{Mismatch, Rejection};
+use crate::pool::Waiter;
+use crate::state::State;
+use crate::tree::{Quota, ResourceId, Scope, ScopeId};
+use crate::value::{MAX_AMOUNT, rules};
 
 /// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
 pub(crate) fn reserve(
@@ -67,7 +64,7 @@ pub(crate) fn reserve(
     }
     let forced = mode == Mode::Force;
     let Admitted { touched, overruns, cost } =
-        joint::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })?;
+        admission::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })?;
     let reserved = Reserved {
         hold: waiter.map_or_else(|| state.next_hold(), |waiter| waiter.id),
         lines: event_lines(state, step.after),
@@ -120,7 +117,7 @@ fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit:
     }
     let fits = |lines: &[Found<'_>]| {
         let admission = Admission { explains: false, ..Admission::new(cx.now, false) };
-        joint::admit(cx, &mut NewHold::of(lines, commit).in_place_of(state, step), admission).is_ok()
+        admission::admit(cx, &mut NewHold::of(lines, commit).in_place_of(state, step), admission).is_ok()
     };
     if fits(lines) {
         return false;

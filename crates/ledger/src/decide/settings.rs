@@ -1,9 +1,12 @@
 //! Cluster settings.
 
-use super::{Context, Decided, unchanged};
-use crate::decision::Decision;
-use crate::event::Body;
-use crate::settings::Settings;
+use super::{Context, Decided, decimals, unchanged};
+use crate::Revision;
+use crate::command::{AuditedOperation, OperationKind, UpgradeCluster};
+use crate::event::{Body, Decision};
+use crate::outcome::Rejection;
+use crate::state::State;
+use crate::value::{Malformed, Settings};
 
 pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     let present = cx.state.settings();
@@ -14,4 +17,57 @@ pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     }
     let (settings, previous) = (asked.only(differing.iter().copied()), present.only(differing));
     Ok(Decision::plain(Body::ClusterSettingsUpdated { settings, previous }))
+}
+
+impl State {
+    pub(crate) fn check_operation(&self, operation: &AuditedOperation) -> Result<(), Malformed> {
+        let (last, verb) = match operation.kind {
+            OperationKind::Archive => (self.revision, "decided"),
+            OperationKind::ExpireArchive => (self.compacted_at(), "compacted"),
+            _ => return Ok(()),
+        };
+        let problem = match operation.backup_revision {
+            0 => "is missing".to_owned(),
+            through if through > last => format!("is {through}, and only {last} events were {verb}"),
+            _ => return Ok(()),
+        };
+        Err(Malformed::new("through_revision", problem))
+    }
+}
+
+/// Lets go of the oldest events. The state does not need them.
+pub(crate) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
+    let (last, previous) = (cx.state.revision(), cx.state.compacted_at());
+    if through > last {
+        let problem = format!("is {through}; the last event is {last}");
+        return Err(Rejection::Malformed(Malformed::new("through_revision", problem)));
+    }
+    if through <= previous {
+        return Ok(unchanged("CompactEvents", 0));
+    }
+    Ok(Decision::plain(Body::EventsCompacted { through, previous }))
+}
+
+pub(crate) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
+    let previous = cx.state.version();
+    let version = command.version().max(previous);
+    let unused = command.unused().filter(|unused| unused.to_ms == cx.state.above_request_floor_ms());
+    let reopened_from_ms = unused.map(|unused| unused.from_ms);
+    if version == previous && reopened_from_ms.is_none() {
+        return Ok(unchanged("UpgradeCluster", 0));
+    }
+    let is_new = command.is_of_new_ledger() && version > previous;
+    let raised = if is_new { decimals::of_new_ledger(cx.state) } else { Vec::new() };
+    Ok(Decision::plain(Body::ClusterUpgraded {
+        version,
+        previous,
+        reopened_from_ms,
+        raised,
+        monthly_tiers: is_new,
+    }))
+}
+
+pub(crate) fn record_operation(cx: Context<'_>, operation: &AuditedOperation) -> Decided {
+    cx.state.check_operation(operation).map_err(Rejection::Malformed)?;
+    Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
 }

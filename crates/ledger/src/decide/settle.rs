@@ -6,23 +6,20 @@
 use quorate_base::planted::{Bug, planted};
 use smallvec::SmallVec;
 
-use super::charge::{Admission, Change, charges, check_locks};
-use super::joint::{self, Admitted, Step};
+use super::admission::charge::{Admission, Change, charges, check_locks};
+use super::admission::overflow::uncountable;
+use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
-use super::overflow::uncountable;
 use super::reserve::expiry;
-use super::spend::own_spend;
-use super::{Context, Decided, Rejection, State, actual, lease, queue, quota_name, unchanged};
-use crate::command::{Commit, HoldAmount, Settlement};
-use crate::decision::Decision;
-use crate::event::{Body, EventLine, HoldAfter, Spend};
+use super::{Context, Decided, actual, lease, queue, quota_name, unchanged};
+use crate::LogTime;
+use crate::command::{Commit, HoldAmount, HoldRef, Settlement};
+use crate::event::{Body, Decision, EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::{HoldFlags, HoldId, HoldLine, HoldState, PackedHold};
-use crate::lots::{Reversal, Selection};
-use crate::meter::Metering;
-use crate::rejection::{TooSmall, refusal};
-use crate::resource::ResourceKind;
-use crate::rules;
-use crate::sharing::{QueueChange, WaitEnd};
+use crate::outcome::{Rejection, TooSmall, refusal};
+use crate::state::{Reversal, Selection, State, own_spend};
+use crate::tree::{Metering, ResourceKind};
+use crate::value::rules;
 
 /// What becomes of committed budget that a hold gives up.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -180,7 +177,7 @@ pub(crate) fn renew(cx: Context<'_>, id: HoldId, ttl_ms: u64) -> Decided {
         ..Step::default()
     };
     let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
-    let admitted = joint::admit(
+    let admitted = admission::admit(
         cx,
         step,
         Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) },
@@ -203,7 +200,7 @@ fn start_cost(cx: Context<'_>, id: HoldId) -> Decided {
         new_flags: Some(HoldFlags { defer_cost: false, ..flags }),
         ..Step::default()
     };
-    let admitted = joint::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
+    let admitted = admission::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
     let body = Body::CostStarted { hold: id, origin: hold.origin() };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
@@ -405,7 +402,7 @@ fn check_growth(
         reversal: reversal.as_ref(),
         ..Step::new(cx.state, &changes)
     };
-    let admitted = joint::admit(
+    let admitted = admission::admit(
         cx,
         step,
         Admission {
@@ -455,4 +452,14 @@ fn hold_after(state: &State, hold: &PackedHold, parts: &[Part]) -> HoldAfter {
         .collect();
     let held = lines.iter().any(|line| !line.held.is_zero());
     HoldAfter { lines, expires_at: hold.expires_at.filter(|_| held) }
+}
+
+impl State {
+    #[inline]
+    pub(crate) fn hold_named(&self, hold: HoldRef<'_>, now: LogTime) -> Result<HoldId, Rejection> {
+        match hold {
+            HoldRef::Id(id) => Ok(id),
+            HoldRef::Key(key) => self.hold_with_key(key, now),
+        }
+    }
 }

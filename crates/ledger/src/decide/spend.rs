@@ -4,30 +4,27 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use super::charge::{Admission, Change, touched_by_policy};
-use super::joint::{self, Step};
+use super::admission::charge::{Admission, Change, touched_by_policy};
+use super::admission::{self, Step};
 use super::lines::{Found, event_line, find_lines_of_kind};
 use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
-use super::{Context, Decided, Rejection, State, find, unchanged};
-use crate::billing::Costing;
+use super::{Context, Decided, find, unchanged};
 use crate::command::{Consume, CountDenials, Refund, ResetQuota};
-use crate::decision::Decision;
-use crate::event::{Body, Overrun, Spend};
+use crate::event::{Body, Decision, Overrun, Spend};
 use crate::hold::{HoldLine, Origin, Tags};
-use crate::lots::Selection;
-use crate::meter::Metering;
-use crate::rejection::{Malformed, precondition_failed};
-use crate::resource::{ResourceId, ResourceKind};
-use crate::rules;
-use crate::scope::ScopeId;
+use crate::money::Costing;
+use crate::outcome::{Rejection, precondition_failed};
+use crate::state::{Selection, own_spend};
+use crate::tree::{Metering, ResourceKind};
+use crate::value::{Malformed, rules};
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
     let changes: SmallVec<[_; 2]> = changes(&lines, 1).collect();
     let step = &mut Step { tags: command.tags.as_ref(), ..Step::new(cx.state, &changes) };
     check_open(cx.state, step)?;
-    let admitted = joint::admit(cx, step, Admission::new(cx.now, command.force))?;
+    let admitted = admission::admit(cx, step, Admission::new(cx.now, command.force))?;
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
@@ -56,18 +53,15 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
         tags: command.tags.as_ref(),
         ..Step::new(cx.state, &changes)
     };
-    let admitted = joint::admit(cx, step, admission)?;
+    let admitted = admission::admit(cx, step, admission)?;
     let body = Body::Refunded { spend: spend(cx, &lines, command.tags.as_ref(), Vec::new()), spent_at };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
-/// The units of a budget that a scope has spent without its children.
-pub(crate) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i128 {
-    let used = |scope| state.account(scope, budget).map_or(0, |account| account.used.units());
-    used(scope) - state.scope(scope).children.values().map(|child| used(*child)).sum::<i128>()
-}
-
-pub(super) fn changes(lines: &[Found<'_>], sign: i128) -> impl ExactSizeIterator<Item = joint::LineChange> {
+pub(super) fn changes(
+    lines: &[Found<'_>],
+    sign: i128,
+) -> impl ExactSizeIterator<Item = admission::LineChange> {
     lines.iter().map(move |line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)))
 }
 

@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{Context, Decided, Rejection, policy, unchanged};
+use super::quota::policy;
+use super::{Context, Decided, unchanged};
 use crate::command::PutTemplate;
-use crate::decision::Decision;
-use crate::event::Body;
-use crate::name::Name;
-use crate::rejection::Malformed;
-use crate::resource::ResourceId;
-use crate::scope::Scope;
-use crate::template::Template;
+use crate::event::{Body, Decision};
+use crate::outcome::Rejection;
+use crate::tree::{ResourceId, Scope, Template};
+use crate::value::{Malformed, Name};
 
 pub(crate) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
     let state = cx.state;

@@ -2,24 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use super::charge::{Admission, Change, Charge, check_locks};
-use super::joint::{self, Step};
-use super::place::{check_below_another, check_tree};
-use super::{Context, Decided, Rejection, State, overflow, quota_name, unchanged};
-use crate::booking::Booking;
+use super::admission::charge::{Admission, Change, Charge, check_locks};
+use super::admission::{self, Step, overflow};
+use super::quota::place::{check_below_another, check_tree};
+use super::{Context, Decided, quota_name, unchanged};
+use crate::Revision;
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
-use crate::decision::Decision;
-use crate::event::Body;
-use crate::meter::Metering;
-use crate::name::{MAX_DEPTH, Name, Path};
-use crate::price::Tariff;
-use crate::quota::Quota;
-use crate::rejection::{Taken, precondition_failed, refusal};
-use crate::resource::{Resource, ResourceId, ResourceKind};
-use crate::scope::{Account, Scope, ScopeId};
-use crate::transfer::MAX_LOANS;
-use crate::tree::{Level, Schema, TreeRules};
-use crate::{Amount, Revision, rules};
+use crate::event::{Body, Decision};
+use crate::money::Tariff;
+use crate::outcome::{Rejection, Taken, precondition_failed, refusal};
+use crate::pool::Booking;
+use crate::state::State;
+use crate::tree::{
+    Account, Level, MAX_LOANS, Metering, Quota, Resource, ResourceId, ResourceKind, Schema, Scope, ScopeId,
+    TreeRules,
+};
+use crate::value::{Amount, MAX_DEPTH, Name, Path, rules};
 
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";
@@ -135,7 +133,7 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
         check_below_another(state, scope, parent)?;
     }
     let admission = Admission { metering: Metering::moving(cx.now), ..Admission::new(cx.now, command.force) };
-    let admitted = joint::admit(cx, &mut Step { charges, is_move: true, ..Step::default() }, admission)?;
+    let admitted = admission::admit(cx, &mut Step { charges, is_move: true, ..Step::default() }, admission)?;
     if scope.parent != Some(parent.id) && state.prices.keys().any(|key| key.scope.is_some()) {
         let tariff = Tariff { moved: Some((scope.id, parent.id)), ..state.tariff() };
         overflow::check_repricing(cx, tariff, Some(scope.id), |_| true)?;

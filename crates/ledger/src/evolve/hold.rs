@@ -2,14 +2,12 @@
 
 use quorate_base::planted::{Bug, planted};
 
-use crate::decision::FlatEvent;
-use crate::event::{EventLine, HoldAfter, Reserved};
-use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState, PackedHold};
-use crate::name::MAX_DEPTH;
-use crate::rows::RowKey;
-use crate::scope::{Scope, ScopeId};
-use crate::sharing::PoolKey;
-use crate::state::State;
+use crate::event::{EventLine, FlatEvent, HoldAfter, Reserved};
+use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState, PackedHold, Unsettled};
+use crate::pool::PoolKey;
+use crate::state::{RowKey, State};
+use crate::tree::{ResourceKind, Scope, ScopeId};
+use crate::value::{MAX_DEPTH, rules};
 
 impl State {
     pub(super) fn reserve(&mut self, event: &FlatEvent<'_>, reserved: &Reserved) {
@@ -159,6 +157,63 @@ impl State {
             let Some(&Scope { id, parent, .. }) = next.and_then(|id| self.find_scope(id)) else { return };
             self.hold_counts[id.0 as usize] += more;
             next = parent;
+        }
+    }
+
+    /// Before a scope is deleted: its parent inherits its expired holds, as it inherits its spends.
+    pub(crate) fn rehome_unsettled(&mut self, scope: ScopeId) {
+        while let Some(id) = self.unsettled.first_at(scope, 0) {
+            self.mark(RowKey::Unsettled(id));
+            let mut hold = self.unsettled.remove(id).expect("it is in the index");
+            let parent = self.scope(scope).parent;
+            hold.scopes.retain(|other| *other != scope && Some(*other) != parent);
+            hold.scopes.extend(parent);
+            if !hold.scopes.is_empty() {
+                self.unsettled.insert(id, hold);
+            }
+        }
+    }
+
+    /// Before the expiry is folded.
+    pub(crate) fn remember_unsettled(&mut self, id: HoldId) {
+        let holds_budget = |hold: &&PackedHold| {
+            hold.lines
+                .iter()
+                .any(|line| !line.held.is_zero() && self.resource(line.resource).kind == ResourceKind::Budget)
+        };
+        let Some(mut unsettled) = self
+            .live_hold(id)
+            .filter(|_| self.has(rules::LATE_ACTUALS))
+            .filter(holds_budget)
+            .map(Unsettled::from)
+        else {
+            return;
+        };
+        // A victim ends before its time to live, or has none.
+        if !(1..=self.time).contains(&unsettled.expired_at) {
+            unsettled.expired_at = self.time;
+        }
+        if let Some(oldest) = self.unsettled.next_evicted() {
+            self.forget_unsettled(oldest);
+        }
+        self.mark(RowKey::Unsettled(id));
+        self.unsettled.insert(id, unsettled);
+    }
+
+    #[inline]
+    pub(crate) fn forget_unsettled(&mut self, id: HoldId) {
+        if self.unsettled.get(id).is_some() {
+            self.mark(RowKey::Unsettled(id));
+            self.unsettled.remove(id);
+        }
+    }
+
+    /// A repeat is then told that the hold is committed, and so that the call was charged.
+    pub(crate) fn settle_late(&mut self, id: HoldId) {
+        self.forget_unsettled(id);
+        if let Some(&closing) = self.closing(id) {
+            self.mark(RowKey::Closed(closing.revision));
+            self.closed.insert(Closing { state: HoldState::Committed, ..closing }, None);
         }
     }
 }

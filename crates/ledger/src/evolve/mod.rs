@@ -6,29 +6,34 @@
 //! Whoever changes a row says so *before* the change ([`State::mark`], [`State::touch`]): while a change may have to
 //! be taken back, that keeps what the row was.
 
+mod access;
+mod alerts;
+mod automation;
+mod billing;
+mod credit;
 mod hold;
+pub(crate) mod loading;
+mod lots;
+mod numbers;
 mod policy;
+mod pool;
+mod rescale;
+mod retry;
+mod rollback;
 mod time;
 mod tree;
 
-pub(crate) use self::hold::lines as hold_lines;
-pub(crate) use self::time::Settled;
-use crate::access::IdSpaces;
-use crate::decision::FlatEvent;
-use crate::epoch::{EPOCHS_SINCE, Epoch};
-use crate::event::{Body, Cause, Event, Touched};
-use crate::floors::Floors;
+use self::time::Settled;
+use crate::LogTime;
+use crate::command::{AuditedOperation, OperationKind};
+use crate::event::{Body, Cause, Decision, EpochCause, Event, FlatEvent, Touched};
 use crate::hold::{HoldFlags, HoldState};
-use crate::itemization::CreditPayment;
-use crate::lots::Reversal;
-use crate::meter::Metering;
+use crate::money::CreditPayment;
 use crate::outcome::{Details, Grant, Granted};
-use crate::quota::Quota;
-use crate::resource::ResourceId;
-use crate::rows::{Count, RowKey};
-use crate::scope::{Account, ScopeId};
-use crate::state::{Due, State};
-use crate::{LogTime, rules, template};
+use crate::retry::IdSpaces;
+use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, RowKey, State};
+use crate::tree::{Account, Applied, Floors, Metering, Quota, ResourceId, ScopeId};
+use crate::value::rules;
 
 impl State {
     /// Folds the next event into the state, and remembers the request it answers.
@@ -278,7 +283,7 @@ impl State {
             Body::TemplatePut { template } => self.put_template(template),
             Body::TemplateApplied { scope, template, version, quotas, .. } => {
                 self.mark(RowKey::Scope(*scope));
-                self.scope_mut(*scope).template = Some(Box::new(template::Applied {
+                self.scope_mut(*scope).template = Some(Box::new(Applied {
                     template: template.clone(),
                     version: *version,
                     quotas: quotas.clone(),
@@ -348,6 +353,27 @@ impl State {
             Body::OperationRecorded(operation) => self.fold_operation(operation),
             _ => self.fold_policy(event, at),
         }
+    }
+
+    pub(super) fn fold_operation(&mut self, operation: &AuditedOperation) {
+        if operation.is_of_archive() {
+            self.mark(RowKey::Globals);
+            let Archived { through, expired_through } = &mut self.globals.archived;
+            let bound = if operation.kind == OperationKind::Archive { through } else { expired_through };
+            *bound = operation.backup_revision.max(*bound);
+        }
+    }
+
+    /// Begins the next epoch at a log time, and returns its event. Its id is `clock_ms`, the leader's wall clock: log
+    /// time that is ahead would be the same for every restore of a backup.
+    pub fn start_epoch(&mut self, time: LogTime, clock_ms: u64, cause: EpochCause) -> Event {
+        let (time, last) = (time.max(self.time), self.epoch().id);
+        // A clock behind the last id is mirrored at it, so that ids rise and still differ between restores.
+        let id = last.saturating_add(last.abs_diff(clock_ms).max(1));
+        let body = Body::EpochStarted { epoch: self.epoch_count() + 1, id, cause };
+        let event = Decision::plain(body).into_event(self.revision + 1, time, Cause::Time, None);
+        self.fold(&event.flat());
+        event
     }
 }
 

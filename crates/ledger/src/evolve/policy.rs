@@ -1,14 +1,9 @@
 //! Folding what happens to quotas and transfers.
 
-use crate::LogTime;
-use crate::decision::FlatEvent;
-use crate::event::{Body, Overrun, OverrunReason, TransferSide};
-use crate::quota::{Limit, Planned, Quota, Scheduled};
-use crate::resource::ResourceId;
-use crate::rows::RowKey;
-use crate::scope::{Account, ScopeId};
-use crate::state::{Due, State};
-use crate::transfer::Transfer;
+use crate::event::{Body, FlatEvent, Overrun, OverrunReason, TransferSide};
+use crate::state::{Due, RowKey, State};
+use crate::tree::{Account, Limit, Planned, Promise, Quota, ResourceId, Scheduled, ScopeId, Transfer};
+use crate::{LogTime, Revision};
 
 impl State {
     /// The change takes effect `at` a time, which is before the event's if it was overdue.
@@ -143,7 +138,7 @@ impl State {
         self.transfers.insert(transfer.id, transfer);
     }
 
-    pub(crate) fn drop_transfer(&mut self, id: crate::Revision) {
+    pub(crate) fn drop_transfer(&mut self, id: Revision) {
         let transfer = self.transfers.remove(&id).expect("a transfer that goes back is there");
         self.move_policy_deadline(Due::Transfer(id), Some(transfer.until), None);
         for side in [transfer.from, transfer.to] {
@@ -174,6 +169,16 @@ impl State {
             }
         }
     }
+
+    /// Updates the sums above a scope whose promise was `before`.
+    pub(crate) fn replace_promise(&mut self, scope: ScopeId, resource: ResourceId, before: &Promise) {
+        self.invalidate_account((scope, resource));
+        let (parent, after) = (self.scope(scope).parent, self.promise(scope, resource));
+        if after != *before {
+            self.promise_more(parent, resource, &after, 1);
+            self.promise_more(parent, resource, before, -1);
+        }
+    }
 }
 
 fn schedule(account: &mut Account, item: &Scheduled, version: u64) {
@@ -183,13 +188,13 @@ fn schedule(account: &mut Account, item: &Scheduled, version: u64) {
     quota.live_mut().schedule.push(item.clone());
 }
 
-fn drop_scheduled(account: &mut Account, id: crate::Revision) {
+fn drop_scheduled(account: &mut Account, id: Revision) {
     let quota = account.quota.as_mut().expect("a quota with a schedule is there");
     quota.live_mut().schedule.retain(|item| item.id != id);
     quota.tidy();
 }
 
-fn activate(account: &mut Account, id: crate::Revision) {
+fn activate(account: &mut Account, id: Revision) {
     let quota = account.quota.as_mut().expect("a quota with a schedule is there");
     for item in &mut quota.live_mut().schedule {
         if let Planned::Override { active, .. } = &mut item.plan {

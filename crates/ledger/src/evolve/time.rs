@@ -3,25 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::billing::Billing;
-use crate::booking::timeline::Place;
-use crate::booking::{BookedLine, Booking};
-use crate::calendar::Every;
+use crate::LogTime;
 use crate::command::{CountDenials, MAX_COUNTED};
 use crate::decide::quota_name;
-use crate::decision::FlatEvent;
-use crate::event::{Body, EventLine};
+use crate::event::{Body, Cause, EventLine, FlatEvent, PriceListed};
 use crate::hold::{HoldId, HoldLine, HoldState};
-use crate::meter::Metering;
-use crate::price::{self, PriceKey};
-use crate::quota::{Policy, Quota};
-use crate::rejection::Rejection;
-use crate::rows::RowKey;
-use crate::scope::ScopeId;
-use crate::state::State;
-use crate::template::Template;
-use crate::timing::Timing;
-use crate::{LogTime, rules};
+use crate::money::{Billing, COST, PriceEntry, PriceKey, row_number, with_step};
+use crate::outcome::Rejection;
+use crate::pool::{BookedLine, Booking};
+use crate::state::{RowKey, State};
+use crate::tree::{Metering, Place, Policy, Quota, ResourceId, ResourceKind, ScopeId, Template, Timing};
+use crate::value::{Every, rules};
 
 /// By account, the units that an event charges after they had been accruing.
 pub(crate) type Settled = BTreeMap<Place, i128>;
@@ -54,7 +46,7 @@ impl State {
             Body::PriceSet { key, step, .. } => {
                 self.mark(RowKey::Price(*key));
                 let steps = self.prices.entry(*key).or_default();
-                *steps = price::with_step(steps, *step);
+                *steps = with_step(steps, *step);
                 let affected = self.has(rules::SCOPED_REPRICING).then(|| self.priced_through(key.resource));
                 self.settle_by(
                     step.from,
@@ -154,9 +146,7 @@ impl State {
             | Body::OverrideSwitched { .. }
             | Body::ClockEnded { .. }
             | Body::TransferReturned { asked: None, .. } => Metering::passive(self.effective_time(now)),
-            Body::Credit(_) if *event.cause == crate::Cause::Time => {
-                Metering::passive(self.effective_time(now))
-            }
+            Body::Credit(_) if *event.cause == Cause::Time => Metering::passive(self.effective_time(now)),
             _ => Metering::passive(now),
         };
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());
@@ -222,7 +212,7 @@ impl State {
         &mut self,
         time: LogTime,
         within: Option<ScopeId>,
-        resources: Option<&BTreeSet<crate::ResourceId>>,
+        resources: Option<&BTreeSet<ResourceId>>,
         is_affected: impl Fn(&Self, &HoldLine) -> bool,
     ) {
         // A billable line is counted in an account, so a new tenant needs no search.
@@ -249,14 +239,14 @@ impl State {
     }
 
     /// A budget has new boundaries, at which what accrues below it must be settled.
-    pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: crate::ResourceId, at: LogTime) {
+    pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: ResourceId, at: LogTime) {
         if self.prices.keys().any(|key| key.budget == budget) {
             self.settle_by(at, Some(scope), None, |state, line| state.is_accruing(line, at));
         }
     }
 
     fn is_accruing(&self, line: &HoldLine, at: LogTime) -> bool {
-        self.resource(line.resource).kind == crate::ResourceKind::Capacity
+        self.resource(line.resource).kind == ResourceKind::Capacity
             && !self.tariff().flows(line.scope, line.resource, line.live(), at).is_empty()
     }
 
@@ -304,8 +294,7 @@ impl State {
     /// The templates of an empty ledger cannot change, since old events are verified from them.
     pub(crate) fn make_tiers_monthly(&mut self) {
         let shipped = Self::default();
-        let cost =
-            shipped.catalogue().find(|(_, resource)| resource.name.as_str() == price::COST).map(|(id, _)| id);
+        let cost = shipped.catalogue().find(|(_, resource)| resource.name.as_str() == COST).map(|(id, _)| id);
         let untouched =
             shipped.templates().filter_map(|tier| self.template(&tier.name)).filter(|tier| tier.version == 1);
         for mut tier in untouched.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
@@ -361,5 +350,63 @@ impl State {
             .take(MAX_COUNTED)
             .map(|((scope, resource), count)| (quota_name(self, self.scope(*scope), *resource), *count));
         CountDenials::new(counts.collect()).ok().filter(|command| !command.counts().is_empty())
+    }
+
+    /// The periods that an event turns may still get accruals from the backlog.
+    #[inline]
+    pub(crate) fn turn_before_backlog(&mut self, event: &FlatEvent<'_>, at: LogTime) {
+        if !self.has_backlog(at) {
+            return;
+        }
+        for touched in event.touched {
+            let quota =
+                self.account(touched.scope, touched.resource).and_then(|account| account.quota.as_ref());
+            let turned = quota.filter(|quota| quota.has_turned(at)).and_then(|quota| quota.period_at(at));
+            if turned.is_some_and(|period| self.has_backlog(period.start)) {
+                self.change_account(touched.scope, touched.resource, |account| {
+                    account.quota.iter_mut().for_each(|quota| quota.turn_provisionally(at));
+                });
+            }
+        }
+    }
+
+    pub(crate) fn fold_price_listed(&mut self, PriceListed { key, labels, step, .. }: &PriceListed) {
+        if !self.prices.contains_key(key) {
+            self.mark(RowKey::Price(*key));
+            self.prices.insert(*key, Vec::new());
+        }
+        let position =
+            self.price_lists.get(key).map_or(0, |list| list.position(labels).unwrap_or(list.entries.len()));
+        let entry = PriceEntry {
+            labels: labels.clone(),
+            steps: with_step(self.price_steps(*key, Some(labels)), *step),
+        };
+        self.mark(RowKey::PriceEntry(*key, row_number(position)));
+        self.put_price_entry(*key, row_number(position), entry);
+    }
+
+    /// Last first, so that a rollback appends them in order.
+    pub(crate) fn drop_price_list(&mut self, key: PriceKey) {
+        (0..row_number(self.price_entries(key).len()))
+            .rev()
+            .for_each(|number| self.mark(RowKey::PriceEntry(key, number)));
+        self.price_lists.remove(&key);
+    }
+
+    /// Lots do not record the windows of caps. So a cap above other scopes is freed only for a spend that has an earlier
+    /// time than its reversal, and that the quota's period counted.
+    #[inline]
+    pub(crate) fn metering_at(
+        &self,
+        (scope, resource): (ScopeId, ResourceId),
+        mut metering: Metering,
+    ) -> Metering {
+        let now = metering.at;
+        metering.reversed_from.take_if(|time| {
+            let scope = self.scope(scope);
+            !scope.children.is_empty()
+                && (*time >= now || scope.quota(resource).is_none_or(|quota| quota.meter().period.is_none()))
+        });
+        metering
     }
 }

@@ -4,14 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::deadline_of;
-use crate::labels::Labels;
-use crate::name::{Name, Path};
-use crate::resource::ResourceId;
-use crate::rows::RowKey;
-use crate::scope::{Scope, ScopeId};
-use crate::state::{Due, State};
-use crate::template::Template;
-use crate::tree::TreeRules;
+use crate::state::{Due, RowKey, State};
+use crate::tree::{ResourceId, Scope, ScopeId, Template, TreeRules};
+use crate::value::{Labels, Name, Path};
 
 impl State {
     pub(super) fn create_scope(
@@ -154,6 +149,22 @@ impl State {
                 self.mark(RowKey::Template(self.next_template()));
                 self.add_template(template.clone());
             }
+        }
+    }
+
+    pub(crate) fn note_lost_labels(&mut self, id: ScopeId, new: &Labels) {
+        let scope = self.scope(id);
+        let lost: Vec<&str> =
+            scope.labels.iter().map(|(key, _)| key).filter(|key| new.get(key).is_none()).collect();
+        if !lost.is_empty() {
+            self.note(
+                id,
+                format!(
+                    "{} lost these labels: {}; an update keeps only the labels that it names",
+                    scope.path,
+                    lost.join(", ")
+                ),
+            );
         }
     }
 }

@@ -1,21 +1,23 @@
 //! Holds: reservations, and what becomes of them.
 
+pub(crate) mod index;
 mod packed;
 mod table;
+mod unsettled;
 
 use std::num::NonZeroU64;
 use std::ops::{Deref, DerefMut};
 use std::slice;
 use std::sync::Arc;
 
-pub use self::packed::{PackedHold, TagsRef};
-pub(super) use self::table::HoldTable;
-use super::amount::Amount;
-use super::labels::Labels;
-use super::resource::ResourceId;
-use super::rising::Rising;
-use super::scope::ScopeId;
-use super::{LogTime, Revision};
+use crate::tree::{ResourceId, ScopeId};
+use crate::value::{Amount, Labels, Rising};
+use crate::{LogTime, Revision};
+
+pub use self::index::*;
+pub use self::packed::*;
+pub(crate) use self::table::*;
+pub use self::unsettled::*;
 
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;

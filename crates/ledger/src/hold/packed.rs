@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::{Hold, HoldId, HoldLines, HoldState, Origin, Tags};
-use crate::labels::{self, Labels};
+use crate::value::{Labels, unpack};
 use crate::{LogTime, Revision};
 
 /// A [`Hold`] whose actor and tags share one string.
@@ -40,7 +40,7 @@ impl<'a> TagsRef<'a> {
     /// Sorted by key.
     #[inline]
     pub fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        labels::unpack(self.labels)
+        unpack(self.labels)
     }
 }
 

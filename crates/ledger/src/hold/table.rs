@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use super::{Hold, HoldId, PackedHold};
-use crate::rising::Rising;
+use crate::value::Rising;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HoldTable {

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_ledger::access::{Identity, PlanWithGrants, SYSTEM};
-use quorate_ledger::export::{export, supplement};
-use quorate_ledger::quota::{Clock, ClockKind};
-use quorate_ledger::rows::{Row, RowKey};
+use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::command::PlanWithGrants;
+use quorate_ledger::query::{export, supplement};
+use quorate_ledger::state::{Row, RowKey};
+use quorate_ledger::tree::{Clock, ClockKind};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
@@ -204,7 +205,7 @@ pub fn check_export(state: &mut State, time: LogTime, request: impl Fn(Command) 
         events => return Err(format!("its own export changes it: {events:?}").into()),
     }
     let mut other = State::default();
-    if let Ok(upgrade) = version::UpgradeCluster::to(state.version()) {
+    if let Ok(upgrade) = command::UpgradeCluster::to(state.version()) {
         let (id, command) = (RequestId::made_at(time, u128::MAX), Command::UpgradeCluster(upgrade));
         apply(&mut other, time, &[Request { id, command, ..request.clone() }]);
     }

@@ -7,15 +7,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_ledger::automation::{AlertKind, AutomationChange, AutomationEvent, Source};
-use quorate_ledger::booking::BookingEnd;
-use quorate_ledger::command::Mode;
-use quorate_ledger::credit::CreditChange;
-use quorate_ledger::event::{OverrunReason, Reserved};
-use quorate_ledger::quota::{ClockKind, Enforcement, OnReduce, Planned};
-use quorate_ledger::rejection::Rule;
-use quorate_ledger::sharing::{Earmark, QueueChange, WaitEnd};
-use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::automation::{AlertKind, Source};
+use quorate_ledger::command::{AutomationChange, Mode};
+use quorate_ledger::event::{AutomationEvent, CreditChange, OverrunReason, QueueChange, Reserved, WaitEnd};
+use quorate_ledger::pool::{BookingEnd, Earmark};
+use quorate_ledger::tree::{ChildPolicy, ClockKind, Enforcement, OnReduce, Planned, Rule};
 use quorate_ledger::*;
 
 use super::SCRIPTS;

@@ -180,7 +180,7 @@ impl Search {
 #[test]
 fn a_tenant_gains_nothing_in_several_steps() {
     for seed in 0..300 {
-        let mut search = Search::new(quorate_ledger::version::NEWEST, seed);
+        let mut search = Search::new(quorate_ledger::value::version::NEWEST, seed);
         for _ in 0..300 {
             let line = search.step();
             assert_eq!(search.gains(), [""; 0], "seed {seed}, after: {line}");

@@ -260,13 +260,13 @@ fn run(version: u32, seed: u64) -> Result<(), String> {
 
 #[test]
 fn totals_periods_and_rollover_are_those_of_a_journal() {
-    assert_eq!((0..200).try_for_each(|seed| run(quorate_ledger::version::NEWEST, seed)), Ok(()));
+    assert_eq!((0..200).try_for_each(|seed| run(quorate_ledger::value::version::NEWEST, seed)), Ok(()));
 }
 
 #[test]
 fn commands_may_overtake_a_backlog_of_accruals() {
     for seed in 0..200 {
-        let mut run = Run::new(quorate_ledger::version::NEWEST, seed);
+        let mut run = Run::new(quorate_ledger::value::version::NEWEST, seed);
         run.ledger.grant("settings accrual_batch=1");
         for is_mover in [true, false, true, false] {
             let hold = run.ledger.grant(&format!("reserve {}@vcpus=1", run.scope(is_mover)));
@@ -287,7 +287,7 @@ fn the_journal_finds_the_errors_of_version_13() {
 #[test]
 fn a_correction_never_returns_what_a_refund_took() {
     for seed in 0..200 {
-        let Run { mut ledger, mut rng, .. } = Run::new(quorate_ledger::version::NEWEST, seed);
+        let Run { mut ledger, mut rng, .. } = Run::new(quorate_ledger::value::version::NEWEST, seed);
         ledger.grant("price api_calls 1");
         let cost = ledger.state.resource_id(&Name::parse("cost_usd").unwrap()).unwrap();
         let mut spends: Vec<(Option<HoldId>, u64)> = vec![(None, 1)];

@@ -342,7 +342,7 @@ scripts! {
 /// Released decisions stay as they are. A script hides its upgrade if its rules are also those of version 13.
 #[test]
 fn the_scripts_of_version_14_have_the_same_outcomes_at_13_and_the_newest() -> std::io::Result<()> {
-    let newest = quorate_ledger::version::NEWEST;
+    let newest = quorate_ledger::value::version::NEWEST;
     let mut ran = 0;
     for name in SCRIPTS {
         let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;

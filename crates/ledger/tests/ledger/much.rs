@@ -80,7 +80,7 @@ fn a_batch_that_would_scan_a_large_ledger_very_often_is_refused() {
         )
     };
     let scopes = (0..8_400).map(|number| create(path(&[&format!("t{number}")])));
-    let upgrade = Command::UpgradeCluster(version::UpgradeCluster::to(13).expect("a version"));
+    let upgrade = Command::UpgradeCluster(command::UpgradeCluster::to(13).expect("a version"));
     let commands = scopes.chain([upgrade, come_and_go(10), come_and_go(4_096)]);
     let requests: Vec<_> = (0..)
         .zip(commands)
@@ -116,7 +116,7 @@ fn a_template_cannot_step_over_the_bound_of_a_plan_from_version_13_on() {
         apply(&mut State::default(), BEGIN_MS, &requests).outcomes.pop().expect("one for each").verdict
     };
     assert!(verdict(None).is_ok());
-    let refused = verdict(Some(Command::UpgradeCluster(version::UpgradeCluster::to(13).expect("a version"))));
+    let refused = verdict(Some(Command::UpgradeCluster(command::UpgradeCluster::to(13).expect("a version"))));
     assert!(format!("{:?}", refused.err()).contains("more than 8192 changes"));
 }
 

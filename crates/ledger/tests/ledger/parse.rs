@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use quorate_codec::idempotency;
-use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::command::{NewLimit, NewPolicy, UnusedIds, UpgradeCluster};
 use quorate_ledger::hold::{HoldFlags, Tags};
-use quorate_ledger::quota::{Enforcement, OnReduce, PolicyField};
-use quorate_ledger::settings::{Setting, Settings};
-use quorate_ledger::sharing::Scheduling;
-use quorate_ledger::tree::{ChildPolicy, Schema};
-use quorate_ledger::version::{UnusedIds, UpgradeCluster};
+use quorate_ledger::pool::Scheduling;
+use quorate_ledger::tree::{ChildPolicy, Enforcement, OnReduce, PolicyField, Schema};
+use quorate_ledger::value::{Setting, Settings};
 use quorate_ledger::*;
 
 use super::arguments::{Arguments, decimal, duration, name_of};

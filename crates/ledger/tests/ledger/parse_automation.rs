@@ -1,7 +1,7 @@
 //! Commands of scripts on rules, autoscaling and alerts.
 
 use quorate_ledger::automation::*;
-use quorate_ledger::rejection::QuotaName;
+use quorate_ledger::outcome::QuotaName;
 use rust_decimal::Decimal;
 
 use super::Result;

@@ -1,9 +1,7 @@
 //! What scripts say of periods, rates, caps, spends, credits, prices and bookings.
 
-use quorate_ledger::calendar::{Anchor, Every, Zone};
-use quorate_ledger::pacing::{Cap, Pacing};
-use quorate_ledger::sharing::Sharing;
-use quorate_ledger::timing::{Rate, Timing};
+use quorate_ledger::tree::{Cap, Pacing, Rate, Sharing, Timing};
+use quorate_ledger::value::{Anchor, Every, Zone};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 

@@ -1,6 +1,7 @@
 //! Rollouts and what-ifs where they meet periods, credits and actual use.
 
-use quorate_ledger::what_if::{Overlay, Replay};
+use quorate_ledger::query::what_if::Replay;
+use quorate_ledger::query::what_if::overlay::Overlay;
 use quorate_ledger::*;
 
 use super::driver::{Ledger, MINUTE_MS};
@@ -20,9 +21,13 @@ fn a_rollout_orders_changes_of_periods() {
         (["100 period=day", "500 period=month"], ["300 period=day", "200 period=day"]),
         (["100 period=day", "50 period=day"], ["3000 period=month", "1500 period=month"]),
     ] {
-        let plan = Command::ApplyPlan(export::export(&ledger(after).state, None));
+        let plan = Command::ApplyPlan(query::export(&ledger(after).state, None));
         let Ledger { state, now, actor } = ledger(before);
-        assert_eq!(rollout::parts(state, now, actor, plan, 1).map(|parts| parts.len()), Ok(2), "{after:?}");
+        assert_eq!(
+            query::rollout::parts(state, now, actor, plan, 1).map(|parts| parts.len()),
+            Ok(2),
+            "{after:?}"
+        );
     }
 }
 

@@ -1,7 +1,9 @@
 //! Rollouts, exports, what-ifs and the hold index where they meet guarantees and waiters.
 
 use quorate_ledger::command::ApplyAndPrune;
-use quorate_ledger::what_if::{Overlay, Replay, Report};
+use quorate_ledger::query::what_if::Replay;
+use quorate_ledger::query::what_if::overlay::Overlay;
+use quorate_ledger::query::what_if::report::Report;
 use quorate_ledger::*;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -40,16 +42,16 @@ fn random_pool(rng: &mut SmallRng) -> Ledger {
 fn a_rollout_leads_from_any_guarantees_to_any_others() {
     for seed in 0..300 {
         let rng = &mut SmallRng::seed_from_u64(seed);
-        let (mut ledger, plan) = (random_pool(rng), export::export(&random_pool(rng).state, None));
+        let (mut ledger, plan) = (random_pool(rng), query::export(&random_pool(rng).state, None));
         let command = Command::ApplyAndPrune(Box::new(ApplyAndPrune {
             plan: plan.clone(),
             keep_unnamed: Default::default(),
         }));
         let part_bytes = [1, 600, 100_000][rng.random_range(0..3)];
-        let parts = rollout::parts(ledger.state.clone(), ledger.now, "".into(), command, part_bytes);
+        let parts = query::rollout::parts(ledger.state.clone(), ledger.now, "".into(), command, part_bytes);
         let parts = parts.unwrap_or_else(|rejection| panic!("seed {seed}: {rejection:?}"));
         ledger.decide(parts.into_iter().map(|part| part.command).collect());
-        assert_eq!(export::export(&ledger.state, None), plan, "seed {seed}");
+        assert_eq!(query::export(&ledger.state, None), plan, "seed {seed}");
     }
 }
 
@@ -64,8 +66,8 @@ fn an_export_keeps_the_guarantee_of_a_rule_above_a_manual_one() {
     ledger.grant("quota acme/a/x vcpus inherit guarantee=2");
     let exported = ["acme/a", "acme/b"].map(|path| {
         let scope = ledger.state.scope_at(&Path::parse(path).unwrap()).unwrap();
-        let mut planned = export::planned_scope(&ledger.state, scope);
-        export::omit_rule_quotas(&ledger.state, scope, &mut planned);
+        let mut planned = query::planned_scope(&ledger.state, scope);
+        query::omit_rule_quotas(&ledger.state, scope, &mut planned);
         planned.quotas.len()
     });
     assert_eq!(exported, [1, 0]);
@@ -86,7 +88,7 @@ fn the_hold_index_takes_a_grant_that_is_older_than_its_end() {
 
 /// Replays one line a minute under other quotas. `#N` is the id that line N made.
 fn what_if(actual: &[&str], planned: &[&str], history: &[&str]) -> Vec<(&'static str, u64)> {
-    let (mut ledger, plan) = (pool(actual), Command::ApplyPlan(export::export(&pool(planned).state, None)));
+    let (mut ledger, plan) = (pool(actual), Command::ApplyPlan(query::export(&pool(planned).state, None)));
     let mut replay = Replay::new(&ledger.state, Overlay::new(&ledger.state, &plan).unwrap());
     let mut ids: Vec<Revision> = Vec::new();
     for line in history {

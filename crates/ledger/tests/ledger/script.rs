@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use quorate_ledger::access::{Assignment, Identity, PlanWithGrants};
+use quorate_ledger::access::Identity;
 use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::automation::{AssignmentRule, Named};
-use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::automation::AssignmentRule;
+use quorate_ledger::command::{Assignment, Named, PlanWithGrants};
+use quorate_ledger::event::EpochCause;
 use quorate_ledger::*;
 
 use super::arguments::{Arguments, date, duration, off};

@@ -2,8 +2,8 @@
 //! counts, and room that one gives up is room for another.
 
 use quorate_ledger::command::{NewLimit, NewPolicy};
-use quorate_ledger::rejection::{Blocking, Rule};
-use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::tree::{ChildPolicy, Rule};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 

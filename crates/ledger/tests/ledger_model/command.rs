@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_ledger::command::UpgradeCluster;
 use quorate_ledger::command::*;
 use quorate_ledger::hold::Tags;
-use quorate_ledger::quota::PolicyField;
-use quorate_ledger::settings::{Setting, Settings};
-use quorate_ledger::tree::Schema;
-use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::tree::{PolicyField, Schema};
+use quorate_ledger::value::{Setting, Settings};
 use quorate_ledger::{Labels, Name, Path, Resource, ResourceKind};
 use rust_decimal::Decimal;
 

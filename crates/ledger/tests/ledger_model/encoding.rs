@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use prost::Message as _;
 use quorate_codec::{batch, block, command, event, keys, local, rows, verdict};
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::rows::Row;
+use quorate_ledger::state::Row;
 use quorate_ledger::{Command, Event, Request, ResourceId, Stamp, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

@@ -49,7 +49,7 @@ use pair::Pair;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::{NEWEST, OLDEST};
+use quorate_ledger::value::version::{NEWEST, OLDEST};
 
 const CASES: u32 = 420;
 /// From one on, so that a failure shrinks to the few entries that it needs.

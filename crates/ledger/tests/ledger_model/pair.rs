@@ -7,10 +7,10 @@ use proptest::sample::select;
 use quorate_codec::idempotency;
 use quorate_ledger::apply::RefusedClock;
 use quorate_ledger::command::{ByHoldKey, Command};
-use quorate_ledger::epoch::EpochCause;
-use quorate_ledger::rows::{Changes, Count, Row, RowKey};
+use quorate_ledger::event::EpochCause;
+use quorate_ledger::state::{Changes, Count, Row, RowKey};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::OLDEST;
+use quorate_ledger::value::version::OLDEST;
 use quorate_ledger::{Applied, Body, Event, Outcome, Rejection, Request, Stamp, State, preview};
 
 use crate::model::keys::hold_of;

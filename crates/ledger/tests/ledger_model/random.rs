@@ -3,9 +3,8 @@
 use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_ledger::command::Mode;
-use quorate_ledger::quota::{Enforcement, OnReduce};
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::{NEWEST, OLDEST};
+use quorate_ledger::tree::{ChildPolicy, Enforcement, OnReduce};
+use quorate_ledger::value::version::{NEWEST, OLDEST};
 
 use crate::wish::{
     At, Guess, HoldLines, LimitWish, LineWish, PATHS, Pick, PolicyWish, RESOURCES, SPARE, ScopeWish, Share,

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use quorate_ledger::event::{EventLine, Overrun, Reserved, TransferSide};
-use quorate_ledger::quota::{ClockKind, Enforcement};
-use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::tree::{ChildPolicy, ClockKind, Enforcement};
 use quorate_ledger::{Body, Cause, Event, HoldId, Limit, ResourceId, ResourceKind, Scope, ScopeId, State};
 use rust_decimal::Decimal;
 

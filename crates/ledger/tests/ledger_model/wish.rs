@@ -1,8 +1,7 @@
 //! What shall be asked, before it is known what is there: so it shrinks by itself.
 
 use quorate_ledger::command::Mode;
-use quorate_ledger::quota::{Enforcement, OnReduce};
-use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::tree::{ChildPolicy, Enforcement, OnReduce};
 
 /// Those that are there from the beginning come first.
 pub const PATHS: [&str; 13] =

@@ -3,9 +3,8 @@
 use std::num::NonZeroU64;
 
 use quorate_ledger::command::{Commit, HoldAmount, Mode, Release, Renew, Reserve, Resize};
-use quorate_ledger::outcome::Details;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::rejection::{Mismatch, TooSmall};
+use quorate_ledger::outcome::{Details, Mismatch, TooSmall};
+use quorate_ledger::tree::Enforcement;
 use quorate_ledger::{Grant, Granted, HoldState, Rejection};
 
 use super::bounds::Changes;

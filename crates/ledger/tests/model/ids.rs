@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::RequestId;
+use quorate_ledger::command::{UnusedIds, UpgradeCluster};
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::version::{UnusedIds, UpgradeCluster};
 
 use super::World;
 

@@ -44,10 +44,9 @@ mod world;
 
 use ids::{Decided, Ids};
 pub use number::digits;
-use quorate_ledger::command::Command;
+use quorate_ledger::command::{Command, UpgradeCluster};
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::settings::Setting;
-use quorate_ledger::version::UpgradeCluster;
+use quorate_ledger::value::Setting;
 use quorate_ledger::{Grant, Granted, Malformed, Rejection, Request};
 pub use seen::*;
 pub use world::*;

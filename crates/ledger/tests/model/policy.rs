@@ -1,8 +1,8 @@
 //! Quotas.
 
 use quorate_ledger::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
-use quorate_ledger::quota::{OnReduce, PolicyField};
-use quorate_ledger::rejection::{BelowUse, Mismatch};
+use quorate_ledger::outcome::{BelowUse, Mismatch};
+use quorate_ledger::tree::{OnReduce, PolicyField};
 use quorate_ledger::{Grant, Granted, Rejection};
 use rust_decimal::Decimal;
 

@@ -1,8 +1,8 @@
 //! Whether something fits, and why not.
 
 use quorate_ledger::event::OverrunReason;
-use quorate_ledger::quota::Enforcement;
-use quorate_ledger::rejection::{Blocking, Rule};
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::tree::{Enforcement, Rule};
 use quorate_ledger::{Lock, Rejection};
 
 use super::bounds::Changes;

@@ -1,7 +1,7 @@
 //! What is going to happen to quotas: overrides, changes to come, transfers that go back.
 
 use quorate_ledger::command::{CancelSchedule, OverrideQuota, TransferQuota};
-use quorate_ledger::quota::ClockKind;
+use quorate_ledger::tree::ClockKind;
 use quorate_ledger::{Grant, Granted, Rejection};
 
 use super::malformed;

@@ -4,9 +4,9 @@ use std::num::NonZeroU64;
 
 use quorate_ledger::event::Overrun;
 use quorate_ledger::outcome::Verdict;
-use quorate_ledger::rows::Row;
-use quorate_ledger::scope::ScopeId;
-use quorate_ledger::{Amount, Body, Event, Limit, Rejection, ResourceId, State, hold, quota, template};
+use quorate_ledger::state::Row;
+use quorate_ledger::tree::{Scheduled, ScopeId};
+use quorate_ledger::{Amount, Body, Event, Limit, Rejection, ResourceId, State, hold};
 
 use super::number::ratio;
 use super::tree::{kind_of, labels_of, levels_of};
@@ -127,7 +127,7 @@ pub fn cap_of(limit: Limit) -> Cap {
     }
 }
 
-pub fn policy_of(policy: &quota::Policy) -> Policy {
+pub fn policy_of(policy: &quorate_ledger::tree::Policy) -> Policy {
     let terms = policy.terms();
     Policy {
         cap: cap_of(policy.limit),
@@ -144,7 +144,7 @@ pub fn policy_of(policy: &quota::Policy) -> Policy {
     }
 }
 
-pub fn template_of(state: &State, template: &template::Template) -> Template {
+pub fn template_of(state: &State, template: &quorate_ledger::tree::Template) -> Template {
     let policies = template.quotas.iter();
     let policies = policies.map(|(id, policy)| (state.resource(*id).name.to_string(), policy_of(policy)));
     Template {
@@ -155,16 +155,16 @@ pub fn template_of(state: &State, template: &template::Template) -> Template {
     }
 }
 
-fn quota_of(quota: &quota::Quota) -> Quota {
-    let clock = |clock: quota::Clock| Clock { since: clock.since, ended: clock.ended };
-    let item = |item: &quota::Scheduled| Item {
+fn quota_of(quota: &quorate_ledger::tree::Quota) -> Quota {
+    let clock = |clock: quorate_ledger::tree::Clock| Clock { since: clock.since, ended: clock.ended };
+    let item = |item: &Scheduled| Item {
         id: item.id,
         start: item.start,
         plan: match &item.plan {
-            quota::Planned::Change { policy, fields } => {
+            quorate_ledger::tree::Planned::Change { policy, fields } => {
                 Planned::Change(policy_of(policy), fields.as_ref().map(|fields| fields.to_vec()))
             }
-            quota::Planned::Override { limit, end, active } => {
+            quorate_ledger::tree::Planned::Override { limit, end, active } => {
                 Planned::Override { cap: cap_of(*limit), end: *end, active: *active }
             }
         },

@@ -1,7 +1,7 @@
 //! What happens by itself.
 
 use quorate_ledger::HoldState;
-use quorate_ledger::quota::ClockKind;
+use quorate_ledger::tree::ClockKind;
 
 use super::place::limit_conflict;
 use super::schedule::Due;

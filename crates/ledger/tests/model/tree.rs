@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
-use quorate_ledger::outcome::Details;
-use quorate_ledger::rejection::{QuotaName, Taken};
+use quorate_ledger::outcome::{Details, QuotaName, Taken};
 use quorate_ledger::tree::Schema;
 use quorate_ledger::{Grant, Granted, Labels, Name, Path, Rejection, Resource, ResourceKind};
 

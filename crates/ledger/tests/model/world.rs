@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use quorate_ledger::event::OverrunReason;
 use quorate_ledger::hold::Tags;
-use quorate_ledger::quota::{Enforcement, OnReduce, PolicyField};
-use quorate_ledger::rejection::{Blocking, QuotaName};
-use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::outcome::{Blocking, QuotaName};
+use quorate_ledger::tree::{ChildPolicy, Enforcement, OnReduce, PolicyField};
 use quorate_ledger::{HoldState, Name, Path, Rejection, State};
 use rust_decimal::Decimal;
 

@@ -6,7 +6,8 @@ use std::fs::File;
 use std::io::Write as _;
 
 use quorate_codec::batch;
-use quorate_ledger::version::{UpgradeCluster, Version};
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::value::version::Version;
 use quorate_ledger::{Applied, Command, Request, Stamp, State};
 
 thread_local! {

@@ -2,8 +2,8 @@
 
 use quorate_describe::span_text;
 use quorate_ledger::State;
-use quorate_ledger::request::WINDOW_MS;
-use quorate_ledger::settings::Setting;
+use quorate_ledger::retry::WINDOW_MS;
+use quorate_ledger::value::Setting;
 use quorate_proto::v1;
 
 /// A table counts as nearly full from so many percent on.

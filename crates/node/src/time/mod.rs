@@ -34,7 +34,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_engine::raft::peers::Purpose;
 use quorate_engine::raft::{Member, NodeId};
 use quorate_ledger::apply::{RefusedClock, Stamp};
-use quorate_ledger::rules::REQUEST_FLOOR;
+use quorate_ledger::value::rules::REQUEST_FLOOR;
 use quorate_ledger::{LogTime, State};
 use quorate_proto::peer::v1 as peer;
 use tokio::sync::Mutex;

@@ -2,8 +2,8 @@
 
 use quorate_describe::{span_text, utc};
 use quorate_ledger::State;
-use quorate_ledger::request::WINDOW_MS;
-use quorate_ledger::rules::REQUEST_FLOOR;
+use quorate_ledger::retry::WINDOW_MS;
+use quorate_ledger::value::rules::REQUEST_FLOOR;
 
 use super::Times;
 use super::slew::SLOWDOWN;

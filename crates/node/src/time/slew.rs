@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_ledger::LogTime;
-use quorate_ledger::request::AHEAD_MS;
+use quorate_ledger::retry::AHEAD_MS;
 
 use super::keeper::millis;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::panics::{Isolated, isolate};
 use quorate_codec::automation::encode_notification;
-use quorate_ledger::automation::AutomationChange;
+use quorate_ledger::command::AutomationChange;
 use quorate_ledger::{Command, Revision};
 use quorate_node::Node;
 use tokio::time::{Instant, sleep, sleep_until, timeout};

@@ -2,7 +2,7 @@
 //! The event always has the whole rejection.
 
 use quorate_codec::rejection::shorten;
-use quorate_ledger::name::MAX_NAME;
+use quorate_ledger::value::MAX_NAME;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
 
@@ -101,7 +101,7 @@ pub(super) mod tests {
                 | "over_by",
             ) => Value::String("9".repeat(30)),
             (Kind::String, "window") => {
-                Value::String(quorate_ledger::calendar::span_text(quorate_ledger::quota::MAX_DURATION_MS - 1))
+                Value::String(quorate_ledger::value::span_text(quorate_ledger::value::MAX_DURATION_MS - 1))
             }
             (Kind::String, _) => Value::String("𝄞".repeat(512)),
             (Kind::Uint64, _) => Value::U64(u64::MAX),

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_codec::batch::Prepared;
-use quorate_ledger::version::{OLDEST, Version};
+use quorate_ledger::value::version::{OLDEST, Version};
 use quorate_ledger::{Outcome, Revision};
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;

@@ -1,7 +1,7 @@
 //! Reads of bookings.
 
 use quorate_codec::view;
-use quorate_ledger::booking::{BookedLine, Booking};
+use quorate_ledger::pool::{BookedLine, Booking};
 use quorate_ledger::{Malformed, Rejection};
 use quorate_proto::v1;
 
@@ -19,7 +19,7 @@ impl Service {
         let booking = state.booking(request.booking_id).map_err(unknown)?;
         let booking = caller.sight.booking(view::booking(&state, booking));
         if booking.lines.is_empty() {
-            return Err(unknown(quorate_ledger::booking::unknown(request.booking_id)));
+            return Err(unknown(quorate_ledger::pool::unknown(request.booking_id)));
         }
         Ok(v1::GetBookingResponse { booking: Some(booking), revision })
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_ledger::Malformed;
 use quorate_ledger::access::Identity;
 use quorate_ledger::command::MAX_REASON;
-use quorate_ledger::text::{check_length, check_printable};
+use quorate_ledger::value::{check_length, check_printable};
 use quorate_proto::v1;
 use tokio::time::Instant;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::long_work::aside_if;
-use quorate_ledger::notes::Note;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
+use quorate_ledger::outcome::Note;
 use quorate_ledger::{Command, Grant, Outcome, Revision};
 use quorate_node::Read;
 use quorate_proto::v1;

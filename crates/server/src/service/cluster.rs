@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::{Stream, TryStreamExt as _};
 use quorate_codec::settings;
 use quorate_ledger::command::{AuditedOperation, OperationKind};
-use quorate_ledger::settings::Setting;
+use quorate_ledger::value::Setting;
 use quorate_proto::v1;
 
 use super::{Caller, Failure, Operation, Service};

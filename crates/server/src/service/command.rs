@@ -11,8 +11,9 @@ use quorate_codec::{command, event, view};
 use quorate_ledger as ledger;
 use quorate_ledger::access::{Permission, Rights};
 use quorate_ledger::command::{LEADER_ONLY, NO_UPGRADE_IN_BATCH, Subject};
-use quorate_ledger::holders::Holder;
-use quorate_ledger::rejection::{Blocking, Rule};
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::query::Holder;
+use quorate_ledger::tree::Rule;
 use quorate_ledger::{Command, Grant, Granted, Malformed, Outcome, Rejection, RequestId, Revision, State};
 use quorate_proto::v1;
 

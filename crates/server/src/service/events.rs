@@ -9,7 +9,7 @@ use futures_util::{Stream, stream};
 use quorate_base::panics::isolate_stream;
 use quorate_codec::event::filter::Filter;
 use quorate_ledger::access::Permission;
-use quorate_ledger::rules::EPOCH_FENCES;
+use quorate_ledger::value::rules::EPOCH_FENCES;
 use quorate_ledger::{Malformed, Revision};
 use quorate_node::Node;
 use quorate_node::watch::{Item, Message, NoEvents, Start, Wanted, Watcher};
@@ -113,7 +113,9 @@ impl Service {
     /// A revision for a page token, with its epoch after a restore.
     pub(super) fn position_token(&self, revision: Revision) -> String {
         match self.epoch_at(revision) {
-            epoch @ 1.. if EPOCH_FENCES.holds_at(self.node.cluster_version()) => format!("{revision}~{epoch}"),
+            epoch @ 1.. if EPOCH_FENCES.holds_at(self.node.cluster_version()) => {
+                format!("{revision}~{epoch}")
+            }
             _ => revision.to_string(),
         }
     }

@@ -2,9 +2,11 @@
 
 use quorate_codec::automation::encode_rule;
 use quorate_codec::plan;
-use quorate_ledger::automation::Named;
-use quorate_ledger::command::{MAX_BATCH, Plan, Supplement};
-use quorate_ledger::{LogTime, Malformed, Scope, ScopeId, State, export};
+use quorate_ledger::command::{MAX_BATCH, Named, Plan, Supplement};
+use quorate_ledger::query::{
+    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template,
+};
+use quorate_ledger::{LogTime, Malformed, Scope, ScopeId, State};
 use quorate_proto::v1;
 
 use super::{Caller, Failure, Service, page, size};
@@ -69,7 +71,7 @@ impl Service {
         let within = super::quotas::scope_at(&state, &request.scope)?;
         let depth = request.depth.map_or(usize::MAX, |depth| depth as usize);
         // Counted before anything is copied: the ledger waits meanwhile.
-        let is_large = || !export::is_at_most(&state, within, depth, MAX_BATCH);
+        let is_large = || !is_at_most(&state, within, depth, MAX_BATCH);
         if !is_paged && is_large() {
             let problem = format!(
                 "leads to a plan of more than {MAX_BATCH} things, the most that a plan names: export it \
@@ -176,10 +178,10 @@ impl Page {
                 Ok((id, resource)) => {
                     one.resources.push(resource.clone());
                     if has_all_trees {
-                        supplement.prices = export::global_prices(state, id, self.now);
+                        supplement.prices = global_prices(state, id, self.now);
                     }
                 }
-                Err(template) => one.templates.push(export::planned_template(state, template)),
+                Err(template) => one.templates.push(planned_template(state, template)),
             }
             if !self.add_priced(1, plan::encode(&one), supplement, &mut cursor.prices) {
                 return false;
@@ -208,16 +210,16 @@ impl Page {
             if level(scope) > lowest {
                 continue;
             }
-            let mut planned = export::planned_scope(state, scope);
+            let mut planned = planned_scope(state, scope);
             // A rule above the subtree is not exported.
             if state
                 .winning_rule(scope)
                 .is_some_and(|rule| state.scope(rule.scope).path.as_str().len() >= within.len())
             {
-                export::omit_rule_quotas(state, scope, &mut planned);
+                omit_rule_quotas(state, scope, &mut planned);
             }
             if compact {
-                export::omit_template_quotas(state, &mut planned);
+                omit_template_quotas(state, &mut planned);
             }
             let items = 1 + planned.quotas.len();
             let mut one = plan::encode(&Plan { scopes: vec![planned], ..Plan::default() });
@@ -229,7 +231,7 @@ impl Page {
             one.rules.extend(
                 state.rules_at(scope.id).map(|rule| encode_rule(&Named::of(state, rule), &rule.value)),
             );
-            let mut supplement = export::supplement(state, scope, self.now);
+            let mut supplement = quorate_ledger::query::supplement(state, scope, self.now);
             // The manager of a subtree may not set prices, and must be able to apply its export.
             supplement.prices.retain(|_| within.is_empty());
             if !self.add_priced(items + one.rules.len(), one, supplement, &mut cursor.prices) {

@@ -5,7 +5,10 @@
 use quorate_base::panics::Panicked;
 use quorate_codec::rejection;
 use quorate_describe as describe;
-use quorate_ledger::{Malformed, Rejection, Revision, access, automation, booking, credit, key};
+use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CREDIT};
+use quorate_ledger::pool::UNKNOWN_BOOKING;
+use quorate_ledger::retry::{KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
+use quorate_ledger::{Malformed, Rejection, Revision, access, automation};
 use quorate_node as node;
 use quorate_node::ErrorKind;
 use quorate_node::watch::NoEvents;
@@ -217,16 +220,16 @@ fn code(rejection: &Rejection) -> Code {
             Code::PermissionDenied
         }
         Rejection::PreconditionFailed { reason, .. }
-            if matches!(&**reason, access::API_KEY_EXISTS | credit::CREDIT_EXISTS) =>
+            if matches!(&**reason, access::API_KEY_EXISTS | CREDIT_EXISTS) =>
         {
             Code::AlreadyExists
         }
         Rejection::PreconditionFailed { reason, .. }
             if matches!(
                 &**reason,
-                key::UNKNOWN_HOLD_KEY
-                    | booking::UNKNOWN_BOOKING
-                    | credit::UNKNOWN_CREDIT
+                UNKNOWN_HOLD_KEY
+                    | UNKNOWN_BOOKING
+                    | UNKNOWN_CREDIT
                     | access::UNKNOWN_API_KEY
                     | access::UNKNOWN_ROLE
                     | access::UNKNOWN_GRANT
@@ -236,7 +239,7 @@ fn code(rejection: &Rejection) -> Code {
         {
             Code::NotFound
         }
-        Rejection::PreconditionFailed { reason, .. } if &**reason == key::KEY_TABLE_FULL => {
+        Rejection::PreconditionFailed { reason, .. } if &**reason == KEY_TABLE_FULL => {
             Code::ResourceExhausted
         }
         Rejection::UnknownScopes(_)

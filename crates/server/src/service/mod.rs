@@ -98,7 +98,7 @@ use std::time::Duration;
 
 use quorate_base::panics::Isolated;
 use quorate_config::envoy::EnvoySettings;
-use quorate_ledger::text::EXTENDED_SINCE;
+use quorate_ledger::command::EXTENDED_SINCE;
 use quorate_node::Node;
 use tokio::time::Instant;
 

@@ -1,7 +1,7 @@
 //! The list of prices.
 
 use quorate_codec::view;
-use quorate_ledger::price::{PriceKey, PriceStep, step_at};
+use quorate_ledger::money::{PriceKey, PriceStep, step_at};
 use quorate_ledger::{LogTime, ResourceId, ScopeId, State};
 use quorate_proto::v1;
 

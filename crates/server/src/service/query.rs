@@ -2,9 +2,9 @@
 
 use quorate_codec::{command, view};
 use quorate_ledger::hold::{Tags, TagsRef};
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::scope::Account;
-use quorate_ledger::sharing::Waiter;
+use quorate_ledger::outcome::QuotaName;
+use quorate_ledger::pool::Waiter;
+use quorate_ledger::tree::Account;
 use quorate_ledger::{HoldId, Malformed, PackedHold, Path, Rejection, ResourceId, Scope, State, Tag};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;

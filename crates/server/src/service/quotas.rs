@@ -1,7 +1,7 @@
 //! Reads of scopes, resources and templates.
 
 use quorate_codec::{command, view};
-use quorate_ledger::drift::drift;
+use quorate_ledger::query::drift;
 use quorate_ledger::{Rejection, ScopeId, State};
 use quorate_proto::v1;
 

@@ -1,6 +1,6 @@
 //! The rates on the paths of a request, in the whole numbers that `RateLimit` headers have.
 
-use quorate_ledger::meter::Tokens;
+use quorate_ledger::tree::Tokens;
 use quorate_ledger::{LogTime, Name, Path, Quota, Scope, State};
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;

@@ -3,8 +3,7 @@
 use quorate_base::values::quota_id;
 use quorate_codec::headroom::Headroom;
 use quorate_codec::view;
-use quorate_ledger::meter::Standing;
-use quorate_ledger::scope::Account;
+use quorate_ledger::tree::{Account, Standing};
 use quorate_ledger::{LogTime, Name, Path, Scope, State};
 use quorate_proto::v1;
 use quorate_proto::v1::QuotaStatus;

@@ -6,8 +6,8 @@
 
 use quorate_codec::command;
 use quorate_ledger::Revision;
-use quorate_ledger::request::AHEAD_MS;
-use quorate_ledger::version::UnusedIds;
+use quorate_ledger::command::UnusedIds;
+use quorate_ledger::retry::AHEAD_MS;
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 use tokio::time::Instant;

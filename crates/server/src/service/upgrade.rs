@@ -1,7 +1,8 @@
 //! The cluster version: where a new cluster starts, and raising it.
 
 use quorate_codec::access::encode_hash;
-use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster, Version};
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use quorate_ledger::{Command, Malformed, RequestId, Revision};
 use quorate_node::{Error, ErrorKind, Times};
 use quorate_proto::v1;

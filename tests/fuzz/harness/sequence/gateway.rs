@@ -8,7 +8,7 @@ use quorate::ledger::hold::Tags;
 use quorate::ledger::quota::PolicyField;
 use quorate::ledger::version::{NEWEST, UpgradeCluster};
 use quorate::ledger::{Command, Labels, Resource, ResourceKind, State};
-use quorate_ledger::pacing::{Cap, Pacing};
+use quorate_ledger::tree::{Cap, Pacing};
 use rust_decimal::Decimal;
 
 use super::steps::{Asker, name, path, set, span};

@@ -1,7 +1,7 @@
 //! The headings and units of a table of prices, as price lists spell them: `Input ($/1M tokens)`.
 
 use quorate_client::v1;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 
 use crate::price::unit::Per;
 

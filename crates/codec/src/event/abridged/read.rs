@@ -1,9 +1,7 @@
 //! An abridged block gives its events in full.
 
 use quorate_ledger::access::split_signed;
-use quorate_ledger::amount::{MAX_DECIMALS, number_of};
-use quorate_ledger::name::MAX_DEPTH;
-use quorate_ledger::text::MAX_BYTES;
+use quorate_ledger::value::{MAX_BYTES, MAX_DECIMALS, MAX_DEPTH, number_of};
 use quorate_ledger::{LogTime, RequestId, Revision};
 use rust_decimal::Decimal;
 

@@ -88,7 +88,7 @@ fn holds_after_a_restore_are_abridged_as_well() {
     let mut state = tree();
     let many = || vec![reserve("acme/ml", "whole", "1"); 100];
     let (before, _) = entry(&mut state, many());
-    state.start_epoch(NOW, NOW, ledger::epoch::EpochCause::Restore);
+    state.start_epoch(NOW, NOW, ledger::event::EpochCause::Restore);
     let (after, _) = entry(&mut state, many());
     assert!(after.len() < before.len() + 32, "{} bytes instead of {}", after.len(), before.len());
 }

@@ -1,7 +1,7 @@
 //! Events become an abridged block.
 
 use quorate_ledger::event::Touched;
-use quorate_ledger::quota::Clocks;
+use quorate_ledger::tree::Clocks;
 use quorate_ledger::{Amount, Body, Cause, Event, LogTime, Request, Revision};
 use rust_decimal::Decimal;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_codec::Corrupt;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 

@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::Message as _;
 use quorate_codec::event::stored::Happened;
 use quorate_codec::{Corrupt, local};
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_ledger::{HoldId, LogTime, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;

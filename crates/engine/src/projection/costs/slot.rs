@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use quorate_ledger::calendar::{Calendar, Every};
+use quorate_ledger::value::{Calendar, Every};
 
 use super::MINUTE;
 

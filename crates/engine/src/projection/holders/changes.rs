@@ -6,7 +6,7 @@
 use std::hint::black_box;
 
 use quorate_codec::event::stored::Touched;
-use quorate_ledger::warm::TOGETHER;
+use quorate_ledger::apply::TOGETHER;
 use rust_decimal::Decimal;
 
 use super::pages::alike;

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use quorate_ledger::event::Reserved;
-use quorate_ledger::rejection::Rule;
-use quorate_ledger::sharing::{Earmark, QueueChange, QueueEvent};
+use quorate_ledger::event::{QueueChange, QueueEvent, Reserved};
+use quorate_ledger::pool::Earmark;
+use quorate_ledger::tree::Rule;
 use quorate_ledger::{Body, Event, HoldId, LogTime, Rejection, ResourceId, State};
 
 use super::model::{Job, Model};

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::sharing::Earmark;
+use quorate_ledger::pool::Earmark;
 use quorate_ledger::{Amount, HoldId, LogTime, Quota, ResourceId, ScopeId, State};
 
 /// A scope with a resource: the position of a node.

@@ -2,7 +2,7 @@
 //!
 //! `QUORATE_POOL_SEED` sets the first seed, and `QUORATE_POOL_TREES` the number of trees.
 
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::tree::Rule;
 use quorate_ledger::{HoldId, State};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};

@@ -1,6 +1,7 @@
 //! API keys, grants and roles, for people.
 
-use quorate_ledger::access::{AccessChange, Assignment, Principal};
+use quorate_ledger::access::Principal;
+use quorate_ledger::command::{AccessChange, Assignment};
 use quorate_ledger::*;
 
 use super::{joined, time};

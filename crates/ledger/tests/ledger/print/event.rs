@@ -4,8 +4,7 @@ use std::fmt::Write;
 
 use quorate_ledger::access::Identity;
 use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Touched, TransferSide};
-use quorate_ledger::quota::ClockKind;
-use quorate_ledger::scope::Account;
+use quorate_ledger::tree::{Account, ClockKind};
 use quorate_ledger::*;
 
 use super::super::Result;
@@ -156,10 +155,10 @@ fn body(state: &State, event: &Event) -> String {
             format!("cluster version {previous} → {version}{raised}{tiers}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
-        Body::Automation(event) => automation::event(event),
+        Body::Automation(event) => event::automation(event),
         Body::Queue(queue) => sharing::event(queue),
         Body::QueueScanned(scanned) => sharing::scanned(scanned),
-        Body::AccessChanged(change) => access::change(change),
+        Body::AccessChanged(change) => decide::access(change),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
         Body::Reserved(_)

@@ -25,9 +25,9 @@ use std::fmt::Write;
 pub use event::{event, itemized};
 pub use outcome::outcomes;
 use quorate_ledger::hold::Tags;
-use quorate_ledger::quota::{Clock, ClockKind, Enforcement, OnReduce, Planned, PolicyField, Scheduled};
-use quorate_ledger::scope::Account;
-use quorate_ledger::tree::{ChildPolicy, TreeRules};
+use quorate_ledger::tree::{
+    Account, ChildPolicy, Clock, ClockKind, Enforcement, OnReduce, Planned, PolicyField, Scheduled, TreeRules,
+};
 use quorate_ledger::*;
 pub use show::show;
 
@@ -212,7 +212,7 @@ fn policy_text(policy: &Policy) -> String {
     said.extend(policy.pacing().caps.iter().map(|cap| format!("cap {}/{}", cap.amount, cap.every)));
     said.extend(policy.pacing().rate_refund.then(|| "refunds tokens".into()));
     said.extend(sharing::terms(policy.sharing()));
-    said.extend(policy.autoscale().map(automation::autoscale));
+    said.extend(policy.autoscale().map(tree::autoscale));
     match said.is_empty() {
         true => limit(policy.limit),
         false => format!("{} ({})", limit(policy.limit), said.join(", ")),

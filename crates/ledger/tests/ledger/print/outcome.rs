@@ -2,7 +2,8 @@
 
 use std::fmt::{Display, Write};
 
-use quorate_ledger::rejection::{Blocking, Mismatch, QuotaName, Rule, Taken};
+use quorate_ledger::outcome::{Blocking, Mismatch, QuotaName, Taken};
+use quorate_ledger::tree::Rule;
 use quorate_ledger::*;
 
 use super::super::Result;

@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
-use quorate_ledger::billing::CostKey;
-use quorate_ledger::calendar::Window;
 use quorate_ledger::event::{Annotated, Spend};
-use quorate_ledger::rejection::BookingConflict;
-use quorate_ledger::timing::Timing;
+use quorate_ledger::money::CostKey;
+use quorate_ledger::outcome::BookingConflict;
+use quorate_ledger::tree::Timing;
+use quorate_ledger::value::Window;
 use quorate_ledger::*;
 
 use super::super::arguments::duration_text;

@@ -1,8 +1,8 @@
 //! Guarantees, waiters and victims, for people.
 
-use quorate_ledger::sharing::{
-    Earmark, QueueChange, QueueEvent, QueueScanned, Scheduling, Sharing, WaitEnd, Waiter,
-};
+use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
+use quorate_ledger::pool::{Earmark, Scheduling, Waiter};
+use quorate_ledger::tree::Sharing;
 use quorate_ledger::*;
 
 use super::super::arguments::duration_text;

@@ -2,11 +2,9 @@
 
 use std::fmt::Write;
 
-use quorate_ledger::drift::{Drift, QuotaDrift, drift};
-use quorate_ledger::holders::Holder;
-use quorate_ledger::rows::Row;
-use quorate_ledger::template::Template;
-use quorate_ledger::transfer::Transfer;
+use quorate_ledger::query::{Drift, Holder, QuotaDrift, drift};
+use quorate_ledger::state::Row;
+use quorate_ledger::tree::{Template, Transfer};
 use quorate_ledger::*;
 
 use super::super::Result;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::tree::Rule;
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 

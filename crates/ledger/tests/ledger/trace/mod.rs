@@ -7,7 +7,7 @@ mod gateway;
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::tree::Rule;
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 

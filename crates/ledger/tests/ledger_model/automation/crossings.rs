@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_codec::command::Message;
 use quorate_ledger as ledger;
-use quorate_ledger::automation::{AutomationEvent, MAX_BACKLOG, Notice, Severity};
+use quorate_ledger::automation::{MAX_BACKLOG, Notice, Severity};
+use quorate_ledger::event::AutomationEvent;
 use quorate_ledger::{Event, Name, Rejection, Request, RequestId};
 use quorate_proto::v1;
 
@@ -147,7 +148,7 @@ impl Oracle {
 
 fn watch_of(notice: &Notice) -> Watch {
     let (name, ..) = ALERTS.into_iter().find(|(name, ..)| *name == notice.alert.name.as_str()).unwrap();
-    let quota = ledger::rejection::QuotaName {
+    let quota = ledger::outcome::QuotaName {
         scope: notice.scope.clone(),
         resource: notice.resource.clone().unwrap(),
     };

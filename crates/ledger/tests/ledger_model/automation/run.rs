@@ -4,7 +4,7 @@ use quorate_audit::replay::Replay;
 use quorate_codec::command::{Message, decode};
 use quorate_codec::{batch, block, event, rows};
 use quorate_ledger as ledger;
-use quorate_ledger::automation::AutomationEvent;
+use quorate_ledger::event::AutomationEvent;
 use quorate_ledger::{Applied, Body, Event, Name, Path, Request, RequestId, ResourceId, Scope, State};
 use quorate_proto::v1;
 use rand::rngs::StdRng;

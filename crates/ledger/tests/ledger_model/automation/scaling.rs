@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_codec::command::Message;
 use quorate_ledger::Event;
-use quorate_ledger::automation::{AutomationEvent, Direction, LimitScaled};
+use quorate_ledger::automation::Direction;
+use quorate_ledger::event::{AutomationEvent, LimitScaled};
 use quorate_proto::v1;
 
 use super::run::{Run, automatic, is_below, is_done, parent, reserve};

@@ -1,19 +1,19 @@
 //! A generator for every kind of command. A draw is `None` when a constructor refuses it, as a node would.
 
 use quorate_codec::idempotency;
-use quorate_ledger::access::{AccessChange, Assignment, NewKey, Permissions, PlanWithGrants, PrincipalName};
-use quorate_ledger::automation::{
-    Alert, AlertKind, AssignmentRule, AutomationChange, Named, Pattern, Selector,
+use quorate_ledger::access::{Permissions, PrincipalName};
+use quorate_ledger::automation::{Alert, AlertKind, AssignmentRule, Pattern, Selector};
+use quorate_ledger::command::{
+    self, AccessChange, Assignment, AutomationChange, HoldAmount, Mode, Named, NewKey, PlanWithGrants,
+    UpgradeCluster,
 };
-use quorate_ledger::command::{HoldAmount, Mode};
 use quorate_ledger::hold::{HoldFlags, Tags};
-use quorate_ledger::quota::PolicyField;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::settings::{Setting, Settings};
-use quorate_ledger::sharing::Scheduling;
-use quorate_ledger::tree::{ChildPolicy, Schema};
-use quorate_ledger::version::{NEWEST, UpgradeCluster};
-use quorate_ledger::{Command, HoldId, HoldState, Name, Resource, ResourceKind, command};
+use quorate_ledger::outcome::QuotaName;
+use quorate_ledger::pool::Scheduling;
+use quorate_ledger::tree::{ChildPolicy, PolicyField, Schema};
+use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::value::{Setting, Settings};
+use quorate_ledger::{Command, HoldId, HoldState, Name, Resource, ResourceKind};
 use rand::RngExt;
 
 use super::values::Draw;

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::access::{Identity, Permission, SYSTEM};
-use quorate_ledger::billing::CostKey;
-use quorate_ledger::quota::Planned;
-use quorate_ledger::rejection::Rule;
+use quorate_ledger::money::CostKey;
+use quorate_ledger::tree::{Planned, Rule};
 use quorate_ledger::{
     Body, Command, Event, LogTime, Rejection, Request, ResourceId, ScopeId, State, command, preview,
 };

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_ledger as ledger;
-use quorate_ledger::epoch::EpochCause;
+use quorate_ledger::event::EpochCause;
 use quorate_ledger::{Amount, Body, Cause, Event, Limit, State};
 
 use self::commands::{KINDS, kind_of};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::credit::Phase;
 use quorate_ledger::event::{OverrunReason, Touched};
+use quorate_ledger::money::Phase;
 use quorate_ledger::{Body, Event, LogTime, State};
 
 use super::laws::{Place, units};

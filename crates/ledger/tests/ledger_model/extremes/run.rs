@@ -1,11 +1,12 @@
 //! One seeded run: a small ledger, and log entries at times that jump by a millisecond to decades.
 
 use quorate_codec::{batch, idempotency};
-use quorate_ledger::access::{AccessChange, Assignment, Identity, NewKey, PrincipalName, SYSTEM};
-use quorate_ledger::settings::{Setting, Settings};
+use quorate_ledger::access::{Identity, PrincipalName, SYSTEM};
+use quorate_ledger::command::{self, AccessChange, Assignment, NewKey, UpgradeCluster};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::version::{NEWEST, OLDEST, UpgradeCluster};
-use quorate_ledger::{Command, LogTime, Name, Path, Request, RequestId, State, command};
+use quorate_ledger::value::version::{NEWEST, OLDEST};
+use quorate_ledger::value::{Setting, Settings};
+use quorate_ledger::{Command, LogTime, Name, Path, Request, RequestId, State};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 

@@ -1,14 +1,10 @@
 //! Names from small pools, so that commands collide, and numbers at and around the bounds.
 
-use quorate_ledger::amount::MAX_AMOUNT;
-use quorate_ledger::automation::{Autoscale, Step};
-use quorate_ledger::calendar::{Anchor, Every, Zone};
 use quorate_ledger::command::{NewLimit, NewPolicy};
-use quorate_ledger::pacing::{Cap, Pacing};
-use quorate_ledger::quota::{Enforcement, MAX_DURATION_MS, OnReduce};
-use quorate_ledger::scope::Account;
-use quorate_ledger::sharing::Sharing;
-use quorate_ledger::timing::{Rate, Timing};
+use quorate_ledger::tree::{
+    Account, Autoscale, Cap, Enforcement, OnReduce, Pacing, Rate, Sharing, Step, Timing,
+};
+use quorate_ledger::value::{Anchor, Every, MAX_AMOUNT, MAX_DURATION_MS, Zone};
 use quorate_ledger::{Amount, Labels, LogTime, Name, Path, ResourceKind, State};
 use rand::RngExt;
 use rand::rngs::SmallRng;

@@ -139,8 +139,8 @@ fn check_guarantee(state: &State, now: u64) {
         state.bookings_from(0).flat_map(|booking| &booking.windows).map(|window| window.start.max(now));
     for time in times {
         for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
-            let Some(limit) = scope.account(gpus).and_then(ledger::scope::Account::limit) else { continue };
-            let is_open = |booking: &&ledger::booking::Booking| {
+            let Some(limit) = scope.account(gpus).and_then(ledger::tree::Account::limit) else { continue };
+            let is_open = |booking: &&ledger::pool::Booking| {
                 booking.windows.iter().any(|window| (window.start..window.end).contains(&time))
             };
             let booked = state.bookings_from(0).filter(is_open).flat_map(|booking| &booking.lines);

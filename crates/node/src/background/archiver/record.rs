@@ -1,8 +1,9 @@
 //! Keeps the ledger's record of the archive, and checks the archive against it.
 
 use quorate_engine::archive::{ArchiveError, Listing};
-use quorate_ledger::archive::{Archived, SINCE};
 use quorate_ledger::command::{AuditedOperation, OperationKind};
+use quorate_ledger::state::Archived;
+use quorate_ledger::value::rules::ARCHIVE_RECORDS;
 use quorate_ledger::{Command, Revision};
 
 use super::Archiver;
@@ -13,7 +14,11 @@ const EXPIRY_STEPS: u64 = 32;
 impl Archiver {
     /// As the leader. The next round repeats a record that is not decided.
     pub(super) async fn record(&self, listing: &Listing) {
-        let Some(first) = listing.first().filter(|_| self.context.state().version() >= SINCE) else { return };
+        let Some(first) =
+            listing.first().filter(|_| ARCHIVE_RECORDS.holds_at(self.context.state().version()))
+        else {
+            return;
+        };
         let record = self.context.state().archived();
         let (expired, cause) = match self.settings.expire_after_ms {
             _ if record.through == 0 => (first - 1, "they were not in the archive when its record began"),

@@ -12,7 +12,7 @@ use prost::Message as _;
 use prost::bytes::Bytes;
 use quorate_codec::rejection::encode_blocking;
 use quorate_describe as describe;
-use quorate_ledger::rejection::Blocking;
+use quorate_ledger::outcome::Blocking;
 use quorate_ledger::{Malformed, Rejection};
 use quorate_node::watch::NoEvents;
 use quorate_node::{Error, ErrorKind};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use quorate_base::net::Origin;
 use quorate_config::auth::oidc::{Claims, Refusal};
 use quorate_config::auth::{recovery, token};
-use quorate_ledger::access::{ANONYMOUS, Identity, PrincipalName, Rights, TokenHash};
-use quorate_ledger::{LogTime, State, access};
+use quorate_ledger::access::{self, ANONYMOUS, Identity, PrincipalName, Rights, TokenHash};
+use quorate_ledger::{LogTime, State};
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 

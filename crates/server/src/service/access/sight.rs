@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use quorate_ledger::access::{Permission, Permissions, Rights};
-use quorate_ledger::outcome::{Details, Verdict};
-use quorate_ledger::rejection::{Blocking, BookingConflict, QuotaName, Rule};
+use quorate_ledger::outcome::{Blocking, BookingConflict, Details, QuotaName, Verdict};
+use quorate_ledger::tree::Rule;
 use quorate_ledger::{Grant, HoldId, Path, Rejection, Revision, State};
 use rust_decimal::Decimal;
 

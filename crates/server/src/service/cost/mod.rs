@@ -10,7 +10,7 @@ use quorate_codec::command;
 use quorate_codec::sum::Sum;
 use quorate_engine::projection::costs;
 use quorate_engine::projection::costs::{Group, Grouping};
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_ledger::{LogTime, Malformed, State};
 use quorate_proto::v1;
 

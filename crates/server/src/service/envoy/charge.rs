@@ -3,7 +3,7 @@
 use quorate_config::envoy::DescriptorRule;
 use quorate_ledger::command::{Batch, Consume, HoldAmount, Refund};
 use quorate_ledger::hold::Tags;
-use quorate_ledger::rejection::{Blocking, QuotaName};
+use quorate_ledger::outcome::{Blocking, QuotaName};
 use quorate_ledger::{Command, LogTime, Malformed, Name, Path, Rejection};
 use quorate_proto::envoy::Descriptor;
 use rust_decimal::Decimal;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_base::long_work::aside;
 use quorate_base::panics::isolate;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_ledger::{Command, Path, ScopeId};
 use tokio::time::sleep;
 

@@ -1,7 +1,7 @@
 //! The limit, the remainder and the reset time that a status shows, from this node's replica.
 
 use quorate_codec::view;
-use quorate_ledger::calendar::Every;
+use quorate_ledger::value::Every;
 use quorate_ledger::{Amount, LogTime, State};
 use quorate_proto::envoy::{Limit, Seconds, Status, Unit};
 

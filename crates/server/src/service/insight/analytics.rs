@@ -9,8 +9,8 @@ use quorate_engine::projection::costs::Grouping;
 use quorate_insight::anomalies::MEMORY_MS;
 use quorate_insight::series::{DAY_MS, HOUR_MS};
 use quorate_insight::statistics::{mean, rounded};
-use quorate_ledger::calendar::Every;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
+use quorate_ledger::value::Every;
 use quorate_ledger::{LogTime, Path};
 use quorate_proto::v1;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_codec::number;
 use quorate_describe::utc;
 use quorate_insight::series::DAY_MS;
-use quorate_ledger::quota::Terms;
+use quorate_ledger::tree::Terms;
 use quorate_ledger::{
     HoldId, Limit, LogTime, PackedHold, Path, Policy, ResourceId, ResourceKind, ScopeId, State,
 };

@@ -4,9 +4,8 @@ use std::ops::Range;
 
 use quorate_codec::command;
 use quorate_insight::series::{DAY_MS, HOUR_MS};
-use quorate_ledger::meter::Standing;
-use quorate_ledger::rejection::QuotaName;
-use quorate_ledger::scope::Account;
+use quorate_ledger::outcome::QuotaName;
+use quorate_ledger::tree::{Account, Standing};
 use quorate_ledger::{
     Amount, LogTime, Malformed, Name, Path, Policy, Rejection, Resource, ResourceId, ResourceKind, Scope,
     ScopeId, State,

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_codec::number;
-use quorate_ledger::calendar::Every;
-use quorate_ledger::price::COST;
-use quorate_ledger::template::Template;
+use quorate_ledger::money::COST;
+use quorate_ledger::tree::Template;
+use quorate_ledger::value::Every;
 use quorate_ledger::{Amount, Limit, Policy, ScopeId, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;

@@ -1,7 +1,7 @@
 //! Waiters and preemptions. Grants and notices answer no call, so they are counted from the applied events.
 
 use prometheus::{Histogram, HistogramOpts, IntCounter, Registry};
-use quorate_ledger::sharing::{QueueChange, WaitEnd};
+use quorate_ledger::event::{QueueChange, WaitEnd};
 use quorate_ledger::{Body, Event, LogTime, State};
 
 use super::{counters, gauge, register};

@@ -5,8 +5,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use prometheus::{IntCounter, Registry};
 use quorate_config::MetricsSettings;
-use quorate_ledger::rejection::Blocking;
-use quorate_ledger::sharing::Share;
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::query::Share;
 use quorate_ledger::{Amount, LogTime, Name, Path, State};
 
 use super::{counters, gauge, gauges, register};

@@ -11,7 +11,7 @@ use quorate_base::values::quantity;
 use quorate_base::values::quantity::{Quantity, Target};
 use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_ledger::{Malformed, Rejection, State};
 use quorate_node as node;
 use quorate_node::ErrorKind;

@@ -9,7 +9,8 @@ use std::fmt;
 use quorate_codec::batch::fingerprint;
 use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_ledger::text::{EXTENDED_SINCE, check_printable};
+use quorate_ledger::command::EXTENDED_SINCE;
+use quorate_ledger::value::check_printable;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
@@ -151,7 +152,7 @@ impl Service {
 #[cfg(test)]
 mod tests {
     use quorate_describe::escape::is_unprintable;
-    use quorate_ledger::text::unprintable_class;
+    use quorate_ledger::value::unprintable_class;
 
     use super::*;
 

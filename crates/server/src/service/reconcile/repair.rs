@@ -9,7 +9,7 @@ use quorate_codec::command::{Message, condition_mut};
 use quorate_codec::idempotency;
 use quorate_ledger::access::Permission;
 use quorate_ledger::command::{Conditional, Release};
-use quorate_ledger::key::KEY_REUSED;
+use quorate_ledger::retry::KEY_REUSED;
 use quorate_ledger::{Command, HoldId, Malformed, Rejection, Revision, State};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;

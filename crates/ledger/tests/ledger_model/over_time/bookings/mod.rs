@@ -6,9 +6,9 @@ mod random;
 use std::collections::BTreeMap;
 
 use oracle::{Answer, Ask, Conflict, Mode, Oracle, Refusal};
-use quorate_ledger::calendar::Window;
-use quorate_ledger::outcome::Verdict;
-use quorate_ledger::rejection::{BookingConflict, Rule};
+use quorate_ledger::outcome::{BookingConflict, Verdict};
+use quorate_ledger::tree::Rule;
+use quorate_ledger::value::Window;
 use quorate_ledger::{Body, Granted, Rejection};
 use quorate_proto::v1;
 use rust_decimal::Decimal;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_ledger::booking::BookingEnd;
+use quorate_ledger::pool::BookingEnd;
 
 use crate::over_time::run::{Place, is_within};
 

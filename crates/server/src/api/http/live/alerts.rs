@@ -1,6 +1,6 @@
 //! Cost alerts.
 
-use quorate_ledger::price::COST;
+use quorate_ledger::money::COST;
 use quorate_proto::rest::v1::LiveData;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;

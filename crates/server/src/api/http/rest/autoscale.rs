@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use prost_reflect::DynamicMessage;
 use quorate_ledger::Rejection;
-use quorate_ledger::key::KEY_REUSED;
+use quorate_ledger::retry::KEY_REUSED;
 use quorate_proto::v1;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

@@ -1,0 +1,221 @@
+//! Gives a scope the quotas of its rule, and makes the scope of a first reserve.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Recorder;
+use crate::automation::{Assignment, Source};
+use crate::command::{Action, Command, CreateScope, DeleteQuota, MAX_LINES, Named, Reservation};
+use crate::decide::quota::automatic;
+use crate::event::{AutomationEvent, Body, Decision, Event, RuleApplied};
+use crate::outcome::{Rejection, refusal};
+use crate::state::State;
+use crate::tree::{Policy, ResourceId, Scope, ScopeId};
+use crate::value::{Labels, Name, Path, rules};
+use crate::{LogTime, decide};
+
+impl State {
+    /// Rules act after an atomic batch, so a later part of it could take more than they allow.
+    pub(crate) fn check_rules_applied(&self, decision: &Decision) -> Result<(), Rejection> {
+        if self.automation.rules.is_empty() {
+            return Ok(());
+        }
+        let grown = decision.touched.iter().filter(|touched| touched.used_change > -touched.held_change);
+        let booked = if let Body::BookingCreated { lines, .. } = &decision.body { &lines[..] } else { &[] };
+        let mut scopes = grown
+            .map(|touched| self.scope(touched.scope))
+            .chain(booked.iter().flat_map(|line| self.path_up(line.scope)));
+        scopes.find(|scope| self.is_rule_pending(scope)).map_or(Ok(()), |Scope { path, .. }| {
+            Err(refusal("RULE_PENDING", format!("a rule assigns the quotas of {path} when this batch ends; take from it in a later request")))
+        })
+    }
+
+    /// The event that keeps rules from assigning a missing quota, unless they leave it alone already.
+    pub(crate) fn exemption(&self, scope: &Scope, resource: ResourceId) -> Option<Decision> {
+        let mut assignment = self.assignment(scope.id).cloned().unwrap_or_default();
+        let template = self.winning_rule(scope).and_then(|rule| self.template(&rule.value.template));
+        let is_wanted = template.is_none_or(|template| template.policy(resource).is_some());
+        assignment.quotas.retain(|resource, _| !self.globals.deleted_resources.contains(resource));
+        let is_new = assignment.quotas.insert(resource, Source::Manual).is_none();
+        (is_wanted && is_new).then(|| self.rule_applied(scope.id, assignment))
+    }
+
+    fn rule_applied(&self, scope: ScopeId, Assignment { rule, quotas }: Assignment) -> Decision {
+        let rule = rule.and_then(|(id, template, version)| {
+            Some((Named::of(self, self.automation.rules.get(id)?), template, version))
+        });
+        let quotas =
+            quotas.into_iter().map(|(id, source)| (self.resource(id).name.clone(), source)).collect();
+        AutomationEvent::RuleApplied(RuleApplied { scope: self.scope(scope).path.clone(), rule, quotas })
+            .into()
+    }
+}
+
+impl Recorder<'_> {
+    /// Brings one scope in line with its rule, and says whether a quota changed. Idempotent.
+    pub(super) fn assign(&mut self, scope: ScopeId) -> bool {
+        let before = self.state.assignment(scope).cloned().unwrap_or_default();
+        let mut after =
+            Assignment { rule: self.state.wanted_rule(self.state.scope(scope)), ..Assignment::default() };
+        let revision = self.state.revision();
+        let known = before
+            .quotas
+            .iter()
+            .filter(|(resource, _)| !self.state.globals.deleted_resources.contains(resource));
+        let known: BTreeMap<_, _> = known.map(|(resource, source)| (*resource, *source)).collect();
+        match after.template().and_then(|name| self.state.template(name)).cloned() {
+            // Taking the quotas away would lift the scope's limits.
+            None => after.quotas = known,
+            Some(template) => {
+                for (resource, policy) in &template.quotas {
+                    let is_manual = !before.owns(*resource)
+                        && (known.contains_key(resource)
+                            || self.state.scope(scope).quota(*resource).is_some());
+                    after.quotas.insert(
+                        *resource,
+                        if is_manual { Source::Manual } else { self.set(scope, *resource, policy) },
+                    );
+                }
+                for resource in
+                    known.into_keys().filter(|id| before.owns(*id) && template.policy(*id).is_none())
+                {
+                    if !self.delete(scope, resource) {
+                        after.quotas.insert(resource, Source::Blocked);
+                    }
+                }
+            }
+        }
+        let changed = self.state.revision() > revision;
+        if changed || after != before {
+            self.record(self.state.rule_applied(scope, after));
+        }
+        changed
+    }
+
+    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy) -> Source {
+        let (state, scope) = (&*self.state, self.state.scope(id));
+        let declared = state.keeping_scaled_limit(scope, resource, declared);
+        let Ok(wanted) = state.with_loans(scope, resource, &declared) else { return Source::Blocked };
+        let (policy, source) = match automatic::clamped(state, scope, resource, &wanted) {
+            Some(clamped) => (clamped, Source::Clamped),
+            None => (wanted, Source::Rule),
+        };
+        // A guarantee that no longer fits must not leave the scope without its limit.
+        let (policy, source) = match decide::quota::guarantee::check_raise(state, (id, resource), &policy) {
+            Ok(()) => (policy, source),
+            Err(_) => (policy.with_guarantee(state.sharing_at((id, resource)).guarantee), Source::Clamped),
+        };
+        if scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
+            let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
+                return Source::Blocked;
+            };
+            self.record(decision);
+        }
+        source
+    }
+
+    /// Whether the quota is gone. A lock or a schedule was put there by hand, and keeps it. So does debt, which a
+    /// relabel must not cancel.
+    fn delete(&mut self, id: ScopeId, resource: ResourceId) -> bool {
+        let scope = self.state.scope(id);
+        let Some(quota) = scope.quota(resource) else { return true };
+        if quota.lock.is_some() || !quota.schedule().is_empty() || quota.has_debt(self.context().now) {
+            return false;
+        }
+        let resource = self.state.resource(resource).name.clone();
+        let command = DeleteQuota { scope: scope.path.clone(), resource, if_version: None };
+        decide::operation(self.context(), &Action::DeleteQuota(&command).into())
+            .map(|decision| self.record(decision))
+            .is_ok()
+    }
+
+    fn creation(&self, path: &Path) -> Option<Decision> {
+        let command = CreateScope {
+            path: path.clone(),
+            kind: None,
+            labels: Labels::default(),
+            schema: None,
+            child_policy: None,
+        };
+        decide::tree::create(self.context(), &command).ok()
+    }
+}
+
+/// Makes the missing scopes of a batch of spends and refunds, unless one spend could not name as many.
+pub(crate) fn auto_create_for_batch(
+    state: &mut State,
+    now: LogTime,
+    batch: &[Command],
+    events: &mut Vec<Event>,
+) -> Result<bool, Rejection> {
+    if !state.has(rules::BATCH_AUTO_CREATE) || state.automation.rules.is_empty() {
+        return Ok(false);
+    }
+    let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
+    for command in batch {
+        let lines = match command.operation().action {
+            Action::Consume(consume) => &consume.lines,
+            Action::Refund(_) => continue,
+            _ => return Ok(false),
+        };
+        for line in lines.iter().filter(|line| state.scope_at(&line.scope).is_none()) {
+            missing.insert(&line.scope);
+            resources.insert(&line.resource);
+        }
+    }
+    Ok((1..=MAX_LINES).contains(&missing.len())
+        && create_all(Recorder::new(state, now, events), missing, resources)?)
+}
+
+/// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
+#[cold]
+pub(crate) fn auto_create(
+    state: &mut State,
+    now: LogTime,
+    action: &Action<'_>,
+    missing: &[Path],
+    events: &mut Vec<Event>,
+) -> Result<bool, Rejection> {
+    let resources: BTreeSet<&Name> = match action {
+        _ if state.automation.rules.is_empty() => return Ok(false),
+        Action::Reserve(Reservation { booking: Some(_), .. }) if !state.has(rules::BOOKED_AUTO_CREATE) => {
+            return Ok(false);
+        }
+        Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
+        Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
+        _ => return Ok(false),
+    };
+    create_all(Recorder::new(state, now, events), missing.iter().collect(), resources)
+}
+
+fn create_all(
+    mut recorder: Recorder<'_>,
+    missing: BTreeSet<&Path>,
+    resources: BTreeSet<&Name>,
+) -> Result<bool, Rejection> {
+    let state = &*recorder.state;
+    let cap_on = |path: &&Path| state.auto_create_cap(path).filter(|_| state.scope_at(path).is_none());
+    let Some(caps) = missing.iter().map(cap_on).collect::<Option<Vec<_>>>() else {
+        return Ok(false);
+    };
+    let unknown: Vec<Name> =
+        resources.into_iter().filter(|name| recorder.state.resource_id(name).is_none()).cloned().collect();
+    if !unknown.is_empty() {
+        return Err(Rejection::UnknownResources(unknown));
+    }
+    for (parent, cap) in &caps {
+        if parent.children.len() + caps.iter().filter(|(other, _)| other.id == parent.id).count()
+            > *cap as usize
+        {
+            let violation = format!(
+                "{} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule",
+                parent.path
+            );
+            return Err(refusal("AUTO_CREATE_LIMIT", violation));
+        }
+    }
+    for path in missing {
+        recorder.record(recorder.creation(path).expect("it was decided just now"));
+        recorder.assign(recorder.state.id_of(path));
+    }
+    Ok(true)
+}

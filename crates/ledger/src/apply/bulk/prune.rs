@@ -1,0 +1,125 @@
+//! Pruning: the scopes and quotas below the roots of a plan that the plan does not name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::command::{ApplyAndPrune, Command, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
+use crate::decide::{self, Context};
+use crate::outcome::Rejection;
+use crate::state::State;
+use crate::tree::Scope;
+use crate::value::Name;
+
+/// Most obstacles that a refusal names.
+const MOST_NAMED: usize = 32;
+
+/// The deletions that a plan implies, or everything that is in their way.
+pub(crate) fn deletions(cx: Context<'_>, command: &ApplyAndPrune) -> Result<Vec<Command>, Rejection> {
+    unobstructed(cx, unnamed(cx.state, command))
+}
+
+pub(crate) fn unobstructed(cx: Context<'_>, deletions: Vec<Command>) -> Result<Vec<Command>, Rejection> {
+    let mut obstacles = deletions.iter().filter_map(|deletion| obstacle(cx, deletion));
+    let mut violations: Vec<String> = obstacles.by_ref().take(MOST_NAMED).collect();
+    if violations.is_empty() {
+        return Ok(deletions);
+    }
+    if let more @ 1.. = obstacles.count() {
+        violations.push(format!("{more} more cannot be pruned"));
+    }
+    Err(Rejection::PreconditionFailed { reason: "CANNOT_PRUNE".into(), violations })
+}
+
+fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) -> Vec<Command> {
+    let named: BTreeSet<&str> = plan.scopes.iter().map(|scope| scope.path.as_str()).collect();
+    let ancestors: BTreeSet<&str> =
+        named.iter().flat_map(|path| path.match_indices('/').map(|(end, _)| &path[..end])).collect();
+    let templates: BTreeMap<&Name, &PutTemplate> =
+        plan.templates.iter().map(|template| (&template.name, template)).collect();
+    let mut deletions = Vec::new();
+    for planned in plan.scopes.iter().filter(|planned| !keep_unnamed.contains(&planned.path)) {
+        let Some(scope) = state.scope_at(&planned.path) else { continue };
+        delete_quotas(state, scope, &wanted(state, &templates, planned), &mut deletions);
+        let mut parents = vec![scope];
+        while let Some(parent) = parents.pop() {
+            let children = parent.children.values().map(|id| state.scope(*id));
+            for child in children.filter(|child| !named.contains(child.path.as_str())) {
+                if ancestors.contains(child.path.as_str()) {
+                    // It stays only because a named scope is below it.
+                    delete_quotas(state, child, &BTreeSet::new(), &mut deletions);
+                    parents.push(child);
+                } else if state.rules_at(parent.id).all(|rule| rule.value.auto_create == 0) {
+                    // No plan can name the children that a parent makes by itself.
+                    let delete = DeleteScope { path: child.path.clone(), recursive: true };
+                    deletions.push(Command::DeleteScope(delete));
+                }
+            }
+        }
+    }
+    deletions
+}
+
+/// The resources on which a scope keeps its quota: those it names, and those of its template as the plan leaves that.
+fn wanted<'a>(
+    state: &'a State,
+    templates: &BTreeMap<&Name, &'a PutTemplate>,
+    planned: &'a PlannedScope,
+) -> BTreeSet<&'a Name> {
+    let mut wanted: BTreeSet<&Name> = planned.quotas.iter().map(|quota| &quota.resource).collect();
+    let Some(name) = &planned.template else { return wanted };
+    if let Some(template) = templates.get(name) {
+        wanted.extend(template.quotas.iter().map(|quota| &quota.resource));
+    } else if let Some(template) = state.template(name) {
+        wanted.extend(template.quotas.iter().map(|(resource, _)| &state.resource(*resource).name));
+    }
+    wanted
+}
+
+fn delete_quotas(state: &State, scope: &Scope, wanted: &BTreeSet<&Name>, deletions: &mut Vec<Command>) {
+    let quotas = scope
+        .accounts()
+        .iter()
+        .filter(|account| account.quota.is_some() && !state.is_assigned(scope.id, account.resource));
+    let resources = quotas.map(|account| &state.resource(account.resource).name);
+    deletions.extend(resources.filter(|resource| !wanted.contains(resource)).map(|resource| {
+        let (scope, resource) = (scope.path.clone(), resource.clone());
+        Command::DeleteQuota(DeleteQuota { scope, resource, if_version: None })
+    }));
+}
+
+/// Why a deletion is refused. Any other rejection is reported when the deletion is carried out.
+fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
+    let what = match deletion {
+        Command::DeleteQuota(quota) => format!("quota {} {}", quota.scope, quota.resource),
+        Command::DeleteScope(scope) => format!("scope {}", scope.path),
+        _ => return None,
+    };
+    let why = match decide::unguarded(cx, &deletion.operation().action).err() {
+        Some(Rejection::InUse(taken)) => {
+            let resources: Vec<&str> = taken.iter().map(|taken| taken.quota.resource.as_str()).collect();
+            format!("it has {} in use; release that", resources.join(", "))
+        }
+        Some(Rejection::OnLoan(loans)) => format!("loan {} is outstanding; cancel it", loans.first()?),
+        Some(Rejection::PreconditionFailed { reason, .. }) if &*reason == "HAS_WAITERS" => {
+            "it has waiters; release them".into()
+        }
+        _ => format!("{} is locked; unlock it", lock_in(cx.state, deletion)?),
+    };
+    Some(format!("cannot prune {what}: {why}, or keep it in the plan"))
+}
+
+/// A locked quota that a deletion would take with it: a plan that runs unattended must not lift an operator's lock.
+fn lock_in(state: &State, deletion: &Command) -> Option<String> {
+    let locked = |scope: &Scope, resource| {
+        scope.quota(resource)?.lock.as_ref()?;
+        Some(format!("{} {}", scope.path, state.resource(resource).name))
+    };
+    match deletion {
+        Command::DeleteQuota(quota) => {
+            locked(state.scope_at(&quota.scope)?, state.resource_id(&quota.resource)?)
+        }
+        Command::DeleteScope(top) => state
+            .subtree(state.scope_at(&top.path)?.id)
+            .find_map(|scope| scope.accounts().iter().find_map(|account| locked(scope, account.resource))),
+        _ => None,
+    }
+}

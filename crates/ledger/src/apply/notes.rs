@@ -1,0 +1,225 @@
+//! Notes: the side effects of a granted command that its caller may not expect.
+//!
+//! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
+
+use crate::automation::Source;
+use crate::command::{Action, SetQuota, Settlement};
+use crate::decide::quota::pending;
+use crate::decide::renewals;
+use crate::event::{AutomationEvent, Body, Event, FlatEvent, RuleApplied, Spend};
+use crate::outcome::{Grant, MAX_NOTES, Note, Verdict};
+use crate::pool::BookingId;
+use crate::state::State;
+use crate::tree::{Limit, Planned, Policy, PolicyField, ResourceId, ScopeId};
+use crate::value::{Name, Path, Window};
+
+/// Most parts of one request that are checked against scheduled changes and live holds.
+const MAX_CHECKED: u32 = 32;
+
+impl State {
+    /// The grant of an event with its notes, once the whole request is folded.
+    #[inline]
+    pub(crate) fn with_notes(&mut self, grant: Grant, action: &Action<'_>, event: &FlatEvent<'_>) -> Grant {
+        let grant = match event.body {
+            Body::Consumed(spend) => {
+                self.note_actual(action, event, spend);
+                grant.with_charged(event.charged())
+            }
+            Body::Committed { .. } | Body::LeaseReported { .. } => grant.with_charged(event.charged()),
+            _ => grant,
+        };
+        // The answer of a single command has a field for them.
+        if let Body::QuotaSet { scope, .. } = *event.body
+            && event.part.is_some()
+            && !event.broken.is_empty()
+        {
+            let ids: Vec<_> = event.broken.iter().map(ToString::to_string).collect();
+            self.note_at(event, scope, &format!("no longer has room for these bookings: {}", ids.join(", ")));
+        }
+        match event.body {
+            Body::QuotaSet { scope, resource, policy, previous, .. } => {
+                if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(action, event)) {
+                    self.note_removed(event, *scope, *resource, previous, policy);
+                }
+                self.note_conflicts(event, *scope, *resource);
+            }
+            Body::QuotaScheduled { scope, resource, item, .. } => {
+                let old = self
+                    .find_scope(*scope)
+                    .and_then(|scope| scope.quota(*resource))
+                    .map(|quota| quota.policy.clone());
+                if let (Some(old), Planned::Change { policy, fields: None }) = (old, &item.plan) {
+                    self.note_removed(event, *scope, *resource, &old, policy);
+                }
+            }
+            Body::QuotaDeleted { scope, resource, previous, .. } if previous.timing().period.is_some() => {
+                let name = &self.resource(*resource).name;
+                self.note_at(
+                    event,
+                    *scope,
+                    &format!("{name} loses the use of its period: a new quota starts at 0"),
+                );
+            }
+            Body::QuotaTransferred { from, to, resource, .. } => {
+                [from, to].into_iter().for_each(|side| self.note_conflicts(event, side.scope, *resource));
+            }
+            Body::ScopeMoved { scope, .. } if !self.quota_deadlines.is_empty() => {
+                for resource in self.catalogue().map(|(id, _)| id).collect::<Vec<_>>() {
+                    self.note_conflicts(event, *scope, resource);
+                }
+            }
+            Body::BookingCreated { id, windows, .. } => self.note_renewals(event, *id, windows),
+            Body::BookingExtended { id, window, previous_end, .. } => {
+                self.note_renewals(event, *id, &[Window { start: *previous_end, ..*window }]);
+            }
+            _ if self.notes.is_empty() => return grant,
+            _ => {}
+        }
+        let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
+        grant.with_notes(own.map(|(_, note)| note.clone()).collect())
+    }
+
+    /// Actual use is recorded even at another path, or without a required price.
+    fn note_actual(&mut self, action: &Action<'_>, event: &FlatEvent<'_>, spend: &Spend) {
+        let Action::Settle(_, Settlement::Actual(actual)) = part_of(action, event) else { return };
+        let elsewhere = actual
+            .lines
+            .iter()
+            .find(|named| !named.amount.is_zero() && spend.lines.iter().all(|line| line.path != named.scope));
+        for line in &spend.lines {
+            if let Some(named) = elsewhere {
+                self.note_at(
+                    event,
+                    line.scope,
+                    &format!("has the hold, and was charged instead of {}", named.scope),
+                );
+            }
+            if !self.lacks_price(line.scope, line.resource, &spend.labels, event.time) {
+                continue;
+            }
+            let mut items = event.items.iter();
+            let text = if items.any(|item| (item.key.scope, item.key.priced) == (line.scope, line.resource)) {
+                format!(
+                    "was charged for {} at the price of the hold, since {} has none",
+                    line.name,
+                    actual.labels.text()
+                )
+            } else {
+                format!("was not charged for {}, which has no price for these labels", line.name)
+            };
+            self.note_at(event, line.scope, &text);
+        }
+    }
+
+    /// Adds the limits and guarantees that rules clamped in the course of a request to its answer.
+    #[inline]
+    pub(crate) fn note_clamps(&self, verdict: &mut Verdict, events: &[Event]) {
+        let (Ok(grant), [_, _, ..]) = (verdict, events) else { return };
+        let mut notes = grant.notes().to_vec();
+        for event in events {
+            let Body::Automation(automation) = &event.body else { continue };
+            let AutomationEvent::RuleApplied(RuleApplied { scope, quotas, .. }) = &**automation else {
+                continue;
+            };
+            let clamped = quotas.iter().filter(|(_, source)| *source == Source::Clamped);
+            let texts = clamped.filter_map(|(name, _)| self.clamp_texts(scope, name)).flatten().flatten();
+            let clamps = texts.map(|text| Note { scope: Some(scope.clone()), text });
+            notes.extend(clamps.take(MAX_NOTES.saturating_sub(notes.len())));
+        }
+        *grant = grant.clone().with_notes(notes);
+    }
+
+    /// On the limit, and on the guarantee.
+    fn clamp_texts(&self, path: &Path, name: &Name) -> Option<[Option<String>; 2]> {
+        let (scope, resource) = (self.scope_at(path)?, self.resource_id(name)?);
+        let wanted = self.template(self.assignment(scope.id)?.template()?)?.policy(resource)?;
+        let (wanted, declared) =
+            (self.keeping_scaled_limit(scope, resource, wanted), self.declared_policy(scope, resource)?);
+        let guaranteed = declared.sharing().guaranteed();
+        let unmet = wanted.sharing().guarantee.filter(|wanted| wanted.units() > guaranteed);
+        let limit = scope
+            .quota(resource)?
+            .policy
+            .effective()
+            .filter(|_| unmet.is_none() || declared.limit != wanted.limit);
+        let reason = "its template's limit does not fit under the one above";
+        Some([
+            limit.map(|limit| format!("{path} {name} was clamped to {limit}: {reason}")),
+            unmet.map(|wanted| {
+                let actual = wanted.clamped(guaranteed);
+                format!("{path} {name} is guaranteed {actual}: its template's {wanted} does not fit")
+            }),
+        ])
+    }
+
+    fn add_note(&mut self, event: &FlatEvent<'_>, note: Note) {
+        if self.notes.len() < MAX_NOTES && self.notes.iter().all(|(_, other)| *other != note) {
+            self.notes.push((event.revision, note));
+        }
+    }
+
+    /// A later part may have deleted the scope.
+    fn note_at(&mut self, event: &FlatEvent<'_>, scope: ScopeId, text: &str) {
+        if let Some(path) = self.find_scope(scope).map(|scope| scope.path.clone()) {
+            self.add_note(event, Note { text: format!("{path} {text}"), scope: Some(path) });
+        }
+    }
+
+    fn note_conflicts(&mut self, event: &FlatEvent<'_>, scope: ScopeId, resource: ResourceId) {
+        if self.notes.len() >= MAX_NOTES {
+            return;
+        }
+        // A later part may have deleted the scope.
+        if event.part.is_none_or(|part| part.index < MAX_CHECKED) && self.find_scope(scope).is_some() {
+            pending::conflicts(self, scope, resource).into_iter().for_each(|note| self.add_note(event, note));
+        }
+    }
+
+    fn note_renewals(&mut self, event: &FlatEvent<'_>, booking: BookingId, windows: &[Window]) {
+        if event.part.is_none_or(|part| part.index < MAX_CHECKED) {
+            renewals::notes(self, booking, windows).into_iter().for_each(|note| self.add_note(event, note));
+        }
+    }
+
+    fn note_removed(
+        &mut self,
+        event: &FlatEvent<'_>,
+        scope: ScopeId,
+        resource: ResourceId,
+        old: &Policy,
+        new: &Policy,
+    ) {
+        if !old.has_terms() {
+            return;
+        }
+        let plain = Policy::new(Limit::Inherit, Default::default());
+        let has =
+            |policy, field| field != PolicyField::Limit && plain.changed(policy, Some(&[field])) != plain;
+        let removed = PolicyField::named().filter(|(field, _)| has(old, *field) && !has(new, *field));
+        let names: Vec<&str> = removed.map(|(_, name)| name).collect();
+        if !names.is_empty() {
+            let verb = if matches!(event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
+            let text = format!(
+                "{} {verb} these settings: {}; a patch (--patch) keeps the settings that it does not name",
+                self.resource(resource).name,
+                names.join(", ")
+            );
+            self.note_at(event, scope, &text);
+        }
+    }
+}
+
+fn replaces_policy(action: &Action<'_>, event: &FlatEvent<'_>) -> bool {
+    matches!(
+        part_of(action, event),
+        Action::SetQuota(SetQuota { fields: None, .. }) | Action::ApplyTemplate(_)
+    )
+}
+
+/// A batch has one event for each of its commands.
+fn part_of<'a>(action: &Action<'a>, event: &FlatEvent<'_>) -> Action<'a> {
+    match (action, event.part) {
+        (Action::Batch(commands), Some(part)) => commands[part.index as usize].operation().action,
+        _ => *action,
+    }
+}

@@ -1,0 +1,343 @@
+//! What bookings keep out: holds that reach into them, and limits below them.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Step;
+use super::explain::{coming_limits, returns};
+use crate::decide::{Context, Decided, quota_name};
+use crate::event::{Body, Decision, Overrun, OverrunReason, TransferSide};
+use crate::hold::HoldLine;
+use crate::outcome::{Blocking, Rejection, precondition_failed};
+use crate::pool::{BookedLine, BookingId, Jump, Timeline, overlapping};
+use crate::state::State;
+use crate::tree::{Limit, Place, Quota, ResourceId, Rule, Scope, ScopeId};
+use crate::value::{Amount, Window, rules, time_text};
+use crate::{LogTime, Revision};
+
+/// Most bookings or holds that a conflict names.
+pub(crate) const MOST_NAMED: usize = 16;
+
+/// Most bookings that a change of a limit names.
+const MOST_BROKEN: usize = 256;
+
+/// How many conflicts a denial looks beyond to tell when there will be room.
+const ROUNDS: usize = 16;
+
+/// One account over time.
+pub(crate) struct Outlook<'a> {
+    place: Place,
+    timeline: Cow<'a, Timeline>,
+    /// Now.
+    taken: i128,
+    /// Each from its time until the next.
+    limits: Vec<(LogTime, Option<i128>)>,
+    pub(crate) zero: Amount,
+}
+
+/// A time at which there is no room, in units.
+pub(crate) struct Excess {
+    pub(crate) at: LogTime,
+    pub(crate) limit: i128,
+    pub(crate) booked: i128,
+    pub(crate) holds: i128,
+}
+
+impl<'a> Outlook<'a> {
+    /// `None` without a quota.
+    pub(crate) fn of(state: &'a State, (scope, resource): Place, now: LogTime) -> Option<Self> {
+        Some(Self::with(state, (scope, resource), now, state.scope(scope).quota(resource)?))
+    }
+
+    pub(crate) fn with(state: &'a State, place: Place, now: LogTime, quota: &Quota) -> Self {
+        Self::under(state, place, now, quota, returns(state, place.0, place.1).map(|(_, back)| back))
+    }
+
+    fn under(
+        state: &'a State,
+        place: Place,
+        now: LogTime,
+        quota: &Quota,
+        returns: impl Iterator<Item = (LogTime, i128)>,
+    ) -> Self {
+        let zero = Amount::zero(state.resource(place.1).decimals);
+        let timeline = state
+            .timelines
+            .get(&place)
+            .map_or_else(|| Cow::Owned(state.unbooked_timeline(place)), Cow::Borrowed);
+        // A borrower can keep a loan from coming back, so nothing is promised on it.
+        let returns = returns.filter(|(_, change)| *change < 0);
+        let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
+        Self { place, timeline, taken, limits: coming_limits(state, now, quota, zero, returns), zero }
+    }
+
+    /// The parts of a window that have a limit.
+    fn limited(&self, window: Window) -> impl Iterator<Item = (Window, i128)> {
+        let ends = self.limits.iter().skip(1).map(|(time, _)| *time).chain([LogTime::MAX]);
+        self.limits.iter().zip(ends).filter_map(move |(&(start, limit), end)| {
+            let part = Window { start: start.max(window.start), end: end.min(window.end) };
+            Some((part, limit?)).filter(|_| part.start < part.end)
+        })
+    }
+
+    /// The first time of a window without room for so many units more. `if_booked`: among those with a booking.
+    pub(crate) fn first_excess(&self, window: Window, more: i128, if_booked: bool) -> Option<Excess> {
+        let Timeline { booked, load, .. } = &*self.timeline;
+        self.limited(window).find_map(|(Window { start: mut from, end }, limit)| {
+            loop {
+                let at = load.first_above(from, limit - self.taken - more).filter(|at| *at < end)?;
+                let booked_then = booked.at(at);
+                if booked_then > 0 || !if_booked {
+                    return Some(Excess {
+                        at,
+                        limit,
+                        booked: booked_then,
+                        holds: self.taken + load.at(at) - booked_then,
+                    });
+                }
+                from = booked.first_above(at, 0)?;
+            }
+        })
+    }
+
+    /// The first time of some windows without room for the jumps at and below its place.
+    pub(crate) fn first_excess_with(
+        &self,
+        state: &State,
+        windows: &[Window],
+        jumps: &[Jump],
+    ) -> Option<Excess> {
+        let (scope, resource) = self.place;
+        let mut changes = BTreeMap::<LogTime, i128>::new();
+        for (_, time, units) in
+            jumps.iter().filter(|(line, ..)| line.1 == resource && state.is_within(line.0, scope))
+        {
+            *changes.entry(*time).or_default() += units;
+        }
+        let mut more = 0;
+        changes.iter().zip(changes.keys().copied().skip(1).chain([LogTime::MAX])).find_map(
+            |((&start, units), end)| {
+                more += units;
+                overlapping(windows, start, end).iter().find_map(|window| {
+                    self.first_excess(
+                        Window { start: start.max(window.start), end: end.min(window.end) },
+                        more,
+                        false,
+                    )
+                })
+            },
+        )
+    }
+
+    /// The next time at which an excess may be over.
+    pub(crate) fn end_of(&self, excess: &Excess, more: i128, if_booked: bool) -> Option<LogTime> {
+        let room = self.timeline.load.first_within(excess.at, excess.limit - self.taken - more);
+        let unbooked = self.timeline.booked.first_within(excess.at, 0).filter(|_| if_booked);
+        let other_limit = self.limits.iter().map(|(time, _)| *time).find(|time| *time > excess.at);
+        [room, unbooked, other_limit].into_iter().flatten().min()
+    }
+
+    /// Some of the bookings that are open at a time.
+    pub(crate) fn bookings(&self, state: &State, time: LogTime) -> Vec<BookingId> {
+        let open = state.bookings_at(self.place.0, self.place.1).filter(|booking| {
+            booking.windows.iter().any(|window| (window.start..window.end).contains(&time))
+        });
+        open.take(MOST_NAMED).map(|booking| booking.id).collect()
+    }
+
+    fn intrusion(&self, cx: Context<'_>, window: Window, more: i128) -> Option<Overrun> {
+        let Excess { limit, booked, holds, .. } = self.first_excess(window, more, true)?;
+        let (scope, resource) = self.place;
+        let used = cx.state.account(scope, resource).map_or(0, |account| account.used.units()).min(holds);
+        let mut start = Some(cx.now).filter(|_| window.start == cx.now);
+        let mut fits_at = None;
+        for _ in 0..ROUNDS {
+            let Some(from) = start else { break };
+            let later = Window { start: from, end: window.end.saturating_add(from - window.start) };
+            let Some(excess) = self.first_excess(later, more, true) else {
+                fits_at = start;
+                break;
+            };
+            start = self.end_of(&excess, more, true);
+        }
+        let number = |units| cx.state.width().total(self.zero, units).number();
+        let blocking = Blocking {
+            quota: quota_name(cx.state, cx.state.scope(scope), resource),
+            rule: Rule::Booked,
+            limit: number(limit - booked),
+            used: number(used),
+            held: number(holds - used),
+            requested: number(more),
+            shortfall: number(booked + holds + more - limit),
+            waiting_can_help: true,
+            fits_at,
+        };
+        Some(Overrun { scope, resource, blocking, reason: OverrunReason::Forced })
+    }
+}
+
+impl State {
+    /// The first time at which bookings leave an account no room for so many units more, and some of those bookings.
+    pub fn bookings_in_the_way(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        units: i128,
+        now: LogTime,
+    ) -> Option<(LogTime, Vec<BookingId>)> {
+        self.timelines.get(&(scope, resource))?;
+        let outlook = Outlook::of(self, (scope, resource), now)?;
+        let excess = outlook.first_excess(Window { start: now, end: LogTime::MAX }, units, true)?;
+        Some((excess.at, outlook.bookings(self, excess.at)))
+    }
+}
+
+/// The accounts at which a step would take the room of bookings.
+#[inline]
+pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
+    if cx.state.timelines.is_empty() || step.accrues_until.is_some() {
+        return Vec::new();
+    }
+    let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));
+    intrusions(cx, if step.is_move { arrivals.collect() } else { jumps_of(cx.state, step) })
+}
+
+/// By how much a step changes what is taken over time, where something is booked.
+pub(crate) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
+    let weight = |lines: &[HoldLine], expires_at| {
+        let mut jumps = state.relief(lines, expires_at, step.booking);
+        for line in lines {
+            jumps.extend(
+                state.booked_places(line.scope, line.resource).map(|place| (place, 0, line.live().units())),
+            );
+        }
+        jumps
+    };
+    let mut jumps = weight(step.after, step.planned_end(state));
+    let before = step.before.map(|hold| weight(&hold.lines, state.planned_end(hold))).unwrap_or_default();
+    jumps.extend(before.into_iter().map(|(place, time, units)| (place, time, -units)));
+    jumps
+}
+
+/// Where taking more over time would take the room of bookings.
+pub(crate) fn intrusions(cx: Context<'_>, jumps: Vec<Jump>) -> Vec<Overrun> {
+    let mut by_place: BTreeMap<Place, BTreeMap<LogTime, i128>> = BTreeMap::new();
+    for (place, time, units) in jumps.into_iter().filter(|(place, ..)| cx.state.timelines.contains_key(place))
+    {
+        *by_place.entry(place).or_default().entry(time.max(cx.now)).or_default() += units;
+    }
+    let intrusion = |(place, jumps): (Place, BTreeMap<LogTime, i128>)| {
+        let outlook = Outlook::of(cx.state, place, cx.now)?;
+        let mut more = 0;
+        jumps.iter().zip(jumps.keys().copied().skip(1).chain([LogTime::MAX])).find_map(
+            |((&start, units), end)| {
+                more += units;
+                if more > 0 { outlook.intrusion(cx, Window { start, end }, more) } else { None }
+            },
+        )
+    };
+    by_place.into_iter().filter_map(intrusion).collect()
+}
+
+/// A quota after a decision, and what becomes of its loans.
+pub(crate) struct Changed {
+    pub(crate) place: Place,
+    pub(crate) quota: Quota,
+    pub(crate) returned: Option<Revision>,
+}
+
+/// The quota whose limit a decision may lower, if its place is guarded.
+pub(crate) fn changed(state: &State, body: &Body, is_guarded: impl Fn(Place) -> bool) -> Option<Changed> {
+    let of = |scope: ScopeId, resource: ResourceId, change: &dyn Fn(&mut Quota)| {
+        if !is_guarded((scope, resource)) {
+            return None;
+        }
+        let mut quota = state.scope(scope).quota(resource).cloned().unwrap_or_else(Quota::inheriting);
+        change(&mut quota);
+        Some(Changed { place: (scope, resource), quota, returned: None })
+    };
+    let of_side = |side: &TransferSide, resource| {
+        of(side.scope, resource, &|quota| quota.policy.limit = Limit::Amount(side.limit))
+    };
+    match body {
+        Body::QuotaSet { scope, resource, policy, .. } => {
+            of(*scope, *resource, &|quota| quota.policy = policy.clone())
+        }
+        Body::QuotaScheduled { scope, resource, item, .. } => {
+            of(*scope, *resource, &|quota| quota.live_mut().schedule.push(item.clone()))
+        }
+        Body::ScheduleCancelled { scope, resource, id, .. } => {
+            of(*scope, *resource, &|quota| quota.live_mut().schedule.retain(|item| item.id != *id))
+        }
+        Body::QuotaTransferred { from, resource, .. } => of_side(from, *resource),
+        Body::TransferReturned { id, to, resource, .. } => {
+            Some(Changed { returned: Some(*id), ..of_side(to.as_ref()?, *resource)? })
+        }
+        _ => None,
+    }
+}
+
+/// Refuses a decision that lowers a limit below what is booked; a forced one names the bookings instead.
+pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
+    let state = cx.state;
+    let Some(Changed { place, quota, returned }) =
+        changed(state, &decision.body, |place| state.timelines.contains_key(&place))
+    else {
+        return Ok(decision);
+    };
+    let loans =
+        returns(state, place.0, place.1).filter(|(id, _)| Some(*id) != returned).map(|(_, back)| back);
+    let mut after = Outlook::under(state, place, cx.now, &quota, loans);
+    // Only where it is lowered: what was broken before is not this change's doing.
+    let before = Outlook::of(state, place, cx.now).map_or_else(Vec::new, |outlook| outlook.limits);
+    let at = |limits: &[(LogTime, Option<i128>)], time| {
+        limits.iter().rfind(|(from, _)| *from <= time).and_then(|(_, limit)| *limit)
+    };
+    let times: BTreeSet<LogTime> = before.iter().chain(&after.limits).map(|(time, _)| *time).collect();
+    let lowered =
+        |time| (time, at(&after.limits, time).filter(|new| at(&before, time).is_none_or(|old| *new < old)));
+    after.limits = times.into_iter().map(lowered).collect();
+    if after.first_excess(Window { start: cx.now, end: LogTime::MAX }, 0, true).is_none() {
+        return Ok(decision);
+    }
+    let broken = state.bookings_at(place.0, place.1).filter_map(|booking| {
+        Some((booking.id, booking.windows.iter().find_map(|window| after.first_excess(*window, 0, true))?))
+    });
+    if cx.force {
+        let broken = broken.take(MOST_BROKEN).map(|(id, _)| id).collect();
+        return Ok(Decision { broken, ..decision });
+    }
+    let (scope, name) = (&state.scope(place.0).path, &state.resource(place.1).name);
+    let violation = |(id, excess): (BookingId, Excess)| {
+        let [limit, booked, holds] =
+            [excess.limit, excess.booked, excess.holds].map(|units| state.width().total(after.zero, units));
+        format!(
+            "booking {id} would break at {}: {scope} {name} would have a limit of {limit}, with {booked} booked and \
+                 {holds} in holds; cancel it, or force the change",
+            time_text(excess.at)
+        )
+    };
+    Err(precondition_failed("BELOW_BOOKED", broken.take(MOST_NAMED).map(violation).collect()))
+}
+
+/// Refuses to delete the only quota that governs a booked line.
+pub(crate) fn check_stays_governed(
+    state: &State,
+    scope: &Scope,
+    resource: ResourceId,
+) -> Result<(), Rejection> {
+    if !state.has(rules::BOOKINGS_STAY_GOVERNED) || !state.timelines.contains_key(&(scope.id, resource)) {
+        return Ok(());
+    }
+    let relies = |line: &BookedLine| {
+        let governing =
+            state.path_up(line.scope).filter(|above| above.quota(resource).is_some_and(Quota::governs));
+        line.resource == resource && governing.map(|above| above.id).eq([scope.id])
+    };
+    let relying = state.bookings_at(scope.id, resource).filter(|booking| booking.lines.iter().any(relies));
+    let violations: Vec<_> = relying
+        .take(MOST_NAMED)
+        .map(|booking| format!("booking {} has no other quota: cancel it first", booking.id))
+        .collect();
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("HAS_BOOKINGS", violations)) }
+}

@@ -1,0 +1,208 @@
+//! The one admission, through which every change of a counter goes.
+
+pub(crate) mod bill;
+pub(super) mod booked;
+pub(super) mod charge;
+mod explain;
+pub(super) mod firm;
+pub(super) mod overflow;
+pub(crate) mod shared;
+
+use std::num::NonZeroU64;
+use std::sync::Arc;
+
+use self::charge::{Admission, Change, Charge, Over};
+use super::{Context, booking, quota_name};
+use crate::LogTime;
+use crate::event::{ItemizedCost, Overrun, Touched};
+use crate::hold::{HoldFlags, HoldLine, PackedHold, Tags};
+use crate::outcome::{Blocking, QuotaName, Rejection};
+use crate::pool::{Booking, Waiter};
+use crate::state::{Reversal, State};
+use crate::tree::{ResourceId, ScopeId};
+use crate::value::{Labels, Width};
+
+/// What changes at the scope of a line, and so at all its ancestors.
+pub(super) type LineChange = (ScopeId, ResourceId, Change);
+
+/// What a command does to a hold, or spends without one.
+#[derive(Default)]
+pub(super) struct Step<'a> {
+    /// Without their cost.
+    pub(super) changes: &'a [LineChange],
+    /// Their sums at each account, from the root down.
+    pub(super) charges: Vec<Charge<'a>>,
+    pub(super) before: Option<&'a PackedHold>,
+    /// The lines of the hold afterwards.
+    pub(super) after: &'a [HoldLine],
+    pub(super) expires_at: Option<NonZeroU64>,
+    /// What the hold draws on.
+    pub(super) booking: Option<&'a Booking>,
+    /// `None` keeps those of `before`.
+    pub(super) tags: Option<&'a Arc<Tags>>,
+    pub(super) reversal: Option<&'a Reversal>,
+    /// Whether it records use that has happened, which neither a lock nor a missing price refuses.
+    pub(super) is_actual: bool,
+    /// They price a spend for which the labels of `tags` lack a required price.
+    pub(super) fallback_labels: Option<&'a Labels>,
+    /// Of a new hold.
+    pub(super) preemptible: bool,
+    pub(super) waiter: Option<&'a Waiter>,
+    /// `None` keeps those of `before`.
+    pub(super) new_flags: Option<HoldFlags>,
+    /// A move of a scope has charges, and no lines.
+    pub(super) is_move: bool,
+    /// Of an accrual, which only charges a hold up to this time.
+    pub(super) accrues_until: Option<LogTime>,
+}
+
+impl<'a> Step<'a> {
+    #[inline]
+    pub(super) fn new(state: &'a State, changes: &'a [LineChange]) -> Self {
+        Self { changes, charges: charge::charges(state, changes.iter().copied()), ..Self::default() }
+    }
+
+    pub(super) fn is_pooled(&self, state: &State) -> bool {
+        self.after.iter().any(|line| state.is_pooled((line.scope, line.resource)))
+    }
+
+    pub(super) fn labels(&self) -> Labels {
+        self.tags.map(|tags| tags.labels.clone()).or_else(|| Some(self.before?.labels())).unwrap_or_default()
+    }
+
+    pub(super) fn flags(&self, state: &State) -> HoldFlags {
+        self.new_flags.or_else(|| Some(state.hold_flags(self.before?.id))).unwrap_or_default()
+    }
+
+    /// As [`State::planned_end`], of the hold afterwards.
+    pub(super) fn planned_end(&self, state: &State) -> Option<NonZeroU64> {
+        self.expires_at.filter(|_| !self.flags(state).lasting)
+    }
+}
+
+impl State {
+    #[inline]
+    #[doc(hidden)]
+    pub fn has_prices_or_bookings(&self) -> bool {
+        // Every lease has a billing, priced or not.
+        !self.prices.is_empty() || self.billings.len() > self.pool.all_leases || !self.timelines.is_empty()
+    }
+}
+
+/// The accounts after a step, with the limits that it passed and its cost.
+pub(super) struct Admitted {
+    pub(super) touched: Vec<Touched>,
+    pub(super) overruns: Vec<Overrun>,
+    pub(super) cost: Option<ItemizedCost>,
+}
+
+/// Admits a step whole, or names all that blocks it. The locks of its own lines have been checked. Each check returns at
+/// once where the step's resources have no price, booking or guarantee.
+pub(crate) fn admit<'a>(
+    cx: Context<'a>,
+    step: &mut Step<'a>,
+    admission: Admission,
+) -> Result<Admitted, Rejection> {
+    // A draw stays within its booking.
+    if let Some(booking) = step.booking.filter(|_| admission.is_checked && !cx.force) {
+        booking::check_left(cx, booking, step)?;
+    }
+
+    // Cost: further charges, on budgets.
+    let cost = bill::add_cost(cx, step, admission)?;
+
+    // Limits, caps and rates, at each account.
+    let (mut touched, mut findings) = (Vec::with_capacity(step.charges.len()), Findings::default());
+    for charge in &step.charges {
+        let over_limit = || charge::over_limit(cx, charge, admission, step.booking.is_some());
+        let Some(after) = charge.touched(cx, admission) else {
+            findings.add_uncountable(cx, charge, admission, over_limit());
+            continue;
+        };
+        if let Some(quota) = charge.quota().filter(|_| charge.needs_room(admission)) {
+            findings.add(charge, over_limit());
+            if !quota.cap_uses().is_empty() {
+                charge::over_caps(cx, charge, quota, admission)
+                    .for_each(|over| findings.add(charge, Some(over)));
+            }
+            if quota.policy.has_terms() && admission.metering.takes_tokens {
+                findings.add(charge, charge::over_rate(cx, charge, quota, admission));
+            }
+        }
+        if charge.change.used != 0 || charge.change.held != 0 || charge.change.offset != 0 {
+            touched.push(after);
+        }
+    }
+
+    // Bookings: room that is promised for later.
+    let mut intrusions = booked::of_step(cx, step);
+
+    // Guarantees and earmarks: room that is kept for others.
+    if admission.metering.takes_tokens && step.is_pooled(cx.state) {
+        if intrusions.is_empty() && !cx.state.timelines.is_empty() {
+            intrusions = firm::unlent(cx, firm::jumps_of(cx, step), step.before, false);
+        }
+        intrusions.extend(shared::intrusions(cx, step));
+    }
+    let overruns = findings.verdict(cx, intrusions, admission)?;
+
+    // Time cannot be refused, so the hold's later cost must be countable now.
+    if step.accrues_until.is_none() {
+        let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());
+        overflow::check_step(cx, step, billing, admission.is_checked)?;
+    }
+    Ok(Admitted { touched, overruns, cost })
+}
+
+/// The results of the checks at the accounts.
+#[derive(Default)]
+struct Findings<'a> {
+    denied: Vec<(&'a Charge<'a>, Blocking)>,
+    overruns: Vec<Overrun>,
+    uncountable: Vec<QuotaName>,
+}
+
+impl<'a> Findings<'a> {
+    #[inline]
+    fn add(&mut self, charge: &'a Charge<'a>, over: Option<Over>) {
+        match over {
+            Some(Over::Denied(blocking)) => self.denied.push((charge, blocking)),
+            Some(Over::Granted(overrun)) => self.overruns.push(overrun),
+            None => {}
+        }
+    }
+
+    /// A charge that is over its limit anyway is denied for that.
+    fn add_uncountable(
+        &mut self,
+        cx: Context<'_>,
+        charge: &'a Charge<'a>,
+        admission: Admission,
+        over: Option<Over>,
+    ) {
+        match over.filter(|_| charge.needs_room(admission) || cx.state.width() == Width::Narrow) {
+            Some(Over::Denied(blocking)) => self.denied.push((charge, blocking)),
+            _ => self.uncountable.push(quota_name(cx.state, charge.scope, charge.resource)),
+        }
+    }
+
+    #[inline]
+    fn verdict(
+        mut self,
+        cx: Context<'_>,
+        mut intrusions: Vec<Overrun>,
+        admission: Admission,
+    ) -> Result<Vec<Overrun>, Rejection> {
+        if !self.uncountable.is_empty() {
+            return Err(Rejection::Uncountable(self.uncountable));
+        }
+        if self.denied.is_empty() && (intrusions.is_empty() || admission.force) {
+            self.overruns.append(&mut intrusions);
+            return Ok(self.overruns);
+        }
+        let mut denied = explain::with_times(cx, self.denied, admission);
+        denied.extend(intrusions.into_iter().map(|overrun| overrun.blocking));
+        denied.sort_by_key(|blocking| blocking.quota.scope.segments().count());
+        Err(Rejection::Denied(denied))
+    }
+}

@@ -1,0 +1,213 @@
+//! The state of one alert on one quota: what is firing, and when that changes.
+
+use quorate_base::planted::{Bug, planted};
+
+use super::notice::Occasion;
+use crate::LogTime;
+use crate::automation::{
+    AlertKind, Condition, ConditionKey, DenialWindow, Monitor, Notice, Placed, Severity,
+};
+use crate::event::AutomationEvent;
+use crate::pool::View;
+use crate::state::State;
+use crate::tree::{Account, ClockKind, Quota, Standing};
+use crate::value::{Amount, DAY_MS, span_text, time_text};
+
+/// How far ahead a crossing by accrual is looked for.
+const HORIZON_MS: u64 = 3660 * DAY_MS;
+
+pub(crate) static QUIET: Condition = Condition { incidents: Vec::new(), denials: None, due: None };
+
+/// An alert with a quota that it covers.
+pub(crate) struct Gauge<'a> {
+    state: &'a State,
+    key: ConditionKey,
+    monitor: &'a Placed<Monitor>,
+    account: &'a Account,
+    quota: &'a Quota,
+    condition: &'a Condition,
+}
+
+impl Gauge<'_> {
+    fn standing(&self, time: LogTime) -> Standing {
+        self.state.standing(self.key.scope, self.account, time)
+    }
+
+    /// A grace that the turn of a period cuts short never ends.
+    fn grace_end(&self) -> Option<LogTime> {
+        self.quota.ends(ClockKind::Grace).filter(|end| !self.quota.has_turned(*end))
+    }
+
+    fn holds(&self, severity: Severity, is_firing: bool, time: LogTime) -> bool {
+        let Monitor { alert, silenced_until } = &self.monitor.value;
+        match alert.kind {
+            _ if !is_firing && time < *silenced_until => false,
+            AlertKind::Utilization | AlertKind::Budget => alert.threshold(severity).is_some_and(|percent| {
+                let slack = alert.hysteresis_percent.filter(|_| is_firing && !planted(Bug::NoHysteresis));
+                reaches(&self.standing(time), percent.saturating_sub(slack.unwrap_or_default()))
+            }),
+            _ if alert.severity != Some(severity) => false,
+            AlertKind::Grace => {
+                !self.quota.has_turned(time)
+                    && self.grace_end().is_some_and(|end| time >= end.saturating_sub(alert.within_ms))
+            }
+            AlertKind::Denials => {
+                self.denials(time).is_some_and(|window| is_firing || window.count >= alert.count.into())
+            }
+            AlertKind::Forecast | AlertKind::Anomaly => is_firing,
+            AlertKind::Overdue => self.overdue() > 0,
+            AlertKind::Balance => self.balance().is_some_and(|balance| balance.number() < alert.count.into()),
+        }
+    }
+
+    /// With its pins, so that holds do not make an alert flap. `None` if the quota never had a credit.
+    fn balance(&self) -> Option<Amount> {
+        Some(self.account.used.total(self.quota.credit_meter().filter(|meter| meter.is_funded)?.balance))
+    }
+
+    fn overdue(&self) -> i128 {
+        self.state.load_at((self.key.scope, self.key.resource), View::Overdue)
+    }
+
+    pub(crate) fn denials(&self, time: LogTime) -> Option<DenialWindow> {
+        self.condition
+            .denials
+            .filter(|window| time < window.last.saturating_add(self.monitor.value.alert.within_ms))
+    }
+
+    /// The next crossing: resolves from the highest severity down, then firings from the lowest up.
+    fn flip(&self, time: LogTime) -> Option<Severity> {
+        let is_firing = |severity| self.condition.incident(severity).is_some();
+        let resolves = Severity::ALL.into_iter().rfind(|it| is_firing(*it) && !self.holds(*it, true, time));
+        resolves
+            .or_else(|| Severity::ALL.into_iter().find(|it| !is_firing(*it) && self.holds(*it, false, time)))
+    }
+
+    pub(crate) fn next_flip(&self, now: LogTime) -> Option<LogTime> {
+        if self.flip(now).is_some() {
+            return Some(self.condition.due.map_or(now, |due| due.min(now)));
+        }
+        let Monitor { alert, silenced_until } = &self.monitor.value;
+        let turn = self
+            .quota
+            .period_at(now)
+            .map(|period| period.end)
+            .filter(|end| *end < LogTime::MAX && *end > now);
+        let times = [
+            Some(*silenced_until),
+            self.grace_end().map(|end| end.saturating_sub(alert.within_ms)),
+            self.condition.denials.map(|window| window.last.saturating_add(alert.within_ms)),
+            turn,
+            self.flip_by_accrual(now, turn),
+        ];
+        let flips = times.into_iter().flatten().filter(|time| *time > now && self.flip(*time).is_some());
+        // Carried overage and rollover can take several periods to resolve it.
+        let figures = |time| (self.standing(time).used, self.standing(time).limit);
+        let drifts = |end: &LogTime| {
+            alert.lowest_threshold().is_some()
+                && !self.condition.incidents.is_empty()
+                && figures(*end) != figures(now)
+        };
+        flips.chain(turn.filter(drifts)).min()
+    }
+
+    /// Cost accrues without events, and only grows within a period.
+    fn flip_by_accrual(&self, now: LogTime, turn: Option<LogTime>) -> Option<LogTime> {
+        self.state.burns.get(&(self.key.scope, self.key.resource))?;
+        let (mut before, mut after) =
+            (now, now.saturating_add(HORIZON_MS).min(turn.map_or(LogTime::MAX, |end| end - 1)));
+        self.flip(after)?;
+        while after - before > 1 {
+            let middle = before.midpoint(after);
+            if self.flip(middle).is_some() { after = middle } else { before = middle }
+        }
+        Some(after)
+    }
+
+    fn detail(&self, resolves: bool) -> String {
+        let alert = &self.monitor.value.alert;
+        match (alert.kind, self.grace_end(), self.condition.denials) {
+            (AlertKind::Grace, Some(end), _) if !resolves => {
+                format!("the grace over its soft limit ends at {}", time_text(end))
+            }
+            (AlertKind::Grace, ..) => "no grace is about to end".into(),
+            (AlertKind::Denials, _, Some(window)) if !resolves => {
+                format!("{} denied within {}", window.count, span_text(alert.within_ms))
+            }
+            (AlertKind::Denials, ..) => format!("nothing denied for {}", span_text(alert.within_ms)),
+            (AlertKind::Balance, ..) => {
+                self.balance().map(|balance| format!("its credit balance is {balance}")).unwrap_or_default()
+            }
+            (AlertKind::Overdue, ..) if resolves => "no preempted hold is overdue".into(),
+            (AlertKind::Overdue, ..) => format!(
+                "preempted holds still take {} after their notice",
+                self.account.used.total(self.overdue())
+            ),
+            _ => String::new(),
+        }
+    }
+
+    fn event(&self, severity: Severity, detail: &str, now: LogTime) -> AutomationEvent {
+        let (scope, fired) = (self.state.scope(self.key.scope), self.condition.incident(severity));
+        let occasion = Occasion {
+            monitor: self.monitor,
+            scope,
+            resource: Some(self.key.resource),
+            severity,
+            fired,
+            detail,
+        };
+        let notice = self.state.notice(&occasion, now);
+        if fired.is_some() {
+            AutomationEvent::AlertResolved(notice)
+        } else {
+            AutomationEvent::AlertFired(notice)
+        }
+    }
+}
+
+#[inline]
+pub(crate) fn reaches(standing: &Standing, percent: u32) -> bool {
+    let taken = standing.used.units() + standing.held.units() + standing.accruing.units();
+    standing.limit.is_some_and(|limit| taken > 0 && taken * 100 >= limit.units() * i128::from(percent))
+}
+
+impl State {
+    pub(crate) fn gauge(&self, key: ConditionKey) -> Option<Gauge<'_>> {
+        let (monitor, account) = (self.alert(key.alert)?, self.account(key.scope, key.resource)?);
+        let covers = monitor.value.alert.covers(self.resource(key.resource))
+            && self.is_within(key.scope, monitor.scope);
+        let quota = account.quota.as_ref().filter(|_| covers)?;
+        Some(Gauge { state: self, key, monitor, account, quota, condition: self.condition(key) })
+    }
+
+    /// The event of a condition that is due.
+    pub(crate) fn crossing(&self, key: ConditionKey, now: LogTime) -> AutomationEvent {
+        let event = match self.gauge(key) {
+            Some(gauge) => gauge.flip(now).map(|severity| {
+                gauge.event(severity, &gauge.detail(gauge.condition.incident(severity).is_some()), now)
+            }),
+            // With the old path and figures: the quota may be another tenant's by now.
+            None => self.condition(key).incidents.last().map(|fired| {
+                let resource = fired.resource.as_ref().map_or("", |name| name.as_str());
+                let message = format!("{} {resource}: the alert no longer watches this quota", fired.scope);
+                AutomationEvent::AlertResolved(Notice { message, ..Notice::clone(fired) })
+            }),
+        };
+        event.unwrap_or(AutomationEvent::AlertChecked(key))
+    }
+
+    /// The event of a finding, unless it is known already. An empty `detail` ends one.
+    pub(super) fn finding(&self, key: ConditionKey, detail: &str, now: LogTime) -> Option<AutomationEvent> {
+        let gauge = self.gauge(key)?;
+        let Monitor { alert, silenced_until } = &gauge.monitor.value;
+        let severity = alert.severity.filter(|_| alert.kind.is_reported())?;
+        let detail = match (gauge.condition.incident(severity), detail) {
+            (Some(_), "") if alert.kind == AlertKind::Forecast => "it is no longer forecast to run out",
+            (Some(_), "") => "its usage has no recent anomaly",
+            (None, detail) if !detail.is_empty() && now >= *silenced_until => detail,
+            _ => return None,
+        };
+        Some(gauge.event(severity, detail, now))
+    }
+}

@@ -1,0 +1,84 @@
+//! Idle scopes: auto-create would make each again with the same room, so deleting one resets no limit.
+
+use crate::LogTime;
+use crate::automation::{Candidate, Source};
+use crate::command::DeleteScope;
+use crate::decide::{self, Context, Decided, tree};
+use crate::outcome::refusal;
+use crate::state::State;
+use crate::tree::{Account, Scope};
+use crate::value::{Labels, Path, rules};
+
+pub(crate) fn delete_idle(cx: Context<'_>, path: &Path) -> Decided {
+    if let Some(reason) = cx.state.scope_at(path).and_then(|scope| cx.state.reason_to_keep(scope, cx.now)) {
+        return Err(refusal("NOT_IDLE", format!("{path} has {reason}")));
+    }
+    tree::delete(cx, &DeleteScope { path: path.clone(), recursive: false })
+}
+
+impl State {
+    /// Whether a conditional deletion would succeed.
+    #[doc(hidden)]
+    pub fn is_idle(&self, path: &Path, now: LogTime) -> bool {
+        let cx = Context::new(self, now);
+        self.has(rules::IDLE_SCOPES) && delete_idle(cx, path).is_ok()
+    }
+
+    /// Children, live holds, loans and bookings are left out, since they prevent any deletion.
+    fn reason_to_keep(&self, scope: &Scope, now: LogTime) -> Option<&'static str> {
+        let id = scope.id;
+        let mut sources = self.assignment(id).into_iter().flat_map(|assignment| assignment.quotas.values());
+        if self.auto_create_cap(&scope.path).is_none() || self.is_rule_pending(scope) {
+            Some("no rule that would create it again")
+        } else if !scope.labels.is_empty()
+            || tree::default_kind(self, id, &scope.path).as_ref() != Some(&scope.kind)
+        {
+            Some("labels or a kind of its own")
+        } else if sources.any(|source| matches!(source, Source::Manual | Source::Blocked)) {
+            Some("a quota that differs from its rule")
+        } else if self.wallets_at(id).next().is_some() {
+            Some("had credits")
+        } else if self.prices_at(id).next().is_some()
+            || self.rules_at(id).next().is_some()
+            || self.has_alerts_at(id)
+            || self.directory.refers_to(id)
+        {
+            Some("a price, a rule, an alert, a grant or an API key")
+        } else {
+            let mut accounts = scope.accounts().iter();
+            accounts
+                .find_map(|account| self.reason_to_keep_quota(scope, account, now))
+                .or_else(|| self.unsettled.is_awaited_at(id, now).then_some("an expired hold to settle"))
+        }
+    }
+
+    fn reason_to_keep_quota(&self, scope: &Scope, account: &Account, now: LogTime) -> Option<&'static str> {
+        let quota = account.quota.as_ref()?;
+        let mut periods = quota.period_at(now).into_iter().chain(quota.suspended_at(now));
+        let has_limit = quota.effective().is_some() || quota.policy.terms().soft.is_some();
+        if !self.is_assigned(scope.id, account.resource) {
+            Some("a quota that differs from its rule")
+        } else if quota.lock.is_some() || !quota.schedule().is_empty() || quota.policy.autoscale().is_some() {
+            Some("a lock, a schedule or autoscaling")
+        } else if quota.tokens_at(now).is_some_and(|tokens| !tokens.has(tokens.burst.units())) {
+            Some("a token bucket that is not full")
+        } else if periods.any(|period| !period.used.is_zero() || !period.rolled_over.is_zero())
+            || quota.caps_at(now).any(|(_, cap)| !cap.used.is_zero())
+            || has_limit && !self.standing(scope.id, account, now).used.is_zero()
+        {
+            Some("use or rollover that still counts")
+        } else {
+            None
+        }
+    }
+
+    /// The parent of a path and its cap on children, if it auto-creates a scope there.
+    #[doc(hidden)]
+    pub fn auto_create_cap(&self, path: &Path) -> Option<(&Scope, u32)> {
+        let parent = self.scope_at(&path.parent()?)?;
+        let (kind, labels) = (&decide::tree::default_kind(self, parent.id, path)?, &Labels::default());
+        let rules = self.matching_rules(Candidate { parent: Some(parent.id), path, kind, labels });
+        let cap = rules.filter(|rule| rule.scope == parent.id).map(|rule| rule.value.auto_create).max()?;
+        (cap > 0).then_some((parent, cap))
+    }
+}

@@ -1,0 +1,128 @@
+//! Bounds on the rows of a tenant's subtree, so that it cannot take the memory of all.
+
+use std::collections::BTreeMap;
+
+use super::{Allowed, Permit};
+use crate::access::{Permission, Permissions, Rights};
+use crate::command::{Action, Document};
+use crate::event::AutomationEvent;
+use crate::outcome::{Rejection, refusal};
+use crate::state::State;
+use crate::tree::Scope;
+use crate::value::{Path, Setting};
+
+impl<'a> Permit<'a> {
+    /// The subtree whose bounds apply at a path; `None` with a grant at the top.
+    pub(super) fn tenant_scope(self, rights: &Rights, path: &Path) -> Option<&'a Scope> {
+        let (root, _) =
+            rights.subtrees().iter().find(|(root, _)| rights.is_confined() && path.is_within(root))?;
+        Some(self.state.scope(self.state.tenant_root(self.principal, self.state.scope_at(root)?.id)))
+    }
+
+    /// Refuses `more` holds or booked windows at a path beyond the hold limit.
+    #[inline]
+    pub(super) fn check_hold_limit(self, path: &Path, more: usize) -> Allowed {
+        let limit = self.state.settings().get(Setting::HoldLimit);
+        let fits = |count: usize| (count + more) as u64 <= limit;
+        if limit == 0
+            || self.state.bookings.is_empty() && fits(self.state.holds.len() + self.state.pool.waiters.len())
+        {
+            return Ok(());
+        }
+        match self.tenant_scope(self.rights, path) {
+            Some(root)
+                if !fits(self.state.hold_count(root.id).unsigned_abs() + self.state.queue_depth(root.id)) =>
+            {
+                Err(refusal(
+                    "TOO_MANY_HOLDS",
+                    format!(
+                        "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
+                        root.path
+                    ),
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A tenant has at most as many rules and alerts as it may have scopes.
+    #[cold]
+    pub(super) fn automation(self, event: &AutomationEvent) -> Allowed {
+        let (AutomationEvent::RulePut(named, _) | AutomationEvent::AlertPut(named, _)) = event else {
+            return Ok(());
+        };
+        let limit = self.state.settings().get(Setting::ScopeLimit);
+        let root = self.tenant_scope(self.rights, &named.scope).map(|root| &root.path);
+        if let Some(root) = root.filter(|root| self.state.has_definitions(root, named, limit)) {
+            let violation = format!(
+                "{root} has {limit} rules and alerts; an administrator can raise that: quorate cluster settings --scope-limit N"
+            );
+            return Err(refusal("TOO_MANY_RULES", violation));
+        }
+        match event {
+            AutomationEvent::RulePut(_, rule) if rule.auto_create > 0 => {
+                self.auto_create(&named.scope, rule.auto_create)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A tenant's caps on auto-created scopes count against its limit of scopes, since no command makes those.
+    fn auto_create(self, parent: &Path, cap: u32) -> Allowed {
+        let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
+        let Some(root) = self.tenant_scope(&rights, parent) else { return Ok(()) };
+        let most = self.state.subtree(root.id).map(|scope| {
+            let caps = self.state.rules_at(scope.id).map(|rule| rule.value.auto_create);
+            let cap = caps.chain((scope.path == *parent).then_some(cap)).max().unwrap_or_default();
+            u64::from(cap).max(scope.children.len() as u64)
+        });
+        let limit = self.state.settings().get(Setting::ScopeLimit);
+        if most.sum::<u64>() < limit { Ok(()) } else { Err(too_many_scopes(&root.path, limit)) }
+    }
+
+    pub(super) fn check_scope_limit(self, action: &Action<'_>) -> Allowed {
+        let mut new = Vec::new();
+        if !self.rights.top().has(Permission::Scopes) {
+            new_scopes(self.state, action, &mut new);
+        }
+        if new.is_empty() {
+            return Ok(());
+        }
+        let limit = usize::try_from(self.state.settings().get(Setting::ScopeLimit)).unwrap_or(usize::MAX);
+        if self.state.scope_count() + new.len() <= limit {
+            return Ok(());
+        }
+        let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
+        let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
+        for root in new.iter().filter_map(|path| self.tenant_scope(&rights, path)) {
+            *counts.entry(&root.path).or_default() += 1;
+        }
+        for (root, more) in counts {
+            let id = self.state.scope_at(root).expect("a grant ends with its scope").id;
+            if self.state.subtree(id).take(limit).count() + more > limit {
+                return Err(too_many_scopes(root, limit as u64));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn new_scopes<'a>(state: &State, action: &Action<'a>, new: &mut Vec<&'a Path>) {
+    match action {
+        Action::CreateScope(command) => new.push(&command.path),
+        Action::ApplyPlan(Document { plan, .. }) => new.extend(
+            plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none()),
+        ),
+        Action::Batch(parts) => {
+            parts.iter().for_each(|part| new_scopes(state, &part.operation().action, new))
+        }
+        _ => {}
+    }
+}
+
+fn too_many_scopes(root: &Path, limit: u64) -> Rejection {
+    let violation = format!(
+        "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
+    );
+    refusal("TOO_MANY_SCOPES", violation)
+}

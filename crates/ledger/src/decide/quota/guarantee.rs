@@ -1,0 +1,246 @@
+//! Changes of policies and moves must leave guarantees their room. After a forced one, a change passes if it makes
+//! nothing worse.
+
+use std::collections::BTreeMap;
+
+use crate::Revision;
+use crate::decide::Context;
+use crate::decide::admission::{booked, firm};
+use crate::event::Body;
+use crate::outcome::{Rejection, refusal};
+use crate::pool::{Loads, View};
+use crate::state::State;
+use crate::tree::{Place, Planned, Policy, Quota, Scheduled, ScopeId};
+use crate::value::Amount;
+
+/// The needs of a place with their bounds, in units.
+#[derive(Clone, Copy)]
+struct Balance {
+    /// The sum of the guarantees below.
+    promised: i128,
+    /// The bound on `promised`; the topmost limit needs none.
+    guarantee: Option<i128>,
+    firm: i128,
+    /// The lowest from now on.
+    ceiling: Option<i128>,
+}
+
+pub(crate) struct Conflict {
+    pub(crate) scope: ScopeId,
+    yields_to_force: bool,
+    rejection: Rejection,
+}
+
+impl Balance {
+    fn guaranteed(self) -> i128 {
+        self.promised.max(self.guarantee.unwrap_or(0))
+    }
+
+    fn conflict(self, before: Self, state: &State, (scope, resource): Place) -> Option<Conflict> {
+        let worsened = |figures: fn(Self) -> (i128, Option<i128>)| {
+            let excess = |(need, bound): (i128, Option<i128>)| bound.map_or(0, |bound| (need - bound).max(0));
+            let (need, bound) = figures(self);
+            let zero = Amount::zero(state.resource(resource).decimals);
+            bound
+                .filter(|_| excess((need, bound)) > excess(figures(before)))
+                .map(|bound| (zero.total(need), zero.total(bound)))
+        };
+        let (path, name) = (&state.scope(scope).path, &state.resource(resource).name);
+        let is_cut = self.promised <= before.promised;
+        let (problem, yields_to_force) = if let Some((need, bound)) =
+            worsened(|it| (it.promised, it.guarantee))
+        {
+            (
+                format!(
+                    "the guarantees of {name} below {path} would add up to {need}, over its own of {bound}"
+                ),
+                is_cut,
+            )
+        } else if let Some((need, bound)) = worsened(|it| (it.guaranteed(), it.ceiling)) {
+            (
+                format!("{need} {name} would be guaranteed within {path}, over its ceiling of {bound}"),
+                self.guaranteed() <= before.guaranteed(),
+            )
+        } else {
+            worsened(|it| (it.firm, it.ceiling))?;
+            (format!("firm holds or bookings within {path} would take {name} guaranteed to others"), true)
+        };
+        let advice = if yields_to_force {
+            "lower them first, or force the change"
+        } else {
+            "lower a guarantee, or raise that bound first"
+        };
+        Some(Conflict {
+            scope,
+            yields_to_force,
+            rejection: refusal("GUARANTEE_CONFLICT", format!("{problem}; {advice}")),
+        })
+    }
+}
+
+/// A pool as it is, or after one change.
+struct Scenario<'a> {
+    cx: Context<'a>,
+    /// Promised and firm.
+    loads: [Loads<'a>; 2],
+    quota: Option<(Place, Quota)>,
+    returned: Option<Revision>,
+    /// Their paths are affected.
+    changed: Vec<Place>,
+}
+
+impl<'a> Scenario<'a> {
+    fn present(cx: Context<'a>) -> Self {
+        Self {
+            cx,
+            loads: [View::Promised, View::Firm].map(|view| Loads::new(cx.state, view)),
+            quota: None,
+            returned: None,
+            changed: Vec::new(),
+        }
+    }
+
+    fn with_quota(cx: Context<'a>, place: Place, quota: Quota) -> Self {
+        let mut scenario = Self::present(cx);
+        scenario.loads.iter_mut().for_each(|loads| loads.set_sharing(place, quota.policy.sharing()));
+        Self { quota: Some((place, quota)), changed: vec![place], ..scenario }
+    }
+
+    fn with_policy(
+        cx: Context<'a>,
+        place: Place,
+        new: &Policy,
+        change: impl Fn(&Policy) -> Policy,
+    ) -> Option<Self> {
+        (new.sharing().guarantee.is_some() || cx.state.is_pooled(place)).then(|| {
+            let mut quota = cx.state.quota_at(place).cloned().unwrap_or_else(Quota::inheriting);
+            quota.policy = change(&quota.policy);
+            Self::with_quota(cx, place, quota)
+        })
+    }
+
+    /// `None` if a decision bears on no guarantee.
+    fn after(cx: Context<'a>, body: &Body) -> Option<Self> {
+        let state = cx.state;
+        match body {
+            Body::QuotaSet { scope, resource, policy, .. } => {
+                Self::with_policy(cx, (*scope, *resource), policy, |_| policy.clone())
+            }
+            Body::QuotaScheduled {
+                scope,
+                resource,
+                item: Scheduled { plan: Planned::Change { policy, fields }, .. },
+                ..
+            } => Self::with_policy(cx, (*scope, *resource), policy, |old| {
+                old.changed(policy, fields.as_deref())
+            }),
+            &Body::QuotaDeleted { scope, resource, .. } => state
+                .is_pooled((scope, resource))
+                .then(|| Self::with_quota(cx, (scope, resource), Quota::inheriting())),
+            Body::ScopeMoved { scope, to, .. } => {
+                let (mut scenario, parent) = (Self::present(cx), state.scope_at(&to.parent()?)?.id);
+                for (_, resource) in state.pool.resources_at(state.root_of(*scope)) {
+                    scenario.loads.iter_mut().for_each(|loads| loads.set_parent((*scope, resource), parent));
+                    scenario.changed.push((parent, resource));
+                }
+                Some(scenario)
+            }
+            body => {
+                let changed = booked::changed(state, body, |place| state.is_pooled(place))?;
+                Some(Self {
+                    returned: changed.returned,
+                    ..Self::with_quota(cx, changed.place, changed.quota)
+                })
+            }
+        }
+    }
+
+    /// From the changed scopes up.
+    fn places(&self) -> impl Iterator<Item = Place> {
+        self.changed.iter().flat_map(|&(scope, resource)| {
+            self.cx.state.path_up(scope).map(move |above| (above.id, resource))
+        })
+    }
+
+    fn balance(&self, place: Place) -> Balance {
+        let state = self.cx.state;
+        let quota = self
+            .quota
+            .as_ref()
+            .filter(|(at, _)| *at == place)
+            .map(|(_, quota)| quota)
+            .or_else(|| state.quota_at(place));
+        let ceiling = quota.and_then(|quota| firm::lowest_ceiling(state, place, quota, self.returned));
+        let guarantee = quota
+            .and_then(|quota| quota.policy.sharing().guarantee)
+            .map(Amount::units)
+            .or_else(|| state.limit_above(place).map(|_| 0));
+        let promised = self.loads[0].at(place);
+        let firm = if promised > 0 && ceiling.is_some() {
+            firm::peak(self.cx, self.loads[1].clone(), place)
+        } else {
+            0
+        };
+        Balance { promised, guarantee, firm, ceiling }
+    }
+
+    fn conflicts(self) -> Vec<Conflict> {
+        let present = Self::present(self.cx);
+        self.places()
+            .filter_map(|place| self.balance(place).conflict(present.balance(place), self.cx.state, place))
+            .collect()
+    }
+}
+
+/// Most decisions are of holds, and pay only for this test.
+#[inline]
+pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
+    match body {
+        Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_) => Vec::new(),
+        body => Scenario::after(cx, body).map_or_else(Vec::new, Scenario::conflicts),
+    }
+}
+
+#[inline]
+pub(crate) fn guard(cx: Context<'_>, body: &Body, is_forced: bool) -> Result<(), Rejection> {
+    let refused = conflicts(cx, body).into_iter().find(|conflict| !(conflict.yields_to_force && is_forced));
+    refused.map_or(Ok(()), |conflict| Err(conflict.rejection))
+}
+
+/// Whether a guarantee that rises by schedule still fits.
+pub(crate) fn check_raise(state: &State, place: Place, new: &Policy) -> Result<(), Rejection> {
+    let cx = Context::new(state, state.time());
+    let raised = Scenario::with_policy(cx, place, new, |_| new.clone())
+        .filter(|_| new.sharing().guaranteed() > state.sharing_at(place).guaranteed());
+    raised.into_iter().flat_map(Scenario::conflicts).next().map_or(Ok(()), |conflict| Err(conflict.rejection))
+}
+
+/// The balances before a plan, which is checked as a whole.
+#[derive(Default)]
+pub(crate) struct Baseline(BTreeMap<Place, Balance>);
+
+impl Baseline {
+    /// Before a part is folded.
+    pub(crate) fn note(&mut self, cx: Context<'_>, body: &Body) {
+        for place in Scenario::after(cx, body).iter().flat_map(Scenario::places) {
+            self.0.entry(place).or_insert_with(|| Scenario::present(cx).balance(place));
+        }
+    }
+
+    /// Exempts a place from the check, and says whether it would have failed.
+    pub(crate) fn waive(&mut self, cx: Context<'_>, place: Place) -> bool {
+        let conflict = |before| Scenario::present(cx).balance(place).conflict(before, cx.state, place);
+        self.0.remove(&place).and_then(conflict).is_some()
+    }
+
+    pub(crate) fn check(&self, cx: Context<'_>) -> Result<(), Rejection> {
+        let (state, present) = (cx.state, Scenario::present(cx));
+        let live = self.0.iter().filter(|(place, _)| state.find_scope(place.0).is_some());
+        let conflicts =
+            live.filter_map(|(place, before)| present.balance(*place).conflict(*before, state, *place));
+        // The deepest reveals the least to a tenant.
+        conflicts
+            .max_by_key(|conflict| state.path_up(conflict.scope).count())
+            .map_or(Ok(()), |conflict| Err(conflict.rejection))
+    }
+}

@@ -1,0 +1,162 @@
+//! Events as the rules see them. A released event wraps its body, since its structs cannot gain fields. Only this
+//! file puts the wrappers on, and takes them off again for folding.
+
+use std::sync::Arc;
+
+use super::{Annotated, Body, Cause, Event, Itemization, Part, Scheduled, Touched};
+use crate::hold::{HoldFlags, HoldId};
+use crate::money::{Costing, CreditPayment, LineItem};
+use crate::pool::{BookingId, Scheduling};
+use crate::{LogTime, Revision};
+
+/// The result of a rule.
+pub(crate) struct Decision {
+    /// Never a wrapper.
+    pub(crate) body: Body,
+    pub(crate) touched: Vec<Touched>,
+    pub(crate) cost: Option<ItemizedCost>,
+    /// The booking that a new hold draws on.
+    pub(crate) booking: Option<BookingId>,
+    /// Of a new hold.
+    pub(crate) flags: HoldFlags,
+    pub(crate) scheduling: Scheduling,
+    /// When, and by whom, the waiter of a new hold was queued.
+    pub(crate) queued: Option<(LogTime, Arc<str>)>,
+    /// The bookings that a forced change of a limit breaks.
+    pub(crate) broken: Vec<BookingId>,
+    /// The hold whose actual use is recorded.
+    pub(crate) actual_of: Option<HoldId>,
+    /// The date of the cost of a forfeited lease.
+    pub(crate) spent_at: Option<LogTime>,
+}
+
+pub(crate) type ItemizedCost = Box<(Costing, Vec<LineItem>)>;
+
+impl Decision {
+    #[inline]
+    pub(crate) fn new(body: Body, touched: Vec<Touched>) -> Self {
+        Self {
+            body,
+            touched,
+            cost: None,
+            booking: None,
+            flags: HoldFlags::default(),
+            scheduling: Scheduling::default(),
+            queued: None,
+            broken: Vec::new(),
+            actual_of: None,
+            spent_at: None,
+        }
+    }
+
+    /// A decision that touches no counters.
+    pub(crate) fn plain(body: Body) -> Self {
+        Self::new(body, Vec::new())
+    }
+
+    #[inline]
+    pub(crate) fn into_event(
+        self,
+        revision: Revision,
+        time: LogTime,
+        cause: Cause,
+        part: Option<Part>,
+    ) -> Event {
+        let Self { mut body, touched, cost, booking, flags, scheduling, queued, broken, actual_of, spent_at } =
+            self;
+        // The priority of a firm hold matters only in the queue.
+        let scheduling = Some(scheduling).filter(|it| it.preemptible || queued.is_some());
+        let scheduled = (flags.any() || scheduling.is_some()).then(|| Scheduled {
+            scheduling: scheduling.unwrap_or_default(),
+            flags,
+            queued,
+        });
+        if cost.is_some()
+            || booking.is_some()
+            || !broken.is_empty()
+            || scheduled.is_some()
+            || actual_of.is_some()
+        {
+            let (cost, items) = cost.map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
+            if !items.is_empty() || scheduled.is_some() || actual_of.is_some() {
+                let itemization = Itemization { items, payments: Vec::new(), actual_of, scheduled, spent_at };
+                body = Body::Itemized(Box::new((body, itemization)));
+            }
+            body = Body::Annotated(Box::new(Annotated { body, cost, booking, broken }));
+        }
+        Event { revision, time, cause, part, body, touched }
+    }
+}
+
+/// An event with the fields of its [`Decision`].
+pub(crate) struct FlatEvent<'a> {
+    pub(crate) revision: Revision,
+    pub(crate) time: LogTime,
+    pub(crate) cause: &'a Cause,
+    pub(crate) part: Option<Part>,
+    pub(crate) body: &'a Body,
+    pub(crate) touched: &'a [Touched],
+    pub(crate) cost: Option<&'a Costing>,
+    pub(crate) items: &'a [LineItem],
+    pub(crate) booking: Option<BookingId>,
+    pub(crate) flags: HoldFlags,
+    pub(crate) scheduling: Scheduling,
+    pub(crate) queued_by: Option<&'a Arc<str>>,
+    pub(crate) broken: &'a [BookingId],
+    pub(crate) actual_of: Option<HoldId>,
+    /// Whether any field after `touched` is set.
+    pub(crate) has_extras: bool,
+}
+
+impl Event {
+    #[inline]
+    pub(crate) fn flat(&self) -> FlatEvent<'_> {
+        let annotated = if let Body::Annotated(annotated) = &self.body { Some(annotated) } else { None };
+        let itemization = annotated.and_then(|it| it.body.itemization());
+        let scheduled = itemization.and_then(|it| it.scheduled.as_ref());
+        FlatEvent {
+            revision: self.revision,
+            time: self.time,
+            cause: &self.cause,
+            part: self.part,
+            body: self.body.plain(),
+            touched: &self.touched,
+            cost: annotated.and_then(|it| it.cost.as_ref()),
+            items: itemization.map_or(&[], |it| &it.items),
+            booking: annotated.and_then(|it| it.booking),
+            flags: scheduled.map(|it| it.flags).unwrap_or_default(),
+            scheduling: scheduled.map(|it| it.scheduling).unwrap_or_default(),
+            queued_by: scheduled.and_then(|it| Some(&it.queued.as_ref()?.1)),
+            broken: annotated.map_or(&[], |it| &it.broken),
+            actual_of: itemization.and_then(|it| it.actual_of),
+            has_extras: annotated.is_some(),
+        }
+    }
+
+    /// Payments are known only once the event is folded.
+    pub(crate) fn add_payments(&mut self, payments: Vec<CreditPayment>) {
+        if !payments.is_empty() {
+            self.body.itemization_mut().payments = payments;
+        }
+    }
+}
+
+impl FlatEvent<'_> {
+    /// The hold that it makes or changes.
+    pub(crate) fn hold(&self) -> Option<HoldId> {
+        match self.body {
+            Body::Reserved(reserved) => Some(reserved.hold),
+            Body::Consumed(spend) => spend.hold,
+
+            Body::Committed { hold, .. }
+            | Body::Released { hold, .. }
+            | Body::Expired { hold, .. }
+            | Body::Renewed { hold, .. }
+            | Body::CostStarted { hold, .. }
+            | Body::Resized { hold, .. }
+            | Body::LeaseReported { hold, .. }
+            | Body::Accrued { hold, .. } => Some(*hold),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! What an event tells the client.
+
+use std::num::NonZeroU64;
+
+use super::{Body, Event, FlatEvent, OverrunReason, QueueChange, Reserved};
+use crate::hold::{HoldId, HoldState};
+use crate::money::COST;
+use crate::outcome::{Blocking, Details, Grant, Granted, Verdict};
+
+impl Event {
+    /// What the client is told of this event: it follows from the event alone. Of several events
+    /// of one request, each says its part.
+    pub fn verdict(&self) -> Verdict {
+        self.flat().verdict()
+    }
+
+    /// The `cost_usd` that it spent, if any.
+    #[doc(hidden)]
+    pub fn charged(&self) -> Option<rust_decimal::Decimal> {
+        self.flat().charged()
+    }
+
+    /// The state that a hold was closed in by this event.
+    pub fn closed(&self) -> Option<(HoldId, HoldState)> {
+        match self.body.plain() {
+            Body::Consumed(spend) => Some((spend.hold?, HoldState::Committed)),
+            Body::Released { hold, after: None, .. } => Some((*hold, HoldState::Released)),
+            Body::Expired { hold, after: None, .. } => Some((*hold, HoldState::Expired)),
+            _ => None,
+        }
+    }
+}
+
+impl FlatEvent<'_> {
+    pub(crate) fn verdict(&self) -> Verdict {
+        let what = match self.body {
+            Body::BookingCreated { id, .. } => Granted::Booking(*id),
+            Body::Queue(queue) => match &queue.change {
+                QueueChange::Queued(terms) => Granted::Waiting { hold: queue.hold, deadline: terms.deadline },
+                _ => Granted::Done,
+            },
+            Body::QuotaReset { version, .. } => Granted::Version(*version),
+            Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
+            Body::Reserved(Reserved { hold, expires_at, .. }) if self.flags.lease => {
+                self.lease(*hold, *expires_at)
+            }
+            Body::LeaseReported { hold, after, .. } => self.lease(*hold, after.expires_at),
+            Body::Reserved(Reserved { hold, expires_at, .. }) => {
+                Granted::Hold { hold: *hold, expires_at: *expires_at }
+            }
+            Body::Renewed { hold, expires_at, .. } => {
+                Granted::Hold { hold: *hold, expires_at: Some(*expires_at) }
+            }
+            Body::QuotaSet { version, .. }
+            | Body::QuotaDeleted { version, .. }
+            | Body::QuotaLocked { version, .. }
+            | Body::QuotaUnlocked { version, .. }
+            | Body::QuotaScheduled { version, .. }
+            | Body::ScheduleCancelled { version, .. }
+            | Body::TemplateApplied { version, .. }
+            | Body::Unchanged { version, .. } => Granted::Version(*version),
+            Body::QuotaTransferred { from, .. } => Granted::Version(from.version),
+            Body::TransferReturned { from, to, asked, .. } => {
+                let mut sides = [from, to].into_iter().flatten();
+                // A side that is left alone keeps its version, which is not told here.
+                let side = sides.find(|side| Some(side.scope) == *asked);
+                Granted::Version(side.map_or(0, |side| side.version))
+            }
+            Body::TemplatePut { template } => Granted::Version(template.version),
+            Body::ScopeCreated { .. }
+            | Body::ScopeUpdated { .. }
+            | Body::ScopeMoved { .. }
+            | Body::ScopeDeleted { .. }
+            | Body::ResourceRegistered { .. }
+            | Body::ResourceUpdated(_)
+            | Body::ResourceDeleted { .. }
+            | Body::ScheduleFailed { .. }
+            | Body::OverrideSwitched { .. }
+            | Body::ClockEnded { .. }
+            | Body::Committed { .. }
+            | Body::Released { .. }
+            | Body::Expired { .. }
+            | Body::Resized { .. }
+            | Body::EventsCompacted { .. }
+            | Body::ClusterUpgraded { .. }
+            | Body::ClusterSettingsUpdated { .. }
+            | Body::OperationRecorded(_)
+            | Body::EpochStarted { .. }
+            | Body::Consumed(_)
+            | Body::Refunded { .. }
+            | Body::DenialsCounted { .. }
+            | Body::PriceSet { .. }
+            | Body::PriceListed(_)
+            | Body::Credit(_)
+            | Body::QueueScanned(_)
+            | Body::Accrued { .. }
+            | Body::CostStarted { .. }
+            | Body::BudgetExhausted { .. }
+            | Body::BookingEnded { .. }
+            | Body::BookingExtended { .. }
+            | Body::AccessChanged(_)
+            | Body::Automation(_)
+            | Body::TimeRefused { .. } => Granted::Done,
+            Body::Rejected { rejection, .. } => return Err(rejection.clone()),
+        };
+        Ok(match self.details() {
+            Some(details) => Grant::new(what, details),
+            None => Grant::plain(what),
+        })
+    }
+
+    fn lease(&self, hold: HoldId, expires_at: Option<NonZeroU64>) -> Granted {
+        let expires_at = expires_at.map_or(0, NonZeroU64::get);
+        let ttl_ms = expires_at.saturating_sub(self.time).try_into().unwrap_or(u32::MAX);
+        Granted::Lease { hold, expires_at, ttl_ms }
+    }
+
+    pub(crate) fn charged(&self) -> Option<rust_decimal::Decimal> {
+        let root = self.touched.iter().find(|touched| touched.name.as_str() == COST)?;
+        Some(root.used_change.normalize()).filter(|change| !change.is_zero())
+    }
+
+    /// What most events have nothing of to tell.
+    fn details(&self) -> Option<Details> {
+        if !self.broken.is_empty() {
+            let parts = self.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
+            return Some(Details { parts, ..Details::default() });
+        }
+        let (overruns, granted) = match self.body {
+            Body::Consumed(spend) => (&spend.overruns, None),
+            Body::PriceSet { zero_limits, .. } => {
+                let warnings = zero_limits.iter().cloned().map(Blocking::zero_limit).collect();
+                return Some(Details { warnings, ..Details::default() });
+            }
+            Body::Reserved(reserved) => (&reserved.overruns, reserved.granted.clone()),
+            Body::LeaseReported { after, overruns, .. } => {
+                (overruns, Some(after.lines.iter().map(|line| line.held.plus(line.used).number()).collect()))
+            }
+            Body::Committed { overruns, .. }
+            | Body::Resized { overruns, .. }
+            | Body::ScopeMoved { overruns, .. } => (overruns, None),
+            _ => return None,
+        };
+        if overruns.is_empty() && granted.is_none() {
+            return None;
+        }
+        let told = overruns.iter().filter(|overrun| overrun.reason != OverrunReason::Shadow);
+        let warnings = told.map(|overrun| overrun.blocking.clone()).collect();
+        Some(Details { warnings, granted, parts: Vec::new() })
+    }
+}

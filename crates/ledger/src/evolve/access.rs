@@ -1,0 +1,150 @@
+//! Folding changes of API keys, grants and roles.
+
+use std::collections::BTreeSet;
+
+use quorate_base::planted::{Bug, planted};
+
+use crate::access::{ADMIN, ANONYMOUS, ApiKey, Permissions, Principal, PrincipalId, PrincipalName};
+use crate::command::{AccessChange, Assignment, NewKey};
+use crate::decide::access::grant_of;
+use crate::outcome::{MAX_NOTES, Note};
+use crate::state::{RowKey, State};
+use crate::tree::ScopeId;
+use crate::value::{Name, Path, rules};
+
+impl State {
+    pub(crate) fn fold_access(&mut self, change: &AccessChange, signed: &str) {
+        let now = self.time;
+        let stored = |state: &Self, role: &Name, scope: &Option<Path>| {
+            grant_of(state, role, scope.as_ref()).expect("it was decided")
+        };
+        let api_key = |key: &NewKey, home, origin| ApiKey {
+            origin,
+            hash: key.hash,
+            home,
+            created_at: now,
+            expires_at: key.expires_at,
+        };
+        match change {
+            AccessChange::Init { key, keep_open } => {
+                self.change_roles(|_| {});
+                let admin = Name::parse(ADMIN).expect("it is a name");
+                self.fold_access(&AccessChange::CreateKey(key.clone(), admin.clone(), None), signed);
+                if *keep_open {
+                    let principal = PrincipalName::parse("", ANONYMOUS).expect("it is a principal");
+                    self.fold_access(
+                        &AccessChange::Grant(Assignment { principal, role: admin, scope: None }),
+                        signed,
+                    );
+                }
+            }
+            AccessChange::CreateKey(key, role, scope) => {
+                let grant = stored(self, role, scope);
+                let origin = self.has(rules::KEY_ORIGINS).then(|| self.origin_of_new_key(signed));
+                self.change_principal(&key.name, |principal| {
+                    principal.key = Some(api_key(key, grant.0, origin));
+                    principal.grants.insert(grant);
+                });
+            }
+            AccessChange::RotateKey(key) => self.change_principal(&key.name, |principal| {
+                let old = principal.key.as_mut().expect("what is rotated is a key");
+                *old = ApiKey {
+                    expires_at: key.expires_at.or(old.expires_at),
+                    ..api_key(key, old.home, old.origin.take())
+                };
+            }),
+            AccessChange::RevokeKey(name) => self.revoke_key(name),
+            AccessChange::RevokeKeyCascading(name) => {
+                let family = self.key_family(name);
+                self.note_revoked(&family[1..]);
+                family.iter().rev().for_each(|key| self.revoke_key(key));
+            }
+            AccessChange::Grant(Assignment { principal, role, scope }) => {
+                let grant = stored(self, role, scope);
+                self.change_principal(principal, |principal| principal.grants.extend([grant]));
+            }
+            AccessChange::Revoke(_) if planted(Bug::RevokedGrantStays) => {}
+            AccessChange::Revoke(Assignment { principal, role, scope }) => {
+                let grant = stored(self, role, scope);
+                self.change_principal(principal, |principal| {
+                    principal.grants.retain(|other| *other != grant);
+                });
+            }
+            AccessChange::PutRole(name, permissions) => {
+                self.change_roles(|roles| roles.extend([(name.clone(), *permissions)]));
+            }
+            AccessChange::DeleteRole(name) => {
+                self.change_roles(|roles| roles.retain(|other, _| other != name));
+            }
+        }
+    }
+
+    fn change_roles(&mut self, change: impl FnOnce(&mut std::collections::BTreeMap<Name, Permissions>)) {
+        self.mark(RowKey::Globals);
+        change(self.globals.roles.get_or_insert_default());
+        self.directory.invalidate();
+    }
+
+    /// One without a key or a grant has no row.
+    pub(super) fn change_principal(&mut self, name: &PrincipalName, change: impl FnOnce(&mut Principal)) {
+        let id = if name.as_str() == ANONYMOUS { 0 } else { self.revision };
+        let new = || Principal { id, name: name.clone(), key: None, grants: BTreeSet::new() };
+        let mut principal = self.principal(name.as_str()).cloned().unwrap_or_else(new);
+        change(&mut principal);
+        principal.grants.retain(|(scope, _)| scope.is_none_or(|id| self.path_of(id).is_some()));
+        self.mark(RowKey::Principal(principal.id));
+        let is_empty = principal.key.is_none() && principal.grants.is_empty();
+        self.directory.set(principal.id, Some(principal).filter(|_| !is_empty));
+    }
+
+    /// Hands the keys of a scope that is being deleted to its parent, whose administrators had them already.
+    pub(crate) fn rehome_keys(&mut self, scope: ScopeId) {
+        let parent = self.scope(scope).parent;
+        let homed = self.directory.by_home.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
+        let principals: Vec<Principal> = homed.map(|(_, id)| self.directory.principals[id].clone()).collect();
+        for mut principal in principals {
+            principal.key.as_mut().expect("only a key has a home").home = parent;
+            self.mark(RowKey::Principal(principal.id));
+            self.directory.set(principal.id, Some(principal));
+        }
+    }
+
+    /// Its children go to its parent, or revoking a key in between would hide them from a cascade.
+    pub(super) fn revoke_key(&mut self, name: &PrincipalName) {
+        let key = self.principal(name.as_str()).expect("a revoked key was there");
+        let (parent, children) = (key.parent(), self.directory.children(key.id));
+        for child in children.map(|child| child.name.clone()).collect::<Vec<_>>() {
+            self.change_principal(&child, |child| {
+                child
+                    .key
+                    .iter_mut()
+                    .flat_map(|key| &mut key.origin)
+                    .for_each(|origin| origin.parent = parent);
+            });
+        }
+        self.change_principal(name, |key| (key.key, key.grants) = Default::default());
+    }
+
+    /// Adds a note to the event that is being folded.
+    pub(crate) fn note(&mut self, scope: ScopeId, text: String) {
+        if self.notes.len() < MAX_NOTES {
+            self.notes.push((self.revision, Note { scope: Some(self.scope(scope).path.clone()), text }));
+        }
+    }
+
+    /// The caller administers all of them.
+    pub(crate) fn note_revoked(&mut self, keys: &[PrincipalName]) {
+        let names: Vec<&str> = keys.iter().take(MAX_NOTES).map(PrincipalName::as_str).collect();
+        let more = if keys.len() > names.len() {
+            format!(", and {} more", keys.len() - names.len())
+        } else {
+            String::new()
+        };
+        if !names.is_empty() && self.notes.len() < MAX_NOTES {
+            self.notes.push((
+                self.revision,
+                Note { scope: None, text: format!("these keys go with it: {}{more}", names.join(", ")) },
+            ));
+        }
+    }
+}

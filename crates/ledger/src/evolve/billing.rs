@@ -1,0 +1,80 @@
+//! Keeps the deadlines of billings, and the times at which budgets run dry.
+
+use ethnum::I256;
+
+use crate::LogTime;
+use crate::hold::HoldId;
+use crate::money::{Billing, Burn, HOUR};
+use crate::state::{Due, State};
+use crate::tree::{ResourceId, ScopeId};
+
+impl State {
+    /// Replaces the billing of a hold, with all that follows from it.
+    pub(crate) fn set_billing(&mut self, hold: HoldId, billing: Option<Billing>) {
+        let before = self.billings.remove(&hold);
+        let due = |billing: &Option<Billing>| billing.as_ref().and_then(|billing| billing.due);
+        self.move_policy_deadline(Due::Billing(hold), due(&before), due(&billing));
+        before.iter().for_each(|billing| self.add_burn(billing, -1));
+        if let Some(billing) = billing {
+            self.add_burn(&billing, 1);
+            self.billings.insert(hold, billing);
+        }
+    }
+
+    pub(crate) fn add_burn(&mut self, billing: &Billing, sign: i128) {
+        for line in billing.lines.iter().filter(|line| !billing.prepaid && !line.hourly.is_zero()) {
+            let hourly = line.hourly.units();
+            let offset = I256::new(hourly) * i128::from(billing.since) - i128::from(line.remainder);
+            let mut next = Some(line.key.scope);
+            while let Some(scope) = next {
+                let burn = self.burns.entry((scope, line.key.budget)).or_default();
+                burn.hourly += sign * hourly;
+                burn.offset += offset * sign;
+                self.watch_exhaustion(scope, line.key.budget);
+                next = self.scope(scope).parent;
+            }
+        }
+    }
+
+    /// Keeps the deadline at which an account runs dry; to be called after any change of it.
+    #[inline]
+    pub(crate) fn watch_exhaustion(&mut self, scope: ScopeId, budget: ResourceId) {
+        if self.burns.is_empty() {
+            return;
+        }
+        let Some(&burn) = self.burns.get(&(scope, budget)) else { return };
+        let dry_at = self.dry_at(scope, budget, burn);
+        self.move_policy_deadline(Due::Exhaustion(scope, budget), burn.dry_at, dry_at);
+        match burn.hourly {
+            0 => self.burns.remove(&(scope, budget)),
+            _ => self.burns.insert((scope, budget), Burn { dry_at, ..burn }),
+        };
+    }
+
+    /// The deadlines depend on the arithmetic of the cluster version.
+    pub(crate) fn watch_all_exhaustions(&mut self) {
+        for (scope, budget) in self.burns.keys().copied().collect::<Vec<_>>() {
+            self.watch_exhaustion(scope, budget);
+        }
+    }
+
+    /// It follows from rows alone, so that a restart finds the same. Two periods are enough: an accrual touches the
+    /// account at each boundary.
+    fn dry_at(&self, scope: ScopeId, budget: ResourceId, burn: Burn) -> Option<LogTime> {
+        let quota = self.account(scope, budget)?.quota.as_ref().filter(|_| burn.hourly > 0)?;
+        let offset = self.width().wrap(burn.offset);
+        let within = |start: LogTime, end: LogTime| {
+            let room = self.room_for_accrual(scope, budget, start)?;
+            let dry = Some(I256::new(room) * HOUR + offset).filter(|dry| self.width().wrap(*dry) == *dry)?;
+            let time = (dry + burn.hourly - 1).div_euclid(burn.hourly.into());
+            LogTime::try_from(time.max(start.into())).ok().filter(|time| *time < end)
+        };
+        // What begins to accrue touches no account, so the stored period may be long over.
+        let began = LogTime::try_from(offset / burn.hourly).unwrap_or(0);
+        let (start, end) =
+            quota.period_at(began).map_or((0, LogTime::MAX), |period| (period.start, period.end));
+        let in_this =
+            if quota.meter().exhausted && !quota.has_turned(began) { None } else { within(start, end) };
+        in_this.or_else(|| within(end, quota.period_at(end)?.end))
+    }
+}

@@ -1,0 +1,369 @@
+//! Draws credits down and refills them as events are folded.
+
+use std::collections::BTreeMap;
+
+use smallvec::SmallVec;
+
+use super::time::Settled;
+use crate::LogTime;
+use crate::event::{Body, CreditChange, CreditEvent, FlatEvent, Overrun};
+use crate::hold::HoldId;
+use crate::money::{Credit, CreditPayment, Ending, NOT_REFILLED, Phase};
+use crate::state::{RowKey, State};
+use crate::tree::{CreditMeter, Place, Quota, ResourceId, ResourceKind, Rule, ScopeId};
+use crate::value::{Amount, MAX_TOTAL, rules};
+
+/// A refund looks for spent credits among so many of the newest.
+const REFILLABLE: u32 = 256;
+
+/// A quota at one time, in units.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Position {
+    meter: CreditMeter,
+    /// The limit with its rollover; `None` without a limit.
+    allowance: Option<i128>,
+    used: i128,
+    /// With the cost that is accruing.
+    pub(super) held: i128,
+    /// The start of the period; 0 while the lifetime total counts.
+    period: LogTime,
+}
+
+impl Position {
+    /// Negative while some allowance is left.
+    fn overage(&self) -> i128 {
+        self.allowance.map_or(-MAX_TOTAL, |allowance| self.used - self.meter.paid - allowance)
+    }
+
+    /// A move or a change of period can lower the counted use, which cancels no debt.
+    fn fit_to_use(&mut self) {
+        self.meter.paid = self.meter.paid.min(self.used);
+        if !self.meter.is_funded {
+            self.meter.debt = self.meter.debt.min(self.overage()).max(0);
+        }
+        let uncounted = (self.meter.debt + self.meter.paid - self.used).max(0);
+        self.meter.debt -= uncounted;
+        self.meter.arrears = (self.meter.arrears + uncounted).min(MAX_TOTAL);
+    }
+
+    pub(super) fn held_above_allowance(&self) -> i128 {
+        (self.held + self.overage().min(0)).max(0)
+    }
+}
+
+impl Credit {
+    fn pay(&mut self, most: i128, period: LogTime) -> i128 {
+        let units = most.clamp(0, self.unspent());
+        if units > 0 {
+            self.spent += units;
+            self.refundable = units + if self.period == period { self.refundable } else { 0 };
+            self.period = period;
+        }
+        units
+    }
+}
+
+/// One event at one quota.
+struct Burn<'a> {
+    state: &'a mut State,
+    place: Place,
+    position: Position,
+    /// Net of refills.
+    paid: i128,
+}
+
+impl State {
+    pub(super) fn position(&self, (scope, resource): Place, at: LogTime) -> Position {
+        let Some(account) = self.account(scope, resource) else { return Position::default() };
+        let standing = self.standing(scope, account, at);
+        Position {
+            meter: account.quota.as_ref().and_then(|quota| quota.credits_at(at)).unwrap_or_default(),
+            allowance: standing.allowance.map(Amount::units),
+            used: standing.used.units(),
+            held: (standing.held.units() + standing.accruing.units()).min(MAX_TOTAL),
+            period: standing.period.map_or(0, |period| period.start),
+        }
+    }
+
+    /// The touched quotas with credits, each with its period's use and its held units. Before the event is folded.
+    #[inline]
+    pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<(Place, i128, i128)> {
+        let is_credit = matches!(event.body, Body::Credit(_));
+        if self.wallets.is_empty() && !is_credit {
+            return Vec::new();
+        }
+        let places = event.touched.iter().map(|touched| (touched.scope, touched.resource));
+        let funded = places.filter(|place| is_credit || self.wallets.contains_key(place));
+        funded.map(|place| (place, self.position(place, at).used, self.held_units(place))).collect()
+    }
+
+    /// Before its first credit, a quota knows its debt only from forced requests.
+    pub(crate) fn note_overage(&mut self, &Overrun { scope, resource, ref blocking, .. }: &Overrun) {
+        let (counted, now) = (self.resource(resource), self.time);
+        if !self.has(rules::OVERAGE_DEBT)
+            || counted.kind != ResourceKind::Budget
+            || matches!(blocking.rule, Rule::Rate | Rule::Cap)
+            || self.wallets.contains_key(&(scope, resource))
+        {
+            return;
+        }
+        let units = Amount::new(blocking.requested.min(blocking.shortfall), counted.decimals)
+            .map_or(0, Amount::units);
+        self.change_account(scope, resource, |account| {
+            let Some(quota) = &mut account.quota else { return };
+            quota.turn(now);
+            let meter = quota.credit_meter().unwrap_or_default();
+            quota.set_credit_meter(CreditMeter { debt: (meter.debt + units).min(MAX_TOTAL), ..meter });
+        });
+    }
+
+    fn held_units(&self, (scope, resource): Place) -> i128 {
+        self.account(scope, resource).map_or(0, |account| account.held.units())
+    }
+
+    /// After the counters.
+    pub(crate) fn burn_credits(
+        &mut self,
+        event: &FlatEvent<'_>,
+        (place, used, held): (Place, i128, i128),
+        settled: &Settled,
+        at: LogTime,
+    ) -> Option<CreditPayment> {
+        let (body, position) = (event.body, self.position(place, at));
+        let hold = event.hold();
+        // Moves, resets and new periods change the use too, and spend nothing.
+        let spends = hold.is_some() || matches!(body, Body::Consumed(_) | Body::Refunded { .. });
+        let spent = if spends { position.used - used } else { 0 };
+        let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
+        let is_enforced = self.scope(place.0).quota(place.1).is_some_and(Quota::is_enforced);
+
+        let touched =
+            event.touched.iter().find(|touched| spends && (touched.scope, touched.resource) == place);
+        let total_change = touched.map_or(0, |touched| self.units_of(place.1, touched.used_change));
+
+        let mut burn = Burn { state: self, place, position, paid: 0 };
+        if spent < 0 || total_change < spent {
+            let spent_at = if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at };
+            burn.take_back((-spent).max(0), (spent - total_change).max(0), spent_at, at);
+        }
+        burn.position.fit_to_use();
+        let old_debt = burn.position.meter.debt;
+        // Holds that move away may be the old ones.
+        let hold = hold.or((freed > 0).then_some(0));
+        let unpaid = burn.settle_pins(hold, spent.max(0), freed);
+        burn.pay_debt(unpaid);
+
+        let Burn { position, paid, .. } = burn;
+        let started = self.open_credits(place).filter(|credit| credit.phase != Phase::Pending);
+        let meter = CreditMeter {
+            is_funded: true,
+            balance: started.map(Credit::unspent).sum(),
+            excess: position.overage().max(0),
+            debt: if is_enforced { position.meter.debt } else { position.meter.debt.min(old_debt) },
+            ..position.meter
+        };
+        self.change_account(place.0, place.1, |account| {
+            account.quota.iter_mut().for_each(|quota| quota.set_credit_meter(meter));
+        });
+        let amount = Amount::zero(self.resource(place.1).decimals).signed(paid);
+        (paid != 0).then_some(CreditPayment { scope: place.0, resource: place.1, amount })
+    }
+
+    fn change_credit(&mut self, place: Place, number: u32, change: impl FnOnce(&mut Credit)) {
+        let old = &self.wallets[&place].credits[number as usize];
+        let mut credit = old.clone();
+        change(&mut credit);
+        if credit != *old {
+            self.mark(RowKey::Credit(place.0, place.1, number));
+            self.put_credit(place, number, Some(credit));
+        }
+    }
+
+    pub(crate) fn fold_credit(&mut self, event: &CreditEvent, at: LogTime) {
+        let CreditEvent { scope, resource, ref terms, change } = *event;
+        let place = (scope, resource);
+        if change == CreditChange::Added {
+            let phase = if terms.from > at { Phase::Pending } else { Phase::Active };
+            let credit =
+                Credit { terms: terms.clone(), phase, spent: 0, forfeited: 0, refundable: 0, period: 0 };
+            self.mark(RowKey::Credit(scope, resource, self.credit_count(place)));
+            return self.put_credit(place, self.credit_count(place), Some(credit));
+        }
+        let pinned = self.pins(scope, resource, at).get(&*terms.name).copied().unwrap_or(0);
+        let ending = Ending {
+            is_voided: change == CreditChange::Voided,
+            next_hold: self.next_hold(),
+            held: self.position(place, at).held,
+        };
+        self.change_credit(place, self.wallets[&place].names[&terms.name], |credit| {
+            if change == CreditChange::Started {
+                credit.phase = Phase::Active;
+            } else {
+                credit.forfeited += credit.unspent() - pinned;
+                credit.phase = Phase::Ended(ending);
+            }
+        });
+    }
+
+    pub(crate) fn drop_wallet(&mut self, place: Place) {
+        for number in (0..self.credit_count(place)).rev() {
+            self.mark(RowKey::Credit(place.0, place.1, number));
+            self.put_credit(place, number, None);
+        }
+    }
+
+    pub(crate) fn rescale_credits(&mut self, resource: ResourceId, decimals: u8, factor: i128) {
+        for place in self.wallets.keys().copied().filter(|place| place.1 == resource).collect::<Vec<_>>() {
+            for number in 0..self.credit_count(place) {
+                let mut credit = self.wallets[&place].credits[number as usize].clone();
+                credit.terms.amount =
+                    credit.terms.amount.with_decimals(decimals).expect("the decision saw that it fits");
+                let held =
+                    if let Phase::Ended(ending) = &mut credit.phase { Some(&mut ending.held) } else { None };
+                for units in
+                    [&mut credit.spent, &mut credit.forfeited, &mut credit.refundable].into_iter().chain(held)
+                {
+                    *units = units.saturating_mul(factor).min(MAX_TOTAL);
+                }
+                self.mark(RowKey::Credit(place.0, place.1, number));
+                self.put_credit(place, number, Some(credit));
+            }
+        }
+    }
+
+    /// The units that holds pin, by the name of the credit.
+    #[doc(hidden)]
+    pub fn pins(&self, scope: ScopeId, resource: ResourceId, now: LogTime) -> BTreeMap<&str, i128> {
+        let mut needed = self.position((scope, resource), now).held_above_allowance();
+        let pins = self.open_credits((scope, resource)).map(|credit| {
+            let pinned = match credit.phase {
+                Phase::Pending => 0,
+                Phase::Active => needed.clamp(0, credit.unspent()),
+                Phase::Ended(_) => credit.unspent(),
+            };
+            needed -= pinned;
+            (&*credit.terms.name, pinned)
+        });
+        pins.collect()
+    }
+}
+
+impl Burn<'_> {
+    fn open(&self, wanted: impl Fn(Phase) -> bool) -> SmallVec<[u32; 8]> {
+        let wallet = &self.state.wallets[&self.place];
+        wallet.open.iter().copied().filter(|number| wanted(wallet.credits[*number as usize].phase)).collect()
+    }
+
+    /// A refund or a correction, of use that the quota still `counted` and of `earlier` use.
+    fn take_back(&mut self, mut counted: i128, mut earlier: i128, spent_at: LogTime, at: LogTime) {
+        let cancel = |owed: &mut i128, refunded: &mut i128| {
+            let units = (*owed).min(*refunded);
+            *owed -= units;
+            *refunded -= units;
+        };
+        let Position { meter, period, .. } = &mut self.position;
+        cancel(&mut meter.debt, &mut counted);
+        cancel(&mut meter.arrears, if *period == 0 { &mut counted } else { &mut earlier });
+        self.refill(counted, spent_at);
+        // A credit that started after the spend has paid it as debt.
+        self.refill(self.position.meter.paid - self.position.used, at);
+
+        let Position { used, allowance, .. } = self.position;
+        let unrefilled = counted + self.paid;
+        let was_above_allowance =
+            unrefilled > 0 && allowance.is_some_and(|allowance| used + unrefilled > allowance);
+        let (state, (scope, budget)) = (&mut *self.state, self.place);
+        if (earlier > 0 || was_above_allowance)
+            && state.credits(scope, budget).iter().any(|credit| credit.spent > 0)
+        {
+            state.note(
+                scope,
+                format!("{} {}: {NOT_REFILLED}", state.scope(scope).path, state.resource(budget).name),
+            );
+        }
+    }
+
+    /// Refills in reverse burn order. An ended credit forfeits its refill.
+    fn refill(&mut self, refunded: i128, spent_at: LogTime) {
+        let Position { meter, period, .. } = self.position;
+        let mut left = refunded.min(meter.paid);
+        if left <= 0 {
+            return;
+        }
+
+        let (count, credits) =
+            (self.state.credit_count(self.place), &self.state.wallets[&self.place].credits);
+        let mut numbers: Vec<u32> =
+            (count.saturating_sub(REFILLABLE)..count).chain(self.open(|_| true)).collect();
+        numbers.retain(|number| {
+            let credit = &credits[*number as usize];
+            credit.refundable > 0 && credit.period == period && credit.terms.from <= spent_at
+        });
+        numbers.sort_by_key(|number| {
+            let (_, priority, until) = credits[*number as usize].burn_order();
+            std::cmp::Reverse((priority, until, *number))
+        });
+        for number in numbers {
+            self.state.change_credit(self.place, number, |credit| {
+                let units = left.min(credit.refundable);
+                credit.spent -= units;
+                credit.refundable -= units;
+                credit.forfeited += if credit.phase == Phase::Active { 0 } else { units };
+                left -= units;
+                self.paid -= units;
+                self.position.meter.paid -= units;
+            });
+        }
+    }
+
+    /// Lets an old hold spend the pins of ended credits, and forfeits those that no hold needs. Returns the rest of the
+    /// spend.
+    fn settle_pins(&mut self, hold: Option<HoldId>, mut spent: i128, freed: i128) -> i128 {
+        let (ended, position) = (self.open(|phase| matches!(phase, Phase::Ended(_))), &mut self.position);
+        for &number in &ended {
+            self.state.change_credit(self.place, number, |credit| {
+                if let Phase::Ended(ending) = &mut credit.phase
+                    && hold.is_some_and(|hold| hold < ending.next_hold)
+                {
+                    ending.held = (ending.held - freed).clamp(0, MAX_TOTAL);
+                    let units = credit.pay(spent.min(position.overage() + position.held), position.period);
+                    position.meter.paid += units;
+                    self.paid += units;
+                    spent -= units;
+                }
+            });
+        }
+        let mut pinned = 0;
+        for number in ended {
+            self.state.change_credit(self.place, number, |credit| {
+                let Phase::Ended(ending) = credit.phase else { return };
+                let needed = ending.held.min(position.held_above_allowance()) - pinned;
+                credit.forfeited += credit.unspent() - needed.clamp(0, credit.unspent());
+                pinned += credit.unspent();
+            });
+        }
+        spent
+    }
+
+    /// A spend above the allowance is debt, which active credits pay after the arrears.
+    fn pay_debt(&mut self, spent: i128) {
+        let (active, overage) = (self.open(|phase| phase == Phase::Active), self.position.overage());
+        let Position { meter, period, .. } = &mut self.position;
+        // Use that is owed already takes nothing of a raised allowance.
+        meter.debt += spent.min(overage - meter.debt).max(0);
+        for number in active {
+            if meter.arrears + meter.debt == 0 {
+                break;
+            }
+            self.state.change_credit(self.place, number, |credit| {
+                let arrears = meter.arrears.min(credit.unspent());
+                credit.spent += arrears;
+                meter.arrears -= arrears;
+                let debt = credit.pay(meter.debt, *period);
+                meter.debt -= debt;
+                meter.paid += debt;
+                self.paid += arrears + debt;
+            });
+        }
+    }
+}

@@ -1,0 +1,321 @@
+//! Folding the spends of an event into lots and receipts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use crate::LogTime;
+use crate::access::Identity;
+use crate::event::{Body, FlatEvent};
+use crate::hold::HoldId;
+use crate::money::{COST, Claim, CostKey, Lot, Paid, Receipt, spanning};
+use crate::state::{Reversal, RowKey, Selection, State};
+use crate::tree::{Place, Quota, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::value::{Amount, MAX_TOTAL, rules};
+
+/// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
+const MAX_LOTS: usize = 32;
+
+/// The budget that an event spends and takes back, in units.
+pub(crate) struct Spends {
+    /// By its lines; negative when taken back.
+    lines: BTreeMap<Place, i128>,
+    /// By prices, before the reversal's cost is taken off.
+    charges: BTreeMap<CostKey, i128>,
+    pub(crate) reversal: Reversal,
+    /// The signed actor of a waiter, whose grant has no request.
+    queued_by: Option<Arc<str>>,
+}
+
+impl State {
+    /// Before the event is folded. `None` if it concerns no lot and no receipt.
+    #[inline]
+    pub(crate) fn spends_of(&self, event: &FlatEvent<'_>) -> Option<Box<Spends>> {
+        let hold = event.hold();
+        let may_spend = hold.is_some() || matches!(event.body, Body::Consumed(_) | Body::Refunded { .. });
+        let is_recorded = |scope, resource| {
+            self.resource(resource).kind == ResourceKind::Budget
+                && (!self.lots.is_empty()
+                    || !self.prices.is_empty()
+                    || self.wallets.contains_key(&(scope, resource))
+                    || hold.is_some() && self.has_auth()
+                    || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))
+        };
+        let has_budget =
+            || event.touched.iter().any(|it| self.resource(it.resource).kind == ResourceKind::Budget);
+        let is_concerned = may_spend
+            && self.has(rules::LOTS)
+            && (event.cost.is_some()
+                || event.has_extras && has_budget()
+                || hold.is_some_and(|hold| self.receipts.contains_key(&hold))
+                || event.touched.iter().any(|touched| is_recorded(touched.scope, touched.resource)));
+        is_concerned.then(|| Box::new(self.find_spends(event, hold)))
+    }
+
+    /// A `released` event does not tell a correction from a release, so the lines are derived from the counters.
+    fn find_spends(&self, event: &FlatEvent<'_>, hold: Option<HoldId>) -> Spends {
+        let (mut lines, mut charges) = (BTreeMap::<Place, i128>::new(), BTreeMap::new());
+        for touched in
+            event.touched.iter().filter(|it| self.resource(it.resource).kind == ResourceKind::Budget)
+        {
+            let change = self.units_of(touched.resource, touched.used_change);
+            *lines.entry((touched.scope, touched.resource)).or_default() += change;
+            if let Some(parent) = self.scope(touched.scope).parent {
+                *lines.entry((parent, touched.resource)).or_default() -= change;
+            }
+        }
+        for charged in event.cost.iter().flat_map(|cost| &cost.charges) {
+            let units = self.units_of(charged.key.budget, charged.amount);
+            *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
+            charges.insert(charged.key, units);
+        }
+        let unlabelled = Default::default();
+        let selection = match event.body {
+            Body::Refunded { spent_at, spend } => Selection::At(*spent_at, &spend.labels),
+            _ => hold
+                .and_then(|id| self.live_hold(id))
+                .map_or(Selection::At(event.time, &unlabelled), Selection::Of),
+        };
+        let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
+        let reversal = self.reversal(taken_back, selection, event.time);
+        reversal.costs.iter().for_each(|(key, units)| *charges.entry(*key).or_default() += units);
+        let queued_by = hold.and_then(|id| self.waiter(id)).map(|waiter| waiter.signed.clone());
+        Spends { lines, charges, reversal, queued_by }
+    }
+
+    pub(crate) fn units_of(&self, resource: ResourceId, number: Decimal) -> i128 {
+        number.mantissa()
+            * 10i128.pow(u32::from(self.resource(resource).decimals).saturating_sub(number.scale()))
+    }
+
+    /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
+    pub(crate) fn record_spends(&mut self, event: &FlatEvent<'_>, spends: Spends, time: LogTime) {
+        let Spends { mut lines, charges, reversal, queued_by } = spends;
+        let Reversal { lots, mut receipt, unknown, notes, .. } = reversal;
+        for ((scope, budget), text) in notes {
+            self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
+        }
+        let is_hold_live = event.hold().is_some_and(|hold| self.live_hold(hold).is_some());
+        unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
+        lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
+        lines.retain(|_, units| *units > 0);
+        let cost = self.resource_ids.get(COST).copied();
+        // Cost goes first, since the other lots point into its lots.
+        let mut spent = BTreeMap::<_, i128>::new();
+        let charged = charges.iter().map(|(key, units)| ((key.scope, key.budget), *units));
+        for (place, units) in lines.iter().map(|(place, units)| (*place, *units)).chain(charged) {
+            *spent.entry((Some(place.1) != cost, place)).or_default() += units;
+        }
+        for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
+            let paid = cost.and_then(|budget| {
+                let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
+                let items = event.items.iter();
+                let items = items.filter(|item| {
+                    item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
+                });
+                Some(Paid {
+                    budget,
+                    price: items.map(|item| item.unit_price).min()?,
+                    units,
+                    baseline: self.baseline((scope, budget)),
+                })
+            });
+            let meters = self.enter_meters(place, time);
+            let is_plain = meters.is_empty()
+                && charges.is_empty()
+                && !self.lots.contains_key(&place)
+                && !self.has_price_list(priced);
+            if !is_plain {
+                let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
+                self.add_lot(
+                    place,
+                    Lot {
+                        revision: event.revision,
+                        times: (time, time),
+                        units,
+                        paid,
+                        meters,
+                        is_merged: false,
+                        unclaimed: if is_claimed { 0 } else { units },
+                        refunded: 0,
+                    },
+                    is_hold_live,
+                );
+            }
+        }
+        let Some(hold) = event.hold() else { return };
+        if self.live_hold(hold).is_none() {
+            return self.set_receipt(hold, Default::default());
+        }
+        let payer = event.cause.request().map(|(.., actor)| actor).or(queued_by.as_ref());
+        if let Some(actor) = payer.filter(|_| !lines.is_empty() && self.has_auth()) {
+            receipt.payers.push(Identity::of(actor).1.principal.into());
+            receipt.payers.dedup();
+            receipt.payers.truncate(2);
+        }
+        receipt.claims.extend(lines.into_iter().map(|(place, units)| Claim {
+            place,
+            revision: event.revision,
+            units,
+            baseline: self.baseline(place),
+        }));
+        receipt.claims = self.live_claims(hold, &receipt.claims);
+        self.set_receipt(hold, receipt);
+    }
+
+    fn note_unknown(&mut self, place @ (scope, budget): Place, units: i128) {
+        let resource = self.resource(budget);
+        let amount = Amount::zero(resource.decimals).total(units);
+        let is_metered = self
+            .path_up(scope)
+            .filter_map(|above| above.quota(budget))
+            .any(|quota| quota.meter().period.is_some());
+        let matters = is_metered
+            || self.lots.contains_key(&place)
+            || !self.tariff().flows(scope, budget, amount, self.time).is_empty();
+        if units > 0 && matters {
+            let text = format!(
+                "the price and the periods of {amount} {} at {} are not on record, so less cost and period use may have \
+                 been returned than was charged",
+                resource.name,
+                self.scope(scope).path
+            );
+            self.note(scope, text);
+        }
+    }
+
+    /// The scopes whose period has just counted a spend, and the prepaid ones.
+    fn enter_meters(&mut self, (scope, budget): Place, time: LogTime) -> Vec<ScopeId> {
+        let counts = |scope: &&Scope| {
+            scope
+                .quota(budget)
+                .and_then(|quota| quota.counting(time))
+                .is_some_and(|period| period.start <= time)
+                || self.is_prepaid((scope.id, budget), time)
+        };
+        let meters: Vec<_> = self.path_up(scope).filter(counts).map(|scope| scope.id).collect();
+        let revision = self.revision;
+        for &scope in &meters {
+            if self
+                .scope(scope)
+                .quota(budget)
+                .is_some_and(|quota| quota.meter().first_spend == 0 && quota.counting(time).is_some())
+            {
+                self.change_account(scope, budget, |account| {
+                    account.quota.iter_mut().for_each(|quota| quota.meter_mut().first_spend = revision);
+                });
+            }
+        }
+        meters
+    }
+
+    fn add_lot(&mut self, place @ (scope, budget): Place, mut new: Lot, is_claimed: bool) {
+        self.mark(RowKey::Lots(scope, budget));
+        let mut lots = std::mem::take(self.lots.entry(place).or_default());
+        let terms = |lot: &Lot| lot.paid.map(|paid| (paid.budget, paid.price));
+        let cost_lot = |lot: &Lot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
+        for lot in &mut lots {
+            lot.meters.retain(|meter| {
+                self.still_counts((*meter, budget), lot.revision, new.times.0).is_some()
+                    || self.is_prepaid((*meter, budget), new.times.0)
+            });
+        }
+        let merge = |later: &mut Lot, earlier: &mut Lot| {
+            let are_alike = terms(later) == terms(earlier)
+                && later.meters == earlier.meters
+                && cost_lot(later) == cost_lot(earlier);
+            if are_alike {
+                if let Some((earlier, later)) = earlier.paid.as_mut().zip(later.paid) {
+                    earlier.baseline = earlier.baseline.max(later.baseline - earlier.units);
+                }
+                earlier.absorb(later);
+            }
+            are_alike
+        };
+        // Prices by label alternate, and would use up the lots. A claim needs the lot that spans its revision.
+        let may_interleave = !is_claimed && self.has_price_list(budget);
+        if !(may_interleave && lots.iter_mut().rev().any(|earlier| merge(&mut new, earlier))) {
+            lots.push(new);
+        }
+        lots.dedup_by(merge);
+        if lots.len() > MAX_LOTS {
+            let second = Lot { is_merged: true, ..lots.remove(1) };
+            let Lot { units, paid, .. } = lots[0].absorb(&second);
+            if let Some(paid) = paid {
+                paid.units = paid.units.min(self.cost_of(budget, *units, paid.price, paid.budget));
+            }
+        }
+        self.lots.insert(place, lots);
+    }
+
+    /// One claim per lot, for no more than the hold still has committed: a release gives up the oldest.
+    fn live_claims(&self, hold: HoldId, claims: &[Claim]) -> Vec<Claim> {
+        let mut live: Vec<Claim> = Vec::new();
+        for line in self.live_hold(hold).into_iter().flat_map(|hold| &hold.lines) {
+            let (place, mut left) = ((line.scope, line.resource), line.used.units());
+            let lots = self.lots_at(place);
+            for claim in claims.iter().rev().filter(|claim| claim.place == place) {
+                let units = left.min(claim.units);
+                let Some(index) = spanning(lots, claim.revision).filter(|_| units > 0) else { continue };
+                let revision = lots[index].revision;
+                left -= units;
+                match live.last_mut().filter(|last| (last.place, last.revision) == (place, revision)) {
+                    // Refunds between the two claims took at most the earlier one.
+                    Some(last) => {
+                        last.baseline = claim.baseline.max(last.baseline - units);
+                        last.units += units;
+                    }
+                    None => live.push(Claim { revision, units, ..*claim }),
+                }
+            }
+        }
+        live.reverse();
+        live
+    }
+
+    pub(crate) fn drop_lots(&mut self, place: Place) {
+        if self.lots.contains_key(&place) {
+            self.mark(RowKey::Lots(place.0, place.1));
+            self.lots.remove(&place);
+        }
+    }
+
+    pub(super) fn set_lots(&mut self, place: Place, lots: Vec<Lot>) {
+        if self.lots_at(place) != lots {
+            self.mark(RowKey::Lots(place.0, place.1));
+            self.lots.insert(place, lots);
+        }
+    }
+
+    pub(super) fn set_receipt(&mut self, hold: HoldId, receipt: Receipt) {
+        let receipt = Some(receipt).filter(|receipt| *receipt != Receipt::default());
+        if self.receipts.get(&hold) != receipt.as_ref() {
+            self.mark(RowKey::Receipt(hold));
+            match receipt {
+                Some(receipt) => self.receipts.insert(hold, receipt),
+                None => self.receipts.remove(&hold),
+            };
+        }
+    }
+}
+
+impl Lot {
+    /// Adds the next lot, at the lower price and with the meters that counted both.
+    fn absorb(&mut self, later: &Self) -> &mut Self {
+        self.times.1 = self.times.1.max(later.times.1);
+        self.units += later.units;
+        self.unclaimed = later.unclaimed + if later.unclaimed == later.units { self.unclaimed } else { 0 };
+        self.refunded = (self.refunded + later.refunded).min(MAX_TOTAL);
+        self.is_merged |= later.is_merged;
+        self.meters.retain(|meter| later.meters.contains(meter));
+        self.paid = self.paid.zip(later.paid).filter(|(one, other)| one.budget == other.budget).map(
+            |(one, other)| Paid {
+                price: one.price.min(other.price),
+                units: (one.units + other.units).min(MAX_TOTAL),
+                ..one
+            },
+        );
+        self
+    }
+}

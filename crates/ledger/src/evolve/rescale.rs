@@ -1,0 +1,176 @@
+//! Folding a rise of a resource's decimals: every amount of it is restated at the new scale.
+
+use std::sync::Arc;
+
+use crate::money::HOUR;
+use crate::state::{RowKey, State};
+use crate::tree::{
+    Account, CapUse, CreditMeter, Limit, Planned, Policy, Raised, ResourceId, Template, Terms,
+};
+use crate::value::{Amount, MAX_DEFICIT, MAX_HOURLY, MAX_TOTAL};
+
+impl State {
+    pub(crate) fn rescale(&mut self, &Raised { id: resource, decimals, previous, .. }: &Raised) {
+        let to = Scale(decimals);
+        let factor = 10i128.pow((decimals - previous).into());
+        // Taken out first and put back last, so that their timelines are built at one scale.
+        let booked = self
+            .bookings
+            .values()
+            .filter(|booking| booking.lines.iter().any(|line| line.resource == resource));
+        let bookings: Vec<_> = booked.cloned().collect();
+        for booking in &bookings {
+            self.mark(RowKey::Booking(booking.id));
+            self.set_booking(booking.id, None);
+        }
+        self.rescale_lots(resource, factor);
+        self.rescale_credits(resource, decimals, factor);
+        self.mark(RowKey::Resource(resource));
+        self.resources[resource.0 as usize].decimals = decimals;
+
+        let templates = self.templates().filter(|template| template.policy(resource).is_some());
+        for mut template in templates.map(|template| Template::clone(template)).collect::<Vec<_>>() {
+            for (_, policy) in template.quotas.iter_mut().filter(|(id, _)| *id == resource) {
+                *policy = to.policy(policy);
+            }
+            self.put_template(&Arc::new(template));
+        }
+
+        let scopes = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
+        for scope in scopes.map(|scope| scope.id).collect::<Vec<_>>() {
+            // As a change of policy, so that the sums of limits above follow.
+            self.change_policy(scope, resource, self.time, |account| to.account(account, factor));
+        }
+
+        let loans = self.transfers.values().filter(|loan| loan.resource == resource);
+        for id in loans.map(|loan| loan.id).collect::<Vec<_>>() {
+            self.mark(RowKey::Transfer(id));
+            let loan = self.transfers.get_mut(&id).expect("it was just found");
+            loan.amount = to.amount(loan.amount);
+        }
+
+        let holds =
+            self.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == resource));
+        for id in holds.map(|hold| hold.id).collect::<Vec<_>>() {
+            self.mark(RowKey::Hold(id));
+            self.index_preemptible(id, false);
+            self.holds.update(id, |hold| {
+                for line in hold.lines.iter_mut().filter(|line| line.resource == resource) {
+                    (line.held, line.used) = (to.amount(line.held), to.amount(line.used));
+                }
+            });
+            self.index_preemptible(id, true);
+        }
+        for mut booking in bookings {
+            booking
+                .lines
+                .iter_mut()
+                .filter(|line| line.resource == resource)
+                .for_each(|line| line.amount = to.nearest(line.amount));
+            self.set_booking(booking.id, Some(booking));
+        }
+        let billed = self
+            .billings
+            .iter()
+            .filter(|(_, billing)| billing.lines.iter().any(|line| line.key.budget == resource));
+        for (hold, mut billing) in billed.map(|(hold, billing)| (*hold, billing.clone())).collect::<Vec<_>>()
+        {
+            for line in billing.lines.iter_mut().filter(|line| line.key.budget == resource) {
+                let hourly = to.nearest(line.hourly);
+                (line.held, line.hourly) =
+                    (to.amount(line.held), hourly.clamped(hourly.units().min(MAX_HOURLY)));
+                line.remainder = (i128::from(line.remainder) * factor)
+                    .min(HOUR - 1)
+                    .try_into()
+                    .expect("it is less than an hour");
+            }
+            self.mark(RowKey::Billing(hold));
+            self.set_billing(hold, Some(billing));
+        }
+    }
+
+    /// Multiplies the units of a resource that has got more decimals.
+    pub(crate) fn rescale_lots(&mut self, resource: ResourceId, factor: i128) {
+        // Only cost that was refunded directly can reach the cap, and its lot returns none of that.
+        let scale = |of: ResourceId, units: &mut i128| {
+            *units = units.saturating_mul(if of == resource { factor } else { 1 }).min(MAX_TOTAL);
+        };
+        for (place, mut lots) in self.lots.clone() {
+            for lot in &mut lots {
+                for units in [&mut lot.units, &mut lot.unclaimed, &mut lot.refunded] {
+                    scale(place.1, units);
+                }
+                if let Some(paid) = &mut lot.paid {
+                    scale(paid.budget, &mut paid.units);
+                    scale(paid.budget, &mut paid.baseline);
+                }
+            }
+            self.set_lots(place, lots);
+        }
+        for (hold, mut receipt) in self.receipts.clone() {
+            for claim in &mut receipt.claims {
+                scale(claim.place.1, &mut claim.units);
+                scale(claim.place.1, &mut claim.baseline);
+            }
+            self.set_receipt(hold, receipt);
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Scale(u8);
+
+impl Scale {
+    fn amount(self, amount: Amount) -> Amount {
+        amount.with_decimals(self.0).expect("the decision saw that every amount fits")
+    }
+
+    /// For figures that narrow cluster versions do not check.
+    fn nearest(self, amount: Amount) -> Amount {
+        amount.with_decimals(self.0).unwrap_or(Amount::zero(self.0).clamped(i128::MAX))
+    }
+
+    fn limit(self, limit: Limit) -> Limit {
+        match limit {
+            Limit::Amount(amount) => Limit::Amount(self.amount(amount)),
+            Limit::Unlimited | Limit::Inherit => limit,
+        }
+    }
+
+    fn policy(self, policy: &Policy) -> Policy {
+        let terms = policy.terms();
+        let [soft, burst] = [terms.soft, terms.burst].map(|line| line.map(|amount| self.amount(amount)));
+        let timing = policy.timing().map(|amount| self.amount(amount));
+        let pacing = policy.pacing().map(|amount| self.amount(amount));
+        Policy::with_pacing(self.limit(policy.limit), Terms { soft, burst, ..terms.clone() }, timing, pacing)
+    }
+
+    fn account(self, account: &mut Account, factor: i128) {
+        (account.used, account.held) = (self.amount(account.used), self.amount(account.held));
+        let Some(quota) = &mut account.quota else { return };
+        quota.policy = self.policy(&quota.policy);
+        quota.set_cap_uses(
+            quota.cap_uses().iter().map(|cap| CapUse { used: self.nearest(cap.used), ..*cap }).collect(),
+        );
+        if let Some(mut credits) = quota.credit_meter() {
+            let CreditMeter { balance, paid, excess, debt, arrears, .. } = &mut credits;
+            for units in [balance, paid, excess, debt, arrears] {
+                *units = units.saturating_mul(factor).min(MAX_TOTAL);
+            }
+            quota.set_credit_meter(credits);
+        }
+        let meter = quota.meter_mut();
+        meter.bucket.deficit = meter.bucket.deficit.saturating_mul(factor).min(MAX_DEFICIT);
+        meter.forfeited = meter.forfeited.map(|amount| self.nearest(amount));
+        for period in meter.period.iter_mut().chain(&mut meter.suspended) {
+            (period.used, period.rolled_over) = (self.nearest(period.used), self.nearest(period.rolled_over));
+        }
+        for item in &mut quota.live_mut().schedule {
+            match &mut item.plan {
+                Planned::Change { policy, .. } => *policy = self.policy(policy),
+                Planned::Override { limit, .. } => *limit = self.limit(*limit),
+            }
+        }
+        quota.tidy();
+    }
+}

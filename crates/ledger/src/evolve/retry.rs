@@ -1,0 +1,109 @@
+//! Remembering outcomes under request ids and idempotency keys.
+
+use crate::Revision;
+use crate::event::{Cause, FlatEvent};
+use crate::hold::HoldId;
+use crate::outcome::Verdict;
+use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, RequestId, WINDOW_MS};
+use crate::state::{RowKey, State};
+use crate::value::{MINUTE_MS, Setting, rules};
+
+/// How many expired keys each decided request removes. More than one, so that the table shrinks under any load.
+const FORGOTTEN_PER_REQUEST: usize = 8;
+
+/// An id made so long before a ledger reached that version stays refused: no retry comes a year late.
+const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
+
+impl State {
+    /// Gives a new hold the key of its reservation. The key of an atomic batch names no hold: it may make many.
+    #[inline]
+    pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &FlatEvent<'_>) {
+        if let Cause::Keyed(cause) = event.cause
+            && event.part.is_none()
+        {
+            self.mark(RowKey::HoldKey(hold));
+            let grant = event.verdict().expect("a reservation that made a hold was granted");
+            let (key, fingerprint) = (cause.key.clone(), cause.key_fingerprint);
+            self.hold_keys.insert(hold, HoldKey { key, fingerprint, revision: event.revision, grant });
+        }
+    }
+
+    #[inline]
+    pub(crate) fn drop_hold_key(&mut self, hold: HoldId) {
+        if !self.hold_keys.by_hash.is_empty() && self.hold_key(hold).is_some() {
+            self.mark(RowKey::HoldKey(hold));
+            self.hold_keys.remove(hold);
+        }
+    }
+
+    /// Remembers the outcome under a key, for the window that holds now. Its last event was just folded.
+    pub(crate) fn remember_key(&mut self, key: &Key, fingerprint: KeyFingerprint, verdict: Verdict) {
+        let revision = self.revision;
+        let made_hold = self.hold_keys.named(key.hash).is_some();
+        let until = self.time.saturating_add(self.settings().get(Setting::KeyWindow));
+        let slot =
+            self.keys.insert(until, KeyOutcome { hash: key.hash, fingerprint, revision, verdict, made_hold });
+        self.changed.note(RowKey::Key(slot));
+    }
+
+    /// Removes a few keys whose window has ended. Lookups ignore them already.
+    #[inline]
+    pub(crate) fn forget_expired_keys(&mut self) {
+        for _ in 0..FORGOTTEN_PER_REQUEST {
+            let Some(slot) = self.keys.pop_expired(self.time) else { return };
+            self.changed.note(RowKey::Key(slot));
+        }
+    }
+
+    /// Remembers what was decided about a request whose last event was just folded.
+    pub(crate) fn remember(&mut self, Remembered { id, fingerprint }: Remembered, verdict: Verdict) {
+        assert!(self.undo.is_none(), "a request is remembered when nothing is taken back any more");
+        let decided = Decided { fingerprint, revision: self.revision, verdict };
+        self.requests.floor = self.request_floor_at(self.time);
+        // Version 12 has no such minutes, and forgets however recent the decision.
+        let first_recent = self.globals.recent_minutes.values().next().copied().unwrap_or(Revision::MAX);
+        let capacity = usize::try_from(self.settings().get(Setting::RequestCapacity)).expect("it is bounded");
+        self.forget_expired_keys();
+        let (changed, floors) = (&mut self.changed, &mut self.globals.request_floors);
+        changed.note(RowKey::Request(id));
+        self.requests.insert(id, decided, self.time, first_recent, capacity, |id, owner| {
+            changed.note_forgotten(id);
+            if let Some(owner) = owner {
+                changed.note(RowKey::Globals);
+                floors.entry(owner).and_modify(|floor| *floor = id.max(*floor)).or_insert(id);
+            }
+        });
+    }
+
+    /// Notes the event just folded if it is the first of its minute: revisions then tell the age of decisions.
+    #[inline]
+    pub(crate) fn note_minute(&mut self) {
+        let minute = self.time / MINUTE_MS;
+        let last = self.globals.recent_minutes.last_key_value().map(|(minute, _)| *minute);
+        if last == Some(minute) || !self.has(rules::REQUEST_FLOOR) {
+            return;
+        }
+        self.mark(RowKey::Globals);
+        self.globals.request_floors.retain(|_, floor| *floor > self.requests.floor);
+        let minutes = &mut self.globals.recent_minutes;
+        // Only an upgrade finds none. All that is remembered then counts as recent: ids from the future get a window's
+        // time to be shielded.
+        let first = if minutes.is_empty() { 0 } else { self.revision };
+        minutes.retain(|earlier, _| minute.saturating_sub(*earlier) <= WINDOW_MS / MINUTE_MS);
+        minutes.insert(minute, first);
+    }
+
+    /// What an upgrade does to the floor. Version 12 raised it by log time, so it stays unless the event says
+    /// which ids were never used.
+    pub(crate) fn upgrade_request_floor(&mut self, reopened_from_ms: Option<u64>) {
+        self.globals.recent_minutes.clear();
+        let ancient = RequestId::just_before(self.time.saturating_sub(ANCIENT_MS));
+        match reopened_from_ms {
+            Some(from_ms) => self.requests.floor = RequestId::just_before(from_ms),
+            None if !self.has(rules::REQUEST_FLOOR) => {
+                self.requests.floor = self.requests.floor.max(ancient);
+            }
+            None => {}
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! What live holds cost, and when they run a budget dry.
+//!
+//! Each priced hold has a [`Billing`], which events settle from time to time. In between, what holds without a time to
+//! live accrue is linear in time, so each account keeps the sum of their lines: one lookup tells what is accruing there.
+
+use std::sync::Arc;
+
+use ethnum::I256;
+use rust_decimal::Decimal;
+
+use crate::LogTime;
+use crate::hold::{HoldId, Tags};
+use crate::state::State;
+use crate::tree::{ResourceId, ScopeId};
+use crate::value::{Amount, CENTURY_HOURS, HOUR_MS, Labels, MAX_TOTAL};
+
+/// Accruals are counted in units × milliseconds; so many make a unit.
+pub const HOUR: i128 = HOUR_MS as i128;
+
+/// What a live hold costs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Billing {
+    /// What accrued before is charged.
+    pub since: LogTime,
+    /// When an event settles it next.
+    pub due: Option<LogTime>,
+    /// Whether the hold has a time to live, and so holds all that it can accrue.
+    pub prepaid: bool,
+    /// Ascending by their keys. None while a price is only scheduled.
+    pub lines: Vec<BillingLine>,
+}
+
+/// Who is charged for what.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CostKey {
+    /// The scope of the line.
+    pub scope: ScopeId,
+    /// The resource whose price applies.
+    pub priced: ResourceId,
+    /// What is charged.
+    pub budget: ResourceId,
+}
+
+/// What one priced line costs one budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BillingLine {
+    /// Who is charged for what.
+    pub key: CostKey,
+    /// What is held of the budget for it.
+    pub held: Amount,
+    /// What it accrues in an hour.
+    pub hourly: Amount,
+    /// Accrued and less than a unit, in units × milliseconds.
+    pub remainder: u32,
+}
+
+/// What one priced line added to a budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Charged {
+    /// Who is charged for what.
+    pub key: CostKey,
+    /// Negative when it is taken back.
+    pub amount: rust_decimal::Decimal,
+}
+
+/// What prices made of an event.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Costing {
+    /// What became used, ascending by key.
+    pub charges: Vec<Charged>,
+    /// Of the event's hold afterwards.
+    pub billing: Option<Billing>,
+    /// Those of the hold; only its labels are recorded.
+    pub labels: Labels,
+}
+
+impl Costing {
+    pub(crate) fn labels_of(tags: Option<&Arc<Tags>>) -> Labels {
+        tags.map(|tags| tags.labels.clone()).unwrap_or_default()
+    }
+}
+
+impl Billing {
+    /// The whole units that a line has accrued by a time, and the remainder.
+    pub(crate) fn accrued(&self, line: &BillingLine, until: LogTime) -> (i128, i128) {
+        let accrued = line.hourly.units().saturating_mul(until.saturating_sub(self.since).into());
+        let accrued = accrued.saturating_add(line.remainder.into());
+        (accrued / HOUR, accrued % HOUR)
+    }
+}
+
+/// The lines without a time to live at and below an account: by `time` they have accrued
+/// (`hourly` × `time` − `offset`) / [`HOUR`].
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Burn {
+    pub(crate) hourly: i128,
+    pub(crate) offset: I256,
+    /// As it stands among the deadlines.
+    pub(crate) dry_at: Option<LogTime>,
+}
+
+/// A part of a charge at one price. Quantity and cost are negative in a reversal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LineItem {
+    pub key: CostKey,
+    /// Units of a budget, or unit-hours of a capacity.
+    pub quantity: Decimal,
+    pub unit_price: Decimal,
+    pub cost: Decimal,
+}
+
+/// The amount that the credits of one quota paid; negative when they were refilled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CreditPayment {
+    pub scope: ScopeId,
+    pub resource: ResourceId,
+    pub amount: Decimal,
+}
+
+impl State {
+    /// What a live hold costs, if anything.
+    pub fn billing(&self, hold: HoldId) -> Option<&Billing> {
+        self.billings.get(&hold)
+    }
+
+    /// The units that holds without a time to live have accrued at an account, and that are not charged yet.
+    #[inline]
+    pub(crate) fn accruing(&self, scope: ScopeId, budget: ResourceId, now: LogTime) -> i128 {
+        if self.burns.is_empty() {
+            return 0;
+        }
+        let Some(burn) = self.burns.get(&(scope, budget)) else { return 0 };
+        let accrued = self.width().wrap(I256::new(burn.hourly) * i128::from(now) - burn.offset) / HOUR;
+        accrued.clamp(I256::ZERO, MAX_TOTAL.into()).as_i128()
+    }
+
+    /// The units that those holds accrue there in a century.
+    pub(crate) fn century_of_accrual(&self, scope: ScopeId, budget: ResourceId) -> i128 {
+        self.burns.get(&(scope, budget)).map_or(0, |burn| burn.hourly.saturating_mul(CENTURY_HOURS))
+    }
+}

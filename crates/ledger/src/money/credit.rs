@@ -1,0 +1,158 @@
+//! Credits: prepaid amounts of a budget, which pay for spends above the allowance of one quota.
+//!
+//! Admission sees only the quota's [`CreditMeter`], which raises its ceiling. `burn` draws the credits down when an
+//! event is folded. Pins follow from the held total, so a hold has no state of its own here.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::row_number;
+use crate::LogTime;
+use crate::hold::HoldId;
+use crate::state::{Due, State};
+use crate::tree::{CreditMeter, Place, Quota, ResourceId, ScopeId};
+use crate::value::Amount;
+
+/// Most credits of one quota that have something unspent.
+pub const MAX_OPEN: usize = 64;
+
+pub(crate) const NOT_REFILLED: &str = "no credit is refilled for a spend from before a new period, a reset, a change of \
+    policy or a move; if a credit paid for it, issue a new one";
+
+pub const CREDIT_EXISTS: &str = "CREDIT_EXISTS";
+pub const UNKNOWN_CREDIT: &str = "UNKNOWN_CREDIT";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CreditTerms {
+    pub name: Arc<str>,
+    pub amount: Amount,
+    pub priority: u32,
+    pub from: LogTime,
+    pub until: Option<LogTime>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    Pending,
+    Active,
+    Ended(Ending),
+}
+
+/// An expired or voided credit. Its unspent units are pinned by the holds that are older than its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Ending {
+    pub is_voided: bool,
+    /// The first hold that cannot draw on it.
+    pub next_hold: HoldId,
+    /// The units that older holds still hold.
+    pub held: i128,
+}
+
+/// Its figures are in units.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Credit {
+    pub terms: CreditTerms,
+    pub phase: Phase,
+    pub spent: i128,
+    /// Lapsed or voided.
+    pub forfeited: i128,
+    /// The part of `spent` that it paid in one period: refunds refill no more.
+    pub refundable: i128,
+    /// The start of that period.
+    pub period: LogTime,
+}
+
+impl Credit {
+    /// Pinned or left.
+    pub fn unspent(&self) -> i128 {
+        self.terms.amount.units() - self.spent - self.forfeited
+    }
+
+    /// Pins of ended credits come first, then the lowest priority and the earliest expiry.
+    pub(crate) fn burn_order(&self) -> (HoldId, u32, LogTime) {
+        let ended = if let Phase::Ended(ending) = self.phase { ending.next_hold } else { HoldId::MAX };
+        (ended, self.terms.priority, self.terms.until.unwrap_or(LogTime::MAX))
+    }
+
+    fn deadline(&self) -> Option<LogTime> {
+        match self.phase {
+            Phase::Pending => Some(self.terms.from),
+            Phase::Active => self.terms.until,
+            Phase::Ended(_) => None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Wallet {
+    /// Append-only, since names are never used again.
+    pub(crate) credits: Vec<Credit>,
+    pub(crate) names: BTreeMap<Arc<str>, u32>,
+    /// The credits with something unspent, in burn order.
+    pub(crate) open: Vec<u32>,
+}
+
+impl State {
+    /// All credits of a quota, oldest first.
+    #[doc(hidden)]
+    pub fn credits(&self, scope: ScopeId, resource: ResourceId) -> &[Credit] {
+        self.wallets.get(&(scope, resource)).map_or(&[], |wallet| &wallet.credits)
+    }
+
+    pub(crate) fn credit_named(&self, scope: ScopeId, resource: ResourceId, name: &str) -> Option<&Credit> {
+        let wallet = self.wallets.get(&(scope, resource))?;
+        Some(&wallet.credits[*wallet.names.get(name)? as usize])
+    }
+
+    pub(crate) fn open_credits(&self, place: Place) -> impl Iterator<Item = &Credit> {
+        let wallet = self.wallets.get(&place).into_iter();
+        wallet.flat_map(|wallet| wallet.open.iter().map(|number| &wallet.credits[*number as usize]))
+    }
+
+    /// The units by which credits raise a limit in the current period, without those that end before a time.
+    pub(crate) fn raise_until(&self, place: Place, quota: &Quota, now: LogTime, end: LogTime) -> i128 {
+        let lasts = |credit: &&Credit| {
+            credit.phase == Phase::Active && credit.terms.until.is_none_or(|until| until >= end)
+        };
+        let balance = self.open_credits(place).filter(lasts).map(Credit::unspent).sum();
+        quota.credits_at(now).map_or(0, |meter| CreditMeter { balance, ..meter }.raise())
+    }
+
+    /// The quotas of a scope that ever had a credit.
+    #[doc(hidden)]
+    pub fn wallets_at(&self, scope: ScopeId) -> impl Iterator<Item = (ScopeId, ResourceId)> {
+        self.wallets.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).map(|(place, _)| *place)
+    }
+
+    /// Replaces or appends a credit; `None` removes the last.
+    pub(crate) fn put_credit(&mut self, place: Place, number: u32, credit: Option<Credit>) {
+        let Wallet { credits, names, open } = self.wallets.entry(place).or_default();
+        let (before, after) = (
+            credits.get(number as usize).and_then(Credit::deadline),
+            credit.as_ref().and_then(Credit::deadline),
+        );
+        open.retain(|other| *other != number);
+        if let Some(credit) = credit.as_ref().filter(|credit| credit.unspent() > 0) {
+            let at = open.partition_point(|&other| {
+                (credits[other as usize].burn_order(), other) < (credit.burn_order(), number)
+            });
+            open.insert(at, number);
+        }
+        match (credit, credits.get_mut(number as usize)) {
+            (Some(credit), Some(old)) => *old = credit,
+            (Some(credit), None) => {
+                names.insert(credit.terms.name.clone(), number);
+                credits.push(credit);
+            }
+            (None, _) => drop(credits.pop().and_then(|last| names.remove(&last.terms.name))),
+        }
+        if credits.is_empty() {
+            self.wallets.remove(&place);
+        }
+        self.move_policy_deadline(Due::Credit(place.0, place.1, number), before, after);
+    }
+
+    pub(crate) fn credit_count(&self, (scope, resource): Place) -> u32 {
+        row_number(self.credits(scope, resource).len())
+    }
+}

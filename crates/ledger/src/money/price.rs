@@ -1,0 +1,214 @@
+//! Prices: what a unit of a resource adds to a budget, by scope and by time.
+
+use std::collections::BTreeSet;
+
+use ethnum::I256;
+use rust_decimal::Decimal;
+
+use crate::LogTime;
+use crate::state::State;
+use crate::tree::{ResourceId, ResourceKind, ScopeId};
+use crate::value::{Amount, Labels, MAX_UNITS, Width};
+
+/// The budget that prices charge unless they name another.
+pub const COST: &str = "cost_usd";
+
+/// How many prices of one key are kept, scheduled ones included.
+pub const MAX_STEPS: usize = 256;
+
+/// A product is cut to this many units, which no event can charge.
+const UNCOUNTABLE: i128 = MAX_UNITS + 1;
+
+/// What is priced, where, and in which budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PriceKey {
+    /// Per unit of a budget, or per unit and hour of a capacity.
+    pub resource: ResourceId,
+    /// At and below this scope; in every tree when absent.
+    pub scope: Option<ScopeId>,
+    /// What is charged.
+    pub budget: ResourceId,
+}
+
+/// A price from a time on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PriceStep {
+    /// From when.
+    pub from: LogTime,
+    /// Per unit; `None` inherits.
+    pub amount: Option<Decimal>,
+}
+
+/// What an amount of a priced resource adds to a budget: once, or per hour.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Flow {
+    pub(crate) priced: ResourceId,
+    pub(crate) budget: ResourceId,
+    pub(crate) units: i128,
+    pub(crate) price: Decimal,
+}
+
+/// The step that holds at a time.
+pub fn step_at(steps: &[PriceStep], time: LogTime) -> Option<&PriceStep> {
+    steps[..steps.partition_point(|step| step.from <= time)].last()
+}
+
+/// Whether no price holds or is scheduled.
+pub(crate) fn have_ended(steps: &[PriceStep], now: LogTime) -> bool {
+    let current = steps.partition_point(|step| step.from <= now).saturating_sub(1);
+    steps[current..].iter().all(|step| step.amount.is_none())
+}
+
+/// The steps with one more, which replaces one of the same time.
+pub(crate) fn with_step(steps: &[PriceStep], new: PriceStep) -> Vec<PriceStep> {
+    let mut steps: Vec<PriceStep> = steps.iter().copied().filter(|step| step.from != new.from).collect();
+    steps.insert(steps.partition_point(|step| step.from < new.from), new);
+    steps.split_off(steps.len().saturating_sub(MAX_STEPS))
+}
+
+/// amount × price in units of the budget, rounded up.
+pub(crate) fn product(units: i128, scale: u8, price: Decimal, decimals: u8, width: Width) -> i128 {
+    // A price per million can have more decimals than its budget.
+    let finer = price.scale().saturating_sub(decimals.into());
+    let price =
+        price.mantissa().saturating_mul(10i128.pow(u32::from(decimals).saturating_sub(price.scale())));
+    let one = 10i128.saturating_pow(u32::from(scale) + finer);
+    if width == Width::Narrow && (units % one).checked_mul(price).is_none() {
+        return UNCOUNTABLE;
+    }
+    ((I256::new(units) * price + one - 1) / one).min(UNCOUNTABLE.into()).as_i128()
+}
+
+impl State {
+    /// All prices from a key on, each with its steps, oldest first.
+    pub fn prices_from(&self, key: Option<PriceKey>) -> impl Iterator<Item = (PriceKey, &[PriceStep])> {
+        let first = PriceKey { resource: ResourceId(0), scope: None, budget: ResourceId(0) };
+        self.prices.range(key.unwrap_or(first)..).map(|(key, steps)| (*key, &steps[..]))
+    }
+
+    /// The resources whose cost depends on the price of one: itself, and the capacities that accrue it.
+    pub(crate) fn priced_through(&self, resource: ResourceId) -> BTreeSet<ResourceId> {
+        let is_budget = self.resource(resource).kind == ResourceKind::Budget;
+        let accruing = self.prices.keys().take_while(|_| is_budget).filter(|key| key.budget == resource);
+        accruing.map(|key| key.resource).chain([resource]).collect()
+    }
+
+    pub(crate) fn is_priced(&self, resource: ResourceId) -> bool {
+        let first = PriceKey { resource, scope: None, budget: ResourceId(0) };
+        self.prices.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
+    }
+
+    /// The keys of a scope's own prices.
+    pub(crate) fn prices_at(&self, scope: ScopeId) -> impl Iterator<Item = PriceKey> {
+        let key = |resource, scope, budget| PriceKey {
+            resource: ResourceId(resource),
+            scope,
+            budget: ResourceId(budget),
+        };
+        let first_from = move |id| Some(self.prices.range(key(id, None, 0)..).next()?.0.resource.0);
+        let priced = std::iter::successors(first_from(0), move |last| first_from(last.checked_add(1)?));
+        priced
+            .flat_map(move |id| self.prices.range(key(id, Some(scope), 0)..=key(id, Some(scope), u32::MAX)))
+            .map(|(key, _)| *key)
+    }
+
+    /// Whether a price neither holds nor is scheduled.
+    pub(crate) fn has_ended(&self, key: PriceKey, now: LogTime) -> bool {
+        have_ended(&self.prices[&key], now)
+            && self.price_entries(key).iter().all(|entry| have_ended(&entry.steps, now))
+    }
+}
+
+/// The prices of a state, as they are or as a command would make them.
+#[derive(Clone, Copy)]
+pub(crate) struct Tariff<'a> {
+    pub(crate) state: &'a State,
+    /// A price with other steps.
+    pub(crate) set: Option<(PriceKey, &'a [PriceStep])>,
+    /// A scope with another parent.
+    pub(crate) moved: Option<(ScopeId, ScopeId)>,
+    pub(crate) labels: Option<&'a Labels>,
+}
+
+impl Tariff<'_> {
+    /// A scope and its ancestors.
+    pub(crate) fn path_up(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
+        std::iter::successors(Some(scope), |scope| match self.moved {
+            Some((moved, parent)) if moved == *scope => Some(parent),
+            _ => self.state.find_scope(*scope)?.parent,
+        })
+    }
+
+    /// The prices of a resource that bear on a scope: the nearest first, then those with the most labels.
+    fn prices_on(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+    ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
+        self.path_up(scope).map(Some).chain([None]).flat_map(move |scope| {
+            let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
+            let set = self.set.filter(|(set, _)| *set == key(set.budget.0));
+            let stored =
+                self.state.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (*key, &steps[..]));
+            let kept = stored.filter(move |(key, _)| set.is_none_or(|(set, _)| set != *key));
+            kept.chain(set).flat_map(move |(key, steps)| {
+                let listed =
+                    self.labels.and_then(|labels| Some(self.state.price_lists.get(&key)?.matching(labels)));
+                listed.into_iter().flatten().chain([steps]).map(move |steps| (key.budget, steps))
+            })
+        })
+    }
+
+    /// The nearest price at a time.
+    pub(crate) fn price(
+        &self,
+        scope: ScopeId,
+        priced: ResourceId,
+        budget: ResourceId,
+        time: LogTime,
+    ) -> Option<Decimal> {
+        self.prices_on(scope, priced)
+            .filter(|(into, _)| *into == budget)
+            .find_map(|(_, steps)| step_at(steps, time)?.amount)
+    }
+
+    /// What an amount costs at a scope: directly, and through the budgets that it accrues.
+    pub(crate) fn flows(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        amount: Amount,
+        time: LogTime,
+    ) -> Vec<Flow> {
+        let mut flows = self.direct_flows(scope, resource, amount.units(), time);
+        if self.state.resource(resource).kind == ResourceKind::Capacity {
+            let onward =
+                flows.iter().flat_map(|flow| self.direct_flows(scope, flow.budget, flow.units, time));
+            flows.extend(onward.collect::<Vec<_>>());
+        }
+        flows
+    }
+
+    fn direct_flows(&self, scope: ScopeId, priced: ResourceId, units: i128, time: LogTime) -> Vec<Flow> {
+        let mut flows: Vec<Flow> = Vec::new();
+        for (budget, steps) in self.prices_on(scope, priced) {
+            if let Some(price) = step_at(steps, time).and_then(|step| step.amount)
+                && flows.iter().all(|nearer| nearer.budget != budget)
+            {
+                let units = self.state.cost_of(priced, units, price, budget);
+                flows.push(Flow { priced, budget, units, price });
+            }
+        }
+        flows.retain(|flow| flow.units > 0);
+        flows
+    }
+
+    /// The first time from one on at which [`Tariff::flows`] may change.
+    pub(crate) fn next_change(&self, scope: ScopeId, resource: ResourceId, from: LogTime) -> Option<LogTime> {
+        let onward = self.prices_on(scope, resource).flat_map(|(budget, _)| self.prices_on(scope, budget));
+        let next = |(_, steps): (_, &[PriceStep])| {
+            steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)
+        };
+        self.prices_on(scope, resource).chain(onward).filter_map(next).min()
+    }
+}

@@ -1,0 +1,248 @@
+//! Loads: `own use + Σ children max(floor, load)`, where the floor is the part of a guarantee that counts while idle.
+//!
+//! Each node remembers its contribution to its parent, so stale nodes can be refreshed in any order.
+
+use std::collections::BTreeMap;
+
+use smallvec::SmallVec;
+
+use super::toggle;
+use crate::hold::HoldLine;
+use crate::state::State;
+use crate::tree::{Place, ResourceKind, ScopeId, Sharing};
+use crate::value::Amount;
+use View::{Claimed, Current, Earmarked, Firm, Kept, Overdue, Preemptible, Projected, Promised};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum View {
+    /// Guarantees alone.
+    Promised,
+    /// The unlent parts of guarantees alone.
+    Kept,
+    /// Firm holds and claims, over guarantees.
+    Firm,
+    /// All holds, over the unlent parts.
+    Current,
+    /// `Current` with the earmarks of claimants.
+    Claimed,
+    /// `Claimed` without victims.
+    Projected,
+    /// The sum of preemptible holds without a notice.
+    Preemptible,
+    /// The sum of the earmarks of claimants.
+    Earmarked,
+    /// The sum of overdue victims.
+    Overdue,
+}
+
+const VIEWS: [View; 9] = [Promised, Kept, Firm, Current, Claimed, Projected, Preemptible, Earmarked, Overdue];
+
+type Sums = [i128; VIEWS.len()];
+
+impl View {
+    fn floor(self, sharing: &Sharing<Amount>) -> i128 {
+        match self {
+            Promised | Firm => sharing.guaranteed(),
+            Kept | Current | Claimed | Projected => sharing.kept(),
+            Preemptible | Earmarked | Overdue => 0,
+        }
+    }
+
+    fn counted(self, taken: i128) -> i128 {
+        if matches!(self, Firm | Current | Claimed | Projected) { taken } else { 0 }
+    }
+}
+
+/// Loads less the account's counters, so that most accounts need no node.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LoadNode {
+    extra: Sums,
+    contribution: Sums,
+    parent: Option<ScopeId>,
+    borrows: bool,
+}
+
+/// Units of capacities, by the place of their line.
+pub(crate) type Demand = Vec<(Place, i128)>;
+
+impl State {
+    pub(crate) fn root_of(&self, scope: ScopeId) -> ScopeId {
+        self.path_up(scope).last().map_or(scope, |root| root.id)
+    }
+
+    pub(crate) fn taken_at(&self, (scope, resource): Place) -> i128 {
+        self.account(scope, resource).map_or(0, |account| account.taken().units())
+    }
+
+    pub(crate) fn load_at(&self, place: Place, view: View) -> i128 {
+        view.counted(self.taken_at(place))
+            + self.pool.loads.get(&place).map_or(0, |node| node.extra[view as usize])
+    }
+
+    /// Whether the tree of a place has guarantees of its resource.
+    pub(crate) fn is_shared(&self, (scope, resource): Place) -> bool {
+        self.load_at((self.root_of(scope), resource), Promised) > 0
+    }
+
+    /// Whether guarantees or earmarks may bear on a line.
+    #[inline]
+    pub(crate) fn is_pooled(&self, (scope, resource): Place) -> bool {
+        self.pool.is_active() && {
+            let top = (self.root_of(scope), resource);
+            self.pool.loads.contains_key(&top)
+                || self.pool.heads.contains_key(&top.0) && self.pool.awaited.contains_key(&top)
+        }
+    }
+
+    pub(crate) fn demand(&self, lines: &[HoldLine]) -> Demand {
+        let capacities =
+            lines.iter().filter(|line| self.resource(line.resource).kind == ResourceKind::Capacity);
+        capacities.map(|line| ((line.scope, line.resource), line.live().units())).collect()
+    }
+
+    /// The sums of a demand at all places of its paths.
+    pub(crate) fn spread(&self, demand: &Demand) -> BTreeMap<Place, i128> {
+        let mut sums = BTreeMap::new();
+        for &((scope, resource), units) in demand {
+            self.path_up(scope).for_each(|above| *sums.entry((above.id, resource)).or_default() += units);
+        }
+        sums
+    }
+
+    /// The most that completing a claim adds to each load, whichever other claims complete first: they may fill or
+    /// empty an unlent guarantee that would absorb the change.
+    pub(crate) fn worst_growth(
+        &self,
+        demand: &Demand,
+        freed: &Demand,
+        is_recorded: bool,
+    ) -> BTreeMap<Place, i128> {
+        let own = i128::from(is_recorded);
+        let [highest, earmarked, projected] =
+            [Claimed, Earmarked, Projected].map(|view| Loads::new(self, view).with(demand, -own));
+        let projected = projected.with(freed, own);
+        let (mut pending, mut growth) = (BTreeMap::<(usize, Place), i128>::new(), BTreeMap::new());
+        for (place, units) in
+            demand.iter().copied().chain(freed.iter().map(|(place, units)| (*place, -units)))
+        {
+            *pending.entry((self.path_up(place.0).count(), place)).or_default() += units;
+        }
+        while let Some(((depth, place), units)) = pending.pop_last() {
+            growth.insert(place, units);
+            let Some(parent) = self.scope(place.0).parent else { continue };
+            let kept = self.sharing_at(place).kept();
+            let before = if units > 0 {
+                highest.at(place)
+            } else {
+                (projected.at(place) - earmarked.at(place)).max(-units)
+            };
+            *pending.entry((depth - 1, (parent, place.1))).or_default() +=
+                kept.max(before + units) - kept.max(before);
+        }
+        growth
+    }
+
+    pub(super) fn adjust_load(&mut self, place: Place, view: View, units: i128) {
+        self.pool.loads.entry(place).or_default().extra[view as usize] += units;
+        self.pool.stale_loads.insert(place);
+    }
+
+    pub(super) fn refresh_load(&mut self, place @ (scope, resource): Place) {
+        let (sharing, taken) = (*self.sharing_at(place), self.taken_at(place));
+        let parent = self.find_scope(scope).and_then(|scope| scope.parent);
+        let pool = &mut self.pool;
+        let node = pool.loads.entry(place).or_default();
+        let extra = node.extra;
+        let contribution =
+            VIEWS.map(|view| extra[view as usize].max(view.floor(&sharing) - view.counted(taken)));
+        let borrows =
+            extra[Preemptible as usize] > 0 && taken + extra[Projected as usize] > sharing.guaranteed();
+        let new = LoadNode { extra, contribution, parent, borrows };
+        let old = std::mem::replace(node, new.clone());
+        if [extra, contribution] == [Sums::default(); 2] {
+            pool.loads.remove(&place);
+        }
+        if (old.contribution, old.parent, old.borrows) == (contribution, parent, borrows) {
+            return;
+        }
+        let is_relisted = (old.parent, old.borrows) != (parent, borrows);
+        for (node, sign) in [(old, -1), (new, 1)] {
+            let Some(above) = node.parent.map(|parent| (parent, resource)) else { continue };
+            let sums = &mut pool.loads.entry(above).or_default().extra;
+            sums.iter_mut().zip(node.contribution).for_each(|(sum, units)| *sum += sign * units);
+            if is_relisted && node.borrows {
+                toggle(&mut pool.borrowers, (above, scope), sign > 0);
+            }
+            pool.stale_loads.insert(above);
+        }
+    }
+}
+
+/// The loads of one view after hypothetical changes.
+#[derive(Clone)]
+pub(crate) struct Loads<'a> {
+    state: &'a State,
+    pub(crate) view: View,
+    /// Sorted by place.
+    changes: SmallVec<[(Place, i128); 4]>,
+    new_floor: Option<(Place, i128)>,
+}
+
+impl<'a> Loads<'a> {
+    pub(crate) fn new(state: &'a State, view: View) -> Self {
+        Self { state, view, changes: SmallVec::new(), new_floor: None }
+    }
+
+    pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
+        self.add_all(demand, sign);
+        self
+    }
+
+    pub(crate) fn add_all(&mut self, demand: &Demand, sign: i128) {
+        demand.iter().for_each(|(place, units)| self.add(*place, sign * units));
+    }
+
+    pub(crate) fn at(&self, place: Place) -> i128 {
+        self.state.load_at(place, self.view) + self.change(place)
+    }
+
+    pub(crate) fn change(&self, place: Place) -> i128 {
+        self.changes.binary_search_by_key(&place, |change| change.0).map_or(0, |found| self.changes[found].1)
+    }
+
+    fn floor(&self, place: Place) -> i128 {
+        self.new_floor
+            .filter(|(at, _)| *at == place)
+            .map_or_else(|| self.view.floor(self.state.sharing_at(place)), |(_, floor)| floor)
+    }
+
+    pub(crate) fn add(&mut self, (scope, resource): Place, mut units: i128) {
+        for place in self.state.path_up(scope).map(|above| (above.id, resource)) {
+            let (before, floor) = (self.at(place), self.floor(place));
+            match self.changes.binary_search_by_key(&place, |change| change.0) {
+                Ok(found) => self.changes[found].1 += units,
+                Err(gap) => self.changes.insert(gap, (place, units)),
+            }
+            units = floor.max(before + units) - floor.max(before);
+        }
+    }
+
+    /// Adds the load of a place to a parent, or subtracts it.
+    fn attach(&mut self, place: Place, parent: Option<ScopeId>, sign: i128) {
+        if let Some(parent) = parent {
+            self.add((parent, place.1), sign * self.at(place).max(self.floor(place)));
+        }
+    }
+
+    pub(crate) fn set_parent(&mut self, place: Place, parent: ScopeId) {
+        self.attach(place, self.state.scope(place.0).parent, -1);
+        self.attach(place, Some(parent), 1);
+    }
+
+    pub(crate) fn set_sharing(&mut self, place: Place, sharing: &Sharing<Amount>) {
+        let parent = self.state.scope(place.0).parent;
+        self.attach(place, parent, -1);
+        self.new_floor = Some((place, self.view.floor(sharing)));
+        self.attach(place, parent, 1);
+    }
+}

@@ -1,0 +1,259 @@
+//! The order of waiters: each scope ranks its children and its own classes of waiters.
+//!
+//! As with loads, a node remembers its entry in its parent, so stale nodes can be refreshed in any order.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use ethnum::I256;
+use rust_decimal::Decimal;
+use smallvec::SmallVec;
+
+use super::{FIRST_VICTIM, View, Waiter, toggle};
+use crate::hold::{HoldFlags, HoldId};
+use crate::state::State;
+use crate::tree::{Place, ResourceId, ResourceKind, ScopeId};
+
+/// The fractional bits of a share.
+pub(crate) const SHARE_BITS: u32 = 120;
+
+/// All that a decision reads of a waiter.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Shape {
+    lines: SmallVec<[(Place, i128); 1]>,
+    priority: i32,
+    preemptible: bool,
+    flags: HoldFlags,
+    commit: bool,
+    ttl_ms: Option<u64>,
+    /// Labels select the prices of budgets.
+    labels: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Item {
+    /// The first waiter of a class.
+    Waiter(HoldId),
+    Child(ScopeId),
+}
+
+pub(super) type Turn = (Reverse<i32>, HoldId);
+
+/// By share, then by turn.
+pub(super) type Ranking = BTreeSet<(I256, Turn, Item)>;
+
+type Units = SmallVec<[(ResourceId, i128); 2]>;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct QueueNode {
+    /// The number of waiters at and below the scope.
+    pub(crate) depth: isize,
+    pub(crate) all: Ranking,
+    /// The items that may have a waiter within a guarantee.
+    pub(crate) entitled: Ranking,
+    /// The children with a waiter that outranks a hold of its own scope.
+    pub(crate) outranking: Ranking,
+    own: BTreeSet<Turn>,
+    needs: BTreeMap<ResourceId, BTreeSet<(i128, Item)>>,
+    /// The shares below were computed with them.
+    limits: Units,
+    listing: Listing,
+}
+
+/// A node as its parent has it.
+#[derive(Debug, Clone, Default, PartialEq)]
+struct Listing {
+    parent: Option<ScopeId>,
+    depth: isize,
+    entry: Option<Entry>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+struct Entry {
+    rank: (I256, Turn, Item),
+    is_entitled: bool,
+    is_outranking: bool,
+    needs: Units,
+}
+
+impl QueueNode {
+    /// For each capacity that a waiter asks for, the least that all of them need.
+    pub(crate) fn needs(&self) -> impl Iterator<Item = (ResourceId, i128)> {
+        self.needs.iter().map(|(resource, needs)| {
+            (*resource, needs.first().filter(|_| needs.len() == self.all.len()).map_or(0, |least| least.0))
+        })
+    }
+
+    pub(crate) fn share(&self) -> I256 {
+        self.listing.entry.as_ref().map_or(I256::ZERO, |entry| entry.rank.0)
+    }
+
+    /// Most changes leave the needs of a child as they are.
+    fn replace(&mut self, old: Option<&Entry>, new: Option<&Entry>) {
+        let keeps_needs =
+            old.zip(new).is_some_and(|(old, new)| old.rank.2 == new.rank.2 && old.needs == new.needs);
+        for (entry, is_in) in [(old, false), (new, true)] {
+            let Some(entry) = entry else { continue };
+            toggle(&mut self.all, entry.rank, is_in);
+            if entry.is_entitled {
+                toggle(&mut self.entitled, entry.rank, is_in);
+            }
+            if entry.is_outranking {
+                toggle(&mut self.outranking, entry.rank, is_in);
+            }
+            for &(resource, units) in entry.needs.iter().filter(|_| !keeps_needs) {
+                toggle(self.needs.entry(resource).or_default(), (units, entry.rank.2), is_in);
+            }
+        }
+        if !keeps_needs {
+            self.needs.retain(|_, needs| !needs.is_empty());
+        }
+    }
+}
+
+impl State {
+    pub(crate) fn shape(&self, Waiter { lines, terms, .. }: &Waiter) -> Shape {
+        let has_budget = lines.iter().any(|line| self.resource(line.resource).kind == ResourceKind::Budget);
+        Shape {
+            lines: lines.iter().map(|line| ((line.scope, line.resource), line.held.units())).collect(),
+            priority: terms.scheduling.priority,
+            preemptible: terms.scheduling.preemptible,
+            flags: terms.flags,
+            commit: terms.commit,
+            ttl_ms: terms.ttl_ms,
+            labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
+        }
+    }
+
+    pub(super) fn index_class(&mut self, waiter: &Waiter, root: ScopeId, is_in: bool) {
+        let (shape, home) = (self.shape(waiter), waiter.home());
+        let class = self.pool.classes.entry(shape.clone()).or_default();
+        let old = class.first().copied();
+        toggle(class, waiter.id, is_in);
+        let new = class.first().copied();
+        if new.is_none() {
+            self.pool.classes.remove(&shape);
+        }
+        if old == new {
+            return;
+        }
+        let demand = self.demand(&waiter.lines);
+        let mut needs: Units = demand
+            .iter()
+            .filter(|(place, _)| place.0 == home)
+            .map(|(place, units)| (place.1, *units))
+            .collect();
+        // The guarantees of lines at other scopes are not indexed.
+        let is_entitled = needs.len() < demand.len();
+        // Their resources count for the share all the same, or a first line of something else would dodge it.
+        for ((_, resource), _) in demand {
+            needs.extend(needs.iter().all(|need| need.0 != resource).then_some((resource, 0)));
+        }
+        let turn = |id| (Reverse(shape.priority), id);
+        let entry = |id| Entry {
+            rank: (I256::ZERO, turn(id), Item::Waiter(id)),
+            is_entitled,
+            is_outranking: false,
+            needs: needs.clone(),
+        };
+        let node = self.pool.queues.entry(home).or_default();
+        node.replace(old.map(entry).as_ref(), new.map(entry).as_ref());
+        for (first, is_in) in [(old, false), (new, true)] {
+            let Some(id) = first else { continue };
+            toggle(&mut node.own, turn(id), is_in);
+            toggle(&mut self.pool.scanned, (root, id), is_in);
+        }
+    }
+
+    /// The borrowed fraction of the limit above, divided by the weight.
+    pub(crate) fn weighted_share(&self, place: Place) -> I256 {
+        let sharing = self.sharing_at(place);
+        let borrowed = self.load_at(place, View::Projected) - sharing.guaranteed();
+        let Some(limit) = self.limit_above(place).filter(|_| borrowed > 0) else { return I256::ZERO };
+        let weight = sharing.weight.unwrap_or(Decimal::ONE);
+        (I256::new(borrowed) << SHARE_BITS) * 10i128.pow(weight.scale())
+            / (I256::new(limit.units().max(1)) * weight.mantissa())
+    }
+
+    pub(crate) fn has_idle_guarantee(&self, scope: ScopeId, node: &QueueNode) -> bool {
+        node.needs
+            .keys()
+            .map(|resource| (scope, *resource))
+            .any(|place| self.load_at(place, View::Projected) < self.sharing_at(place).guaranteed())
+    }
+
+    /// The classes of a scope that have a higher priority than one of its preemptible holds.
+    pub(crate) fn outranking<'a>(
+        &self,
+        scope: ScopeId,
+        node: &'a QueueNode,
+    ) -> impl Iterator<Item = Item> + use<'a> {
+        let lowest = node.needs.keys().filter_map(|resource| {
+            let (place, order) = self.pool.candidates.range(((scope, *resource), FIRST_VICTIM)..).next()?;
+            (*place == (scope, *resource)).then_some(order.0)
+        });
+        let lowest = lowest.min().unwrap_or(i32::MAX);
+        node.own.iter().take_while(move |(priority, _)| priority.0 > lowest).map(|(_, id)| Item::Waiter(*id))
+    }
+
+    pub(super) fn refresh_queue(&mut self, scope: ScopeId) {
+        let Some(node) = self.pool.queues.get(&scope) else { return };
+        let parent = self.find_scope(scope).and_then(|scope| scope.parent);
+        let entry = parent.and(node.all.first()).map(|&(_, turn, _)| {
+            let share = node.needs.keys().map(|resource| self.weighted_share((scope, *resource))).max();
+            Entry {
+                rank: (share.unwrap_or_default(), turn, Item::Child(scope)),
+                is_entitled: !node.entitled.is_empty() || self.has_idle_guarantee(scope, node),
+                is_outranking: !node.outranking.is_empty() || self.outranking(scope, node).next().is_some(),
+                needs: node.needs().collect(),
+            }
+        });
+        let new = Listing { parent, depth: node.depth, entry };
+        let capacities = self
+            .accounts(scope)
+            .iter()
+            .filter(|account| self.resource(account.resource).kind == ResourceKind::Capacity);
+        let limits: Units = capacities
+            .filter_map(|account| {
+                Some((account.resource, account.quota.as_ref()?.policy.effective()?.units()))
+            })
+            .collect();
+        if limits != node.limits || parent != node.listing.parent {
+            self.invalidate_shares_below(scope);
+        }
+        let pool = &mut self.pool;
+        let node = pool.queues.entry(scope).or_default();
+        node.limits = limits;
+        let old = std::mem::replace(&mut node.listing, new.clone());
+        if node.depth == 0 && node.all.is_empty() {
+            pool.queues.remove(&scope);
+        }
+        if old == new {
+            return;
+        }
+        let absent = Listing::default();
+        for parent in [old.parent, parent.filter(|_| parent != old.parent)].into_iter().flatten() {
+            let [old, new] =
+                [&old, &new].map(|listing| if listing.parent == Some(parent) { listing } else { &absent });
+            let above = pool.queues.entry(parent).or_default();
+            above.depth += new.depth - old.depth;
+            above.replace(old.entry.as_ref(), new.entry.as_ref());
+            pool.stale_queues.insert(parent);
+        }
+    }
+
+    fn invalidate_shares_below(&mut self, scope: ScopeId) {
+        // Stale listings can form a cycle after moves were rolled back.
+        let (mut pending, mut found) = (vec![scope], BTreeSet::new());
+        while let Some(scope) = pending.pop() {
+            for (.., item) in self.pool.queues.get(&scope).into_iter().flat_map(|node| &node.all) {
+                if let Item::Child(child) = *item
+                    && found.insert(child)
+                {
+                    pending.push(child);
+                }
+            }
+        }
+        self.pool.stale_queues.extend(found);
+    }
+}

@@ -1,0 +1,79 @@
+//! Dry runs of many reservations on one state, each as if it were the only one.
+//!
+//! They are cheaper than previews: nothing is folded, and a denial does not look for the time at which it would fit.
+
+use std::sync::Arc;
+
+use crate::LogTime;
+use crate::apply::{advance, decide_permitted};
+use crate::command::{Action, Reservation, Reserve};
+use crate::decide::{self, Context, Decided};
+use crate::event::Cause;
+use crate::outcome::{Rejection, Verdict};
+use crate::pool::Scheduling;
+use crate::state::State;
+
+/// The state in which a reservation was decided.
+#[derive(Clone, Copy)]
+pub struct DryRun<'a> {
+    pub state: &'a State,
+    pub now: LogTime,
+}
+
+/// Takes the verdict on each reservation.
+pub type DryRunVisitor<'a> = &'a mut (dyn FnMut(DryRun<'_>, &Reserve, Verdict) + Send);
+
+impl DryRun<'_> {
+    /// Decides another reservation, without regard to permissions.
+    pub fn check(self, reserve: &Reserve) -> Result<(), Rejection> {
+        self.decide(reserve, false).map(drop)
+    }
+
+    /// As [`Self::check`], for a preemptible hold.
+    pub fn check_preemptible(self, reserve: &Reserve) -> Result<(), Rejection> {
+        self.decide(reserve, true).map(drop)
+    }
+
+    fn decide(self, terms: &Reserve, preemptible: bool) -> Decided {
+        let scheduling = Scheduling { preemptible, ..Scheduling::default() };
+        decide::reserve::reserve(
+            Context::new(self.state, self.now),
+            Reservation { scheduling, ..Reservation::of(terms) },
+            None,
+            false,
+        )
+    }
+}
+
+/// Decides each of some strict reservations. The state is as before afterwards.
+pub fn dry_run_each(
+    state: &mut State,
+    time: LogTime,
+    actor: &Arc<str>,
+    reservations: &[Reserve],
+    visit: DryRunVisitor<'_>,
+) {
+    let changed = state.changed.mark();
+    state.undo = Some(Vec::new());
+    let now = time.max(state.time());
+    advance(state, now);
+    let asker = state.asker(actor, now).map(|asker| asker.for_dry_run());
+    let swept = state.undo.take();
+    for reserve in reservations {
+        // A rule may create the scope, which the next reservation must not see.
+        state.undo = Some(Vec::new());
+        let action = Action::Reserve(Reservation::of(reserve));
+        let decide = |cx: Context<'_>| DryRun { state: cx.state, now }.decide(reserve, false);
+        let verdict = asker
+            .as_ref()
+            .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&action.into()))
+            .and_then(|()| decide_permitted(state, now, &action, asker.as_ref(), &mut Vec::new(), decide))
+            .map_err(Box::new)
+            .and_then(|decision| decision.into_event(state.revision() + 1, now, Cause::Time, None).verdict());
+        visit(DryRun { state, now }, reserve, verdict);
+        state.roll_back();
+    }
+    state.undo = swept;
+    state.roll_back();
+    state.changed.truncate(changed);
+}

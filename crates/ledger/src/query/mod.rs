@@ -1,0 +1,15 @@
+//! Questions of readers. None leaves a change in the state.
+
+mod drift;
+mod dry_run;
+mod export;
+mod holders;
+mod pool;
+pub mod rollout;
+pub mod what_if;
+
+pub use self::drift::*;
+pub use self::dry_run::*;
+pub use self::export::*;
+pub use self::holders::*;
+pub use self::pool::*;

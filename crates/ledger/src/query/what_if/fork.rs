@@ -1,0 +1,134 @@
+//! The hypothetical state of a replay.
+
+use crate::LogTime;
+use crate::apply::{Reactor, Scheduler, auto_create, carry_out, happened_as, settle_first, sweep};
+use crate::automation::Source;
+use crate::command::{Command, Request};
+use crate::decide::{self, Context};
+use crate::event::{AutomationEvent, Body, Cause, Decision, Event};
+use crate::outcome::Verdict;
+use crate::retry::RequestId;
+use crate::state::State;
+use crate::tree::{Policy, ResourceId, ScopeId};
+use crate::value::{Name, Path};
+
+/// A ledger without permissions, request ids or keys: the recorded requests have passed those already.
+pub(super) struct Fork {
+    pub(super) state: State,
+    pub(super) now: LogTime,
+    reactor: Reactor,
+    scheduler: Scheduler,
+    /// The events since the last `react`; the reactor has seen the first `followed`.
+    events: Vec<Event>,
+    followed: usize,
+}
+
+impl Fork {
+    pub(super) fn of(state: &State) -> Self {
+        let mut state = state.clone();
+        state.globals.roles = None;
+        Self {
+            scheduler: Scheduler::new(&mut state),
+            state,
+            now: 0,
+            reactor: Reactor::for_preview(),
+            events: Vec::new(),
+            followed: 0,
+        }
+    }
+
+    /// Does what is due at the start of a log entry.
+    pub(super) fn advance(&mut self, time: LogTime) {
+        self.now = time.max(self.now).max(self.state.time());
+        self.scheduler = Scheduler::new(&mut self.state);
+        sweep(&mut self.state, self.now, None, &mut Vec::new(), &mut Vec::clear);
+        self.reactor = Reactor::begin(&mut self.state, self.now, &mut self.events);
+        self.scheduler.begin(&mut self.state, self.now, &mut self.events);
+        self.followed = self.events.len();
+    }
+
+    /// Lets rules, autoscaling and the queues follow the events since the last call. Returns all of those events.
+    pub(super) fn react(&mut self, actual: &State) -> Vec<Event> {
+        self.reactor.follow(&mut self.state, self.now, &mut self.events, self.followed);
+        let mut events = std::mem::take(&mut self.events);
+        for event in &events {
+            if let Body::Automation(automation) = &event.body
+                && let AutomationEvent::RuleApplied(applied) = &**automation
+            {
+                for (resource, _) in applied.quotas.iter().filter(|(_, source)| *source == Source::Blocked) {
+                    self.unblock(actual, &applied.scope, resource);
+                }
+            }
+        }
+        events.append(&mut self.events);
+        self.scheduler.follow(&mut self.state, self.now, &mut events);
+        self.followed = 0;
+        self.state.changed.clear();
+        events
+    }
+
+    /// Sets what a rule could not, unless it could not in fact either: the plan's limits hold whatever is in use.
+    fn unblock(&mut self, actual: &State, path: &Path, name: &Name) -> Option<()> {
+        let in_fact = || actual.assignment(actual.scope_at(path)?.id)?.quotas.get(&actual.resource_id(name)?);
+        let wanted = |state: &State| {
+            let assignment = state.assignment(state.scope_at(path)?.id)?;
+            state.template(assignment.template()?)?.policy(state.resource_id(name)?).cloned()
+        };
+        let policy = wanted(&self.state)?;
+        // The recorded events of the rule may be still to come, and then block it in the same way.
+        let is_open = actual.scope_at(path).is_some_and(|scope| actual.is_rule_pending(scope));
+        if !is_open && (in_fact() != Some(&Source::Blocked) || wanted(actual).as_ref() != Some(&policy)) {
+            let (scope, resource) = (self.state.scope_at(path)?.id, self.state.resource_id(name)?);
+            let decision = self.setting(scope, resource, policy);
+            happened_as(&mut self.state, self.now, Cause::Time, None, decision, &mut self.events);
+        }
+        Some(())
+    }
+
+    /// Decides a request for quota by the ledger's rules.
+    pub(super) fn decide(&mut self, command: Command) -> Verdict {
+        let request =
+            Request { id: any_id(), fingerprint: [0; 16], actor: "".into(), reason: "".into(), command };
+        carry_out(&mut self.state, self.now, &request, &request.command.operation(), None, &mut self.events)
+    }
+
+    /// Makes the missing scopes of a request, if rules allow it. Deciding the request tells why they do not.
+    pub(super) fn auto_create(&mut self, command: &Command, missing: &[Path]) -> bool {
+        auto_create(&mut self.state, self.now, &command.operation().action, missing, &mut self.events)
+            == Ok(true)
+    }
+
+    /// Carries out a change of configuration regardless of nesting and bookings. False if it is refused anyway.
+    pub(super) fn force(&mut self, command: &Command) -> bool {
+        settle_first(&mut self.state, self.now, &command.operation().action, &mut self.events);
+        decide::operation(self.context(), &command.operation()).map(|decision| self.record(decision)).is_ok()
+    }
+
+    /// Sets a quota by hand, also below what is in use.
+    pub(super) fn set(&mut self, scope: ScopeId, resource: ResourceId, policy: Policy) {
+        self.record(self.setting(scope, resource, policy));
+    }
+
+    /// Folds an event that touches no account.
+    pub(super) fn fold(&mut self, body: Body) {
+        self.record(Decision::plain(body));
+    }
+
+    fn setting(&self, scope: ScopeId, resource: ResourceId, policy: Policy) -> Decision {
+        decide::quota::policy_set(self.context(), self.state.scope(scope), resource, policy, None, None)
+    }
+
+    fn record(&mut self, decision: Decision) {
+        let cause = Cause::Request { id: any_id(), fingerprint: [0; 16], actor: "".into() };
+        happened_as(&mut self.state, self.now, cause, None, decision, &mut self.events);
+    }
+
+    fn context(&self) -> Context<'_> {
+        Context { places_later: true, force: true, ..Context::new(&self.state, self.now) }
+    }
+}
+
+/// The fork remembers no request, so all share one id.
+fn any_id() -> RequestId {
+    RequestId::from_bytes([0, 0, 0, 0, 0, 0, 0x70, 0, 0x80, 0, 0, 0, 0, 0, 0, 0]).expect("it is a UUIDv7")
+}

@@ -1,0 +1,108 @@
+//! Idempotency keys: texts of the caller under which a command takes effect once.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `table` | the outcome under each key, until its window ends |
+//! | `shares` | how much of it each principal takes |
+//! | `holds` | the keys of live holds, which outlast that window |
+//!
+//! Unlike a request id, a key says nothing of its age, so a forgotten one cannot be refused. A full table therefore
+//! refuses new keys, and never evicts old ones.
+
+use std::sync::Arc;
+
+use super::{KeyOutcome, KeySlot, KeyUsage};
+use crate::LogTime;
+use crate::access::Identity;
+use crate::hold::HoldId;
+use crate::outcome::{Granted, Rejection, refusal};
+use crate::state::State;
+use crate::value::{Malformed, check_printable};
+
+/// Most bytes of a key.
+pub const MAX_KEY_BYTES: usize = 255;
+
+/// The reason of a rejection: the key was used for another command.
+pub const KEY_REUSED: &str = "KEY_REUSED";
+/// The reason of a rejection: there is no room for a new key.
+pub const KEY_TABLE_FULL: &str = "KEY_TABLE_FULL";
+/// The reason of a rejection: no hold was reserved under the key.
+pub const UNKNOWN_HOLD_KEY: &str = "UNKNOWN_HOLD_KEY";
+
+/// What is remembered of a key: 128 bits of a cryptographic hash.
+pub type KeyHash = [u8; 16];
+
+/// Tells a repeat from another command. It is only compared among the commands under one key, so 64 bits suffice.
+pub type KeyFingerprint = [u8; 8];
+
+/// An idempotency key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Key {
+    pub(crate) text: Arc<str>,
+    pub(crate) hash: KeyHash,
+}
+
+impl Key {
+    /// Checks the text; `field` names it in the error.
+    #[doc(hidden)]
+    pub fn new(field: &str, text: &str, hash: KeyHash) -> Result<Self, Malformed> {
+        if text.is_empty() || text.len() > MAX_KEY_BYTES {
+            let problem = format!("has {} bytes; 1 to {MAX_KEY_BYTES} are allowed", text.len());
+            return Err(Malformed::new(field, problem));
+        }
+        check_printable(text).map_err(|problem| Malformed::new(field, problem))?;
+        Ok(Self { text: text.into(), hash })
+    }
+
+    /// Makes it a key of one principal alone.
+    #[doc(hidden)]
+    pub fn own(&mut self, identity: &Identity<'_>) {
+        if !identity.principal.is_empty() {
+            self.hash = super::key_shares::own(&self.hash, identity);
+        }
+    }
+
+    /// As the caller gave it.
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    /// What it is found by.
+    pub fn hash(&self) -> KeyHash {
+        self.hash
+    }
+}
+
+impl State {
+    /// What was decided under a key, if that still holds at a time.
+    pub(crate) fn first_outcome(&self, key: &Key, now: LogTime) -> Option<KeyOutcome> {
+        self.hold_keys
+            .named(key.hash)
+            .map(|(_, named)| named.outcome())
+            .or_else(|| self.keys.find(key.hash, now))
+    }
+
+    /// The hold that was reserved under a key: a live one, or a closed one within the key's window.
+    pub fn hold_with_key(&self, key: &Key, now: LogTime) -> Result<HoldId, Rejection> {
+        let first = self.first_outcome(key, now).filter(|first| first.made_hold);
+        match first.and_then(|first| first.verdict.ok()).map(|grant| grant.what) {
+            Some(
+                Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } | Granted::Lease { hold, .. },
+            ) => Ok(hold),
+            _ => Err(refusal(
+                UNKNOWN_HOLD_KEY,
+                format!("no live hold was reserved with the key \"{}\"", key.text),
+            )),
+        }
+    }
+
+    /// The rows of keys from a slot on, ascending.
+    pub fn keys_from(&self, slot: KeySlot) -> impl Iterator<Item = (KeySlot, KeyOutcome)> {
+        self.keys.iter_from(slot)
+    }
+
+    /// How much of the table is taken by keys that have not expired at a time.
+    pub fn key_usage(&self, now: LogTime) -> KeyUsage {
+        self.keys.usage(now)
+    }
+}

@@ -1,0 +1,16 @@
+//! Request ids and idempotency keys, under which a command takes effect once.
+
+mod hold_keys;
+mod key;
+mod key_shares;
+mod key_table;
+mod own_ids;
+mod request;
+mod request_shares;
+
+pub use self::hold_keys::*;
+pub use self::key::*;
+
+pub use self::key_table::*;
+pub(crate) use self::own_ids::*;
+pub use self::request::*;

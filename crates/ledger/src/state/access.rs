@@ -1,0 +1,208 @@
+//! The roles of the cluster, and the rights that they give a principal in the tree.
+
+use std::sync::Arc;
+
+use super::State;
+use crate::LogTime;
+use crate::access::{
+    ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, PrincipalId,
+    Rights, SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
+};
+use crate::hold::HoldId;
+use crate::outcome::Rejection;
+use crate::tree::ScopeId;
+use crate::value::{Name, Path, rules};
+
+impl Rights {
+    /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
+    pub fn sees_hold(&self, state: &State, id: HoldId) -> bool {
+        let sees = |scope| state.path_of(scope).is_some_and(|path| self.sees(path.as_str()));
+        match state.lines_named(id) {
+            _ if !self.is_confined() => true,
+            Some(lines) => lines.iter().any(|line| sees(line.scope)),
+            None => state.closed.scope_of(id).is_some_and(sees),
+        }
+    }
+}
+
+impl State {
+    /// The principals whose grants count for an identity.
+    pub fn principals_of<'a>(&'a self, identity: &'a Identity<'_>) -> impl Iterator<Item = &'a Principal> {
+        let own = self.principal(if identity.principal.is_empty() { ANONYMOUS } else { identity.principal });
+        let groups = identity
+            .groups
+            .iter()
+            .filter(|_| identity.tenant_group().is_none())
+            .filter_map(|group| self.principal(&identity.group_principal(group)));
+        own.into_iter().chain(groups)
+    }
+
+    /// What an identity may do at a time, or why it is not accepted.
+    pub fn rights_of(&self, identity: &Identity<'_>, now: LogTime) -> Result<Rights, Rejection> {
+        let is_anonymous = identity.principal.is_empty();
+        if !self.has_auth() && !is_anonymous {
+            return Err(unauthenticated("authentication is off, so there are no principals"));
+        }
+        if !self.has_auth() || identity.is_trusted() {
+            return Ok(Rights::ALL);
+        }
+        if !is_anonymous && identity.is_key() {
+            let key = self.principal(identity.principal).and_then(|principal| principal.key.as_ref());
+            match key.filter(|key| credential_of(&key.hash) == identity.credential) {
+                None => return Err(unauthenticated("the token is unknown, or was revoked or rotated")),
+                Some(key) if key.expires_at.is_some_and(|end| now >= end) => {
+                    return Err(unauthenticated("the token has expired"));
+                }
+                Some(_) => {}
+            }
+        }
+        let subject = (!is_anonymous && !identity.is_key()).then(|| identity.principal.into());
+        let mut rights = Rights { subject, ..Rights::default() };
+        for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
+            rights.add(scope, self.role(role).unwrap_or_default());
+        }
+        if !self.path_histories.is_empty() {
+            let arrival =
+                |(path, _): &(Path, _)| Some((path.clone(), self.arrival_of(self.scope_at(path)?.id)));
+            rights.arrivals =
+                rights.subtrees.iter().filter_map(arrival).filter(|(_, arrived)| *arrived > 0).collect();
+        }
+        if is_anonymous && rights.anywhere().is_empty() {
+            return Err(unauthenticated("this cluster needs a token or a client certificate"));
+        }
+        Ok(rights)
+    }
+
+    /// `None` for an unsigned request to an open cluster, which may do everything.
+    #[inline]
+    pub(crate) fn asker(&mut self, signed: &Arc<str>, now: LogTime) -> Option<Arc<Asker>> {
+        (self.has_auth() || is_signed(signed)).then(|| self.find_asker(signed, now))
+    }
+
+    /// Requests in a row mostly come from one caller, so the last answer is kept.
+    fn find_asker(&mut self, signed: &Arc<str>, now: LogTime) -> Arc<Asker> {
+        let generation = self.directory.generation;
+        if let Some((then, time, asker)) = &self.directory.last
+            && (*then, *time) == (generation, now)
+            && asker.signed == *signed
+        {
+            return Arc::clone(asker);
+        }
+        let (actor, identity) = Identity::of(signed);
+        let actor = if actor.len() == signed.len() { Arc::clone(signed) } else { actor.into() };
+        let asker = Arc::new(Asker {
+            signed: Arc::clone(signed),
+            actor,
+            principal: identity.principal.into(),
+            rights: self.rights_of(&identity, now),
+        });
+        self.directory.last = Some((generation, now, Arc::clone(&asker)));
+        asker
+    }
+
+    /// An actor without its signature.
+    #[inline]
+    pub(crate) fn plain_actor(&mut self, signed: &Arc<str>) -> Arc<str> {
+        if self.has_auth() {
+            Arc::clone(&self.find_asker(signed, self.time).actor)
+        } else {
+            Arc::clone(signed)
+        }
+    }
+
+    /// The shipped roles at the cluster version.
+    #[doc(hidden)]
+    pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
+        let unknown = if self.has(rules::GATEWAY_ROLES) { 0 } else { Permissions::SINCE_14.0 };
+        let newer = NEWER_ROLES.into_iter().filter(|(name, _)| {
+            self.has(rules::GATEWAY_ROLES)
+                && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
+        });
+        SHIPPED_ROLES.into_iter().map(move |(name, all)| (name, Permissions(all.0 & !unknown))).chain(newer)
+    }
+
+    /// Whether authentication was turned on.
+    #[inline]
+    pub fn has_auth(&self) -> bool {
+        self.globals.roles.is_some()
+    }
+
+    /// The permissions of a shipped or a custom role.
+    pub fn role(&self, name: &Name) -> Option<Permissions> {
+        let shipped = self.shipped_roles().find(|(shipped, _)| *shipped == name.as_str());
+        shipped
+            .map(|(_, permissions)| permissions)
+            .or_else(|| self.globals.roles.as_ref()?.get(name).copied())
+    }
+
+    /// The custom roles, by name.
+    pub fn custom_roles(&self) -> impl Iterator<Item = (&Name, Permissions)> {
+        self.globals.roles.iter().flatten().map(|(name, permissions)| (name, *permissions))
+    }
+
+    /// Whether a grant at exactly this scope may have a permission. Custom roles count: a what-if fork has none.
+    pub(crate) fn is_granted_at(&self, scope: ScopeId, permission: Permission) -> bool {
+        let ids = self.directory.by_grant.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
+        ids.flat_map(|(_, id)| &self.directory.principals[id].grants).any(|(at, role)| {
+            *at == Some(scope)
+                && self.shipped_roles().all(|(name, all)| name != role.as_str() || all.has(permission))
+        })
+    }
+
+    /// Differs from before whenever somebody's rights may have changed; 0 on an open cluster.
+    #[doc(hidden)]
+    pub fn access_generation(&self) -> u64 {
+        if self.has_auth() { 1 + self.directory.generation } else { 0 }
+    }
+
+    /// The grants of a principal whose scopes are still there; `None` is the top.
+    pub fn grants_of<'a>(
+        &'a self,
+        principal: &'a Principal,
+    ) -> impl Iterator<Item = (Option<&'a Path>, &'a Name)> {
+        principal.grants.iter().filter_map(|(scope, role)| match scope {
+            Some(id) => Some((Some(self.path_of(*id)?), role)),
+            None => Some((None, role)),
+        })
+    }
+
+    /// Where a key is administered; `None` is the top.
+    pub fn home_of<'a>(&'a self, principal: &'a Principal) -> Option<&'a Path> {
+        self.path_of(principal.key.as_ref()?.home?)
+    }
+
+    /// The origin of a key that a signed actor makes now.
+    pub(crate) fn origin_of_new_key(&self, signed: &str) -> KeyOrigin {
+        let (_, identity) = Identity::of(signed);
+        let maker = if identity.principal.is_empty() { ANONYMOUS } else { identity.principal };
+        let key = self.principal(maker).filter(|principal| principal.key.is_some());
+        let mut origin = KeyOrigin {
+            maker: maker.into(),
+            parent: key.map(|key| key.id),
+            tenant: String::new(),
+            subtrees: Vec::new(),
+        };
+        let rights = self
+            .rights_of(&identity, self.time)
+            .map(|rights| rights.narrowed(Permissions::of(&[Permission::Grants])));
+        if let Some(rights) = rights.ok().filter(Rights::is_confined) {
+            let inherited = key.and_then(Principal::origin).filter(|origin| !origin.tenant.is_empty());
+            origin.tenant = inherited.map_or(maker, |origin| &origin.tenant).into();
+            let roots = rights.roots().filter_map(|root| self.scope_at(root));
+            origin.subtrees = roots.map(|root| self.tenant_root(maker, root.id)).collect();
+            origin.subtrees.dedup();
+        }
+        origin
+    }
+
+    /// The subtree whose limits apply to a grant of a principal: a key on a deeper scope has none of its own.
+    pub(crate) fn tenant_root(&self, principal: &str, granted: ScopeId) -> ScopeId {
+        let subtrees =
+            self.principal(principal).and_then(Principal::origin).map_or(&[][..], |origin| &origin.subtrees);
+        self.path_up(granted)
+            .map(|above| above.id)
+            .filter(|id| subtrees.contains(id))
+            .last()
+            .unwrap_or(granted)
+    }
+}

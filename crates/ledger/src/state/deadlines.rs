@@ -1,0 +1,85 @@
+//! The order and the time in which overdue deadlines take effect.
+
+use super::State;
+use crate::hold::HoldId;
+use crate::pool::BookingId;
+use crate::tree::{Planned, Policy, ResourceId, ScopeId};
+use crate::value::{Setting, rules};
+use crate::{LogTime, Revision};
+
+/// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
+pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;
+
+/// What is due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Due {
+    /// Something on a quota: a clock or its schedule.
+    Quota(ScopeId, ResourceId),
+    /// A transfer goes back.
+    Transfer(Revision),
+    /// What a hold has accrued is charged. Before an exhaustion of the same time, which it may move.
+    Billing(HoldId),
+    /// A window of a booking ends.
+    Booking(BookingId),
+    /// A budget runs dry.
+    Exhaustion(ScopeId, ResourceId),
+    /// A credit starts or expires.
+    Credit(ScopeId, ResourceId, u32),
+}
+
+impl State {
+    /// The next deadline up to a time, after so many of cost in this entry. Accruals go before a change of policy at the
+    /// same time, which turns the period.
+    pub(crate) fn next_due(&self, now: LogTime, charged: u64) -> Option<Due> {
+        let defers =
+            self.has(rules::ACCRUAL_BACKLOG) && charged >= self.settings().get(Setting::AccrualBatch);
+        let horizon = if defers { now.saturating_sub(MAX_BACKLOG_MS) } else { now };
+        let cost = self.cost_deadlines.first().filter(|(time, _)| *time <= horizon);
+        let policy = self.policy_deadlines.first().filter(|(time, _)| *time <= now);
+        let order = |&&(time, due): &&(LogTime, Due)| {
+            (time, !(self.has(rules::EXACT_PERIODS) && matches!(due, Due::Billing(_))), due)
+        };
+        cost.into_iter().chain(policy).min_by_key(order).map(|(_, due)| *due)
+    }
+
+    /// Whether accruals that were due by a time still wait.
+    #[inline]
+    pub(crate) fn has_backlog(&self, time: LogTime) -> bool {
+        self.cost_deadlines.first().is_some_and(|(due, _)| *due <= time) && self.has(rules::ACCRUAL_BACKLOG)
+    }
+
+    pub(crate) fn is_in_backlog(&self, hold: HoldId, now: LogTime) -> bool {
+        self.has_backlog(now)
+            && self.billing(hold).and_then(|billing| billing.due).is_some_and(|due| due <= now)
+    }
+
+    /// When the first deadline changes its quotas. With a period that is its own time, however late it is recorded:
+    /// the periods since then ran under the new policy.
+    pub(crate) fn effective_time(&self, now: LogTime) -> LogTime {
+        let is_periodic = |due: Due| match due {
+            Due::Quota(scope, resource) => self.is_periodic(scope, resource),
+            Due::Transfer(id) => {
+                let loan = &self.transfers[&id];
+                [loan.from, loan.to].into_iter().any(|side| self.is_periodic(side, loan.resource))
+            }
+            // Holds pin the cost that they accrued before the expiry, and no more.
+            Due::Credit(..) => true,
+            _ => false,
+        };
+        self.policy_deadlines
+            .first()
+            .filter(|(_, due)| self.has(rules::EXACT_PERIODS) && is_periodic(*due))
+            .map_or(now, |(time, _)| now.min(*time))
+    }
+
+    fn is_periodic(&self, scope: ScopeId, resource: ResourceId) -> bool {
+        let has_period = |policy: &Policy| policy.timing().period.is_some();
+        self.scope(scope).quota(resource).is_some_and(|quota| {
+            has_period(&quota.policy)
+                || quota
+                    .schedule()
+                    .iter()
+                    .any(|item| matches!(&item.plan, Planned::Change { policy, .. } if has_period(policy)))
+        })
+    }
+}

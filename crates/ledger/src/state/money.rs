@@ -1,0 +1,101 @@
+//! Prices and accruals, at the arithmetic of the cluster version.
+
+use rust_decimal::Decimal;
+
+use super::State;
+use crate::LogTime;
+use crate::hold::{HoldLine, PackedHold};
+use crate::money::{Billing, COST, CostKey, PriceKey, Tariff, product, step_at};
+use crate::tree::{Enforcement, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::value::{Labels, MAX_TOTAL, SMALL_GROWTH};
+
+impl State {
+    /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no
+    /// tenant can fill its parent's counter, and a root keeps room for small growth and for costs that time adds.
+    #[inline]
+    pub(crate) fn admits_growth(&self, scope: &Scope, resource: ResourceId, units: i128) -> bool {
+        if units <= SMALL_GROWTH {
+            return true;
+        }
+        let taken = scope.account(resource).map_or(0, |account| {
+            // Refunds and moves can leave a period above the lifetime total.
+            let period = account.quota.as_ref().and_then(|quota| quota.meter().period);
+            period.map_or(account.used, |period| period.used.max(account.used)).units() + account.held.units()
+        });
+        let total = taken.saturating_add(self.century_of_accrual(scope.id, resource)).saturating_add(units);
+        total <= MAX_TOTAL >> scope.path.segments().count()
+    }
+
+    /// Whether labels give a line another price than it has without them.
+    pub(crate) fn is_priced_by_label(&self, key: CostKey, labels: &Labels, time: LogTime) -> bool {
+        let price = |tariff: Tariff<'_>| tariff.price(key.scope, key.priced, key.budget, time);
+        self.has_price_list(key.priced) && price(self.tariff_for(labels)) != price(self.tariff())
+    }
+
+    /// Whether a price is required for a line, and none applies.
+    pub(crate) fn lacks_price(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        labels: &Labels,
+        now: LogTime,
+    ) -> bool {
+        let Some(&budget) = self.resource_ids.get(COST) else { return false };
+        let requires = |scope| {
+            let steps = self.price_steps(PriceKey { resource, scope, budget }, Some(&Labels::default()));
+            step_at(steps, now).is_some_and(|step| step.amount.is_some())
+        };
+        [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id))).any(requires)
+            && self.tariff_for(labels).price(scope, resource, budget, now).is_none()
+    }
+
+    /// The cost of so many units in units of the budget, rounded up.
+    pub(crate) fn cost_of(
+        &self,
+        priced: ResourceId,
+        units: i128,
+        price: Decimal,
+        budget: ResourceId,
+    ) -> i128 {
+        product(units, self.resource(priced).decimals, price, self.resource(budget).decimals, self.width())
+    }
+
+    #[inline]
+    pub(crate) fn tariff(&self) -> Tariff<'_> {
+        Tariff { state: self, set: None, moved: None, labels: None }
+    }
+
+    /// With the prices for these labels. Only lines of a budget have such prices.
+    #[inline]
+    pub(crate) fn tariff_for<'a>(&'a self, labels: &'a Labels) -> Tariff<'a> {
+        Tariff { labels: Some(labels), ..self.tariff() }
+    }
+
+    /// The live holds with a line at or below a scope that cost something.
+    #[doc(hidden)]
+    pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&PackedHold, &Billing)> {
+        let holds = (!self.billings.is_empty())
+            .then(|| self.holds_with(Some(scope), |resource| self.is_priced(resource), |_| true));
+        holds.into_iter().flatten().filter_map(|hold| Some((hold, self.billing(hold.id)?)))
+    }
+
+    /// Whether a line can cost something from now on.
+    pub(crate) fn is_billable(&self, line: &HoldLine) -> bool {
+        !line.held.is_zero() || self.resource(line.resource).kind == ResourceKind::Capacity
+    }
+
+    /// The units that an account has left at a time, before what is accruing; `None` when nothing limits it.
+    pub(crate) fn room_for_accrual(&self, scope: ScopeId, budget: ResourceId, time: LogTime) -> Option<i128> {
+        let account = self.account(scope, budget)?;
+        let quota =
+            account.quota.as_ref().filter(|quota| quota.policy.terms().enforcement != Enforcement::Off)?;
+        let used = quota.period_at(time).map_or(account.used, |period| period.used);
+        Some(quota.ceiling_in(self, time)?.amount.units() - used.units() - account.held.units())
+    }
+}
+
+/// The units of a budget that a scope has spent without its children.
+pub(crate) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i128 {
+    let used = |scope| state.account(scope, budget).map_or(0, |account| account.used.units());
+    used(scope) - state.scope(scope).children.values().map(|child| used(*child)).sum::<i128>()
+}

@@ -1,0 +1,131 @@
+//! Reads of scopes, quotas and holds.
+
+use super::State;
+use crate::LogTime;
+use crate::hold::PackedHold;
+use crate::tree::{
+    Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Quota, ScopeId, Standing,
+};
+use crate::value::{Amount, rules};
+
+impl Metering {
+    /// Without lots, a correction frees only a period in which its hold was made.
+    pub(crate) fn of_hold(self, state: &State, hold: &PackedHold) -> Self {
+        if state.has(rules::LOTS) {
+            Self { reversed_from: Some(hold.created_at), ..self }
+        } else {
+            Self { held_since: hold.created_at, ..self }
+        }
+    }
+
+    /// A hold's last accrual belongs to the period of its deadline, which must not turn first.
+    pub(crate) fn expired(state: &State, now: LogTime, hold: &PackedHold) -> Self {
+        let boundary = state
+            .billing(hold.id)
+            .and_then(|billing| billing.due)
+            .filter(|due| state.has(rules::EXACT_PERIODS) && *due <= now);
+        let spent_at = Some(hold.expires_at.map_or(now, |end| now.min(end.get() - 1)));
+        Self { spent_at, ..boundary.map_or(Self::passive(now), Self::accrued) }
+    }
+
+    /// Without lots, a refund frees every period that had begun by `spent_at`.
+    pub(crate) fn refund(state: &State, now: LogTime, spent_at: LogTime) -> Self {
+        Self {
+            spent_at: Some(if state.has(rules::LOTS) { now } else { spent_at }),
+            reversed_from: Some(spent_at),
+            ..Self::passive(now)
+        }
+    }
+}
+
+impl State {
+    /// An account of a scope at a time, which is not before the last event.
+    #[inline]
+    pub fn standing(&self, scope: ScopeId, account: &Account, now: LogTime) -> Standing {
+        let period = account.quota.as_ref().and_then(|quota| quota.period_at(now));
+        let width = self.width();
+        let is_overridden = || {
+            self.has(rules::OVERRIDE_ROLLOVER)
+                && account.quota.as_ref().and_then(Quota::active_override).is_some()
+        };
+        let raised = |limit: Amount| {
+            period.filter(|_| !is_overridden()).map_or(limit, |period| width.sum(limit, period.rolled_over))
+        };
+        let allowance = account.limit().map(raised);
+        let credits = account.quota.as_ref().and_then(|quota| quota.credits_at(now)).unwrap_or_default();
+        Standing {
+            used: period.map_or(account.used, |period| period.used),
+            held: account.held,
+            accruing: width.total(account.used, self.accruing(scope, account.resource, now)),
+            limit: allowance.map(|limit| limit.total(limit.units() + credits.raise())),
+            allowance,
+            paid: credits.paid,
+            balance: credits.balance,
+            period,
+            width,
+        }
+    }
+
+    /// Each cap of an account with its window and the units that it has left, which are negative over the cap.
+    #[doc(hidden)]
+    pub fn cap_rooms(
+        &self,
+        scope: ScopeId,
+        account: &Account,
+        now: LogTime,
+    ) -> impl Iterator<Item = (Cap<Amount>, CapUse, i128)> {
+        account.quota.iter().flat_map(move |quota| quota.caps_at(now)).map(move |(cap, current)| {
+            let pending = account.held.units() + self.accruing(scope, account.resource, now);
+            (cap, current, cap.amount.units() - current.used.units() - pending)
+        })
+    }
+
+    /// Whether nesting compares the limits of two periods.
+    pub(crate) fn compares(&self, one: PeriodLength, other: PeriodLength) -> bool {
+        one == other || !self.has(rules::NESTING_BY_PERIOD)
+    }
+
+    /// The units of a promise that count against a limit with this period.
+    pub(crate) fn share(&self, promise: &Promise, period: PeriodLength) -> i128 {
+        promise.iter().filter(|(length, _)| self.compares(*length, period)).map(|(_, units)| units).sum()
+    }
+
+    /// What new versions and sequences must exceed everywhere.
+    #[inline]
+    pub fn floors(&self) -> Floors {
+        self.globals.floors
+    }
+
+    /// What they must exceed at a scope.
+    pub fn floors_at(&self, scope: ScopeId) -> Floors {
+        if self.path_histories.is_empty() {
+            return self.floors();
+        }
+        self.path_histories_above(scope).fold(self.floors(), |floors, history| Floors {
+            version: floors.version.max(history.version),
+            sequence: floors.sequence.max(history.sequence),
+            ..floors
+        })
+    }
+
+    /// The sequence that follows one at a scope; 0 is "none yet".
+    #[inline]
+    pub(crate) fn next_sequence(&self, scope: ScopeId, sequence: u64) -> u64 {
+        if sequence == 0 { self.floors_at(scope) } else { self.floors() }.next_sequence(sequence)
+    }
+}
+
+impl Quota {
+    /// As [`Quota::ceiling`], at the cluster version of a state: before 14, rollover also raises an override.
+    #[inline]
+    #[doc(hidden)]
+    pub fn ceiling_in(&self, state: &State, now: LogTime) -> Option<Ceiling> {
+        let Ceiling { amount, rule } = self.ceiling(now)?;
+        let overridden = self
+            .active_override()
+            .filter(|_| !state.has(rules::OVERRIDE_ROLLOVER))
+            .and_then(|_| self.period_at(now));
+        let more = overridden.map_or(0, |period| period.rolled_over.units());
+        Some(Ceiling { amount: state.width().total(amount, amount.units() + more), rule })
+    }
+}

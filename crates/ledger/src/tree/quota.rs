@@ -1,0 +1,731 @@
+//! The policy on one (scope, resource), and what runs on it by itself: clocks and a schedule.
+
+use std::sync::Arc;
+
+use quorate_base::planted::{Bug, planted};
+use rust_decimal::Decimal;
+
+use super::{Bucket, CapUse, CreditMeter, Meter, Pacing, Sharing, Timing};
+use crate::value::Amount;
+use crate::{LogTime, Revision};
+
+/// Most changes and overrides that wait on one quota.
+pub const MAX_SCHEDULED: usize = 32;
+
+/// A ceiling.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Limit {
+    /// At most this much.
+    Amount(Amount),
+    /// No ceiling, said explicitly.
+    Unlimited,
+    /// No ceiling of its own: the ancestors decide.
+    Inherit,
+}
+
+/// What happens to a request that goes over a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Enforcement {
+    /// It is denied.
+    #[default]
+    Enforce,
+    /// It is granted; the client is warned, and it is counted and recorded.
+    Warn,
+    /// It is granted and the client is told nothing; it is counted and recorded.
+    Shadow,
+    /// It is granted; nobody looks at the limit.
+    Off,
+}
+
+/// What happens when a limit is lowered below what is taken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum OnReduce {
+    /// The change is refused.
+    Refuse,
+    /// The change is made, and nothing is admitted that makes the overrun larger.
+    #[default]
+    Freeze,
+    /// As freeze, and the event says how much is to be given back.
+    Drain,
+}
+
+/// What an administrator says about one (scope, resource).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Policy {
+    /// The hard limit.
+    pub limit: Limit,
+    /// Everything else; most quotas say nothing else, and then there is no box.
+    terms: Option<Box<AllTerms>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct AllTerms {
+    terms: Terms,
+    timing: Timing<Amount>,
+    pacing: Pacing<Amount>,
+}
+
+static NO_TIMING: Timing<Amount> = Timing::NONE;
+static NO_PACING: Pacing<Amount> = Pacing { caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE };
+
+/// What a policy may say besides its limit. The default says nothing.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Terms {
+    /// The warning line; it becomes the ceiling when grace ends.
+    pub soft: Option<Amount>,
+    /// How long use may stay over soft before soft becomes the ceiling; for ever when absent.
+    pub grace_ms: Option<u64>,
+    /// The ceiling above hard for a while.
+    pub burst: Option<Amount>,
+    /// How long use may stay over hard.
+    pub max_burst_ms: Option<u64>,
+    /// Multiplies the hard limit; 1 or more.
+    pub overcommit: Option<Decimal>,
+    /// What happens to a request over the limit.
+    pub enforcement: Enforcement,
+    /// What happens when the limit is lowered below what is taken.
+    pub on_reduce: OnReduce,
+    /// The time to live of a hold that names none.
+    pub default_ttl_ms: Option<u64>,
+    /// The longest time to live a hold may name; without a default it is the default too.
+    pub max_ttl_ms: Option<u64>,
+    /// Whether children may pass limits to each other.
+    pub allow_transfer: bool,
+}
+
+const NO_TERMS: &Terms = &Terms {
+    soft: None,
+    grace_ms: None,
+    burst: None,
+    max_burst_ms: None,
+    overcommit: None,
+    enforcement: Enforcement::Enforce,
+    on_reduce: OnReduce::Freeze,
+    default_ttl_ms: None,
+    max_ttl_ms: None,
+    allow_transfer: false,
+};
+
+impl Policy {
+    /// A policy. The combination has been checked, or is that of a stored policy.
+    pub fn new(limit: Limit, terms: Terms) -> Self {
+        Self::with_timing(limit, terms, Timing::NONE)
+    }
+
+    /// As [`Policy::new`], with a period or a rate.
+    pub fn with_timing(limit: Limit, terms: Terms, timing: Timing<Amount>) -> Self {
+        Self::with_pacing(limit, terms, timing, Pacing::default())
+    }
+
+    #[doc(hidden)]
+    pub fn with_pacing(limit: Limit, terms: Terms, timing: Timing<Amount>, pacing: Pacing<Amount>) -> Self {
+        let says_more = terms != *NO_TERMS || timing != NO_TIMING || !pacing.is_empty();
+        Self { limit, terms: says_more.then(|| Box::new(AllTerms { terms, timing, pacing })) }
+    }
+
+    #[inline]
+    #[doc(hidden)]
+    pub fn pacing(&self) -> &Pacing<Amount> {
+        self.terms.as_deref().map_or(&NO_PACING, |all| &all.pacing)
+    }
+
+    /// Its period and its rate.
+    #[inline]
+    pub fn timing(&self) -> &Timing<Amount> {
+        self.terms.as_deref().map_or(&NO_TIMING, |all| &all.timing)
+    }
+
+    /// What it says besides its limit.
+    #[inline]
+    pub fn terms(&self) -> &Terms {
+        self.terms.as_deref().map_or(NO_TERMS, |all| &all.terms)
+    }
+
+    /// Whether it says anything besides its limit.
+    #[inline]
+    pub fn has_terms(&self) -> bool {
+        self.terms.is_some()
+    }
+
+    /// The same terms with another limit.
+    pub fn with_limit(&self, limit: Limit) -> Self {
+        Self { limit, terms: self.terms.clone() }
+    }
+
+    /// This policy with some fields replaced by those of another one; all when none are named.
+    pub fn changed(&self, new: &Self, fields: Option<&[PolicyField]>) -> Self {
+        let Some(fields) = fields else { return new.clone() };
+        let mut limit = self.limit;
+        let mut terms = self.terms().clone();
+        let mut timing = self.timing().clone();
+        let mut pacing = self.pacing().clone();
+        let from = new.terms();
+        for field in fields {
+            match field {
+                PolicyField::Limit => limit = new.limit,
+                PolicyField::Soft => terms.soft = from.soft,
+                PolicyField::Grace => terms.grace_ms = from.grace_ms,
+                PolicyField::Burst => terms.burst = from.burst,
+                PolicyField::MaxBurst => terms.max_burst_ms = from.max_burst_ms,
+                PolicyField::Overcommit => terms.overcommit = from.overcommit,
+                PolicyField::Enforcement => terms.enforcement = from.enforcement,
+                PolicyField::OnReduce => terms.on_reduce = from.on_reduce,
+                PolicyField::DefaultTtl => terms.default_ttl_ms = from.default_ttl_ms,
+                PolicyField::MaxTtl => terms.max_ttl_ms = from.max_ttl_ms,
+                PolicyField::AllowTransfer => terms.allow_transfer = from.allow_transfer,
+                PolicyField::Caps => pacing.caps.clone_from(&new.pacing().caps),
+                PolicyField::RateRefund => pacing.rate_refund = new.pacing().rate_refund,
+                PolicyField::Guarantee => pacing.sharing.guarantee = new.sharing().guarantee,
+                PolicyField::Lend => pacing.sharing.lend = new.sharing().lend,
+                PolicyField::Weight => pacing.sharing.weight = new.sharing().weight,
+                PolicyField::Notice => pacing.sharing.notice_ms = new.sharing().notice_ms,
+                _ => timing.take(*field, new.timing()),
+            }
+        }
+        // An older client can clear the rate, and cannot name its refund.
+        pacing.rate_refund &= timing.rate.is_some() || fields.contains(&PolicyField::RateRefund);
+        Self::with_pacing(limit, terms, timing, pacing)
+    }
+
+    /// The hard limit times the overcommit ratio; `None` when it is no amount.
+    #[inline]
+    pub fn effective(&self) -> Option<Amount> {
+        self.effective_of(self.limit)
+    }
+
+    /// What another limit would come to under the same terms.
+    pub fn effective_of(&self, limit: Limit) -> Option<Amount> {
+        let Limit::Amount(hard) = limit else {
+            return None;
+        };
+        Some(self.terms().overcommit.map_or(hard, |ratio| hard.times(ratio)))
+    }
+}
+
+/// A part of a policy that can be changed by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "each is the field of Terms or Timing with its name, or the limit")]
+pub enum PolicyField {
+    Limit,
+    Soft,
+    Grace,
+    Burst,
+    MaxBurst,
+    Overcommit,
+    Enforcement,
+    OnReduce,
+    DefaultTtl,
+    MaxTtl,
+    AllowTransfer,
+    Period,
+    Anchor,
+    Zone,
+    Rollover,
+    CarryOverage,
+    Rate,
+    RateBurst,
+    CountDenials,
+    Autoscale,
+    Caps,
+    RateRefund,
+    Guarantee,
+    Lend,
+    Weight,
+    Notice,
+}
+
+impl PolicyField {
+    /// Those that every cluster version has, with their names in the protocol. Programs use it as a mask, so it never
+    /// grows.
+    pub const ALL: [(Self, &str); 11] = [
+        (Self::Limit, "limit"),
+        (Self::Soft, "soft"),
+        (Self::Grace, "grace_ms"),
+        (Self::Burst, "burst"),
+        (Self::MaxBurst, "max_burst_ms"),
+        (Self::Overcommit, "overcommit"),
+        (Self::Enforcement, "enforcement"),
+        (Self::OnReduce, "on_reduce"),
+        (Self::DefaultTtl, "default_ttl_ms"),
+        (Self::MaxTtl, "max_ttl_ms"),
+        (Self::AllowTransfer, "allow_transfer"),
+    ];
+
+    /// The same with the fields of periods and rates.
+    pub const WITH_TIMING: [(Self, &str); 20] = [
+        (Self::Limit, "limit"),
+        (Self::Soft, "soft"),
+        (Self::Grace, "grace_ms"),
+        (Self::Burst, "burst"),
+        (Self::MaxBurst, "max_burst_ms"),
+        (Self::Overcommit, "overcommit"),
+        (Self::Enforcement, "enforcement"),
+        (Self::OnReduce, "on_reduce"),
+        (Self::DefaultTtl, "default_ttl_ms"),
+        (Self::MaxTtl, "max_ttl_ms"),
+        (Self::AllowTransfer, "allow_transfer"),
+        (Self::Period, "period"),
+        (Self::Anchor, "anchor"),
+        (Self::Zone, "tz"),
+        (Self::Rollover, "rollover"),
+        (Self::CarryOverage, "carry_overage"),
+        (Self::Rate, "rate"),
+        (Self::RateBurst, "rate_burst"),
+        (Self::CountDenials, "count_denials"),
+        (Self::Autoscale, "autoscale"),
+    ];
+
+    /// Every field with its name in the protocol.
+    #[doc(hidden)]
+    pub fn named() -> impl Iterator<Item = (Self, &'static str)> {
+        Self::WITH_TIMING.into_iter().chain([
+            (Self::Caps, "caps"),
+            (Self::RateRefund, "rate_refund"),
+            (Self::Guarantee, "guarantee"),
+            (Self::Lend, "lend"),
+            (Self::Weight, "weight"),
+            (Self::Notice, "notice_ms"),
+        ])
+    }
+}
+
+/// Why a quota admits nothing new.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lock {
+    /// Shown to everyone who is refused.
+    pub reason: Arc<str>,
+    /// Who locked it.
+    pub actor: Arc<str>,
+}
+
+/// A time that runs while use is over a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Clock {
+    /// When use first exceeded the line.
+    pub since: LogTime,
+    /// Whether the time is up: recorded by an event.
+    pub ended: bool,
+}
+
+/// Which clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ClockKind {
+    /// Runs while use is over soft.
+    Grace,
+    /// Runs while use is over the effective limit.
+    Burst,
+}
+
+/// Both clocks of a quota.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Clocks {
+    /// Runs while use is over soft.
+    pub grace: Option<Clock>,
+    /// Runs while use is over the effective limit.
+    pub burst: Option<Clock>,
+}
+
+/// Something that will happen to a quota by itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Scheduled {
+    /// The revision of the event that scheduled it, plus the offset of its epoch.
+    pub id: Revision,
+    /// When it takes effect.
+    pub start: LogTime,
+    /// What happens then.
+    pub plan: Planned,
+    /// Why; "" when nobody said.
+    pub reason: Arc<str>,
+    /// Who scheduled it.
+    pub actor: Arc<str>,
+}
+
+/// What a schedule does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Planned {
+    /// Changes the policy for good.
+    Change {
+        /// What it says then.
+        policy: Policy,
+        /// Which fields of it are changed, ascending; the others are as they are then. All when
+        /// absent.
+        fields: Option<Box<[PolicyField]>>,
+    },
+    /// Replaces the limit for a while.
+    Override {
+        /// The hard limit meanwhile.
+        limit: Limit,
+        /// When the limit of the policy is back; not part of the while.
+        end: LogTime,
+        /// Whether it has begun: recorded by an event.
+        active: bool,
+    },
+}
+
+/// What runs on a quota by itself; most quotas have nothing of it, and then there is no box.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Live {
+    /// While use is over a line.
+    pub clocks: Clocks,
+    /// How many requests it would have denied, under WARN or SHADOW.
+    pub would_deny: u64,
+    /// By their ids.
+    pub schedule: Vec<Scheduled>,
+}
+
+/// The policy on one (scope, resource), with what runs on it. Its version is kept by the account:
+/// it goes on rising when a quota is deleted and made again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Quota {
+    /// What was said about it.
+    pub policy: Policy,
+    /// Present while locked.
+    pub lock: Option<Box<Lock>>,
+    running: Option<Box<Running>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+struct Running {
+    live: Live,
+    meter: Meter,
+    /// One for each cap of the policy.
+    caps: Box<[CapUse]>,
+    credits: Option<Box<CreditMeter>>,
+}
+
+const NO_METER: &Meter = &Meter {
+    period: None,
+    bucket: Bucket { deficit: 0, at: 0 },
+    denials: 0,
+    exhausted: false,
+    first_spend: 0,
+    suspended: None,
+    forfeited: None,
+};
+
+/// The ceiling at one time, and the rule it comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Ceiling {
+    /// No more than this may be taken.
+    pub amount: Amount,
+    /// Why.
+    pub rule: Rule,
+}
+
+impl Quota {
+    /// A quota on which nothing runs.
+    pub fn new(policy: Policy) -> Self {
+        Self { policy, lock: None, running: None }
+    }
+
+    /// What stands in for none.
+    pub(crate) fn inheriting() -> Self {
+        Self::new(Policy::new(Limit::Inherit, Terms::default()))
+    }
+
+    /// A quota as it was stored.
+    pub fn restore(policy: Policy, lock: Option<Lock>, live: Live) -> Self {
+        Self::restore_metered(policy, lock, live, Meter::default())
+    }
+
+    #[doc(hidden)]
+    pub fn restore_metered(policy: Policy, lock: Option<Lock>, live: Live, meter: Meter) -> Self {
+        let running = Running { live, meter, ..Running::default() };
+        Self {
+            policy,
+            lock: lock.map(Box::new),
+            running: (running != Running::default()).then(|| Box::new(running)),
+        }
+    }
+
+    #[inline]
+    fn live(&self) -> Option<&Live> {
+        self.running.as_deref().map(|running| &running.live)
+    }
+
+    /// What it counts over time, as of its last change.
+    #[inline]
+    pub fn meter(&self) -> &Meter {
+        self.running.as_deref().map_or(NO_METER, |running| &running.meter)
+    }
+
+    #[inline]
+    pub(crate) fn meter_mut(&mut self) -> &mut Meter {
+        &mut self.running.get_or_insert_default().meter
+    }
+
+    #[inline]
+    #[doc(hidden)]
+    pub fn cap_uses(&self) -> &[CapUse] {
+        self.running.as_deref().map_or(&[], |running| &running.caps)
+    }
+
+    #[doc(hidden)]
+    pub fn set_cap_uses(&mut self, uses: Box<[CapUse]>) {
+        if *uses != *self.cap_uses() {
+            self.running.get_or_insert_default().caps = uses;
+            self.tidy();
+        }
+    }
+
+    /// As of its last change.
+    #[inline]
+    #[doc(hidden)]
+    pub fn credit_meter(&self) -> Option<CreditMeter> {
+        self.running.as_deref()?.credits.as_deref().copied()
+    }
+
+    #[doc(hidden)]
+    pub fn set_credit_meter(&mut self, meter: CreditMeter) {
+        let credits = &mut self.running.get_or_insert_default().credits;
+        if meter == CreditMeter::default() {
+            *credits = None;
+            self.tidy();
+        } else {
+            **credits.get_or_insert_default() = meter;
+        }
+    }
+
+    /// The clocks at a time: none runs on into another period.
+    #[inline]
+    pub fn clocks_now(&self, now: LogTime) -> Clocks {
+        if self.has_turned(now) { Clocks::default() } else { self.clocks() }
+    }
+
+    /// Whether what goes over it is denied.
+    #[inline]
+    pub fn is_enforced(&self) -> bool {
+        self.policy.terms().enforcement == Enforcement::Enforce
+    }
+
+    /// Whether it says what is allowed, and does not leave that to its ancestors.
+    #[inline]
+    pub fn governs(&self) -> bool {
+        self.hard() != Limit::Inherit
+    }
+
+    /// The clocks.
+    #[inline]
+    pub fn clocks(&self) -> Clocks {
+        self.live().map_or_else(Clocks::default, |live| live.clocks)
+    }
+
+    /// How many requests it would have denied, under WARN or SHADOW.
+    pub fn would_deny(&self) -> u64 {
+        self.live().map_or(0, |live| live.would_deny)
+    }
+
+    /// What is going to happen to it, by id.
+    #[inline]
+    pub fn schedule(&self) -> &[Scheduled] {
+        self.live().map_or(&[], |live| &live.schedule)
+    }
+
+    /// The override that replaces the limit now.
+    #[inline]
+    pub fn active_override(&self) -> Option<&Scheduled> {
+        self.schedule().iter().find(|item| matches!(item.plan, Planned::Override { active: true, .. }))
+    }
+
+    /// The hard limit now: that of the policy, or of the override that replaces it.
+    #[inline]
+    pub fn hard(&self) -> Limit {
+        match self.active_override().map(|item| &item.plan) {
+            Some(Planned::Override { limit, .. }) => *limit,
+            _ => self.policy.limit,
+        }
+    }
+
+    /// The effective limit now: hard × overcommit.
+    #[inline]
+    pub fn effective(&self) -> Option<Amount> {
+        self.policy.effective_of(self.hard())
+    }
+
+    /// What may be taken at most, at a time. `None`: nothing here limits.
+    #[inline]
+    pub fn ceiling(&self, now: LogTime) -> Option<Ceiling> {
+        if self.policy.terms.is_none() && self.running.is_none() {
+            // Most quotas: nothing but a limit.
+            return match self.policy.limit {
+                Limit::Amount(amount) => Some(Ceiling { amount, rule: Rule::HardLimit }),
+                Limit::Unlimited | Limit::Inherit => None,
+            };
+        }
+        let ceiling = self.ceiling_by_terms(now)?;
+        let Some(period) = self.period_at(now) else { return Some(ceiling) };
+        let turns = ceiling.rule == Rule::HardLimit && self.policy.timing().period.is_some();
+        let rule = if turns { Rule::PeriodLimit } else { ceiling.rule };
+        let amount = if self.active_override().is_some() {
+            ceiling.amount
+        } else {
+            ceiling.amount.plus(period.rolled_over)
+        };
+        Some(Ceiling { amount, rule })
+    }
+
+    #[inline]
+    fn ceiling_by_terms(&self, now: LogTime) -> Option<Ceiling> {
+        // Credits raise neither a burst nor a soft limit.
+        let raise = self.credits_at(now).map_or(0, |credits| credits.raise());
+        let hard = self
+            .effective()
+            .map(|limit| Ceiling { amount: limit.total(limit.units() + raise), rule: Rule::HardLimit });
+        if self.active_override().is_some() {
+            // It says what holds meanwhile, whatever the policy says of bursts and soft limits.
+            return hard;
+        }
+        let terms = self.policy.terms();
+        let with_burst = match (hard, terms.burst) {
+            (Some(hard), Some(burst)) if burst > hard.amount => {
+                if self.has_ended(ClockKind::Burst, now) {
+                    Some(Ceiling { rule: Rule::BurstEnded, ..hard })
+                } else {
+                    Some(Ceiling { amount: burst, rule: Rule::BurstLimit })
+                }
+            }
+            (hard, _) => hard,
+        };
+        let grace_ended = || self.has_ended(ClockKind::Grace, now);
+        match (with_burst, terms.soft) {
+            (ceiling, Some(soft)) if grace_ended() && ceiling.is_none_or(|ceiling| soft < ceiling.amount) => {
+                Some(Ceiling { amount: soft, rule: Rule::SoftLimit })
+            }
+            (ceiling, _) => ceiling,
+        }
+    }
+
+    /// When a clock that runs (or has run out) ends.
+    pub fn ends(&self, kind: ClockKind) -> Option<LogTime> {
+        let clocks = self.clocks();
+        let (clock, length) = match kind {
+            ClockKind::Grace => (clocks.grace?, self.policy.terms().grace_ms?),
+            ClockKind::Burst => (clocks.burst?, self.policy.terms().max_burst_ms?),
+        };
+        Some(clock.since.saturating_add(length))
+    }
+
+    /// Whether the time of a clock is up, recorded or not.
+    fn has_ended(&self, kind: ClockKind, now: LogTime) -> bool {
+        let clocks = self.clocks();
+        let clock = match kind {
+            ClockKind::Grace => clocks.grace,
+            ClockKind::Burst => clocks.burst,
+        };
+        !self.has_turned(now)
+            && (clock.is_some_and(|clock| clock.ended) || self.ends(kind).is_some_and(|end| now >= end))
+    }
+
+    /// Notes that the time of a clock is up.
+    pub(crate) fn end(&mut self, kind: ClockKind) {
+        let clocks = &mut self.live_mut().clocks;
+        let clock = match kind {
+            ClockKind::Grace => &mut clocks.grace,
+            ClockKind::Burst => &mut clocks.burst,
+        };
+        clock.as_mut().expect("what has ended was running").ended = true;
+    }
+
+    /// The clocks after use has become `taken` at a time.
+    pub fn clocks_at(&self, taken: Amount, now: LogTime) -> Clocks {
+        let terms = self.policy.terms();
+
+        let before = self.clocks_now(now);
+        let taken = self.period_at(now).map_or(taken, |period| taken.saturating_sub(period.rolled_over));
+        let run = |line: Option<Amount>, length: Option<u64>, clock: Option<Clock>| {
+            let (line, length) = (line?, length?);
+            if taken <= line {
+                return None;
+            }
+            let running = clock.filter(|_| !planted(Bug::GraceBeginsAnew));
+            let Clock { since, ended } = running.unwrap_or(Clock { since: now, ended: false });
+            // An event of its own says that it has ended. It may have been given more time since.
+            Some(Clock { since, ended: ended && now >= since.saturating_add(length) })
+        };
+        // It is the only ceiling while it is active.
+        if self.active_override().is_some() {
+            return Clocks::default();
+        }
+        Clocks {
+            grace: run(terms.soft, terms.grace_ms, before.grace),
+            burst: run(terms.burst.and(self.effective()), terms.max_burst_ms, before.burst),
+        }
+    }
+
+    /// As it will be at a time by its overrides and its clocks, when so much is taken then.
+    pub(crate) fn go_on(&mut self, taken: Amount, time: LogTime) {
+        if self.running.is_none() && !self.policy.has_terms() {
+            return;
+        }
+        let schedule = &mut self.live_mut().schedule;
+        schedule.retain(|item| !matches!(item.plan, Planned::Override { end, .. } if end <= time));
+        for item in schedule {
+            if let Planned::Override { active, .. } = &mut item.plan {
+                *active = item.start <= time;
+            }
+        }
+        self.live_mut().clocks = self.clocks_at(taken, time);
+    }
+
+    /// When something next happens to it by itself.
+    #[inline]
+    pub fn next_deadline(&self) -> Option<LogTime> {
+        self.live()?;
+        let clocks = self.clocks();
+        let running = |clock: Option<Clock>, kind| {
+            clock
+                .filter(|clock| !clock.ended)
+                .and_then(|_| self.ends(kind))
+                .filter(|end| !self.has_turned(*end))
+        };
+        let scheduled = self.schedule().iter().map(|item| match item.plan {
+            Planned::Override { active: true, .. } if planted(Bug::OverrideForEver) => LogTime::MAX,
+            Planned::Override { end, active: true, .. } => end,
+            Planned::Override { .. } | Planned::Change { .. } => item.start,
+        });
+        scheduled
+            .chain(running(clocks.grace, ClockKind::Grace))
+            .chain(running(clocks.burst, ClockKind::Burst))
+            .min()
+    }
+
+    pub(crate) fn live_mut(&mut self) -> &mut Live {
+        &mut self.running.get_or_insert_default().live
+    }
+
+    /// Drops the box when nothing runs any more.
+    pub(crate) fn tidy(&mut self) {
+        if self.running.as_deref().is_some_and(|running| *running == Running::default()) {
+            self.running = None;
+        }
+    }
+}
+
+/// Which rule blocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rule {
+    /// The effective limit: hard × overcommit.
+    HardLimit,
+    /// The ceiling of a burst.
+    BurstLimit,
+    /// The effective limit, because the time of a burst is up.
+    BurstEnded,
+    /// The soft limit: a warning, or a denial because its grace is up.
+    SoftLimit,
+    /// The effective limit of the current period, with what rolled over.
+    PeriodLimit,
+    /// A token bucket.
+    Rate,
+    /// What bookings leave of the limit.
+    Booked,
+    /// Above the subtree of whoever is told, and so without figures. The ledger itself never says this.
+    Hidden,
+    /// A further window on a budget.
+    Cap,
+    /// The guarantees of others, which only a preemptible request may borrow.
+    Guaranteed,
+    /// The parts of idle guarantees that are not lent.
+    LendingLimit,
+    /// Room that is kept for a waiter.
+    Earmarked,
+}

@@ -1,0 +1,136 @@
+//! The fields of a policy that share a capacity.
+
+use rust_decimal::Decimal;
+
+use super::{Place, Policy, Quota, ResourceId, ScopeId};
+use crate::state::State;
+use crate::value::{Amount, MAX_DURATION_MS, Malformed};
+
+pub const DEFAULT_NOTICE_MS: u64 = 120_000;
+
+const MAX_WEIGHT: u32 = 1_000_000;
+const WEIGHT_DECIMALS: u32 = 3;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sharing<A> {
+    pub guarantee: Option<A>,
+    /// The part of an idle guarantee that others may borrow; all when absent.
+    pub lend: Option<A>,
+    /// 1 when absent.
+    pub weight: Option<Decimal>,
+    /// Inherited when absent.
+    pub notice_ms: Option<u64>,
+}
+
+impl<A> Sharing<A> {
+    pub const NONE: Self = Self { guarantee: None, lend: None, weight: None, notice_ms: None };
+
+    /// The name of the first field that is set.
+    pub fn first_field(&self) -> Option<&'static str> {
+        let fields = [
+            ("guarantee", self.guarantee.is_some()),
+            ("lend", self.lend.is_some()),
+            ("weight", self.weight.is_some()),
+            ("notice_ms", self.notice_ms.is_some()),
+        ];
+        fields.into_iter().find(|(_, is_set)| *is_set).map(|(name, _)| name)
+    }
+
+    pub(crate) fn try_map<B, E>(self, convert: impl Fn(&str, A) -> Result<B, E>) -> Result<Sharing<B>, E> {
+        Ok(Sharing {
+            guarantee: self.guarantee.map(|amount| convert("guarantee", amount)).transpose()?,
+            lend: self.lend.map(|amount| convert("lend", amount)).transpose()?,
+            weight: self.weight,
+            notice_ms: self.notice_ms,
+        })
+    }
+
+    pub(crate) fn checked(mut self, prefix: &str) -> Result<Self, Malformed> {
+        self.weight = self.weight.map(|weight| weight.normalize());
+        if let Some(weight) = self.weight
+            && (weight <= Decimal::ZERO || weight > MAX_WEIGHT.into() || weight.scale() > WEIGHT_DECIMALS)
+        {
+            let problem = format!(
+                "is {weight}; a weight is from 0.001 to {MAX_WEIGHT}, with at most {WEIGHT_DECIMALS} decimals"
+            );
+            return Err(Malformed::new(format!("{prefix}weight"), problem));
+        }
+        if self.notice_ms.is_some_and(|notice| notice > MAX_DURATION_MS) {
+            return Err(Malformed::new(format!("{prefix}notice_ms"), "is over 100 years"));
+        }
+        Ok(self)
+    }
+}
+
+impl Sharing<Amount> {
+    pub(crate) fn guaranteed(&self) -> i128 {
+        self.guarantee.map_or(0, Amount::units)
+    }
+
+    /// The units that are never lent.
+    pub(crate) fn kept(&self) -> i128 {
+        self.lend.map_or(0, |lend| (self.guaranteed() - lend.units()).max(0))
+    }
+}
+
+impl Policy {
+    #[inline]
+    #[doc(hidden)]
+    pub fn sharing(&self) -> &Sharing<Amount> {
+        &self.pacing().sharing
+    }
+
+    pub(crate) fn with_guarantee(&self, guarantee: Option<Amount>) -> Self {
+        let mut pacing = self.pacing().clone();
+        pacing.sharing = Sharing { guarantee, lend: guarantee.and(pacing.sharing.lend), ..pacing.sharing };
+        Self::with_pacing(self.limit, self.terms().clone(), self.timing().clone(), pacing)
+    }
+}
+
+impl Quota {
+    /// The enforced ceiling that remains when a burst, a grace or an override has ended.
+    pub(crate) fn assured(&self) -> Option<i128> {
+        let terms = self.policy.terms();
+        let ceilings = [self.policy.effective(), self.effective(), terms.grace_ms.and(terms.soft)];
+        ceilings.into_iter().flatten().map(Amount::units).min().filter(|_| self.is_enforced())
+    }
+}
+
+impl State {
+    pub(crate) fn quota_at(&self, (scope, resource): Place) -> Option<&Quota> {
+        self.account(scope, resource)?.quota.as_ref()
+    }
+
+    pub(crate) fn sharing_at(&self, place: Place) -> &Sharing<Amount> {
+        self.quota_at(place).map_or(&Sharing::NONE, |quota| quota.policy.sharing())
+    }
+
+    /// The nearest limit above a place.
+    pub(crate) fn limit_above(&self, (scope, resource): Place) -> Option<Amount> {
+        self.path_up(scope).skip(1).find_map(|above| above.quota(resource)?.policy.effective())
+    }
+
+    /// The topmost limit of a path is its own guarantee.
+    pub(crate) fn guarantee_at(&self, place: Place) -> i128 {
+        let topmost = || self.quota_at(place)?.assured().filter(|_| self.limit_above(place).is_none());
+        self.sharing_at(place).guarantee.map(Amount::units).or_else(topmost).unwrap_or(0)
+    }
+
+    /// Each scope within a pool of a resource that the victim holds bounds the notices below it. Otherwise a team could
+    /// preempt its own hold with an endless notice, and nobody could reclaim it.
+    pub(crate) fn notice_at(&self, (scope, resource): Place, held: &[ResourceId]) -> u64 {
+        let inherited = |scope: ScopeId| {
+            self.path_up(scope)
+                .find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
+                .unwrap_or(DEFAULT_NOTICE_MS)
+        };
+        let is_in_pool =
+            |scope: &ScopeId| held.iter().any(|resource| self.limit_above((*scope, *resource)).is_some());
+        self.path_up(scope)
+            .skip(1)
+            .map(|above| above.id)
+            .filter(is_in_pool)
+            .map(inherited)
+            .fold(inherited(scope), u64::min)
+    }
+}

@@ -1,0 +1,85 @@
+//! The rules that came with a cluster version. A branch asks `State::has` for one by name. If the older versions do
+//! more than skip it, their rule is in `legacy`.
+
+use super::version::Version;
+
+/// The first cluster version with a rule.
+#[derive(Clone, Copy)]
+pub struct Since(Version);
+
+impl Since {
+    pub fn holds_at(self, version: Version) -> bool {
+        version >= self.0
+    }
+}
+
+/// Plans and templates declare a limit without its loans.
+pub(crate) const LASTING_LIMITS: Since = Since(13);
+/// Versions and sequences never repeat for one path.
+pub(crate) const NUMBER_FLOORS: Since = Since(13);
+/// A plan can raise the decimals of a resource.
+pub(crate) const RAISED_DECIMALS: Since = Since(13);
+/// The floor of request ids rises only when one is forgotten.
+pub const REQUEST_FLOOR: Since = Since(13);
+/// A resize corrects committed budget.
+pub(crate) const RESIZE_CORRECTS: Since = Since(13);
+/// A scope that has only spent can be deleted.
+pub(crate) const SPEND_OUTLIVES_SCOPE: Since = Since(13);
+/// The event of an applied template counts against the most parts of a request.
+pub(crate) const STRICT_PART_BOUND: Since = Since(13);
+/// An entry charges a bounded number of accruals.
+pub(crate) const ACCRUAL_BACKLOG: Since = Since(14);
+/// A batch of spends auto-creates its scopes.
+pub(crate) const BATCH_AUTO_CREATE: Since = Since(14);
+/// A scheduled cut, or a change that a booking relies on, is never dropped.
+pub(crate) const BINDING_SCHEDULES: Since = Since(14);
+/// A booked line keeps a quota, and its draws need none.
+pub(crate) const BOOKINGS_STAY_GOVERNED: Since = Since(14);
+/// Limits below yield to a forced or assigned cut; a change that worsens no excess passes.
+pub(crate) const CHILD_LIMITS_YIELD: Since = Since(14);
+/// A resource can be deleted once its prices have ended.
+pub(crate) const ENDED_PRICES: Since = Since(14);
+/// Accruals and overdue deadlines count in the period in which they were due.
+pub(crate) const EXACT_PERIODS: Since = Since(14);
+/// The permissions for actual use and credits, and their roles.
+pub(crate) const GATEWAY_ROLES: Since = Since(14);
+/// Clamping reveals no limit that the author of a rule cannot read.
+pub(crate) const HIDDEN_LIMITS: Since = Since(14);
+/// Every line of a live hold keeps its scope from deletion.
+pub(crate) const HOLDS_KEEP_SCOPES: Since = Since(14);
+/// An idle scope can be deleted.
+pub(crate) const IDLE_SCOPES: Since = Since(14);
+/// An API key records its maker.
+pub(crate) const KEY_ORIGINS: Since = Since(14);
+/// An expired hold can still be charged.
+pub(crate) const LATE_ACTUALS: Since = Since(14);
+/// Events itemize their cost.
+pub(crate) const LINE_ITEMS: Since = Since(14);
+/// A reversal returns the price and frees the periods of the original spend.
+pub(crate) const LOTS: Since = Since(14);
+/// Only limits with the same period must nest.
+pub(crate) const NESTING_BY_PERIOD: Since = Since(14);
+/// A new ledger starts with settings of its own.
+pub(crate) const NEW_LEDGER_SETTINGS: Since = Since(14);
+/// Forced overage is a debt that later credits pay.
+pub(crate) const OVERAGE_DEBT: Since = Since(14);
+/// An override replaces the rollover too, and a new limit is held against its new period.
+pub(crate) const OVERRIDE_ROLLOVER: Since = Since(14);
+/// Plans have prices, and absent and oversubscribed quotas.
+pub(crate) const PLAN_SUPPLEMENTS: Since = Since(14);
+/// A new price visits only the holds at its scope and resource.
+pub(crate) const SCOPED_REPRICING: Since = Since(14);
+/// A command needs the permissions of its side effects.
+pub(crate) const SIDE_EFFECT_PERMISSIONS: Since = Since(14);
+/// A period that is removed and set again keeps its use.
+pub(crate) const SUSPENDED_PERIODS: Since = Since(14);
+/// Totals are wider than amounts, and nothing is capped.
+pub(crate) const WIDE_ARITHMETIC: Since = Since(14);
+/// The ledger records which events its archive must have.
+pub const ARCHIVE_RECORDS: Since = Since(15);
+/// A reserve from a booking auto-creates its scope.
+pub(crate) const BOOKED_AUTO_CREATE: Since = Since(15);
+/// Conditions, schedule ids and template versions of a lost history are refused.
+pub const EPOCH_FENCES: Since = Since(15);
+/// The one admission cuts every partial reserve.
+pub(crate) const UNIFORM_PARTIALS: Since = Since(15);
