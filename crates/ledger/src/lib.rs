@@ -5,45 +5,24 @@
 //! changes nothing, reports every reason at once) and then *evolves* (folds the event into the
 //! state). Only events change state, so folding the events from revision 1 gives the state.
 //!
-//! | file | subject |
+//! A folder uses only those below it; docs/architecture.md has the picture.
+//!
+//! | folders | job |
 //! |---|---|
-//! | `amount`, `name`, `labels`, `request/` | values: exact amounts, paths and names, request ids |
-//! | `bounds` | the bounds on amounts, totals, prices, rates and times |
-//! | `text` | the characters of names; which need cluster version 13 |
-//! | `resource`, `scope`, `quota`, `hold/` | what the state is made of |
-//! | `tree`, `template`, `transfer` | what there is once per tree, and between scopes |
-//! | `state`, `index`, `hold_index/`, `rising` | all of it, and how it is looked up |
-//! | `holders`, `drift`, `export` | what readers ask of the state |
-//! | `rows`, `changed`, `loading` | the state as rows, for checkpoints and digests; a state out of its rows |
-//! | `command`, `event`, `verdict`, `rejection`, `outcome` | what goes in and what comes out |
-//! | `version` | the cluster version, which selects the rules |
-//! | `settings` | cluster settings |
-//! | `key/` | idempotency keys |
-//! | `what_if/` | recorded requests, decided again under a plan |
-//! | `access/` | principals, roles and grants; the permission of each command |
-//! | `archive` | which events the archive must have |
-//! | `epoch` | restores and recoveries: hold ids and positions across them |
-//! | `floors`, `path_history` | versions and sequences never come twice for one path; nor is its past inherited |
-//! | `decide/` | one file per command family |
-//! | `dry_run` | many reservations on one state, each as if alone |
-//! | `non_growing` | what is decided even when there is no room for more |
-//! | `promise` | sums of limits, kept |
-//! | `prune`, `rollout/` | what a plan deletes; a large plan as ordered parts |
-//! | `cost` | how much work a command is |
-//! | `warm` | memory is slow |
-//! | `calendar`, `timing`, `meter` | periods and rates: their boundaries, their policy, what they count |
-//! | `deadlines` | the order and the time in which overdue deadlines take effect |
-//! | `price`, `billing` | prices; what live holds cost |
-//! | `lots/` | the price and the periods of past spends, for refunds and corrections |
-//! | `notes` | side effects that a caller is told of |
-//! | `booking/` | capacity that is promised |
-//! | `sharing/` | guarantees, the queue and reclaim |
-//! | `automation/` | rules that assign quotas, autoscaling and alerts |
-//! | `evolve/` | the one place that changes state |
+//! | `query` | questions of readers: exports, dry runs, what-if, rollouts |
+//! | `apply` | the way in: retries, batches, timers, the scheduler and automation |
+//! | `evolve` | folding events, loading rows and rolling back |
+//! | `decide` | today's rules, permissions, and the one admission |
+//! | `event`, `command` | the released shapes, and their flat forms `Decision` and `Operation` |
+//! | `state` | the parts together, and their rows |
+//! | `legacy` | superseded rules |
+//! | `retry`, `automation`, `access`, `pool`, `money` | parts, each with its tables |
+//! | `outcome` | grants and rejections |
+//! | `hold`, `tree`, `value` | holds; scopes and quotas; amounts, names, calendars and versions |
 //!
 //! The crate is pure: the same state and requests give the same result on every node and at every replay. It sees only
 //! log time, uses no crate of the workspace but the planted bugs of `quorate-base`, and knows nothing of disks, threads
-//! or protobuf. Start with `apply.rs`, then `decide/reserve.rs`; `tests/ledger` shows each rule as a script.
+//! or protobuf. Start with `apply/mod.rs`, then `decide/reserve.rs`; `tests/ledger` shows each rule as a script.
 
 #![forbid(unsafe_code)]
 #![warn(unreachable_pub, clippy::unwrap_used)]
@@ -58,6 +37,7 @@ mod decide;
 pub mod event;
 mod evolve;
 pub mod hold;
+mod legacy;
 pub mod money;
 pub mod outcome;
 pub mod pool;

@@ -2,13 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::sync::Arc;
 
-use super::{Asker, KeyOrigin, PrincipalName};
-use crate::LogTime;
-use crate::state::State;
-use crate::tree::ScopeId;
-use crate::value::{Name, Path};
+use super::{KeyOrigin, PrincipalName};
+use crate::{LogTime, Name, ScopeId};
 
 /// The SHA-256 of a token.
 pub type TokenHash = [u8; 32];
@@ -74,16 +70,14 @@ impl ApiKey {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Directory {
-    pub(crate) principals: BTreeMap<PrincipalId, Principal>,
+    pub(super) principals: BTreeMap<PrincipalId, Principal>,
     by_name: BTreeMap<PrincipalName, PrincipalId>,
     by_hash: BTreeMap<TokenHash, PrincipalId>,
-    pub(crate) by_home: BTreeSet<(Option<ScopeId>, PrincipalId)>,
+    pub(super) by_home: BTreeSet<(Option<ScopeId>, PrincipalId)>,
     by_parent: BTreeSet<(PrincipalId, PrincipalId)>,
-    pub(crate) by_grant: BTreeSet<(Option<ScopeId>, PrincipalId)>,
+    pub(super) by_grant: BTreeSet<(Option<ScopeId>, PrincipalId)>,
     /// Changes whenever somebody's rights may. It has no row, and serves caches only.
-    pub(crate) generation: u64,
-    /// Of the last request, at a generation and a time.
-    pub(crate) last: Option<(u64, LogTime, Arc<Asker>)>,
+    pub(super) generation: u64,
 }
 
 impl Directory {
@@ -133,27 +127,36 @@ impl Directory {
     pub(crate) fn invalidate(&mut self) {
         self.generation += 1;
     }
-}
 
-impl State {
-    /// A principal by its name.
-    pub fn principal(&self, name: &str) -> Option<&Principal> {
-        self.directory.get(*self.directory.by_name.get(name)?)
+    pub(crate) fn principal(&self, name: &str) -> Option<&Principal> {
+        self.get(*self.by_name.get(name)?)
     }
 
-    /// The API key whose token has this hash.
-    pub fn principal_with_token(&self, hash: &TokenHash) -> Option<&Principal> {
-        self.directory.get(*self.directory.by_hash.get(hash)?)
+    pub(crate) fn principal_with_token(&self, hash: &TokenHash) -> Option<&Principal> {
+        self.get(*self.by_hash.get(hash)?)
     }
 
-    /// The principals after a name, ascending.
-    pub fn principals_after<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Principal> + use<'a> {
-        let names = self.directory.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
-        names.map(|(_, id)| &self.directory.principals[id])
+    pub(crate) fn principals_after<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl Iterator<Item = &'a Principal> + use<'a> {
+        let names = self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
+        names.map(|(_, id)| &self.principals[id])
     }
 
-    /// `None` when the scope is gone.
-    pub(crate) fn path_of(&self, id: ScopeId) -> Option<&Path> {
-        Some(&self.scopes.get(id.0 as usize)?.as_deref()?.path)
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    pub(crate) fn granted_at(&self, scope: ScopeId) -> impl Iterator<Item = &Principal> {
+        self.by_grant
+            .range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX))
+            .map(|(_, id)| &self.principals[id])
+    }
+
+    pub(crate) fn keys_at(&self, home: ScopeId) -> impl Iterator<Item = &Principal> {
+        self.by_home
+            .range((Some(home), 0)..=(Some(home), PrincipalId::MAX))
+            .map(|(_, id)| &self.principals[id])
     }
 }

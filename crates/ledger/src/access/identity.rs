@@ -9,7 +9,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::TokenHash;
-use crate::value::{Malformed, check_length, check_printable, is_space};
+use crate::Malformed;
+use crate::value::{check_length, check_printable, is_space};
 
 const SEPARATOR: char = '\u{1f}';
 

@@ -1,18 +1,5 @@
-//! Who may do what. A node authenticates its caller and signs the request with the principal; whether the command is
-//! allowed is decided here, in log order.
-//!
-//! | file | subject |
-//! |---|---|
-//! | `permission` | permissions, and the roles that are made of them |
-//! | `identity` | the principal of a request |
-//! | `own_ids` | the request ids of a principal |
-//! | `directory` | the principals, with their API keys and grants |
-//! | `rights` | what a principal may do where |
-//! | `permit` | what each command needs |
-//! | `indirect`, `booking` | the side effects of commands; the limits on a tenant's bookings |
-//! | `tenant_limits` | how many scopes, rules, alerts and holds a tenant may have |
-//! | `origin` | the maker and the tenant of an API key |
-//! | `change` | the commands that change keys, grants and roles |
+//! Principals, their API keys and grants, and roles. A node authenticates its caller and signs the request with the
+//! principal; `decide::permit` then checks the command, in log order.
 
 mod directory;
 mod identity;
@@ -20,7 +7,8 @@ mod origin;
 mod permission;
 mod rights;
 
-use crate::outcome::{Rejection, refusal};
+use crate::Rejection;
+use crate::outcome::refusal;
 
 pub use self::directory::*;
 pub use self::identity::*;

@@ -1,8 +1,7 @@
 //! The maker of an API key. A tenant's keys share the tenant's limits, and can be revoked with their maker.
 
-use super::{Principal, PrincipalId, PrincipalName};
-use crate::state::State;
-use crate::tree::ScopeId;
+use super::{Directory, Principal, PrincipalId, PrincipalName};
+use crate::ScopeId;
 
 /// Where an API key comes from.
 #[doc(hidden)]
@@ -29,12 +28,12 @@ impl Principal {
     }
 }
 
-impl State {
+impl Directory {
     /// A key and the keys that descend from it, each after its maker.
     pub(crate) fn key_family(&self, name: &PrincipalName) -> Vec<PrincipalName> {
         let (mut pending, mut family) = (Vec::from_iter(self.principal(name.as_str())), Vec::new());
         while let Some(key) = pending.pop() {
-            pending.extend(self.directory.children(key.id));
+            pending.extend(self.children(key.id));
             family.push(key.name.clone());
         }
         family

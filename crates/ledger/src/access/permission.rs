@@ -1,6 +1,6 @@
 //! Permissions, and roles as sets of them.
 
-use crate::value::{Malformed, Name};
+use crate::{Malformed, Name};
 
 macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use super::{Permission, Permissions, permission_denied};
-use crate::Revision;
-use crate::outcome::Rejection;
-use crate::value::Path;
+use crate::{Path, Rejection, Revision};
 
 /// The sum of a principal's grants, at one revision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

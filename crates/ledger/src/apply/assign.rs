@@ -4,19 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Recorder;
 use crate::automation::{Assignment, Source};
-use crate::command::{Action, Command, CreateScope, DeleteQuota, MAX_LINES, Named, Reservation};
+use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Named, Reservation};
 use crate::decide::quota::automatic;
-use crate::event::{AutomationEvent, Body, Decision, Event, RuleApplied};
-use crate::outcome::{Rejection, refusal};
-use crate::state::State;
-use crate::tree::{Policy, ResourceId, Scope, ScopeId};
-use crate::value::{Labels, Name, Path, rules};
-use crate::{LogTime, decide};
+use crate::event::{AutomationEvent, Decision, RuleApplied};
+use crate::outcome::refusal;
+use crate::value::rules;
+use crate::{
+    Body, Command, Event, Labels, LogTime, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State,
+    decide,
+};
 
 impl State {
     /// Rules act after an atomic batch, so a later part of it could take more than they allow.
     pub(crate) fn check_rules_applied(&self, decision: &Decision) -> Result<(), Rejection> {
-        if self.automation.rules.is_empty() {
+        if self.automation.rules().is_empty() {
             return Ok(());
         }
         let grown = decision.touched.iter().filter(|touched| touched.used_change > -touched.held_change);
@@ -41,7 +42,7 @@ impl State {
 
     fn rule_applied(&self, scope: ScopeId, Assignment { rule, quotas }: Assignment) -> Decision {
         let rule = rule.and_then(|(id, template, version)| {
-            Some((Named::of(self, self.automation.rules.get(id)?), template, version))
+            Some((Named::of(self, self.automation.rules().get(id)?), template, version))
         });
         let quotas =
             quotas.into_iter().map(|(id, source)| (self.resource(id).name.clone(), source)).collect();
@@ -147,7 +148,7 @@ pub(crate) fn auto_create_for_batch(
     batch: &[Command],
     events: &mut Vec<Event>,
 ) -> Result<bool, Rejection> {
-    if !state.has(rules::BATCH_AUTO_CREATE) || state.automation.rules.is_empty() {
+    if !state.has(rules::BATCH_AUTO_CREATE) || state.automation.rules().is_empty() {
         return Ok(false);
     }
     let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
@@ -176,7 +177,7 @@ pub(crate) fn auto_create(
     events: &mut Vec<Event>,
 ) -> Result<bool, Rejection> {
     let resources: BTreeSet<&Name> = match action {
-        _ if state.automation.rules.is_empty() => return Ok(false),
+        _ if state.automation.rules().is_empty() => return Ok(false),
         Action::Reserve(Reservation { booking: Some(_), .. }) if !state.has(rules::BOOKED_AUTO_CREATE) => {
             return Ok(false);
         }

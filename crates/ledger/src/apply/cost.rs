@@ -1,15 +1,12 @@
 //! How much work a command is, before it is decided: so that a few which are about much do not keep all others
 //! waiting. An estimate; nothing that is decided depends on it.
 
-use crate::Revision;
 use crate::command::{
-    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, Command, DeleteScope, Document,
-    MoveScope, Operation, OverrideQuota, PlannedScope, SetQuota, TransferQuota, UpdateScope,
+    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, Document, MoveScope,
+    Operation, OverrideQuota, PlannedScope, SetQuota, TransferQuota, UpdateScope,
 };
 use crate::decide::conditional::MAX_NEWER_KEYS;
-use crate::state::State;
-use crate::tree::Scope;
-use crate::value::{Name, Path};
+use crate::{Command, Name, Path, Revision, Scope, State};
 
 /// To see whether so many scopes have a limit takes about as long as a small command.
 const LOOKED_AT: usize = 16;

@@ -5,7 +5,7 @@ pub(crate) mod bulk;
 mod cost;
 mod non_growing;
 mod notes;
-mod pass;
+
 mod react;
 mod retry;
 mod scan;
@@ -16,19 +16,18 @@ mod visits;
 mod warm;
 
 use self::retry::{admit, answer_without_event};
-use crate::LogTime;
 use crate::access::Asker;
-use crate::command::{Action, MAX_BATCH, Operation, Request};
+use crate::command::{Action, MAX_BATCH, Operation};
 use crate::decide::{self, Context, Decided};
-use crate::event::{Cause, Decision, Event, KeyedCause, Part};
+use crate::event::{Decision, KeyedCause, Part};
 use crate::evolve::combined;
-use crate::outcome::{Grant, Granted, Outcome, Rejection, Verdict};
+use crate::outcome::Verdict;
 use crate::retry::IdSpaces;
-use crate::state::State;
+use crate::{Cause, Event, Grant, Granted, LogTime, Outcome, Rejection, Request, State};
 
 pub(crate) use self::assign::*;
 pub(crate) use self::cost::*;
-pub(crate) use self::pass::*;
+
 pub(crate) use self::react::*;
 pub(crate) use self::scheduler::*;
 pub(crate) use self::sweep::*;
@@ -383,7 +382,7 @@ mod tests {
                 heard.listen(&mut state);
             }
         }
-        assert_eq!(state.requests.iter().count(), CAPACITY);
+        assert_eq!(state.retries.requests.iter().count(), CAPACITY);
         assert_eq!(state.revision(), (CAPACITY + extra) as u64);
         for number in 0..extra as u64 {
             let refused = run(&mut state, id(NOW, number), Command::Commit(Commit::all(0)));
@@ -439,7 +438,7 @@ mod tests {
                 heard.listen(&mut state);
             }
         }
-        assert_eq!(state.closed.iter().count(), CLOSED_HOLDS_KEPT);
+        assert_eq!(state.holds.closed.iter().count(), CLOSED_HOLDS_KEPT);
         for (position, hold) in holds.iter().rev().enumerate() {
             assert_eq!(state.closing(*hold).is_some(), position >= extra, "hold {hold}");
         }

@@ -5,10 +5,9 @@
 
 use rust_decimal::Decimal;
 
-use crate::command::{AccessChange, Action, AutomationChange, Command, HoldAmount, Settlement};
-use crate::hold::{HoldId, HoldLine};
-use crate::state::State;
-use crate::value::Amount;
+use crate::command::{AccessChange, Action, AutomationChange, HoldAmount, Settlement};
+use crate::hold::HoldLine;
+use crate::{Amount, Command, HoldId, State};
 
 impl State {
     /// Whether a command gives back, ends or removes something, or leaves as much taken as there is. The

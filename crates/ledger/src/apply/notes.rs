@@ -6,12 +6,12 @@ use crate::automation::Source;
 use crate::command::{Action, SetQuota, Settlement};
 use crate::decide::quota::pending;
 use crate::decide::renewals;
-use crate::event::{AutomationEvent, Body, Event, FlatEvent, RuleApplied, Spend};
-use crate::outcome::{Grant, MAX_NOTES, Note, Verdict};
+use crate::event::{AutomationEvent, FlatEvent, RuleApplied, Spend};
+use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::BookingId;
-use crate::state::State;
-use crate::tree::{Limit, Planned, Policy, PolicyField, ResourceId, ScopeId};
-use crate::value::{Name, Path, Window};
+use crate::tree::{Planned, PolicyField};
+use crate::value::Window;
+use crate::{Body, Event, Grant, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
@@ -63,7 +63,7 @@ impl State {
             Body::QuotaTransferred { from, to, resource, .. } => {
                 [from, to].into_iter().for_each(|side| self.note_conflicts(event, side.scope, *resource));
             }
-            Body::ScopeMoved { scope, .. } if !self.quota_deadlines.is_empty() => {
+            Body::ScopeMoved { scope, .. } if !self.deadlines.quotas().is_empty() => {
                 for resource in self.catalogue().map(|(id, _)| id).collect::<Vec<_>>() {
                     self.note_conflicts(event, *scope, resource);
                 }

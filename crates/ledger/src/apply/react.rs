@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use quorate_base::planted::{Bug, planted};
 
 use super::happened_as;
-use crate::LogTime;
 use crate::automation::EntryKey;
 use crate::decide::quota::automatic;
 use crate::decide::{Context, quota_name};
-use crate::event::{AutomationEvent, Body, Cause, Decision, Event, LimitScaled};
-use crate::state::{MAX_BACKLOG_MS, State};
-use crate::tree::{Place, ScopeId};
+use crate::event::{AutomationEvent, Decision, LimitScaled};
+use crate::state::MAX_BACKLOG_MS;
+use crate::tree::Place;
+use crate::{Body, Cause, Event, LogTime, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
 const SCAN_BUDGET: usize = 2048;
@@ -52,7 +52,7 @@ impl<'a> Recorder<'a> {
         }
         // A lower limit may fit now that those below it are lowered.
         for &scope in reshaped.values().rev() {
-            if self.state.is_hindered(scope) {
+            if self.state.automation.is_hindered(scope) {
                 self.assign(scope);
             }
         }
@@ -139,7 +139,7 @@ impl Body {
 impl Recorder<'_> {
     /// Decides a controller that is due.
     pub(super) fn scale(&mut self, quota: Place) {
-        let (cx, scaler) = (self.context(), self.state.automation.scalers[&quota]);
+        let (cx, scaler) = (self.context(), *self.state.scaler(quota).expect("it autoscales"));
         let reading = cx.state.reading(quota, &scaler, cx.now).expect("a controller has its quota");
         // A period may have turned since the quota was last touched.
         let direction =

@@ -1,22 +1,25 @@
 //! Answers without an event: repeats, and requests that cannot be taken.
 
-use crate::LogTime;
 use crate::access::Asker;
-use crate::command::{Action, Command, Keyed, Operation, Request};
-use crate::outcome::{Outcome, Rejection, refusal};
+use crate::command::{Action, Keyed, Operation};
+use crate::outcome::refusal;
 use crate::retry::{AHEAD_MS, KEY_REUSED, KEY_TABLE_FULL, KeyOutcome, Remembered};
-use crate::state::State;
-use crate::value::{Malformed, Setting};
+use crate::value::Setting;
+use crate::{Command, LogTime, Malformed, Outcome, Rejection, Request, State};
 
 impl State {
     /// Whether a command has a key that is remembered, so that it changes nothing.
     pub fn knows_key_of(&self, command: &Command) -> bool {
-        command.operation().key.is_some_and(|keyed| self.first_outcome(&keyed.key, self.time).is_some())
+        command
+            .operation()
+            .key
+            .is_some_and(|keyed| self.retries.first_outcome(&keyed.key, self.time).is_some())
     }
 
     /// The answer to a command whose key is remembered.
     pub(crate) fn repeat_of(&self, keyed: &Keyed, now: LogTime) -> Option<Outcome> {
-        let KeyOutcome { fingerprint, revision, verdict, .. } = self.first_outcome(&keyed.key, now)?;
+        let KeyOutcome { fingerprint, revision, verdict, .. } =
+            self.retries.first_outcome(&keyed.key, now)?;
         if fingerprint == keyed.fingerprint {
             return Some(Outcome { revision, replayed: true, verdict });
         }
@@ -40,8 +43,11 @@ impl State {
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
         let lacks_hold = || matches!(action, Action::Settle(hold, _) if self.hold_named(hold, now).is_err());
         let takes = || !self.gives_back(keyed.command()) || lacks_hold();
-        match self.keys.full_until(capacity, now) {
-            None if is_tenant && self.keys.is_share_taken(keyed.key.hash, capacity, now) && takes() => {
+        match self.retries.keys.full_until(capacity, now) {
+            None if is_tenant
+                && self.retries.keys.is_share_taken(keyed.key.hash, capacity, now)
+                && takes() =>
+            {
                 let violation = "this principal has used its share of the table of idempotency keys, so nothing was \
                      done or recorded; retry when its older keys have expired";
                 Err(refusal(KEY_TABLE_FULL, violation.to_owned()))
@@ -78,7 +84,7 @@ pub(super) fn answer_without_event(
     operation: &Operation<'_>,
     asker: Option<&Asker>,
 ) -> Option<Outcome> {
-    if let Some(decided) = state.requests.get(remembered.id) {
+    if let Some(decided) = state.retries.requests.get(remembered.id) {
         let replayed = decided.fingerprint == remembered.fingerprint;
         let verdict = if replayed {
             decided.verdict.clone()

@@ -3,17 +3,15 @@
 
 use std::sync::Arc;
 
-use super::{LOOKAHEAD, Pass, Stage, evict, happened};
-use crate::LogTime;
+use super::{evict, happened};
 use crate::decide::admission::shared;
 use crate::decide::{Context, queue, reclaim};
-use crate::event::{Body, Cause, Decision, Event, QueueChange, QueueScanned, WaitEnd};
-use crate::hold::HoldId;
-use crate::outcome::{Blocking, Rejection};
-use crate::pool::{Cursor, Earmark, PoolKey, Progress, Waiter};
-use crate::state::State;
-use crate::tree::{Rule, ScopeId};
+use crate::event::{Decision, QueueChange, QueueScanned, WaitEnd};
+use crate::outcome::Blocking;
+use crate::pool::{Cursor, Earmark, LOOKAHEAD, Pass, PoolKey, Progress, Stage, Waiter};
+use crate::tree::Rule;
 use crate::value::Setting;
+use crate::{Body, Cause, Event, HoldId, LogTime, Rejection, ScopeId, State};
 
 /// Events and examined waiters after which a log entry starts no further work.
 const ENTRY_BUDGET: usize = 16_384;
@@ -31,14 +29,13 @@ pub(crate) struct Scheduler {
 impl Scheduler {
     /// Before the first event of an entry: a dry run or a replay must leave no trace.
     pub(crate) fn new(state: &mut State) -> Self {
-        state.pool.woken.clear();
+        state.woken.clear();
         Self { budget: ENTRY_BUDGET, previewed: None }
     }
 
     /// Ends the waits and notices that are due, and resumes unfinished work.
     pub(crate) fn begin(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
-        let due = state.pool.deadlines.iter().take_while(|(time, _)| *time <= now);
-        let due: Vec<PoolKey> = due.take(ENTRY_BUDGET / 2).map(|(_, key)| *key).collect();
+        let due: Vec<PoolKey> = state.pool.due(now).take(ENTRY_BUDGET / 2).collect();
         let mut run = Run::new(state, now, events, self);
         let mut roots = Vec::new();
         for key in due {
@@ -50,8 +47,7 @@ impl Scheduler {
             }
         }
         for root in roots {
-            if run.state.pool.woken.contains(&root)
-                || run.progress(root).retry_at.is_some_and(|time| time <= now)
+            if run.state.woken.contains(&root) || run.progress(root).retry_at.is_some_and(|time| time <= now)
             {
                 run.serve(root);
             }
@@ -62,7 +58,7 @@ impl Scheduler {
 
     #[inline]
     pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
-        while let Some(&root) = state.pool.woken.first() {
+        while let Some(&root) = state.woken.first() {
             Run::new(state, now, events, self).serve(root);
         }
     }
@@ -118,13 +114,19 @@ impl<'a> Run<'a> {
         self.retry_at = self.retry_at.into_iter().chain(time).min();
     }
 
+    fn next(&self, pass: &mut Pass, root: ScopeId) -> Option<(Stage, HoldId)> {
+        let cx @ Context { state, now, .. } = self.context();
+        let ceiling = |place| state.enforced_ceiling(place, now);
+        pass.next((&state.pool, &state.tree), root, &ceiling, |head| shared::bottleneck(cx, head))
+    }
+
     fn progress(&self, root: ScopeId) -> Progress {
-        self.state.pool.progress.get(&root).copied().unwrap_or_default()
+        self.state.pool.progress(root).unwrap_or_default()
     }
 
     fn save(&mut self, root: ScopeId, cursor: Option<Cursor>) {
         let progress = Progress { retry_at: self.retry_at.take(), cursor };
-        if progress != self.progress(root) && self.state.is_awaited(root) {
+        if progress != self.progress(root) && self.state.pool.is_awaited(root) {
             let path = self.state.scope(root).path.clone();
             self.record(Decision::plain(Body::QueueScanned(Box::new(QueueScanned { root, path, progress }))));
         }
@@ -152,14 +154,14 @@ impl<'a> Run<'a> {
             }
         }
         self.save(root, cursor);
-        self.state.pool.woken.remove(&root);
+        self.state.woken.remove(&root);
     }
 
     /// `None` when the budget ran out. It stops only after an event, so that a repeat gets further.
     fn pass(&mut self, root: ScopeId) -> Option<Pass> {
         let (mut pass, mut has_granted, mut may_stop) = (Pass::default(), false, true);
         while self.scheduler.budget > 0 || !may_stop {
-            let Some((stage, id)) = pass.next(self.context(), root) else {
+            let Some((stage, id)) = self.next(&mut pass, root) else {
                 if !std::mem::take(&mut has_granted) {
                     return Some(pass);
                 }
@@ -183,9 +185,7 @@ impl<'a> Run<'a> {
         self.retry_at = retry_at;
         let mut cost = 0;
         while cost < LOOKAHEAD && self.scheduler.budget > 0 {
-            let Some(&(_, id)) =
-                self.state.pool.scanned.range((root, cursor.next)..=(root, HoldId::MAX)).next()
-            else {
+            let Some(id) = self.state.pool.next_scanned(root, cursor.next) else {
                 return self.save(
                     root,
                     cursor.repeats.then_some(Cursor { next: 0, moved_at: self.now, repeats: false }),
@@ -201,7 +201,7 @@ impl<'a> Run<'a> {
 
     fn examine(&mut self, id: HoldId, stage: Stage) -> Examined {
         self.spend(1);
-        let waiter = Arc::clone(&self.state.pool.waiters[&id]);
+        let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
         if stage == Stage::Entitled && !shared::is_entitled(self.state, &waiter) {
             return Examined::Blocked(1);
         }

@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use quorate_base::planted::{Bug, planted};
 
 use super::{RefusedClock, SWEEP, TOGETHER, happened, warm_due};
-use crate::LogTime;
 use crate::command::Action;
 use crate::decide::{self, Context};
-use crate::event::{Body, Cause, Decision, Event};
-use crate::hold::{HoldId, PackedHold};
-use crate::state::{Due, State};
+use crate::event::Decision;
+use crate::state::Due;
 use crate::value::rules;
+use crate::{Body, Cause, Event, HoldId, LogTime, PackedHold, State};
 
 /// What time does by itself: first to quotas and transfers, then to holds.
 pub(crate) fn sweep(
@@ -78,10 +77,10 @@ fn by_time(
 fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
     let is_due = |time: LogTime| time <= now && !(planted(Bug::ExpiredHoldLives) && now - time < 500);
     if planted(Bug::OrderOfTheNode) && state.changed.len() % 2 == 1 {
-        let deadlines = state.hold_deadlines.iter().map(|(key, ())| key);
+        let deadlines = state.holds.deadlines();
         return deadlines.take_while(|(time, _)| is_due(*time)).last().map(|(_, hold)| hold);
     }
-    let (_, hold) = state.hold_deadlines.first().map(|(key, ())| key).filter(|(time, _)| is_due(*time))?;
+    let (_, hold) = state.holds.deadlines().next().filter(|(time, _)| is_due(*time))?;
     Some(hold)
 }
 
@@ -102,7 +101,7 @@ fn catch_up_on(state: &mut State, now: LogTime, action: &Action<'_>, events: &mu
             }
         }
         Action::ExtendBooking(extend) => {
-            let holds = state.bookings.get(&extend.booking).map(|booking| booking.holds.clone());
+            let holds = state.bookings.get(extend.booking).map(|booking| booking.holds.clone());
             holds.into_iter().flatten().for_each(|hold| catch_up(state, now, hold, events));
         }
         Action::Batch(commands) => {
@@ -125,7 +124,7 @@ fn settle_moving(state: &mut State, now: LogTime, action: &Action<'_>, events: &
     let moved =
         |action| if let Action::MoveScope(it) = action { Some(state.scope_at(&it.from)?.id) } else { None };
     let scopes: BTreeSet<_> = match *action {
-        _ if state.billings.is_empty() || !state.has(rules::EXACT_PERIODS) => return,
+        _ if state.money.billings().is_empty() || !state.has(rules::EXACT_PERIODS) => return,
         // With its renames, since a later part can move a scope by its new name.
         Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
         Action::MoveScope(it) if it.from.parent() != it.to.parent() => moved(*action).into_iter().collect(),

@@ -2,13 +2,12 @@
 
 use std::cell::Cell;
 
+use crate::command::UpgradeCluster;
 use crate::command::*;
-use crate::command::{Request, UpgradeCluster};
-use crate::retry::RequestId;
-use crate::state::State;
 use crate::tree::Timing;
+use crate::value::Every;
 use crate::value::version::NEWEST;
-use crate::value::{Every, Name, Path};
+use crate::{Name, Path, Request, RequestId, State};
 
 thread_local! { static VISITS: Cell<usize> = const { Cell::new(0) }; }
 

@@ -9,11 +9,9 @@
 
 use std::hint::black_box;
 
-use crate::LogTime;
-use crate::command::{Action, HoldAmount, HoldRef, Request};
-use crate::hold::PackedHold;
-use crate::state::{RowKey, State};
-use crate::tree::{Scope, ScopeId};
+use crate::command::{Action, HoldAmount, HoldRef};
+use crate::state::RowKey;
+use crate::{LogTime, PackedHold, Request, Scope, ScopeId, State};
 
 /// How many requests, or rows, are looked at together: enough to overlap, few enough to be still there when
 /// their turn comes.
@@ -34,19 +32,19 @@ pub(crate) fn warm(state: &State, requests: &[Request]) {
     }
     // Each step for all of them, and little of it: the processor sees only so far ahead.
     for line in &lines {
-        black_box((state.paths.peek(line.scope.hash), line.amount, line.if_sequence));
+        black_box((state.tree.paths().peek(line.scope.hash), line.amount, line.if_sequence));
         black_box(ends_of(line.scope.as_str()));
     }
     let mut ids = Vec::with_capacity(TOGETHER);
-    ids.extend(lines.iter().filter_map(|line| state.paths.guess(line.scope.hash)));
-    ids.extend(spent.iter().filter_map(|line| state.paths.guess(line.scope.hash)));
+    ids.extend(lines.iter().filter_map(|line| state.tree.paths().guess(line.scope.hash)));
+    ids.extend(spent.iter().filter_map(|line| state.tree.paths().guess(line.scope.hash)));
     warm_scopes(state, ids, &holds);
 }
 
 /// The same of the holds that expire next.
 pub(crate) fn warm_due(state: &State, now: LogTime) {
-    let due = state.hold_deadlines.iter().take(TOGETHER).take_while(|((time, _), ())| *time <= now);
-    let holds: Vec<&PackedHold> = due.filter_map(|((_, hold), ())| state.live_hold(hold)).collect();
+    let due = state.holds.deadlines().take(TOGETHER).take_while(|(time, _)| *time <= now);
+    let holds: Vec<&PackedHold> = due.filter_map(|(_, hold)| state.live_hold(hold)).collect();
     warm_scopes(state, Vec::with_capacity(TOGETHER), &holds);
 }
 
@@ -78,10 +76,10 @@ pub fn warm_rows(state: &State, rows: &[RowKey]) {
 /// Looks at scopes with their accounts and quotas.
 fn look_at<'a>(state: &'a State, ids: &[ScopeId]) -> Vec<&'a Scope> {
     for id in ids {
-        black_box(state.scopes.get(id.0 as usize).is_some_and(Option::is_some));
+        black_box(state.tree.slots().get(id.0 as usize).is_some_and(Option::is_some));
     }
     let mut scopes = Vec::with_capacity(ids.len());
-    scopes.extend(ids.iter().filter_map(|id| state.scopes.get(id.0 as usize)?.as_deref()));
+    scopes.extend(ids.iter().filter_map(|id| state.tree.slots().get(id.0 as usize)?.as_deref()));
     // Before anything that depends on what is found there: a wrong guess of the processor ends its looking ahead.
     for scope in &scopes {
         black_box((scope.parent, scope.accounts.spilled(), scope.path.as_str().len()));

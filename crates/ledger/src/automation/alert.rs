@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Notice, Placed, check_template};
+use super::{Automation, Notice, Placed, check_template};
 use crate::decide::automation::condition::QUIET;
-use crate::state::State;
-use crate::tree::{Resource, ResourceId, ResourceKind, ScopeId};
-use crate::value::{DAY_MS, HOUR_MS, MINUTE_MS, Malformed, Name};
-use crate::{LogTime, Revision};
+use crate::tree::Tree;
+use crate::value::{DAY_MS, HOUR_MS, MINUTE_MS};
+use crate::{LogTime, Malformed, Name, Resource, ResourceId, ResourceKind, Revision, ScopeId};
 
 const MAX_CHANNELS: usize = 8;
 const MAX_PERCENT: u32 = 1000;
@@ -197,34 +196,35 @@ pub struct DenialWindow {
     pub count: u64,
 }
 
-impl State {
-    /// Alerts by id, from this one on.
-    pub fn alerts_from(&self, id: Revision) -> impl Iterator<Item = &Placed<Monitor>> {
-        self.automation.alerts.starting(id)
+impl Condition {
+    pub(crate) fn incident(&self, severity: Severity) -> Option<&Notice> {
+        self.incidents.iter().find(|incident| incident.severity == severity).map(Arc::as_ref)
+    }
+}
+
+impl Automation {
+    pub(crate) fn alerts_from(&self, id: Revision) -> impl Iterator<Item = &Placed<Monitor>> {
+        self.alerts.starting(id)
     }
 
-    /// The alerts that were put at a scope, by name.
-    pub fn alerts_at(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> {
-        self.automation.alerts.at(scope)
+    pub(crate) fn alerts_at(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> {
+        self.alerts.at(scope)
     }
 
-    /// The alert with this id.
-    pub fn alert(&self, id: Revision) -> Option<&Placed<Monitor>> {
-        self.automation.alerts.get(id)
+    pub(crate) fn alert(&self, id: Revision) -> Option<&Placed<Monitor>> {
+        self.alerts.get(id)
     }
 
-    /// What has fired and not resolved, by incident id, from this one on.
-    pub fn incidents_from(&self, id: Revision) -> impl Iterator<Item = &Notice> {
-        self.automation.incidents.range(id..).map(|(_, notice)| &**notice)
+    pub(crate) fn incidents_from(&self, id: Revision) -> impl Iterator<Item = &Notice> {
+        self.incidents.range(id..).map(|(_, notice)| &**notice)
     }
 
-    /// The state of an alert on a quota.
-    pub fn condition(&self, key: ConditionKey) -> &Condition {
-        self.automation.conditions.get(&key).unwrap_or(&QUIET)
+    pub(crate) fn condition(&self, key: ConditionKey) -> &Condition {
+        self.conditions.get(&key).unwrap_or(&QUIET)
     }
 
-    pub(crate) fn alerts_over(&self, scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> {
-        self.path_up(scope).flat_map(|above| self.automation.alerts.at(above.id))
+    pub(crate) fn alerts_over(&self, tree: &Tree, scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> {
+        tree.path_up(scope).flat_map(|above| self.alerts.at(above.id))
     }
 
     /// The conditions of a scope on the resources from `first` to `last`.
@@ -235,12 +235,6 @@ impl State {
         last: ResourceId,
     ) -> impl Iterator<Item = ConditionKey> {
         let key = |resource, alert| ConditionKey { scope, resource, alert };
-        self.automation.conditions.range(key(first, 0)..=key(last, Revision::MAX)).map(|(key, _)| *key)
-    }
-}
-
-impl Condition {
-    pub(crate) fn incident(&self, severity: Severity) -> Option<&Notice> {
-        self.incidents.iter().find(|incident| incident.severity == severity).map(Arc::as_ref)
+        self.conditions.range(key(first, 0)..=key(last, Revision::MAX)).map(|(key, _)| *key)
     }
 }

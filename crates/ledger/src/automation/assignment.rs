@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::Revision;
-use crate::state::State;
-use crate::tree::{ResourceId, Scope, ScopeId};
-use crate::value::Name;
+use super::Automation;
+use crate::tree::Tree;
+use crate::{Name, ResourceId, Revision, Scope, ScopeId};
 
 /// Who decides a quota of a scope that a rule has matched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,14 +39,12 @@ impl Assignment {
     }
 }
 
-impl State {
-    /// None if no rule has ever matched the scope.
-    pub fn assignment(&self, scope: ScopeId) -> Option<&Assignment> {
-        self.automation.assignments.get(&scope)
+impl Automation {
+    pub(crate) fn assignment(&self, scope: ScopeId) -> Option<&Assignment> {
+        self.assignments.get(&scope)
     }
 
-    /// Whether a quota is one that rules may change.
-    pub fn is_assigned(&self, scope: ScopeId, resource: ResourceId) -> bool {
+    pub(crate) fn is_assigned(&self, scope: ScopeId, resource: ResourceId) -> bool {
         self.assignment(scope).is_some_and(|assignment| assignment.owns(resource))
     }
 
@@ -57,21 +54,20 @@ impl State {
         sources.any(|source| matches!(source, Source::Clamped | Source::Blocked))
     }
 
-    pub(crate) fn wanted_rule(&self, scope: &Scope) -> Option<(Revision, Name, u64)> {
-        let rule = self.winning_rule(scope)?;
-        Some((rule.id, rule.value.template.clone(), self.template(&rule.value.template)?.version))
+    pub(crate) fn wanted_rule(&self, tree: &Tree, scope: &Scope) -> Option<(Revision, Name, u64)> {
+        let rule = self.winning_rule(tree, scope)?;
+        Some((rule.id, rule.value.template.clone(), tree.template(&rule.value.template)?.version))
     }
 
-    /// Whether the winning rule has yet to reach the scope.
-    pub fn is_rule_pending(&self, scope: &Scope) -> bool {
+    pub(crate) fn is_rule_pending(&self, tree: &Tree, scope: &Scope) -> bool {
         let applied = self.assignment(scope.id).and_then(|assignment| assignment.rule.as_ref());
-        self.wanted_rule(scope).is_some_and(|wanted| Some(&wanted) != applied)
+        self.wanted_rule(tree, scope).is_some_and(|wanted| Some(&wanted) != applied)
     }
 
     /// The most quotas that assigning a scope would change.
-    pub(crate) fn assignment_cost(&self, scope: ScopeId) -> usize {
+    pub(crate) fn assignment_cost(&self, tree: &Tree, scope: ScopeId) -> usize {
         let wanted =
-            self.winning_rule(self.scope(scope)).and_then(|rule| self.template(&rule.value.template));
+            self.winning_rule(tree, tree.scope(scope)).and_then(|rule| tree.template(&rule.value.template));
         wanted.map_or(0, |template| template.quotas.len())
             + self.assignment(scope).map_or(0, |assignment| assignment.quotas.len())
     }

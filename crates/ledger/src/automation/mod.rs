@@ -2,20 +2,6 @@
 //!
 //! Folding an event only notes what is due. The reactor then records the consequences as events of the same log
 //! entry, without a request, so that `verify` derives them again.
-//!
-//! | file | subject |
-//! |---|---|
-//! | `change`, `event` | the commands with their permissions; the events |
-//! | `store` | the state, its rows and its indexes |
-//! | `fold` | how events change that state |
-//! | `react` | the consequences of an entry, within its budgets |
-//! | `rule`, `selector` | which rule wins for a scope |
-//! | `assign` | a rule's template at one scope; auto-create |
-//! | `idle` | the scopes that can be deleted without resetting a limit |
-//! | `scan` | a changed rule or alert reaches its subtree in steps |
-//! | `autoscale`, `scaler` | the policy; its controller |
-//! | `alert`, `condition`, `notice` | the definition; its state on one quota; what is reported |
-//! | `outbox` | notifications that channels have yet to take |
 
 mod alert;
 mod assignment;

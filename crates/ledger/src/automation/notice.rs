@@ -2,8 +2,7 @@
 
 use super::{AlertKind, ConditionKey, Severity};
 use crate::command::Named;
-use crate::value::{Name, Path};
-use crate::{LogTime, Revision};
+use crate::{LogTime, Name, Path, Revision};
 
 const MAX_TEMPLATE: usize = 512;
 

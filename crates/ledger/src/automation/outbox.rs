@@ -3,10 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::Notice;
-use crate::state::State;
-use crate::value::Name;
-use crate::{LogTime, Revision};
+use super::{Automation, Notice};
+use crate::{LogTime, Name, Revision};
 
 /// The most notifications that wait for one channel. Beyond it the oldest is dropped and counted.
 pub const MAX_BACKLOG: usize = 100_000;
@@ -30,29 +28,23 @@ pub struct Cursor {
     pub dropped: u64,
 }
 
-impl State {
-    /// All undelivered notifications, from a revision on.
-    pub fn notifications_from(&self, revision: Revision) -> impl Iterator<Item = &Notification> {
-        self.automation.notifications.range(revision..).map(|(_, notification)| notification)
+impl Automation {
+    pub(crate) fn notifications_from(&self, revision: Revision) -> impl Iterator<Item = &Notification> {
+        self.notifications.range(revision..).map(|(_, notification)| notification)
     }
 
-    /// The backlog of a channel, oldest first.
-    pub fn undelivered<'a>(&'a self, channel: &Name) -> impl Iterator<Item = &'a Notification> + use<'a> {
-        self.automation
-            .backlogs
-            .get(channel)
-            .into_iter()
-            .flatten()
-            .map(|id| &self.automation.notifications[id])
+    pub(crate) fn undelivered<'a>(
+        &'a self,
+        channel: &Name,
+    ) -> impl Iterator<Item = &'a Notification> + use<'a> {
+        self.backlogs.get(channel).into_iter().flatten().map(|id| &self.notifications[id])
     }
 
-    /// Its length.
-    pub fn backlog(&self, channel: &Name) -> usize {
-        self.automation.backlogs.get(channel).map_or(0, BTreeSet::len)
+    pub(crate) fn backlog(&self, channel: &Name) -> usize {
+        self.backlogs.get(channel).map_or(0, BTreeSet::len)
     }
 
-    /// Every channel that ever had a notification.
-    pub fn channels(&self) -> impl Iterator<Item = (&Name, &Cursor)> {
-        self.automation.cursors.iter()
+    pub(crate) fn channels(&self) -> impl Iterator<Item = (&Name, &Cursor)> {
+        self.cursors.iter()
     }
 }

@@ -2,11 +2,9 @@
 
 use std::cmp::Reverse;
 
-use super::{Pattern, Placed, Selector};
-use crate::Revision;
-use crate::state::State;
-use crate::tree::{Scope, ScopeId};
-use crate::value::{Labels, Name, Path};
+use super::{Automation, Pattern, Placed, Selector};
+use crate::tree::Tree;
+use crate::{Labels, Name, Path, Revision, Scope, ScopeId};
 
 /// The rule of `scope update --default-template`, which gives way to the others at its scope.
 const DEFAULT: &str = "default";
@@ -51,55 +49,37 @@ pub(super) fn relative<'a>(root: &Path, path: &'a Path) -> &'a str {
     path.as_str().get(root.as_str().len() + 1..).unwrap_or_default()
 }
 
-impl State {
-    /// Rules by id, from this one on.
-    pub fn rules_from(&self, id: Revision) -> impl Iterator<Item = &Rule> {
-        self.automation.rules.starting(id)
+impl Automation {
+    pub(crate) fn rules_from(&self, id: Revision) -> impl Iterator<Item = &Rule> {
+        self.rules.starting(id)
     }
 
-    /// The rules that were put at a scope, by name.
-    pub fn rules_at(&self, scope: ScopeId) -> impl Iterator<Item = &Rule> {
-        self.automation.rules.at(scope)
+    pub(crate) fn rules_at(&self, scope: ScopeId) -> impl Iterator<Item = &Rule> {
+        self.rules.at(scope)
     }
 
     /// The rules that look at the children of a scope.
-    pub(crate) fn rules_over(&self, parent: Option<ScopeId>) -> impl Iterator<Item = &Rule> {
-        parent.into_iter().flat_map(|id| self.path_up(id)).flat_map(|above| self.rules_at(above.id))
+    pub(crate) fn rules_over(&self, tree: &Tree, parent: Option<ScopeId>) -> impl Iterator<Item = &Rule> {
+        parent.into_iter().flat_map(|id| tree.path_up(id)).flat_map(|above| self.rules_at(above.id))
     }
 
-    /// The rule that governs a scope.
-    pub fn winning_rule(&self, scope: &Scope) -> Option<&Rule> {
-        self.matching_rules(scope.into()).min_by_key(|rule| self.precedence(rule))
+    pub(crate) fn winning_rule(&self, tree: &Tree, scope: &Scope) -> Option<&Rule> {
+        self.matching_rules(tree, scope.into()).min_by_key(|rule| precedence(tree, rule))
     }
 
-    pub(crate) fn matching_rules<'a>(&'a self, candidate: Candidate<'_>) -> impl Iterator<Item = &'a Rule> {
-        self.rules_over(candidate.parent).filter(move |rule| self.mismatch(rule, candidate).is_none())
+    pub(crate) fn matching_rules<'a>(
+        &'a self,
+        tree: &Tree,
+        candidate: Candidate<'_>,
+    ) -> impl Iterator<Item = &'a Rule> {
+        self.rules_over(tree, candidate.parent).filter(move |rule| mismatch(tree, rule, candidate).is_none())
     }
 
-    /// The least wins.
-    fn precedence<'a>(&self, rule: &'a Rule) -> (Reverse<(u32, usize)>, bool, &'a Name) {
-        let nearness = self.scope(rule.scope).path.as_str().len();
-        (Reverse((rule.value.priority, nearness)), rule.name.as_str() == DEFAULT, &rule.name)
-    }
-
-    fn mismatch<'a>(&self, rule: &'a Rule, candidate: Candidate<'a>) -> Option<Mismatch<'a>> {
-        if let Some(kind) = rule.value.kind.as_ref().filter(|kind| *kind != candidate.kind) {
-            return Some(Mismatch::Kind(kind));
-        }
-        let path = relative(&self.scope(rule.scope).path, candidate.path);
-        if !rule.value.pattern.matches(path) {
-            return Some(Mismatch::Path(path));
-        }
-        rule.value.selector.unmet(candidate.labels).map(Mismatch::Labels)
-    }
-
-    /// The rules above a scope by precedence, matches first: each with whether it matches, and why it wins or not.
-    /// No reason names another rule, which the reader may not be allowed to see.
-    pub fn explain_rules(&self, scope: &Scope) -> Vec<(&Rule, bool, String)> {
-        let winner = self.winning_rule(scope);
-        let matching = self.matching_rules(scope.into()).count();
+    pub(crate) fn explain_rules(&self, tree: &Tree, scope: &Scope) -> Vec<(&Rule, bool, String)> {
+        let winner = self.winning_rule(tree, scope);
+        let matching = self.matching_rules(tree, scope.into()).count();
         let explain = |rule: &Rule| match (
-            self.mismatch(rule, scope.into()),
+            mismatch(tree, rule, scope.into()),
             winner.filter(|winner| winner.id != rule.id),
         ) {
             (Some(Mismatch::Kind(kind)), _) => {
@@ -122,12 +102,29 @@ impl State {
             }
             (None, Some(_)) => (true, "the winner comes first by name".into()),
         };
-        let explained = self.rules_over(scope.parent).map(|rule| {
+        let explained = self.rules_over(tree, scope.parent).map(|rule| {
             let (matches, reason) = explain(rule);
             (rule, matches, reason)
         });
         let mut explained: Vec<_> = explained.collect();
-        explained.sort_by_key(|&(rule, matches, _)| (!matches, self.precedence(rule)));
+        explained.sort_by_key(|&(rule, matches, _)| (!matches, precedence(tree, rule)));
         explained
     }
+}
+
+/// The least wins.
+fn precedence<'a>(tree: &Tree, rule: &'a Rule) -> (Reverse<(u32, usize)>, bool, &'a Name) {
+    let nearness = tree.scope(rule.scope).path.as_str().len();
+    (Reverse((rule.value.priority, nearness)), rule.name.as_str() == DEFAULT, &rule.name)
+}
+
+fn mismatch<'a>(tree: &Tree, rule: &'a Rule, candidate: Candidate<'a>) -> Option<Mismatch<'a>> {
+    if let Some(kind) = rule.value.kind.as_ref().filter(|kind| *kind != candidate.kind) {
+        return Some(Mismatch::Kind(kind));
+    }
+    let path = relative(&tree.scope(rule.scope).path, candidate.path);
+    if !rule.value.pattern.matches(path) {
+        return Some(Mismatch::Path(path));
+    }
+    rule.value.selector.unmet(candidate.labels).map(Mismatch::Labels)
 }

@@ -2,8 +2,8 @@
 
 use rust_decimal::Decimal;
 
+use super::Automation;
 use crate::LogTime;
-use crate::state::State;
 use crate::tree::Place;
 
 /// Where utilization pushes a limit.
@@ -34,14 +34,12 @@ pub struct Scaler {
     pub due: Option<LogTime>,
 }
 
-impl State {
-    /// The controller of an autoscaled quota.
-    pub fn scaler(&self, quota: Place) -> Option<&Scaler> {
-        self.automation.scalers.get(&quota)
+impl Automation {
+    pub(crate) fn scaler(&self, quota: Place) -> Option<&Scaler> {
+        self.scalers.get(&quota)
     }
 
-    #[doc(hidden)]
-    pub fn scalers(&self) -> impl Iterator<Item = &Scaler> {
-        self.automation.scalers.values()
+    pub(crate) fn scalers(&self) -> impl Iterator<Item = &Scaler> {
+        self.scalers.values()
     }
 }

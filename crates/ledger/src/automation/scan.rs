@@ -2,11 +2,10 @@
 
 use std::ops::Bound;
 
-use super::relative;
-use crate::Revision;
-use crate::state::State;
-use crate::tree::{Scope, ScopeId};
+use super::{Automation, relative};
+use crate::tree::Tree;
 use crate::value::MAX_DEPTH;
+use crate::{Revision, Scope, ScopeId};
 
 /// Every scan looks at alerts. One for alerts alone changes no limit, which takes another permission.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,34 +38,31 @@ impl Scan {
     }
 }
 
-impl State {
-    /// Whether a change at this scope has yet to reach all of its subtree.
-    pub fn is_scanning(&self, root: ScopeId) -> bool {
-        self.automation.scans.contains_key(&root)
+impl Automation {
+    pub(crate) fn is_scanning(&self, root: ScopeId) -> bool {
+        self.scans.contains_key(&root)
     }
 
-    #[doc(hidden)]
-    pub fn scan_count(&self) -> usize {
-        self.automation.scans.len()
+    pub(crate) fn scan_count(&self) -> usize {
+        self.scans.len()
     }
+}
 
-    /// Moves a cursor to the next scope in pre-order.
-    pub(crate) fn advance(&self, root: ScopeId, cursor: &mut Option<Box<str>>) -> Option<&Scope> {
-        let root = self.scope(root);
-        let next =
-            self.scope(cursor.as_deref().map_or(Some(root.id), |cursor| self.successor(root, cursor))?);
-        *cursor = Some(relative(&root.path, &next.path).into());
-        Some(next)
-    }
+/// Moves a cursor to the next scope in pre-order.
+pub(crate) fn advance<'a>(tree: &'a Tree, root: ScopeId, cursor: &mut Option<Box<str>>) -> Option<&'a Scope> {
+    let root = tree.scope(root);
+    let next = tree.scope(cursor.as_deref().map_or(Some(root.id), |cursor| successor(tree, root, cursor))?);
+    *cursor = Some(relative(&root.path, &next.path).into());
+    Some(next)
+}
 
-    fn successor(&self, root: &Scope, cursor: &str) -> Option<ScopeId> {
-        let (mut children, mut later) = (&root.children, None);
-        for name in cursor.split_terminator('/') {
-            let sibling = children.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).next();
-            later = sibling.map(|(_, id)| *id).or(later);
-            let Some(child) = children.get(name) else { return later };
-            children = &self.scope(*child).children;
-        }
-        children.values().next().copied().or(later)
+fn successor(tree: &Tree, root: &Scope, cursor: &str) -> Option<ScopeId> {
+    let (mut children, mut later) = (&root.children, None);
+    for name in cursor.split_terminator('/') {
+        let sibling = children.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).next();
+        later = sibling.map(|(_, id)| *id).or(later);
+        let Some(child) = children.get(name) else { return later };
+        children = &tree.scope(*child).children;
     }
+    children.values().next().copied().or(later)
 }

@@ -1,6 +1,7 @@
 //! Label selectors as in Kubernetes, and path patterns.
 
-use crate::value::{Labels, check_key, check_printable, check_text};
+use crate::Labels;
+use crate::value::{check_key, check_printable, check_text};
 
 const MAX_SELECTOR_BYTES: usize = 1024;
 const MAX_PATTERN_BYTES: usize = 256;

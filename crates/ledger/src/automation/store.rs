@@ -7,10 +7,8 @@ use super::{
     Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Notice, Notification, Scaler, Scan,
 };
 use crate::command::Named;
-use crate::state::State;
-use crate::tree::{Place, ResourceId, Scope, ScopeId};
-use crate::value::{Name, Path};
-use crate::{LogTime, Revision};
+use crate::tree::{Place, Tree, places_at};
+use crate::{LogTime, Name, Path, ResourceId, Revision, ScopeId};
 
 /// A rule or an alert at its scope, which it follows through moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -121,20 +119,20 @@ impl<T> Registry<T> {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Automation {
-    pub(crate) rules: Registry<AssignmentRule>,
+    pub(super) rules: Registry<AssignmentRule>,
     pub(super) assignments: BTreeMap<ScopeId, Assignment>,
-    pub(crate) scans: BTreeMap<ScopeId, Scan>,
-    pub(crate) scalers: BTreeMap<Place, Scaler>,
-    pub(crate) alerts: Registry<Monitor>,
-    pub(crate) conditions: BTreeMap<ConditionKey, Condition>,
+    pub(super) scans: BTreeMap<ScopeId, Scan>,
+    pub(super) scalers: BTreeMap<Place, Scaler>,
+    pub(super) alerts: Registry<Monitor>,
+    pub(super) conditions: BTreeMap<ConditionKey, Condition>,
     pub(super) notifications: BTreeMap<Revision, Notification>,
-    pub(crate) cursors: BTreeMap<Name, Cursor>,
+    pub(super) cursors: BTreeMap<Name, Cursor>,
     // The indexes.
     is_active: bool,
     deadlines: BTreeSet<(LogTime, EntryKey)>,
     thresholds: BTreeSet<(u32, Revision)>,
-    pub(crate) lowest_threshold: Option<u32>,
-    pub(crate) turns: BTreeSet<(Revision, ScopeId)>,
+    pub(super) lowest_threshold: Option<u32>,
+    pub(super) turns: BTreeSet<(Revision, ScopeId)>,
     pub(super) incidents: BTreeMap<Revision, Arc<Notice>>,
     pub(super) backlogs: BTreeMap<Name, BTreeSet<Revision>>,
 }
@@ -264,36 +262,54 @@ impl Automation {
         }
         Some(())
     }
-}
 
-impl State {
     /// Whether a subtree has `least` rules and alerts besides those of one name.
-    pub(crate) fn has_definitions(&self, root: &Path, except: &Named, least: u64) -> bool {
-        let Automation { rules, alerts, .. } = &self.automation;
+    pub(crate) fn has_definitions(&self, tree: &Tree, root: &Path, except: &Named, least: u64) -> bool {
+        let Automation { rules, alerts, .. } = self;
         let all = rules
             .starting(0)
             .map(|rule| (rule.scope, &rule.name))
             .chain(alerts.starting(0).map(|alert| (alert.scope, &alert.name)));
         let within = all
-            .map(|(scope, name)| (&self.scope(scope).path, name))
+            .map(|(scope, name)| (&tree.scope(scope).path, name))
             .filter(|(path, name)| path.is_within(root) && (*path, *name) != (&except.scope, &except.name));
         (rules.by_id.len() + alerts.by_id.len()) as u64 >= least && within.count() as u64 >= least
     }
 
-    pub(crate) fn id_of(&self, path: &Path) -> ScopeId {
-        self.scope_at(path).expect("an event names a scope that exists").id
-    }
-
-    /// None once it is deleted.
-    #[doc(hidden)]
-    #[inline]
-    pub fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
-        #[cfg(test)]
-        count();
-        self.scopes.get(id.0 as usize)?.as_deref()
-    }
-
     pub(crate) fn has_alerts_at(&self, scope: ScopeId) -> bool {
-        self.automation.alerts.at(scope).next().is_some()
+        self.alerts.at(scope).next().is_some()
+    }
+
+    pub(crate) fn rules(&self) -> &Registry<AssignmentRule> {
+        &self.rules
+    }
+
+    pub(crate) fn alerts(&self) -> &Registry<Monitor> {
+        &self.alerts
+    }
+
+    pub(crate) fn scans(&self) -> &BTreeMap<ScopeId, Scan> {
+        &self.scans
+    }
+
+    pub(crate) fn cursors(&self) -> &BTreeMap<Name, Cursor> {
+        &self.cursors
+    }
+
+    pub(crate) fn has_conditions(&self) -> bool {
+        !self.conditions.is_empty()
+    }
+
+    pub(crate) fn lowest_threshold(&self) -> Option<u32> {
+        self.lowest_threshold
+    }
+
+    /// The scan whose turn is next, of those that began or advanced from a revision on.
+    pub(crate) fn next_turn(&self, since: Revision) -> Option<&(Revision, ScopeId)> {
+        self.turns.range((since, ScopeId(0))..).next()
+    }
+
+    pub(crate) fn scalers_at(&self, scope: ScopeId) -> impl Iterator<Item = (&Place, &Scaler)> {
+        self.scalers.range(places_at(scope))
     }
 }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{Command, MAX_BATCH, Named, Supplement};
-use crate::LogTime;
 use crate::access::{Permissions, PrincipalName, TokenHash};
 use crate::automation::AssignmentRule;
-use crate::value::{Malformed, Name, Path};
+use crate::{LogTime, Malformed, Name, Path};
 
 /// A token for an API key.
 #[derive(Debug, Clone, PartialEq, Eq)]

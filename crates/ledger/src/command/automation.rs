@@ -1,9 +1,8 @@
 //! Commands on rules, alerts and channels.
 
-use crate::Revision;
 use crate::automation::{Alert, AssignmentRule};
 use crate::outcome::QuotaName;
-use crate::value::{Name, Path};
+use crate::{Name, Path, Revision};
 
 /// Identifies a rule or an alert.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Command, HoldAmount, Reserve, check_duration, check_lines_of_tree, check_reason};
-use crate::LogTime;
 use crate::pool::{BookingId, MAX_WINDOWS};
-use crate::value::{Calendar, DAY_MS, END_OF_TIME, Every, Malformed, Window, Zone};
+use crate::value::{Calendar, DAY_MS, END_OF_TIME, Every, Window, Zone};
+use crate::{LogTime, Malformed};
 
 /// How a booking repeats.
 #[derive(Debug, Clone, PartialEq, Eq)]

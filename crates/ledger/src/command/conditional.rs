@@ -1,10 +1,8 @@
 //! A command that takes effect only if holds are as its sender has read them.
 
 use super::Command;
-use crate::Revision;
-use crate::hold::HoldId;
 use crate::retry::Key;
-use crate::value::Malformed;
+use crate::{HoldId, Malformed, Revision};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

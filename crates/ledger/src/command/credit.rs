@@ -5,8 +5,8 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::check_amount;
-use crate::LogTime;
-use crate::value::{END_OF_TIME, Malformed, Name, Path, check_length, check_printable};
+use crate::value::{END_OF_TIME, check_length, check_printable};
+use crate::{LogTime, Malformed, Name, Path};
 
 /// Names a credit.
 #[derive(Debug, Clone, PartialEq, Eq)]

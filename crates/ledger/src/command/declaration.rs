@@ -2,12 +2,10 @@
 
 use super::*;
 use super::{AccessChange, PlanWithGrants, UpgradeCluster};
-use crate::Revision;
-use crate::hold::HoldId;
 use crate::pool::BookingId;
 use crate::retry::Key;
-use crate::tree::Resource;
-use crate::value::{Name, Path, Settings};
+use crate::value::Settings;
+use crate::{HoldId, Name, Path, Resource, Revision};
 
 macro_rules! commands {
     ($($(#[$doc:meta])* $name:ident($type:ty),)*) => {

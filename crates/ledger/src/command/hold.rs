@@ -6,8 +6,9 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::check_duration;
-use crate::hold::{HoldFlags, HoldId, Tags};
-use crate::value::{Labels, MAX_AMOUNT, Malformed, Name, Path, check_text};
+use crate::hold::{HoldFlags, Tags};
+use crate::value::{MAX_AMOUNT, check_text};
+use crate::{HoldId, Labels, Malformed, Name, Path};
 
 /// Most lines of one reservation.
 pub const MAX_LINES: usize = 64;

@@ -2,9 +2,8 @@
 
 use super::Command;
 use crate::access::Identity;
-use crate::hold::HoldId;
 use crate::retry::{Key, KeyFingerprint};
-use crate::value::Malformed;
+use crate::{HoldId, Malformed};
 
 /// A command under an idempotency key. Made by `codec::idempotency`, which knows how to hash.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +41,7 @@ pub struct ByHoldKey {
 impl ByHoldKey {
     /// The hold id in `command` must be 0.
     pub fn new(key: Key, mut command: Command) -> Result<Self, Malformed> {
-        match hold_of(&mut command) {
+        match hold_mut(&mut command) {
             Some(0) => Ok(Self { key, command }),
             Some(_) => Err(Malformed::new("hold_key", "is given together with hold_id; give one of them")),
             None => Err(Malformed::new("hold_key", "is for commands on a hold")),
@@ -62,16 +61,16 @@ impl ByHoldKey {
     /// The same command with the id of the hold.
     pub(crate) fn on(&self, hold: HoldId) -> Command {
         let mut command = self.command.clone();
-        *hold_of(&mut command).expect("it is a command on a hold") = hold;
+        *hold_mut(&mut command).expect("it is a command on a hold") = hold;
         command
     }
 }
 
-fn hold_of(command: &mut Command) -> Option<&mut HoldId> {
+pub(crate) fn hold_mut(command: &mut Command) -> Option<&mut HoldId> {
     match command {
         Command::Commit(command) | Command::CommitAndClose(command) => Some(&mut command.hold),
-        Command::Forced(forced) => hold_of(&mut forced.0),
-        Command::Conditional(conditional) => hold_of(&mut conditional.command),
+        Command::Forced(forced) => hold_mut(&mut forced.0),
+        Command::Conditional(conditional) => hold_mut(&mut conditional.command),
         Command::StartCost(hold) => Some(hold),
         Command::CommitActual(command) => Some(&mut command.hold),
         Command::Release(command) => Some(&mut command.hold),

@@ -3,8 +3,8 @@
 use rust_decimal::Decimal;
 
 use super::{Mode, Reserve, check_amount_or_zero, check_duration};
-use crate::hold::HoldId;
-use crate::value::{HOUR_MS, Malformed};
+use crate::value::HOUR_MS;
+use crate::{HoldId, Malformed};
 
 /// Locks and prices reach a lease only when it is renewed.
 const MAX_TTL_MS: u64 = 24 * HOUR_MS;

@@ -1,17 +1,5 @@
 //! What can be asked of the ledger. A command that exists is well-formed: whatever can be checked
 //! without the state was checked when it was made.
-//!
-//! | file | subject |
-//! |---|---|
-//! | `declaration` | every command, in its released shape |
-//! | `operation` | the same as the rules see it |
-//! | `tree` | scopes, their labels, and what holds for a tree |
-//! | `policy` | quotas: limits, locks, schedules, transfers |
-//! | `hold`, `lease` | reservations and what becomes of them |
-//! | `spend`, `credit`, `booking` | spends and prices; credits; bookings |
-//! | `keyed` | commands that carry a key of the caller |
-//! | `template` | policies by the dozen |
-//! | `plan`, `supplement` | a whole tree as one document; its prices and exceptions |
 
 mod access;
 mod audit;
@@ -35,7 +23,7 @@ mod template;
 mod tree;
 mod version;
 
-use crate::value::Malformed;
+use crate::Malformed;
 
 pub use self::access::*;
 pub use self::audit::*;

@@ -2,13 +2,11 @@
 
 use super::*;
 use super::{AccessChange, Assignment, AutomationChange, Named, UpgradeCluster};
-use crate::Revision;
 use crate::automation::AssignmentRule;
-use crate::hold::HoldId;
 use crate::pool::{BookingId, Scheduling};
 use crate::retry::Key;
-use crate::tree::Resource;
-use crate::value::{Name, Path, Settings};
+use crate::value::Settings;
+use crate::{HoldId, Name, Path, Resource, Revision};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Operation<'a> {

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{MAX_BATCH, NewPolicy, PutTemplate};
-use crate::command;
-use crate::tree::{ChildPolicy, Resource, Schema};
-use crate::value::{Labels, Malformed, Name, Path, version};
+use crate::tree::{ChildPolicy, Schema};
+use crate::value::version;
+use crate::{Labels, Malformed, Name, Path, Resource, command};
 
 /// What there should be. What it does not name stays as it is.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -7,8 +7,8 @@ use rust_decimal::Decimal;
 use super::{check_amount, check_reason};
 use crate::tree::{Enforcement, OnReduce, Pacing, PolicyField, Timing};
 use crate::value::version::{self, Version};
-use crate::value::{MAX_AMOUNT, MAX_DURATION_MS, MAX_OVERCOMMIT, Malformed, Name, OVERCOMMIT_DECIMALS, Path};
-use crate::{LogTime, Revision};
+use crate::value::{MAX_AMOUNT, MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
+use crate::{LogTime, Malformed, Name, Path, Revision};
 
 /// A limit as a client names it, not yet at the scale of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

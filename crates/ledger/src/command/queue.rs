@@ -1,8 +1,8 @@
 //! A reservation that may wait, or be preempted.
 
 use super::{Mode, Reserve, check_duration};
+use crate::Malformed;
 use crate::pool::Scheduling;
-use crate::value::Malformed;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::Command;
 use crate::access::identity_of;
-use crate::retry::{Fingerprint, IdSpaces, RequestId};
+use crate::retry::IdSpaces;
+use crate::{Fingerprint, RequestId};
 
 /// One command with its identity.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Commands on resources.
 
 use crate::tree::checked_decimals;
-use crate::value::{Malformed, Name};
+use crate::{Malformed, Name};
 
 /// Raises the decimals of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,12 +5,10 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::{HoldAmount, check_limit, check_lines_of_tree};
-use crate::LogTime;
 use crate::hold::Tags;
 use crate::money::COST;
 use crate::outcome::QuotaName;
-use crate::tree::{Resource, ResourceKind};
-use crate::value::{Labels, Malformed, Name, Path};
+use crate::{Labels, LogTime, Malformed, Name, Path, Resource, ResourceKind};
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{NewPolicy, check_reason};
-use crate::value::{Malformed, Name, Path};
+use crate::{Malformed, Name, Path};
 
 /// Most quotas of one template.
 pub const MAX_TEMPLATE_QUOTAS: usize = 64;

@@ -1,7 +1,8 @@
 //! Commands on scopes.
 
 use crate::tree::{ChildPolicy, Schema};
-use crate::value::{Labels, MAX_DEPTH, Malformed, Name, Path};
+use crate::value::MAX_DEPTH;
+use crate::{Labels, Malformed, Name, Path};
 
 /// Makes a scope below an existing one, or a new tree.
 #[derive(Debug, Clone, PartialEq, Eq)]

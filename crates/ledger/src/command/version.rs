@@ -3,10 +3,9 @@
 use super::{AccessChange, AutomationChange, Command, PlannedScope, PutTemplate, Request, Subject};
 use crate::access::Permissions;
 use crate::automation::{Alert, AlertKind};
-use crate::command;
-use crate::outcome::Rejection;
+use crate::value::is_basic_text;
 use crate::value::version::{NEWEST, OLDEST, Version};
-use crate::value::{Labels, Malformed, Name, Path, is_basic_text};
+use crate::{Labels, Malformed, Name, Path, Rejection, command};
 
 /// Raises the cluster version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

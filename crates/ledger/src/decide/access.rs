@@ -8,12 +8,9 @@ use crate::access::{
     ADMIN, API_KEY_EXISTS, Principal, PrincipalName, UNKNOWN_API_KEY, UNKNOWN_GRANT, UNKNOWN_ROLE, shipped,
 };
 use crate::command::{AccessChange, Assignment, NewKey};
-use crate::decide;
-use crate::event::{Body, Decision};
-use crate::outcome::{Rejection, refusal};
-use crate::state::State;
-use crate::tree::ScopeId;
-use crate::value::{Malformed, Name, Path};
+use crate::event::Decision;
+use crate::outcome::refusal;
+use crate::{Body, Malformed, Name, Path, Rejection, ScopeId, State, decide};
 
 /// Each is looked at for every line of a command.
 pub(super) const MAX_GRANTS: usize = 1_024;
@@ -57,7 +54,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
         }
         AccessChange::RevokeKeyCascading(name) => {
             state.principal(name.as_str()).ok_or_else(|| unknown_key(name))?;
-            let family = BTreeSet::from_iter(state.key_family(name));
+            let family = BTreeSet::from_iter(state.directory.key_family(name));
             keep_an_administrator(cx, |other| family.contains(other)).map(|()| true)?
         }
         AccessChange::Grant(grant) => !has_grant(state, grant)?,

@@ -10,17 +10,16 @@ use super::settle::closed;
 use super::spend::{changes, spend};
 use super::{Context, Decided, lease};
 use crate::command::{CommitActual, HoldAmount};
-use crate::event::{Body, Decision};
-use crate::hold::{HoldId, HoldLine, HoldState, Tags};
-use crate::outcome::{Rejection, refusal};
-use crate::state::State;
-use crate::tree::ResourceKind;
+use crate::event::Decision;
+use crate::hold::{HoldLine, Tags};
+use crate::outcome::refusal;
+use crate::{Body, HoldId, HoldState, Rejection, ResourceKind, State};
 
 pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
     let state = cx.state;
     lease::refuse(state, id)?;
     let live = state.live_hold(id);
-    let call = match (state.unsettled.get(id), live) {
+    let call = match (state.holds.unsettled.get(id), live) {
         (Some(expired), _) => expired.clone(),
         (None, Some(hold)) if hold.state() == HoldState::Held => hold.into(),
         (None, Some(hold)) => {

@@ -7,15 +7,13 @@ use super::admission::charge::{Change, Charge, charges, check_locks};
 use super::admission::{Step, firm, shared};
 use super::lines::{self, check_governed, find_lines_of_kind};
 use super::{Context, Decided, quota_name};
-use crate::LogTime;
 use crate::command::CreateBooking;
-use crate::event::{Body, Decision, EventLine};
+use crate::event::{Decision, EventLine};
 use crate::hold::HoldLine;
-use crate::outcome::{BookingConflict, Rejection, precondition_failed, refusal};
+use crate::outcome::{BookingConflict, precondition_failed, refusal};
 use crate::pool::{BookedLine, Booking, BookingEnd, BookingId, Jump, MAX_DRAWS, during};
-use crate::state::State;
-use crate::tree::ResourceKind;
-use crate::value::{Malformed, Window, time_text};
+use crate::value::{Window, time_text};
+use crate::{Body, LogTime, Malformed, Rejection, ResourceKind, State};
 
 /// How many conflicts a refusal looks beyond for a window that fits.
 const ROUNDS: usize = 10_000;
@@ -112,7 +110,7 @@ fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2]
         let Some(expiry) = state.planned_end(hold) else { continue };
         let rest = Window { start: expiry.get().clamp(added.start, added.end), ..added };
         for line in &hold.lines {
-            let Some(position) = state.line_drawn_on(booking, line) else { continue };
+            let Some(position) = state.tree.line_drawn_on(booking, line) else { continue };
             booked.extend(during((booking.lines[position].scope, line.resource), rest, line.held.units()));
             firm.extend(during((line.scope, line.resource), rest, line.held.units()));
         }
@@ -183,7 +181,7 @@ pub(super) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Re
     let booking = cx.state.booking(id)?;
     let (reason, problem) = if cx.now < booking.windows[0].start {
         ("BOOKING_NOT_OPEN", format!("opens at {}", time_text(booking.windows[0].start)))
-    } else if lines.iter().all(|line| cx.state.line_drawn_on(booking, line).is_none()) {
+    } else if lines.iter().all(|line| cx.state.tree.line_drawn_on(booking, line).is_none()) {
         (EXCEEDED, "has none of these resources at or above these scopes".to_owned())
     } else if booking.holds.len() >= MAX_DRAWS {
         (EXCEEDED, format!("has {MAX_DRAWS} live holds, which is the most"))

@@ -3,13 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::Context;
-use crate::Revision;
 use crate::command::{Action, Conditional, Subject};
-use crate::hold::HoldId;
-use crate::outcome::{Rejection, refusal};
-use crate::state::State;
-use crate::tree::ScopeId;
-use crate::value::{Malformed, rules};
+use crate::outcome::refusal;
+use crate::value::rules;
+use crate::{HoldId, Malformed, Rejection, Revision, ScopeId, State};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;

@@ -5,11 +5,11 @@ use super::admission::overflow;
 use super::quota::existing;
 use super::{Context, Decided, find, unchanged};
 use crate::command::{AddCredit, CreditName};
-use crate::event::{Body, CreditChange, CreditEvent, Decision};
+use crate::event::{CreditChange, CreditEvent, Decision};
 use crate::money::{CREDIT_EXISTS, Credit, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT};
-use crate::outcome::{Rejection, refusal};
-use crate::tree::{ResourceId, ResourceKind, Scope, ScopeId};
-use crate::value::{Amount, MAX_UNITS, Malformed, time_text};
+use crate::outcome::refusal;
+use crate::value::{MAX_UNITS, time_text};
+use crate::{Amount, Body, Malformed, Rejection, ResourceId, ResourceKind, Scope, ScopeId};
 
 pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let CreditName { scope: path, resource: budget, name } = &command.credit;
@@ -23,7 +23,7 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let amount = Amount::new(command.amount, counted.decimals)
         .map_err(|error| malformed("amount", error.to_string()))?;
     // A repeated webhook computes its times anew, so only the amount is compared.
-    match cx.state.credit_named(scope.id, resource, name).map(|credit| credit.terms.amount) {
+    match cx.state.money.credit_named(scope.id, resource, name).map(|credit| credit.terms.amount) {
         Some(issued) if issued == amount => return Ok(unchanged("AddCredit", 0)),
         Some(issued) => {
             return Err(refusal(
@@ -66,7 +66,7 @@ pub(crate) fn void(
 ) -> Decided {
     let (scope, resource) = find(cx.state, path, budget)?;
     let unknown = || refusal(UNKNOWN_CREDIT, format!("{path} has no credit \"{name}\" of {budget}"));
-    let credit = cx.state.credit_named(scope.id, resource, name).ok_or_else(unknown)?;
+    let credit = cx.state.money.credit_named(scope.id, resource, name).ok_or_else(unknown)?;
     Ok(match credit.phase {
         Phase::Ended(_) => unchanged("VoidCredit", 0),
         Phase::Pending | Phase::Active => {

@@ -6,14 +6,11 @@
 use super::admission::overflow::{Exposure, peak_limit};
 use super::{Context, Decided, unchanged};
 use crate::command::UpdateResource;
-use crate::event::{Body, Decision};
-use crate::hold::{HoldLine, PackedHold};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{
-    Account, ChildPolicy, Limit, NEW_LEDGER_DECIMALS, Planned, Policy, Raised, ResourceId, Scope,
-};
-use crate::value::{Amount, MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Malformed, Name, Width};
+use crate::event::Decision;
+use crate::hold::HoldLine;
+use crate::tree::{Account, ChildPolicy, NEW_LEDGER_DECIMALS, Planned, Raised};
+use crate::value::{MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Width};
+use crate::{Amount, Body, Limit, Malformed, Name, PackedHold, Policy, Rejection, ResourceId, Scope, State};
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;
@@ -112,7 +109,7 @@ impl Finer<'_> {
             let mut billed = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
             let is_over = billed
                 .any(|line| line.hourly.units().saturating_mul(factor(line.key.budget)) > MAX_HOURLY)
-                || !state.prices.is_empty()
+                || !state.money.prices().is_empty()
                     && Exposure::of_hold(state.tariff(), hold, state.time()).excess_times(factor).is_some();
             is_over.then(|| self.overflows("a cost"))
         })
@@ -188,7 +185,7 @@ impl Finer<'_> {
             ChildPolicy::SumWithinParent => i128::saturating_add,
         };
         let below =
-            self.state.subtree_pruned(scope.id, |below| below.id == scope.id || limit(below).is_none());
+            self.state.tree.subtree_pruned(scope.id, |below| below.id == scope.id || limit(below).is_none());
         let (before, after) = below
             .skip(1)
             .filter(|below| self.state.compares(period(below), period(scope)))

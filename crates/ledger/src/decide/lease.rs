@@ -16,13 +16,15 @@ use super::reserve::{expiry, rooms};
 use super::settle::{closed, expired};
 use super::{Context, Decided, price, quota_name};
 use crate::command::ReportLease;
-use crate::event::{Body, Decision, HoldAfter, Spend};
-use crate::hold::{HoldId, HoldLine, PackedHold, Tags};
+use crate::event::{Decision, HoldAfter, Spend};
+use crate::hold::{HoldLine, Tags};
 use crate::money::{BillingLine, COST, CostKey, Costing, Flow};
-use crate::outcome::{Rejection, TooSmall, refusal};
-use crate::state::State;
-use crate::tree::{Metering, ResourceId, ResourceKind, ScopeId};
-use crate::value::{Amount, Labels, MAX_UNITS, Malformed};
+use crate::outcome::{TooSmall, refusal};
+use crate::tree::Metering;
+use crate::value::MAX_UNITS;
+use crate::{
+    Amount, Body, HoldId, Labels, Malformed, PackedHold, Rejection, ResourceId, ResourceKind, ScopeId, State,
+};
 
 /// A new lease lives this long, or half of its time to live.
 const MIN_TTL_MS: u64 = 1_000;
@@ -48,7 +50,7 @@ impl<'a> Budget<'a> {
             let problem = format!("is {}, a capacity: only budgets are leased", counted.name);
             return Err(Rejection::Malformed(Malformed::new("lines[0].resource", problem)));
         }
-        let price = state.resource_ids.get(COST).and_then(|&cost| {
+        let price = state.tree.last_resource(COST).and_then(|cost| {
             let price = state.tariff_for(&labels).price(scope, resource, cost, cx.now)?;
             (!price.is_zero()).then_some((cost, price))
         });
@@ -89,7 +91,7 @@ impl<'a> Budget<'a> {
     /// At most room ÷ (2 × leases), so that little is stranded in idle leases when the budget runs out.
     pub(super) fn share(&self, wanted: i128, new_leases: usize) -> i128 {
         let state = self.cx.state;
-        let leases = state.lease_count((self.scope, self.resource)) + new_leases;
+        let leases = state.holds.lease_count((self.scope, self.resource)) + new_leases;
         let share = |resource| {
             let room = rooms(self.cx, self.scope, resource).map(|(_, room)| room).min();
             room.map_or(i128::MAX, |room| room.max(0) / (2 * leases.max(1) as i128))
@@ -97,7 +99,7 @@ impl<'a> Budget<'a> {
         let units = wanted.min(share(self.resource));
         self.price.map_or(units, |(cost, price)| {
             let affordable = share(cost);
-            most(units, 1, |units| state.cost_of(self.resource, units, price, cost) <= affordable)
+            most(units, 1, |units| state.tariff().cost_of(self.resource, units, price, cost) <= affordable)
         })
     }
 
@@ -203,7 +205,7 @@ fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) 
 pub(super) fn flows(state: &State, lease: &PackedHold, labels: &Labels, spent: Amount) -> Vec<Flow> {
     let (line, Some(billing)) = (lease.lines[0], state.billing(lease.id)) else { return Vec::new() };
     let flow = |&BillingLine { key: CostKey { priced, budget, .. }, held: estimate, .. }| {
-        let cost = |amount: Amount, price| state.cost_of(priced, amount.units(), price, budget);
+        let cost = |amount: Amount, price| state.tariff().cost_of(priced, amount.units(), price, budget);
         let listed = state.tariff_for(labels).price(line.scope, priced, budget, billing.since);
         let price = listed.filter(|price| cost(line.held, *price) == estimate.units()).or_else(|| {
             let price = estimate.number().checked_div(line.held.number())?;

@@ -6,10 +6,7 @@ use super::quota_name;
 use crate::command::{HoldAmount, Line};
 use crate::event::EventLine;
 use crate::hold::HoldLine;
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{Quota, ResourceId, ResourceKind, Scope};
-use crate::value::{Amount, Malformed, Name, Path};
+use crate::{Amount, Malformed, Name, Path, Quota, Rejection, ResourceId, ResourceKind, Scope, State};
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]

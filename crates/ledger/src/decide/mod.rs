@@ -1,33 +1,7 @@
 //! Deciding: reads the state, changes nothing, reports everything that is wrong.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `tree` | scopes and resources |
-//! | `policy` | what a client says of a quota becomes a policy |
-//! | `place` | how limits nest |
-//! | `quota` | limits and locks |
-//! | `schedule` | overrides, changes to come, and clocks |
-//! | `pending` | scheduled changes that no longer fit |
-//! | `transfer` | parts of limits between siblings |
-//! | `lasting` | limits without their loans, for plans and templates |
-//! | `template` | templates |
-//! | `settings` | cluster settings |
-//! | `charge` | what lines cost at every scope of their paths, and whether there is room |
-//! | `explain` | why there is none, and when there will be |
-//! | `decimals` | raising the decimals of a resource |
-//! | `spend` | spends, refunds, resets and counted denials |
-//! | `price`, `bill` | prices; what a change costs |
-//! | `booking`, `booked`, `renewals` | bookings; what they keep out; notes on live holds in their way |
-//! | `overflow` | commands whose later cost or limit could not be counted |
-//! | `joint` | limits, rates, cost and bookings in one step |
-//! | `reserve`, `settle`, `actual` | holds, and what becomes of them |
-//! | `lease` | holds that are spent locally, and forfeited if they expire |
-//! | `conditional` | the precondition that holds have not changed |
-//! | `credit` | credits |
-//! | `shared`, `firm`, `guarantee` | admission to a pool; of firm holds and bookings; of changes to its policies |
-//! | `queue`, `reclaim` | waiters; their victims |
-//!
-//! The steps of each stand in the order of precedence that `rejection` documents.
+//! [`operation`] leads to the rule of each action, and every rule that changes a counter goes through `admission`. The
+//! steps of each stand in the order of precedence that [`Rejection`] documents.
 
 pub(crate) mod access;
 mod actual;
@@ -58,13 +32,11 @@ use self::admission::{bill, booked};
 use self::automation::idle;
 use self::quota::{guarantee, schedule, transfer};
 use self::settings::{compact, record_operation, upgrade};
-use crate::LogTime;
 use crate::command::{Action, Operation};
-use crate::event::{Body, Decision};
-use crate::outcome::{QuotaName, Rejection};
-use crate::state::{Due, State};
-use crate::tree::{ResourceId, Scope};
-use crate::value::{Name, Path};
+use crate::event::Decision;
+use crate::outcome::QuotaName;
+use crate::state::Due;
+use crate::{Body, LogTime, Name, Path, Rejection, ResourceId, Scope, State};
 
 /// What a decision is made from.
 #[derive(Clone, Copy)]

@@ -4,13 +4,13 @@ use super::admission::{Step, overflow};
 use super::lines::check_known;
 use super::{Context, Decided, quota_name};
 use crate::command::SetPrice;
-use crate::event::{Body, Decision, PriceListed};
+use crate::event::{Decision, PriceListed};
 use crate::money::{
     COST, Costing, MAX_ENTRIES, MAX_SHAPES, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step,
 };
-use crate::outcome::{Rejection, precondition_failed, refusal};
-use crate::tree::{ResourceKind, Scope};
-use crate::value::{Amount, Malformed, time_text};
+use crate::outcome::{precondition_failed, refusal};
+use crate::value::time_text;
+use crate::{Amount, Body, Malformed, Rejection, ResourceKind, Scope};
 
 /// Most quotas with a limit of 0 that are named.
 const MOST_NAMED: usize = 16;
@@ -75,7 +75,7 @@ fn check_entry(
     cx: Context<'_>,
     PriceListed { key, labels, step, names }: &PriceListed,
 ) -> Result<(), Rejection> {
-    let Some(list) = cx.state.price_lists.get(key) else { return Ok(()) };
+    let Some(list) = cx.state.money.price_list(*key) else { return Ok(()) };
     if !list.has_room_for(labels) {
         let problem = format!(
             "{} can have prices for {MAX_ENTRIES} label sets there, with {MAX_SHAPES} combinations of keys",

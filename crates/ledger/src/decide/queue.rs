@@ -4,15 +4,13 @@ use super::admission::shared;
 use super::lines::event_lines;
 use super::reserve::{self, held_lines};
 use super::{Context, Decided};
-use crate::LogTime;
 use crate::command::{Line, Mode, Reservation, Reserve};
-use crate::event::{Body, Decision, QueueChange, QueueEvent};
-use crate::hold::{HoldId, HoldLine, Origin};
-use crate::outcome::{Blocking, Rejection, refusal};
+use crate::event::{Decision, QueueChange, QueueEvent};
+use crate::hold::{HoldLine, Origin};
+use crate::outcome::{Blocking, refusal};
 use crate::pool::{WaitTerms, Waiter};
-use crate::state::State;
-use crate::tree::{ResourceId, ResourceKind, Rule};
-use crate::value::Malformed;
+use crate::tree::Rule;
+use crate::{Body, HoldId, LogTime, Malformed, Rejection, ResourceId, ResourceKind, State};
 
 pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> Decided {
     let Reservation { terms: reserve, scheduling, wait_ms, .. } = reservation;

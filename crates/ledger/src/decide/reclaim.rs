@@ -1,15 +1,13 @@
 //! Choosing victims: candidates are removed until the waiter fits, and then put back in reverse while it still does.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 
 use super::admission::{Step, booked, firm, shared};
 use super::{Context, reserve};
-use crate::LogTime;
-use crate::hold::{HoldId, HoldLine, PackedHold};
-use crate::pool::{Demand, Earmark, FIRST_VICTIM, Loads, VictimOrder, View, Waiter};
-use crate::state::State;
-use crate::tree::{Place, ScopeId};
+use crate::hold::HoldLine;
+use crate::pool::{Demand, Earmark, Loads, VictimOrder, View, Waiter};
+use crate::tree::Place;
+use crate::{HoldId, LogTime, PackedHold, ScopeId, State};
 
 /// Most holds that one search removes.
 const MAX_CANDIDATES: usize = 1024;
@@ -56,7 +54,7 @@ fn ceilings(cx: Context<'_>, demand: &Demand) -> Vec<(Place, i128)> {
 /// Whether the end of victims lowers a load. Within an unlent guarantee that may show only with a further demand.
 fn has_notices(cx: Context<'_>, ceilings: &[(Place, i128)], further: &Demand) -> bool {
     let [claimed, projected] =
-        [View::Claimed, View::Projected].map(|view| Loads::new(cx.state, view).with(further, 1));
+        [View::Claimed, View::Projected].map(|view| cx.state.loads(view).with(further, 1));
     ceilings.iter().any(|(place, _)| projected.at(*place) < claimed.at(*place))
 }
 
@@ -86,7 +84,7 @@ pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Opti
         cx,
         waiter,
         ceilings: ceilings(cx, &demand),
-        loads: Loads::new(cx.state, View::Projected).with(&demand, 1),
+        loads: cx.state.loads(View::Projected).with(&demand, 1),
         demand,
         steps: projected_steps(cx, waiter, is_booked),
         victims: Vec::new(),
@@ -98,7 +96,7 @@ pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Opti
 /// The room beside a booking must suffice for the waiter and all claimants, or they would take it from each other.
 fn projected_steps<'a>(cx: Context<'a>, waiter: &'a Waiter, is_booked: bool) -> Vec<Step<'a>> {
     let (state, root) = (cx.state, cx.state.root_of(waiter.home()));
-    let has_bookings = waiter.lines.iter().any(|line| state.timelines.contains_key(&(root, line.resource)));
+    let has_bookings = waiter.lines.iter().any(|line| state.bookings.is_booked((root, line.resource)));
     if !has_bookings || !is_booked && state.pool.claimants(root).next().is_none() {
         return Vec::new();
     }
@@ -182,7 +180,7 @@ impl<'a> Search<'a> {
     fn claim(&self, earmark: Option<Earmark>) -> Claim {
         let victims = self.victims.iter().map(|(candidate, hold)| {
             let held: Vec<_> = hold.lines.iter().map(|line| line.resource).collect();
-            (hold.id, self.cx.now.saturating_add(self.cx.state.notice_at(candidate.place, &held)))
+            (hold.id, self.cx.now.saturating_add(self.cx.state.tree.notice_at(candidate.place, &held)))
         });
         Claim { victims: victims.collect(), earmark }
     }
@@ -218,7 +216,7 @@ impl<'a> Search<'a> {
             let borrows_more = |place: &Place| {
                 state.is_shared(*place)
                     && self.loads.change(*place) > 0
-                    && self.loads.at(*place) > state.guarantee_at(*place)
+                    && self.loads.at(*place) > state.tree.guarantee_at(*place)
             };
             short.extend(self.demand.iter().map(|(place, _)| *place).filter(borrows_more));
         }
@@ -253,10 +251,7 @@ impl<'a> Search<'a> {
     }
 
     fn candidate(&self, place: Place, is_own: bool, after: Option<VictimOrder>) -> Option<Candidate> {
-        let from =
-            after.map_or(Bound::Included((place, FIRST_VICTIM)), |order| Bound::Excluded((place, order)));
-        let &(found, order) = self.cx.state.pool.candidates.range((from, Bound::Unbounded)).next()?;
-        (found == place).then_some(Candidate { is_own, order, place })
+        Some(Candidate { is_own, order: self.cx.state.pool.next_victim(place, after)?, place })
     }
 
     /// The first candidate of each borrowing scope outside the anchors.
@@ -270,11 +265,7 @@ impl<'a> Search<'a> {
         let mut found = BTreeSet::new();
         // Depth first, so that a search that meets its bound has reached some holds.
         while let Some(place) = places.pop().filter(|_| self.examined < MAX_BORROWERS) {
-            let children = state
-                .pool
-                .borrowers
-                .range((place, ScopeId(0))..=(place, ScopeId(u32::MAX)))
-                .map(|(_, child)| (*child, place.1));
+            let children = state.pool.borrowing_children(place);
             places.extend(children.filter(|child| !own.contains_key(child)).take(MAX_BORROWERS));
             found.extend(self.candidate(place, false, None));
             self.examined += 1;

@@ -5,13 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Context;
 use super::admission::booked::{MOST_NAMED, Outlook};
 use super::admission::firm;
-use crate::LogTime;
-use crate::hold::HoldId;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::pool::{Booking, BookingId, Jump, View, during};
-use crate::state::State;
 use crate::tree::Place;
 use crate::value::{Window, time_text};
+use crate::{HoldId, LogTime, State};
 
 /// A line of a hold, as the load that it adds from its expiry on if it is renewed for ever.
 type Renewal = (HoldId, Jump);
@@ -92,7 +90,7 @@ fn over_guarantee(
     firm::ceiling(state, place)?;
     let is_guaranteed = |(scope, resource): Place| {
         let mut unbooked = state.path_up(scope).map(|above| (above.id, resource)).take_while(|above| {
-            state.timelines.get(above).is_none_or(|timeline| !timeline.lines.contains_key(&booking.id))
+            state.bookings.timeline(*above).is_none_or(|timeline| !timeline.lines.contains_key(&booking.id))
         });
         unbooked.any(|above| state.load_at(above, View::Firm) <= state.sharing_at(above).guaranteed())
     };

@@ -1,6 +1,6 @@
 //! Reserving: at every scope of every line's path, or nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
 use smallvec::SmallVec;
@@ -11,13 +11,12 @@ use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::quota::transfer::most;
 use super::{Context, Decided, booking, lease, quota_name};
 use crate::command::{Line, Mode, Reservation, Reserve};
-use crate::event::{Body, Decision, Reserved};
+use crate::event::{Decision, Reserved};
 use crate::hold::HoldLine;
-use crate::outcome::{Mismatch, Rejection};
+use crate::outcome::Mismatch;
 use crate::pool::Waiter;
-use crate::state::State;
-use crate::tree::{Quota, ResourceId, Scope, ScopeId};
 use crate::value::{MAX_AMOUNT, rules};
+use crate::{Body, Quota, Rejection, ResourceId, Scope, ScopeId, State, legacy};
 
 /// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
 pub(crate) fn reserve(
@@ -109,11 +108,12 @@ pub(super) fn check_open(state: &State, step: &Step<'_>) -> Result<(), Rejection
 fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit: bool) -> bool {
     let state = cx.state;
     if !state.has(rules::UNIFORM_PARTIALS)
-        && !state.has_prices_or_bookings()
         && !step.flags(state).any()
         && !step.is_pooled(state)
+        && legacy::is_plain_ledger(&state.money, &state.holds, &state.bookings)
     {
-        return cut(cx, lines);
+        let lines = lines.iter_mut().map(|it| ((it.scope.id, it.resource), &mut it.amount, it.minimum));
+        return legacy::cut_by_limits(&state.tree, lines, |scope, resource| rooms(cx, scope, resource));
     }
     let fits = |lines: &[Found<'_>]| {
         let admission = Admission { explains: false, ..Admission::new(cx.now, false) };
@@ -179,29 +179,6 @@ impl NewHold {
         let charges = charges(state, self.changes.iter().copied());
         Step { changes: &self.changes, charges, after: &self.lines, ..*step }
     }
-}
-
-/// Cuts each line, in order, to what fits after those before it, down to its minimum. A line that
-/// does not fit so asks for its minimum: the denial then says what stands against that. Says
-/// whether any line was cut.
-fn cut(cx: Context<'_>, lines: &mut [Found<'_>]) -> bool {
-    let mut given: BTreeMap<(ScopeId, ResourceId), i128> = BTreeMap::new();
-    let mut any = false;
-    for found in lines {
-        let room = rooms(cx, found.scope.id, found.resource)
-            .map(|(scope, room)| room - given.get(&(scope, found.resource)).copied().unwrap_or_default());
-        let room = room.min().unwrap_or(i128::MAX);
-        if room < found.amount.units() {
-            let fitting = found.amount.of_units(room).filter(|fitting| *fitting >= found.minimum);
-            let cut = fitting.unwrap_or(found.minimum);
-            any |= cut != found.amount;
-            found.amount = cut;
-        }
-        for scope in cx.state.path_up(found.scope.id) {
-            *given.entry((scope.id, found.resource)).or_default() += found.amount.units();
-        }
-    }
-    any
 }
 
 /// The units that each enforced quota on a path has left under its ceiling, caps and rate.

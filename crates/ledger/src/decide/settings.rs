@@ -1,12 +1,10 @@
-//! Cluster settings.
+//! The ledger as a whole: its settings, version, compaction and audit records.
 
 use super::{Context, Decided, decimals, unchanged};
-use crate::Revision;
 use crate::command::{AuditedOperation, OperationKind, UpgradeCluster};
-use crate::event::{Body, Decision};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::value::{Malformed, Settings};
+use crate::event::Decision;
+use crate::value::Settings;
+use crate::{Body, Malformed, Rejection, Revision, State};
 
 pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     let present = cx.state.settings();

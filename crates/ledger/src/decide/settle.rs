@@ -12,14 +12,14 @@ use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::reserve::expiry;
 use super::{Context, Decided, actual, lease, queue, quota_name, unchanged};
-use crate::LogTime;
 use crate::command::{Commit, HoldAmount, HoldRef, Settlement};
-use crate::event::{Body, Decision, EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
-use crate::hold::{HoldFlags, HoldId, HoldLine, HoldState, PackedHold};
-use crate::outcome::{Rejection, TooSmall, refusal};
-use crate::state::{Reversal, Selection, State, own_spend};
-use crate::tree::{Metering, ResourceKind};
+use crate::event::{Decision, EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
+use crate::hold::{HoldFlags, HoldLine};
+use crate::outcome::{TooSmall, refusal};
+use crate::state::{Reversal, Selection};
+use crate::tree::Metering;
 use crate::value::rules;
+use crate::{Body, HoldId, HoldState, LogTime, PackedHold, Rejection, ResourceKind, State, legacy};
 
 /// What becomes of committed budget that a hold gives up.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -356,7 +356,7 @@ fn check_growth(
             // Refunds may have taken it back already.
             ResourceKind::Budget if spent == Spent::Corrected && part.used < before.used => match &reversal {
                 Some(reversal) => -reversal.returned[&(line.scope, line.resource)],
-                None => (part.used - before.used).max(-own_spend(cx.state, line.scope, line.resource)),
+                None => -legacy::corrected(&cx.state.tree, line, before.used - part.used),
             },
             ResourceKind::Budget => (part.used - before.used).max(0),
             ResourceKind::Capacity => part.used - before.used,

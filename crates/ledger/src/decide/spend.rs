@@ -11,13 +11,14 @@ use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
 use super::{Context, Decided, find, unchanged};
 use crate::command::{Consume, CountDenials, Refund, ResetQuota};
-use crate::event::{Body, Decision, Overrun, Spend};
+use crate::event::{Decision, Overrun, Spend};
 use crate::hold::{HoldLine, Origin, Tags};
 use crate::money::Costing;
-use crate::outcome::{Rejection, precondition_failed};
-use crate::state::{Selection, own_spend};
-use crate::tree::{Metering, ResourceKind};
-use crate::value::{Malformed, rules};
+use crate::outcome::precondition_failed;
+use crate::state::Selection;
+use crate::tree::Metering;
+use crate::value::rules;
+use crate::{Body, Malformed, Rejection, ResourceKind};
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
@@ -32,7 +33,7 @@ pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
 pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
     let too_large = |line: &Found<'_>| {
-        let spent = line.amount.clamped(own_spend(cx.state, line.scope.id, line.resource));
+        let spent = line.amount.clamped(cx.state.tree.own_spend(line.scope.id, line.resource));
         let (scope, name, amount) = (&line.scope.path, &cx.state.resource(line.resource).name, line.amount);
         (amount > spent)
             .then(|| format!("{scope} has itself spent {spent} {name}, so {amount} cannot be refunded"))

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use super::quota::policy;
 use super::{Context, Decided, unchanged};
 use crate::command::PutTemplate;
-use crate::event::{Body, Decision};
-use crate::outcome::Rejection;
-use crate::tree::{ResourceId, Scope, Template};
-use crate::value::{Malformed, Name};
+use crate::event::Decision;
+use crate::tree::Template;
+use crate::{Body, Malformed, Name, Rejection, ResourceId, Scope};
 
 pub(crate) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
     let state = cx.state;

@@ -6,18 +6,17 @@ use super::admission::charge::{Admission, Change, Charge, check_locks};
 use super::admission::{self, Step, overflow};
 use super::quota::place::{check_below_another, check_tree};
 use super::{Context, Decided, quota_name, unchanged};
-use crate::Revision;
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
-use crate::event::{Body, Decision};
+use crate::event::Decision;
 use crate::money::Tariff;
-use crate::outcome::{Rejection, Taken, precondition_failed, refusal};
+use crate::outcome::{Taken, precondition_failed, refusal};
 use crate::pool::Booking;
-use crate::state::State;
-use crate::tree::{
-    Account, Level, MAX_LOANS, Metering, Quota, Resource, ResourceId, ResourceKind, Schema, Scope, ScopeId,
-    TreeRules,
+use crate::tree::{Account, Level, MAX_LOANS, Metering, Schema, TreeRules};
+use crate::value::{MAX_DEPTH, rules};
+use crate::{
+    Body, Name, Path, Quota, Rejection, Resource, ResourceId, ResourceKind, Revision, Scope, ScopeId, State,
+    legacy,
 };
-use crate::value::{Amount, MAX_DEPTH, Name, Path, rules};
 
 /// The kind of a scope when neither the client nor the schema names one.
 const DEFAULT_KIND: &str = "scope";
@@ -45,7 +44,7 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateScope) -> Decided {
     let depth = command.path.segments().count() - 1;
     let kind = fitting_kind(schema, &command.path, depth, command.kind.as_ref())?;
     Ok(Decision::plain(Body::ScopeCreated {
-        scope: cx.state.next_scope(),
+        scope: cx.state.tree.next_scope(),
         path: command.path.clone(),
         kind,
         labels: command.labels.clone(),
@@ -134,7 +133,7 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     }
     let admission = Admission { metering: Metering::moving(cx.now), ..Admission::new(cx.now, command.force) };
     let admitted = admission::admit(cx, &mut Step { charges, is_move: true, ..Step::default() }, admission)?;
-    if scope.parent != Some(parent.id) && state.prices.keys().any(|key| key.scope.is_some()) {
+    if scope.parent != Some(parent.id) && state.money.prices().keys().any(|key| key.scope.is_some()) {
         let tariff = Tariff { moved: Some((scope.id, parent.id)), ..state.tariff() };
         overflow::check_repricing(cx, tariff, Some(scope.id), |_| true)?;
     }
@@ -253,7 +252,7 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
     }
     let taken = |resource| {
         let account = scope.account(resource);
-        let zero = Amount::zero(state.resource(resource).decimals);
+        let zero = state.zero(resource);
         Taken {
             quota: quota_name(state, scope, resource),
             used: account.map_or(zero, |account| account.used).number(),
@@ -267,7 +266,7 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
     // Between siblings most go both ways: each is named once.
     let loans: BTreeSet<Revision> = state
         .subtree(scope.id)
-        .flat_map(|gone| state.loans_at(gone.id))
+        .flat_map(|gone| state.tree.loans_at(gone.id))
         .map(|transfer| transfer.id)
         .collect();
     if !loans.is_empty() {
@@ -281,7 +280,7 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
         );
         return Err(refusal("HAS_CREDITS", problem));
     }
-    if state.subtree(scope.id).any(|gone| state.is_awaited(gone.id)) {
+    if state.subtree(scope.id).any(|gone| state.pool.is_awaited(gone.id)) {
         let problem = format!("{0} has waiters: release them first; see: quorate queue list {0}", scope.path);
         return Err(refusal("HAS_WAITERS", problem));
     }
@@ -295,12 +294,14 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
 
 /// What was spent stays with the ancestors, unless a live hold could still correct it.
 fn resources_in_use(state: &State, scope: &Scope) -> BTreeSet<ResourceId> {
-    let keeps_spend = state.has(rules::SPEND_OUTLIVES_SCOPE);
-    let mut in_use = if keeps_spend { state.resources_held_within(scope.id) } else { BTreeSet::new() };
+    if !state.has(rules::SPEND_OUTLIVES_SCOPE) {
+        return legacy::resources_taken(scope);
+    }
+    let mut in_use = state.resources_held_within(scope.id);
     in_use.retain(|resource| state.has(rules::HOLDS_KEEP_SCOPES) || scope.account(*resource).is_some());
     for account in scope.accounts() {
         let is_budget = state.resource(account.resource).kind == ResourceKind::Budget;
-        let blocking = if keeps_spend && is_budget { account.held } else { account.taken() };
+        let blocking = if is_budget { account.held } else { account.taken() };
         if !blocking.is_zero() {
             in_use.insert(account.resource);
         }
@@ -317,14 +318,8 @@ fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
             .flat_map(|hold| &hold.lines)
             .any(|line| state.is_within(line.scope, scope.id))
     };
-    if !state.has_bookings(scope.id) {
-        let drawing = state
-            .draws
-            .values()
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .map(|id| &state.bookings[id])
-            .find(draws);
+    if state.bookings.timelines_at(scope.id).next().is_none() {
+        let drawing = state.bookings.drawn_on().find(draws);
         let problem = drawing.map(|booking| {
             format!("a hold at or below {} draws on booking {}: release it first", scope.path, booking.id)
         });
@@ -369,18 +364,14 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
     });
     let holds = state.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == id));
     let holds = holds.map(|hold| format!("hold {} has a line of {name}", hold.id));
-    let is_priced = state.prices.keys().any(|key| {
-        (key.resource == id || key.budget == id)
-            && !(state.has(rules::ENDED_PRICES) && state.has_ended(*key, cx.now))
-    }) || state.has(rules::ENDED_PRICES)
-        && state
-            .billings
-            .values()
-            .flat_map(|billing| &billing.lines)
-            .any(|line| line.key.priced == id || line.key.budget == id);
-    let is_booked = state.timelines.keys().any(|(_, resource)| *resource == id);
+    let is_priced = if state.has(rules::ENDED_PRICES) {
+        state.money.is_in_use(id, cx.now)
+    } else {
+        legacy::was_ever_priced(&state.money, id)
+    };
+    let is_booked = state.trees().any(|root| state.bookings.is_booked((root.id, id)));
     let is_funded =
-        state.wallets.keys().any(|place| place.1 == id && state.open_credits(*place).next().is_some());
+        state.money.wallets().any(|place| place.1 == id && state.open_credits(place).next().is_some());
     let timed = [(is_funded, "a credit"), (is_priced, "a price"), (is_booked, "a booking")]
         .into_iter()
         .filter(|(refers, _)| *refers);

@@ -6,8 +6,7 @@ use super::{Body, Decision};
 use crate::automation::{Alert, AssignmentRule, ConditionKey, Notice, Source};
 use crate::command::Named;
 use crate::outcome::QuotaName;
-use crate::value::{Name, Path};
-use crate::{LogTime, Revision};
+use crate::{LogTime, Name, Path, Revision};
 
 /// None of them touches an account: limits change by ordinary events before them.
 #[derive(Debug, Clone, PartialEq, Eq)]

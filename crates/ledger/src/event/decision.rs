@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use super::{Annotated, Body, Cause, Event, Itemization, Part, Scheduled, Touched};
-use crate::hold::{HoldFlags, HoldId};
+use crate::hold::HoldFlags;
 use crate::money::{Costing, CreditPayment, LineItem};
 use crate::pool::{BookingId, Scheduling};
-use crate::{LogTime, Revision};
+use crate::{HoldId, LogTime, Revision};
 
 /// The result of a rule.
 pub(crate) struct Decision {

@@ -1,9 +1,8 @@
 //! The invoice and queue data of an event. Released structs cannot gain fields, so it wraps the body of an [`Annotated`].
 
 use super::{Annotated, Body, Scheduled};
-use crate::LogTime;
-use crate::hold::HoldId;
 use crate::money::{CreditPayment, LineItem};
+use crate::{HoldId, LogTime};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Itemization {

@@ -13,17 +13,18 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use crate::command::{AccessChange, AuditedOperation};
-use crate::hold::{HoldId, Origin, Tags};
+use crate::hold::{Origin, Tags};
 use crate::money::{Costing, CreditTerms, PriceKey, PriceStep};
-use crate::outcome::{Blocking, QuotaName, Rejection};
+use crate::outcome::{Blocking, QuotaName};
 use crate::pool::{BookingEnd, BookingId};
-use crate::retry::{Fingerprint, Key, KeyFingerprint, RequestId};
-use crate::tree::{
-    ClockKind, Clocks, Limit, Lock, Policy, Raised, Resource, ResourceId, ScopeId, Template, TreeRules,
-};
+use crate::retry::{Key, KeyFingerprint};
+use crate::tree::{ClockKind, Clocks, Raised, Template, TreeRules};
 use crate::value::version::Version;
-use crate::value::{Amount, Labels, Name, Path, Settings, Window};
-use crate::{LogTime, Revision};
+use crate::value::{Settings, Window};
+use crate::{
+    Amount, Fingerprint, HoldId, Labels, Limit, Lock, LogTime, Name, Path, Policy, Rejection, RequestId,
+    Resource, ResourceId, Revision, ScopeId,
+};
 
 pub use self::automation::*;
 pub(crate) use self::decision::*;

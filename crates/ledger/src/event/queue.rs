@@ -3,12 +3,9 @@
 use std::sync::Arc;
 
 use super::EventLine;
-use crate::LogTime;
-use crate::hold::{HoldFlags, HoldId, Origin};
-use crate::outcome::Rejection;
+use crate::hold::{HoldFlags, Origin};
 use crate::pool::{Earmark, Progress, Scheduling, WaitTerms};
-use crate::tree::ScopeId;
-use crate::value::Path;
+use crate::{HoldId, LogTime, Path, Rejection, ScopeId};
 
 /// An event of a waiter or a victim. A grant is a `Reserved`, and the end of a notice an `Expired`.
 #[derive(Debug, Clone, PartialEq, Eq)]

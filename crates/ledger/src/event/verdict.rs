@@ -3,9 +3,9 @@
 use std::num::NonZeroU64;
 
 use super::{Body, Event, FlatEvent, OverrunReason, QueueChange, Reserved};
-use crate::hold::{HoldId, HoldState};
 use crate::money::COST;
-use crate::outcome::{Blocking, Details, Grant, Granted, Verdict};
+use crate::outcome::{Blocking, Details, Verdict};
+use crate::{Grant, Granted, HoldId, HoldState};
 
 impl Event {
     /// What the client is told of this event: it follows from the event alone. Of several events

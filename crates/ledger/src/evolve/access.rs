@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use quorate_base::planted::{Bug, planted};
 
-use crate::access::{ADMIN, ANONYMOUS, ApiKey, Permissions, Principal, PrincipalId, PrincipalName};
+use crate::access::{ADMIN, ANONYMOUS, ApiKey, Permissions, Principal, PrincipalName};
 use crate::command::{AccessChange, Assignment, NewKey};
 use crate::decide::access::grant_of;
 use crate::outcome::{MAX_NOTES, Note};
-use crate::state::{RowKey, State};
-use crate::tree::ScopeId;
-use crate::value::{Name, Path, rules};
+use crate::state::RowKey;
+use crate::value::rules;
+use crate::{Name, Path, ScopeId, State};
 
 impl State {
     pub(crate) fn fold_access(&mut self, change: &AccessChange, signed: &str) {
@@ -55,7 +55,7 @@ impl State {
             }),
             AccessChange::RevokeKey(name) => self.revoke_key(name),
             AccessChange::RevokeKeyCascading(name) => {
-                let family = self.key_family(name);
+                let family = self.directory.key_family(name);
                 self.note_revoked(&family[1..]);
                 family.iter().rev().for_each(|key| self.revoke_key(key));
             }
@@ -100,9 +100,7 @@ impl State {
     /// Hands the keys of a scope that is being deleted to its parent, whose administrators had them already.
     pub(crate) fn rehome_keys(&mut self, scope: ScopeId) {
         let parent = self.scope(scope).parent;
-        let homed = self.directory.by_home.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
-        let principals: Vec<Principal> = homed.map(|(_, id)| self.directory.principals[id].clone()).collect();
-        for mut principal in principals {
+        for mut principal in self.directory.keys_at(scope).cloned().collect::<Vec<_>>() {
             principal.key.as_mut().expect("only a key has a home").home = parent;
             self.mark(RowKey::Principal(principal.id));
             self.directory.set(principal.id, Some(principal));

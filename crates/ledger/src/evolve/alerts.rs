@@ -4,26 +4,23 @@ use std::collections::BTreeSet;
 
 use smallvec::SmallVec;
 
-use crate::Revision;
 use crate::automation::{
     AlertKind, Condition, ConditionKey, Cursor, DenialWindow, Entry, EntryKey, MAX_BACKLOG, Notice,
     Notification,
 };
 use crate::decide::automation::condition::{QUIET, reaches};
 use crate::event::Touched;
-use crate::outcome::Rejection;
 use crate::pool::View;
-use crate::state::State;
 use crate::tree::Place;
-use crate::value::Name;
+use crate::{Name, Rejection, Revision, State};
 
 impl State {
     /// The fast path: a quota under the lowest threshold of all alerts needs no look at any of them.
     #[inline]
     pub(super) fn is_quiet(&self, touched: &Touched) -> bool {
         let Touched { scope, resource, .. } = *touched;
-        if !self.automation.conditions.is_empty()
-            && self.conditions_at(scope, resource, resource).next().is_some()
+        if self.automation.has_conditions()
+            && self.automation.conditions_at(scope, resource, resource).next().is_some()
         {
             return false;
         }
@@ -31,10 +28,10 @@ impl State {
             let standing = self.standing(scope, account, self.time);
             touched.clocks.grace.is_none()
                 && (!self.pool.is_active() || self.load_at((scope, resource), View::Overdue) == 0)
-                && !self.wallets.contains_key(&(scope, resource))
+                && !self.money.has_wallet((scope, resource))
                 && standing.period.is_none_or(|period| period.rolled_over.is_zero())
-                && (self.burns.is_empty() || !self.burns.contains_key(&(scope, resource)))
-                && self.automation.lowest_threshold.is_none_or(|percent| !reaches(&standing, percent))
+                && (self.money.burns().is_empty() || !self.money.burns().contains_key(&(scope, resource)))
+                && self.automation.lowest_threshold().is_none_or(|percent| !reaches(&standing, percent))
         })
     }
 
@@ -43,7 +40,7 @@ impl State {
         let watching =
             self.alerts_over(scope).map(|monitor| ConditionKey { scope, resource, alert: monitor.id });
         let mut keys: SmallVec<[_; 8]> =
-            watching.chain(self.conditions_at(scope, resource, resource)).collect();
+            watching.chain(self.automation.conditions_at(scope, resource, resource)).collect();
         keys.sort_unstable();
         keys.dedup();
         keys.into_iter().for_each(|key| self.reschedule(key));
@@ -107,7 +104,7 @@ impl State {
             if self.backlog(channel) >= MAX_BACKLOG {
                 self.dequeue(channel, Revision::MAX);
                 self.change_cursor(channel, |cursor| cursor.dropped += 1);
-            } else if !self.automation.cursors.contains_key(channel) {
+            } else if !self.automation.cursors().contains_key(channel) {
                 self.change_cursor(channel, |_| {});
             }
         }
@@ -143,7 +140,7 @@ impl State {
     }
 
     fn change_cursor(&mut self, channel: &Name, change: impl FnOnce(&mut Cursor)) {
-        let mut cursors = self.automation.cursors.clone();
+        let mut cursors = self.automation.cursors().clone();
         change(cursors.entry(channel.clone()).or_default());
         self.put_entry(Entry::Cursors(cursors));
     }

@@ -4,16 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::automation::{
-    Alert, Assignment, Direction, Entry, EntryKey, Monitor, Placed, Purpose, Scaler, Scan, Source,
+    Alert, Assignment, Direction, Entry, EntryKey, Monitor, Placed, Purpose, Scaler, Scan, Source, advance,
 };
 use crate::command::Named;
 use crate::decide::automation::scaler::LONGEST_LULL_MS;
-use crate::event::{
-    AutomationEvent, Body, Cause, FlatEvent, LimitScaled, QueueChange, RuleApplied, ScanAdvanced,
-};
-use crate::state::{RowKey, State};
-use crate::tree::{Autoscale, Place, Policy, ResourceId, ScopeId};
-use crate::value::{DAY_MS, HOUR_MS, Path};
+use crate::event::{AutomationEvent, FlatEvent, LimitScaled, QueueChange, RuleApplied, ScanAdvanced};
+use crate::state::RowKey;
+use crate::tree::{Autoscale, Place};
+use crate::value::{DAY_MS, HOUR_MS};
+use crate::{Body, Cause, Path, Policy, ResourceId, ScopeId, State};
 
 impl State {
     /// Folds one of their own events.
@@ -21,13 +20,14 @@ impl State {
         match event {
             AutomationEvent::RulePut(Named { scope, name }, rule) => {
                 let scope = self.scanned(scope, Purpose::Rules);
-                let id = self.automation.rules.named(scope, name).map_or(self.revision, |present| present.id);
+                let id =
+                    self.automation.rules().named(scope, name).map_or(self.revision, |present| present.id);
                 self.put_entry(Entry::Rule(Placed { id, scope, name: name.clone(), value: rule.clone() }));
             }
             AutomationEvent::RuleDeleted(Named { scope, name }) => {
                 let scope = self.scanned(scope, Purpose::Rules);
                 self.remove_entry(EntryKey::Rule(
-                    self.automation.rules.named(scope, name).expect("a deleted rule existed").id,
+                    self.automation.rules().named(scope, name).expect("a deleted rule existed").id,
                 ));
             }
             AutomationEvent::RuleApplied(applied) => self.fold_rule_applied(applied),
@@ -69,7 +69,7 @@ impl State {
 
     fn take_alert(&mut self, named: &Named) -> Option<Placed<Monitor>> {
         let scope = self.scanned(&named.scope, Purpose::Alerts);
-        let monitor = self.automation.alerts.named(scope, &named.name)?.clone();
+        let monitor = self.automation.alerts().named(scope, &named.name)?.clone();
         self.remove_entry(EntryKey::Alert(monitor.id));
         Some(monitor)
     }
@@ -102,7 +102,7 @@ impl State {
     }
 
     fn note_accounts(&mut self, event: &FlatEvent<'_>) {
-        let is_watched = !self.automation.alerts.is_empty() || !self.automation.conditions.is_empty();
+        let is_watched = !self.automation.alerts().is_empty() || self.automation.has_conditions();
         for touched in event.touched {
             let quota = (touched.scope, touched.resource);
             if let Some(&scaler) = self.scaler(quota) {
@@ -169,7 +169,7 @@ impl State {
                 let is_governed = above.any(|above| {
                     self.is_scanning(above.id)
                         || self.rules_at(above.id).next().is_some()
-                        || self.automation.alerts.at(above.id).next().is_some()
+                        || self.automation.alerts().at(above.id).next().is_some()
                 });
                 drop(above);
                 if is_governed {
@@ -179,7 +179,7 @@ impl State {
             Body::ScopeDeleted { scope, below, .. } => {
                 below.iter().chain([scope]).for_each(|gone| self.forget_scope(*gone));
             }
-            Body::Rejected { rejection, .. } if !self.automation.alerts.is_empty() => {
+            Body::Rejected { rejection, .. } if !self.automation.alerts().is_empty() => {
                 self.note_rejection(rejection);
             }
             Body::Queue(queue) if queue.change == QueueChange::Overdue => {
@@ -202,15 +202,13 @@ impl State {
         let (first, last) = (ResourceId(0), ResourceId(u32::MAX));
         let mut keys = vec![EntryKey::Assignment(scope), EntryKey::Scan(scope)];
         keys.extend(self.rules_at(scope).map(|rule| EntryKey::Rule(rule.id)));
-        keys.extend(self.automation.alerts.at(scope).map(|alert| EntryKey::Alert(alert.id)));
+        keys.extend(self.automation.alerts().at(scope).map(|alert| EntryKey::Alert(alert.id)));
         keys.extend(
-            self.automation
-                .scalers
-                .range((scope, first)..=(scope, last))
-                .map(|((_, resource), _)| EntryKey::Scaler(scope, *resource)),
+            self.automation.scalers_at(scope).map(|((_, resource), _)| EntryKey::Scaler(scope, *resource)),
         );
         keys.into_iter().for_each(|key| self.remove_entry(key));
-        self.conditions_at(scope, first, last)
+        self.automation
+            .conditions_at(scope, first, last)
             .collect::<Vec<_>>()
             .into_iter()
             .for_each(|key| self.reschedule(key));
@@ -224,10 +222,10 @@ impl State {
             by_hand.quotas.iter().all(|(resource, _)| self.is_assigned(scope, *resource))
         }) {
             self.mark(RowKey::Scope(scope));
-            self.scope_mut(scope).template = None;
+            self.tree.scope_mut(scope).template = None;
         }
         let rule = applied.rule.as_ref().map(|(rule, template, version)| {
-            let placed = self.automation.rules.named(self.id_of(&rule.scope), &rule.name);
+            let placed = self.automation.rules().named(self.id_of(&rule.scope), &rule.name);
             (placed.expect("a rule that is applied exists").id, template.clone(), *version)
         });
         let quotas = applied
@@ -248,15 +246,15 @@ impl State {
 
     pub(super) fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {
         let assigns =
-            purpose == Purpose::Rules || self.automation.scans.get(&root).is_some_and(|scan| scan.assigns);
+            purpose == Purpose::Rules || self.automation.scans().get(&root).is_some_and(|scan| scan.assigns);
         self.put_entry(Entry::Scan(root, Scan { turn: self.revision, assigns, ..Scan::default() }));
     }
 
     pub(super) fn fold_scan(&mut self, step: &ScanAdvanced) {
         let root = self.id_of(&step.scope);
-        let mut scan = self.automation.scans[&root].clone();
+        let mut scan = self.automation.scans()[&root].clone();
         for _ in 0..step.visited {
-            let scope = self.advance(root, &mut scan.cursor).expect("it was visited");
+            let scope = advance(&self.tree, root, &mut scan.cursor).expect("it was visited");
             let quotas: Vec<_> =
                 scope.accounts().iter().map(|account| (scope.id, account.resource)).collect();
             quotas.into_iter().for_each(|quota| self.observe(quota));
@@ -264,7 +262,7 @@ impl State {
         if step.done {
             return self.remove_entry(EntryKey::Scan(root));
         }
-        let next = match self.advance(root, &mut scan.cursor.clone()) {
+        let next = match advance(&self.tree, root, &mut scan.cursor.clone()) {
             Some(_) => Scan {
                 changed: scan.changed || step.changed,
                 hindered: scan.hindered || step.hindered,
@@ -302,7 +300,7 @@ impl State {
             self.id_of(&scaled.quota.scope),
             self.resource_id(&scaled.quota.resource).expect("it is registered"),
         );
-        let before = self.automation.scalers[&quota];
+        let before = *self.scaler(quota).expect("it autoscales");
         let shadow_limit = scaled.shadow.then_some(scaled.limit);
         let mut scaler = Scaler { decided_at: Some(self.time), backoff_ms: 0, shadow_limit, ..before };
         if scaled.limit == scaled.previous {

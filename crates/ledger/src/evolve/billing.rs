@@ -2,22 +2,20 @@
 
 use ethnum::I256;
 
-use crate::LogTime;
-use crate::hold::HoldId;
 use crate::money::{Billing, Burn, HOUR};
-use crate::state::{Due, State};
-use crate::tree::{ResourceId, ScopeId};
+use crate::state::Due;
+use crate::{HoldId, LogTime, ResourceId, ScopeId, State};
 
 impl State {
     /// Replaces the billing of a hold, with all that follows from it.
     pub(crate) fn set_billing(&mut self, hold: HoldId, billing: Option<Billing>) {
-        let before = self.billings.remove(&hold);
+        let before = self.money.set_billing(hold, None);
         let due = |billing: &Option<Billing>| billing.as_ref().and_then(|billing| billing.due);
-        self.move_policy_deadline(Due::Billing(hold), due(&before), due(&billing));
+        self.deadlines.reschedule(Due::Billing(hold), due(&before), due(&billing));
         before.iter().for_each(|billing| self.add_burn(billing, -1));
         if let Some(billing) = billing {
             self.add_burn(&billing, 1);
-            self.billings.insert(hold, billing);
+            self.money.set_billing(hold, Some(billing));
         }
     }
 
@@ -27,10 +25,10 @@ impl State {
             let offset = I256::new(hourly) * i128::from(billing.since) - i128::from(line.remainder);
             let mut next = Some(line.key.scope);
             while let Some(scope) = next {
-                let burn = self.burns.entry((scope, line.key.budget)).or_default();
+                let mut burn = self.money.burns().get(&(scope, line.key.budget)).copied().unwrap_or_default();
                 burn.hourly += sign * hourly;
                 burn.offset += offset * sign;
-                self.watch_exhaustion(scope, line.key.budget);
+                self.set_burn(scope, line.key.budget, burn);
                 next = self.scope(scope).parent;
             }
         }
@@ -39,21 +37,20 @@ impl State {
     /// Keeps the deadline at which an account runs dry; to be called after any change of it.
     #[inline]
     pub(crate) fn watch_exhaustion(&mut self, scope: ScopeId, budget: ResourceId) {
-        if self.burns.is_empty() {
-            return;
+        if let Some(&burn) = self.money.burns().get(&(scope, budget)) {
+            self.set_burn(scope, budget, burn);
         }
-        let Some(&burn) = self.burns.get(&(scope, budget)) else { return };
+    }
+
+    fn set_burn(&mut self, scope: ScopeId, budget: ResourceId, burn: Burn) {
         let dry_at = self.dry_at(scope, budget, burn);
-        self.move_policy_deadline(Due::Exhaustion(scope, budget), burn.dry_at, dry_at);
-        match burn.hourly {
-            0 => self.burns.remove(&(scope, budget)),
-            _ => self.burns.insert((scope, budget), Burn { dry_at, ..burn }),
-        };
+        self.deadlines.reschedule(Due::Exhaustion(scope, budget), burn.dry_at, dry_at);
+        self.money.set_burn((scope, budget), Burn { dry_at, ..burn });
     }
 
     /// The deadlines depend on the arithmetic of the cluster version.
     pub(crate) fn watch_all_exhaustions(&mut self) {
-        for (scope, budget) in self.burns.keys().copied().collect::<Vec<_>>() {
+        for (scope, budget) in self.money.burns().keys().copied().collect::<Vec<_>>() {
             self.watch_exhaustion(scope, budget);
         }
     }

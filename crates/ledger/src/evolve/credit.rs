@@ -2,16 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use smallvec::SmallVec;
-
 use super::time::Settled;
-use crate::LogTime;
-use crate::event::{Body, CreditChange, CreditEvent, FlatEvent, Overrun};
-use crate::hold::HoldId;
+use crate::event::{CreditChange, CreditEvent, FlatEvent, Overrun};
 use crate::money::{Credit, CreditPayment, Ending, NOT_REFILLED, Phase};
-use crate::state::{RowKey, State};
-use crate::tree::{CreditMeter, Place, Quota, ResourceId, ResourceKind, Rule, ScopeId};
-use crate::value::{Amount, MAX_TOTAL, rules};
+use crate::state::{Due, RowKey};
+use crate::tree::{CreditMeter, Place, Rule};
+use crate::value::{MAX_TOTAL, rules};
+use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceId, ResourceKind, ScopeId, State};
 
 /// A refund looks for spent credits among so many of the newest.
 const REFILLABLE: u32 = 256;
@@ -89,11 +86,11 @@ impl State {
     #[inline]
     pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<(Place, i128, i128)> {
         let is_credit = matches!(event.body, Body::Credit(_));
-        if self.wallets.is_empty() && !is_credit {
+        if self.money.wallets().len() == 0 && !is_credit {
             return Vec::new();
         }
         let places = event.touched.iter().map(|touched| (touched.scope, touched.resource));
-        let funded = places.filter(|place| is_credit || self.wallets.contains_key(place));
+        let funded = places.filter(|place| is_credit || self.money.has_wallet(*place));
         funded.map(|place| (place, self.position(place, at).used, self.held_units(place))).collect()
     }
 
@@ -103,7 +100,7 @@ impl State {
         if !self.has(rules::OVERAGE_DEBT)
             || counted.kind != ResourceKind::Budget
             || matches!(blocking.rule, Rule::Rate | Rule::Cap)
-            || self.wallets.contains_key(&(scope, resource))
+            || self.money.has_wallet((scope, resource))
         {
             return;
         }
@@ -139,7 +136,7 @@ impl State {
 
         let touched =
             event.touched.iter().find(|touched| spends && (touched.scope, touched.resource) == place);
-        let total_change = touched.map_or(0, |touched| self.units_of(place.1, touched.used_change));
+        let total_change = touched.map_or(0, |touched| self.tree.units_of(place.1, touched.used_change));
 
         let mut burn = Burn { state: self, place, position, paid: 0 };
         if spent < 0 || total_change < spent {
@@ -165,12 +162,12 @@ impl State {
         self.change_account(place.0, place.1, |account| {
             account.quota.iter_mut().for_each(|quota| quota.set_credit_meter(meter));
         });
-        let amount = Amount::zero(self.resource(place.1).decimals).signed(paid);
+        let amount = self.zero(place.1).signed(paid);
         (paid != 0).then_some(CreditPayment { scope: place.0, resource: place.1, amount })
     }
 
     fn change_credit(&mut self, place: Place, number: u32, change: impl FnOnce(&mut Credit)) {
-        let old = &self.wallets[&place].credits[number as usize];
+        let old = &self.credits(place.0, place.1)[number as usize];
         let mut credit = old.clone();
         change(&mut credit);
         if credit != *old {
@@ -195,7 +192,7 @@ impl State {
             next_hold: self.next_hold(),
             held: self.position(place, at).held,
         };
-        self.change_credit(place, self.wallets[&place].names[&terms.name], |credit| {
+        self.change_credit(place, self.money.credit_number(place, &terms.name), |credit| {
             if change == CreditChange::Started {
                 credit.phase = Phase::Active;
             } else {
@@ -213,9 +210,9 @@ impl State {
     }
 
     pub(crate) fn rescale_credits(&mut self, resource: ResourceId, decimals: u8, factor: i128) {
-        for place in self.wallets.keys().copied().filter(|place| place.1 == resource).collect::<Vec<_>>() {
+        for place in self.money.wallets().filter(|place| place.1 == resource).collect::<Vec<_>>() {
             for number in 0..self.credit_count(place) {
-                let mut credit = self.wallets[&place].credits[number as usize].clone();
+                let mut credit = self.credits(place.0, place.1)[number as usize].clone();
                 credit.terms.amount =
                     credit.terms.amount.with_decimals(decimals).expect("the decision saw that it fits");
                 let held =
@@ -246,14 +243,16 @@ impl State {
         });
         pins.collect()
     }
+
+    pub(crate) fn put_credit(&mut self, (scope, resource): Place, number: u32, credit: Option<Credit>) {
+        let both = [self.credits(scope, resource).get(number as usize), credit.as_ref()];
+        let [before, after] = both.map(|credit| credit?.deadline());
+        self.deadlines.reschedule(Due::Credit(scope, resource, number), before, after);
+        self.money.set_credit((scope, resource), number, credit);
+    }
 }
 
 impl Burn<'_> {
-    fn open(&self, wanted: impl Fn(Phase) -> bool) -> SmallVec<[u32; 8]> {
-        let wallet = &self.state.wallets[&self.place];
-        wallet.open.iter().copied().filter(|number| wanted(wallet.credits[*number as usize].phase)).collect()
-    }
-
     /// A refund or a correction, of use that the quota still `counted` and of `earlier` use.
     fn take_back(&mut self, mut counted: i128, mut earlier: i128, spent_at: LogTime, at: LogTime) {
         let cancel = |owed: &mut i128, refunded: &mut i128| {
@@ -292,9 +291,10 @@ impl Burn<'_> {
         }
 
         let (count, credits) =
-            (self.state.credit_count(self.place), &self.state.wallets[&self.place].credits);
-        let mut numbers: Vec<u32> =
-            (count.saturating_sub(REFILLABLE)..count).chain(self.open(|_| true)).collect();
+            (self.state.credit_count(self.place), self.state.credits(self.place.0, self.place.1));
+        let mut numbers: Vec<u32> = (count.saturating_sub(REFILLABLE)..count)
+            .chain(self.state.money.open_numbers(self.place, |_| true))
+            .collect();
         numbers.retain(|number| {
             let credit = &credits[*number as usize];
             credit.refundable > 0 && credit.period == period && credit.terms.from <= spent_at
@@ -319,7 +319,10 @@ impl Burn<'_> {
     /// Lets an old hold spend the pins of ended credits, and forfeits those that no hold needs. Returns the rest of the
     /// spend.
     fn settle_pins(&mut self, hold: Option<HoldId>, mut spent: i128, freed: i128) -> i128 {
-        let (ended, position) = (self.open(|phase| matches!(phase, Phase::Ended(_))), &mut self.position);
+        let (ended, position) = (
+            self.state.money.open_numbers(self.place, |phase| matches!(phase, Phase::Ended(_))),
+            &mut self.position,
+        );
         for &number in &ended {
             self.state.change_credit(self.place, number, |credit| {
                 if let Phase::Ended(ending) = &mut credit.phase
@@ -347,7 +350,10 @@ impl Burn<'_> {
 
     /// A spend above the allowance is debt, which active credits pay after the arrears.
     fn pay_debt(&mut self, spent: i128) {
-        let (active, overage) = (self.open(|phase| phase == Phase::Active), self.position.overage());
+        let (active, overage) = (
+            self.state.money.open_numbers(self.place, |phase| phase == Phase::Active),
+            self.position.overage(),
+        );
         let Position { meter, period, .. } = &mut self.position;
         // Use that is owed already takes nothing of a raised allowance.
         meter.debt += spent.min(overage - meter.debt).max(0);

@@ -3,11 +3,11 @@
 use quorate_base::planted::{Bug, planted};
 
 use crate::event::{EventLine, FlatEvent, HoldAfter, Reserved};
-use crate::hold::{Closing, Hold, HoldId, HoldLine, HoldLines, HoldState, PackedHold, Unsettled};
+use crate::hold::{Closing, HoldLine, HoldLines, Unsettled};
 use crate::pool::PoolKey;
-use crate::state::{RowKey, State};
-use crate::tree::{ResourceKind, Scope, ScopeId};
-use crate::value::{MAX_DEPTH, rules};
+use crate::state::RowKey;
+use crate::value::rules;
+use crate::{Hold, HoldId, HoldState, PackedHold, ResourceKind, ScopeId, State};
 
 impl State {
     pub(super) fn reserve(&mut self, event: &FlatEvent<'_>, reserved: &Reserved) {
@@ -70,12 +70,12 @@ impl State {
 
     pub(crate) fn remember_closed(&mut self, id: HoldId, closed: HoldState, within: Option<ScopeId>) {
         self.drop_hold_key(id);
-        if let Some(forgotten) = self.closed.next_forgotten() {
+        if let Some(forgotten) = self.holds.closed.next_forgotten() {
             self.mark(RowKey::Closed(forgotten));
-            self.closed.remove(forgotten);
+            self.holds.closed.remove(forgotten);
         }
         self.mark(RowKey::Closed(self.revision));
-        self.closed.insert(Closing { hold: id, state: closed, revision: self.revision }, within);
+        self.holds.closed.insert(Closing { hold: id, state: closed, revision: self.revision }, within);
     }
 
     /// The lowest scope that all lines of a hold or a waiter are within; they are in one tree.
@@ -90,86 +90,38 @@ impl State {
         if !planted(Bug::ChangedRowNotSaved) {
             self.mark(RowKey::Hold(id));
         }
-        self.add_to_timelines(id, -1);
-        self.index_preemptible(id, false);
-        let [(before, home), (after, new_home)] = self.holds.update(id, |hold| {
-            let before = (hold.expires_at, home_of(hold));
-            let indexed = self.hold_index.before_change(hold);
-            change(hold);
-            hold.revision = revision;
-            if let Some(indexed) = indexed {
-                self.hold_index.changed(&self.scopes, &indexed, hold);
-            }
-            [before, (hold.expires_at, home_of(hold))]
-        });
-        if new_home != home {
-            self.count_holds(home, -1);
-            self.count_holds(new_home, 1);
-        }
-        self.add_to_timelines(id, 1);
-        self.index_preemptible(id, true);
-        if before != after {
-            if let Some(before) = before {
-                self.hold_deadlines.remove((before.get(), id));
-            }
-            if let Some(after) = after {
-                self.hold_deadlines.insert((after.get(), id), ());
-            }
-        }
+        self.index_hold(id, false);
+        self.holds.update(&self.tree, id, revision, change);
+        self.index_hold(id, true);
     }
 
     pub(crate) fn put_hold(&mut self, hold: Hold) {
-        let hold = PackedHold::from(hold);
-        if let Some(end) = hold.expires_at {
-            self.hold_deadlines.insert((end.get(), hold.id), ());
-        }
-        self.hold_index.set(&self.scopes, &hold, true);
-        self.count_holds(home_of(&hold), 1);
         let id = hold.id;
-        self.holds.insert(hold);
-        self.count_lease(id, 1);
-        self.add_to_timelines(id, 1);
-        self.index_preemptible(id, true);
+        self.holds.insert(&self.tree, hold.into());
+        self.index_hold(id, true);
     }
 
     pub(crate) fn drop_hold(&mut self, id: HoldId) {
-        self.add_to_timelines(id, -1);
-        self.index_preemptible(id, false);
-        self.count_lease(id, -1);
-        let hold = self.holds.remove(id).expect("a closed hold was live");
-        self.hold_index.set(&self.scopes, &hold, false);
-        self.count_holds(home_of(&hold), -1);
-        if let Some(end) = hold.expires_at {
-            self.hold_deadlines.remove((end.get(), id));
-        }
+        self.index_hold(id, false);
+        self.holds.remove(&self.tree, id);
     }
 
-    #[doc(hidden)]
-    pub fn hold_count(&self, scope: ScopeId) -> isize {
-        self.hold_counts.get(scope.0 as usize).copied().unwrap_or(0)
-    }
-
-    /// Adds to the counts of a scope and its ancestors.
-    pub(crate) fn count_holds(&mut self, mut next: Option<ScopeId>, more: isize) {
-        self.hold_counts.resize(self.scopes.len(), 0);
-        // Bounded: rows that are being loaded may have a cycle.
-        for _ in 0..MAX_DEPTH {
-            let Some(&Scope { id, parent, .. }) = next.and_then(|id| self.find_scope(id)) else { return };
-            self.hold_counts[id.0 as usize] += more;
-            next = parent;
-        }
+    /// Adds a live hold to the loads of bookings and pools, or takes it out.
+    fn index_hold(&mut self, id: HoldId, is_in: bool) {
+        self.bookings.add_to_timelines(&self.tree, &self.holds, id, if is_in { 1 } else { -1 });
+        self.pool.index_preemptible(&self.tree, &self.holds, id, is_in);
     }
 
     /// Before a scope is deleted: its parent inherits its expired holds, as it inherits its spends.
     pub(crate) fn rehome_unsettled(&mut self, scope: ScopeId) {
-        while let Some(id) = self.unsettled.first_at(scope, 0) {
+        while let Some(id) = self.holds.unsettled.first_at(scope, 0) {
             self.mark(RowKey::Unsettled(id));
-            let mut hold = self.unsettled.remove(id).expect("it is in the index");
+            let mut hold = self.holds.unsettled.remove(id).expect("it is in the index");
             let parent = self.scope(scope).parent;
             hold.scopes.retain(|other| *other != scope && Some(*other) != parent);
             hold.scopes.extend(parent);
             if !hold.scopes.is_empty() {
-                self.unsettled.insert(id, hold);
+                self.holds.unsettled.insert(id, hold);
             }
         }
     }
@@ -193,18 +145,18 @@ impl State {
         if !(1..=self.time).contains(&unsettled.expired_at) {
             unsettled.expired_at = self.time;
         }
-        if let Some(oldest) = self.unsettled.next_evicted() {
+        if let Some(oldest) = self.holds.unsettled.next_evicted() {
             self.forget_unsettled(oldest);
         }
         self.mark(RowKey::Unsettled(id));
-        self.unsettled.insert(id, unsettled);
+        self.holds.unsettled.insert(id, unsettled);
     }
 
     #[inline]
     pub(crate) fn forget_unsettled(&mut self, id: HoldId) {
-        if self.unsettled.get(id).is_some() {
+        if self.holds.unsettled.get(id).is_some() {
             self.mark(RowKey::Unsettled(id));
-            self.unsettled.remove(id);
+            self.holds.unsettled.remove(id);
         }
     }
 
@@ -213,13 +165,9 @@ impl State {
         self.forget_unsettled(id);
         if let Some(&closing) = self.closing(id) {
             self.mark(RowKey::Closed(closing.revision));
-            self.closed.insert(Closing { state: HoldState::Committed, ..closing }, None);
+            self.holds.closed.insert(Closing { state: HoldState::Committed, ..closing }, None);
         }
     }
-}
-
-fn home_of(hold: &PackedHold) -> Option<ScopeId> {
-    hold.lines.first().map(|line| line.scope)
 }
 
 pub(crate) fn lines(lines: &[EventLine]) -> HoldLines {

@@ -6,12 +6,14 @@
 use quorate_base::planted::{Bug, planted};
 
 use super::deadline_of;
-use crate::automation::{Automation, Entry};
+use crate::automation::Entry;
+use crate::hold::Closing;
 use crate::pool::{PoolKey, PoolRow};
-use crate::state::{BadRows, Due, Row, RowKey, State};
-use crate::tree::{PathHistory, Scope, ScopeId, limit_of};
+use crate::state::{Due, Globals, Row, RowKey};
+use crate::tree::{PathHistory, limit_of};
 use crate::value::version::{NEWEST, OLDEST};
-use crate::value::{MAX_DEPTH, Path};
+use crate::value::{BadRows, MAX_DEPTH};
+use crate::{Hold, Path, Scope, ScopeId, State};
 
 /// A state that is put together. Requests may be left out: then it is one to read from, which does not
 /// know what was decided before.
@@ -22,6 +24,8 @@ pub struct Loading {
     rest: Rest,
     /// Indexed last, since they follow the paths of scopes.
     pool: Vec<PoolRow>,
+    /// Likewise, billings and bookings.
+    timed: Vec<Row>,
 }
 
 /// What there is to do with the scopes when all rows are there.
@@ -38,7 +42,13 @@ enum Rest {
 
 impl Default for Loading {
     fn default() -> Self {
-        Self { state: State::empty(), last: None, rest: Rest::Names { next: 0, told: 0 }, pool: Vec::new() }
+        Self {
+            state: State::empty(),
+            last: None,
+            rest: Rest::Names { next: 0, told: 0 },
+            pool: Vec::new(),
+            timed: Vec::new(),
+        }
     }
 }
 
@@ -56,6 +66,7 @@ impl Loading {
         let is_waiting = |id| self.pool.binary_search_by_key(&PoolKey::Waiter(id), PoolRow::key).is_ok();
         match row {
             Row::Pool(row) => self.pool.push(row),
+            Row::Billing(..) | Row::Booking(_) => self.timed.push(row),
             Row::HoldKey(id, _) if self.state.live_hold(id).is_none() && !is_waiting(id) => {
                 return Err(BadRows(format!("hold {id} has a key, and is not live")));
             }
@@ -74,16 +85,16 @@ impl Loading {
             scopes -= 1;
             let state = &mut self.state;
             match &mut self.rest {
-                Rest::Names { next, told } if *next < state.scopes.len() => {
-                    *told += usize::from(state.tell_parent(*next)?);
+                Rest::Names { next, told } if *next < state.tree.slots().len() => {
+                    *told += usize::from(state.tree.tell_parent(*next)?);
                     *next += 1;
                 }
                 Rest::Names { told, .. } => {
-                    let (level, left) = (state.trees.values().copied().collect(), *told);
+                    let (level, left) = (state.trees().map(|root| root.id).collect(), *told);
                     self.rest = Rest::Paths { level, next: 0, below: Vec::new(), depth: 1, left };
                 }
                 Rest::Paths { level, next, below, left, .. } if *next < level.len() => {
-                    state.pass_path(level[*next], below);
+                    state.tree.pass_path(level[*next], below);
                     *next += 1;
                     *left -= 1;
                 }
@@ -96,7 +107,7 @@ impl Loading {
                 Rest::Paths { .. } => {
                     return Err(BadRows("some scopes hang in no tree, or too deep in one".into()));
                 }
-                Rest::Promises { next } if *next < state.scopes.len() => {
+                Rest::Promises { next } if *next < state.tree.slots().len() => {
                     state.count_promises(*next);
                     *next += 1;
                 }
@@ -105,7 +116,7 @@ impl Loading {
                         state.load(Row::Pool(row))?;
                         continue;
                     }
-                    state.index_billings_and_bookings()?;
+                    state.load_timed(std::mem::take(&mut self.timed))?;
                     return Ok(Some(std::mem::replace(state, State::empty())));
                 }
             }
@@ -116,199 +127,103 @@ impl Loading {
 
 impl State {
     fn load(&mut self, row: Row) -> Result<(), BadRows> {
+        self.misfit(&row).map_or(Ok(()), |problem| Err(BadRows(problem)))?;
         match row {
-            Row::Ledger { revision, time, next_scope, request_floor, compacted_at } => {
-                self.revision = revision;
-                self.compacted_at = compacted_at;
-                self.time = time;
-                self.scopes = vec![None; next_scope.0 as usize];
-                self.requests.restore(request_floor);
-            }
-            Row::Globals(globals) => {
-                let version = globals.version;
-                if version <= OLDEST || version > NEWEST {
-                    return Err(BadRows(format!("this release has no rules for cluster version {version}")));
-                }
-                self.globals = globals;
-            }
-            Row::Resource(id, resource) => {
-                if self.add_resource(resource) != id {
-                    return Err(BadRows(format!("resource {} is out of order", id.0)));
-                }
-            }
-            Row::Template(id, template) => {
-                if self.add_template(template) != id {
-                    return Err(BadRows(format!("template {} is out of order", id.0)));
-                }
-            }
-            Row::Scope { .. } => self.load_scope(row)?,
+            Row::Resource(_, resource) => _ = self.tree.add_resource(resource),
+            Row::Scope { .. } => self.tree.load_scope(scope_of(row)?)?,
             Row::Account(id, account) => {
-                let deadline = deadline_of(&account);
-                self.move_policy_deadline(Due::Quota(id, account.resource), None, deadline);
-                let scope = self.loaded_scope(id)?;
+                self.deadlines.reschedule(Due::Quota(id, account.resource), None, deadline_of(&account));
+                let scope = self.tree.loaded_scope(id)?;
                 // In the order of their resources, because the rows are.
                 scope.accounts.reserve_exact(1);
                 scope.accounts.push(account);
             }
-            Row::Transfer(transfer) => self.put_transfer(transfer),
-            Row::Price(key, steps) => drop(self.prices.insert(key, steps)),
-            Row::Billing(hold, billing) => drop(self.billings.insert(hold, billing)),
-            Row::Lots(scope, resource, lots) => drop(self.lots.insert((scope, resource), lots)),
-            Row::Receipt(hold, receipt) => drop(self.receipts.insert(hold, receipt)),
-            Row::PriceEntry(key, number, entry)
-                if self.prices.contains_key(&key) && self.price_entries(key).len() == number as usize =>
-            {
-                self.put_price_entry(key, number, entry);
-            }
-            Row::Credit(scope, resource, number, credit)
-                if self.account(scope, resource).is_some()
-                    && self.credits(scope, resource).len() == number as usize =>
-            {
-                self.put_credit((scope, resource), number, Some(*credit));
-            }
-            Row::PriceEntry(..) | Row::Credit(..) => {
-                return Err(BadRows(format!("a row is missing before {:?}", row.key())));
-            }
-            Row::Unsettled(id, hold) => self.unsettled.insert(id, hold),
             Row::Pool(row) => self.load_pool_row(row)?,
-            Row::Booking(booking) => drop(self.bookings.insert(booking.id, booking)),
-            Row::Hold(hold) if planted(Bug::DeadlinesLostByRestart) => {
-                self.holds.insert(hold.into());
+            Row::Hold(hold @ Hold { id, expires_at, .. }) if planted(Bug::DeadlinesLostByRestart) => {
+                self.put_hold(Hold { expires_at: None, ..hold });
+                self.holds.restate(id, |hold| hold.expires_at = expires_at);
             }
-            Row::Hold(hold) => self.put_hold(hold),
             Row::PathHistory(at, history) => self.load_path_history(at, history)?,
             Row::Automation(entry) => self.load_entry(*entry)?,
-            Row::Principal(principal) => self.directory.set(principal.id, Some(principal)),
-            Row::Closed(closing) | Row::ClosedWithin(closing, _) => {
-                // Each is closed once, and then it is gone.
-                if self.closed.get(closing.hold).is_some() || self.live_hold(closing.hold).is_some() {
-                    return Err(BadRows(format!("hold {} is closed twice, or still live", closing.hold)));
-                }
-                self.closed
-                    .insert(closing, if let Row::ClosedWithin(_, scope) = row { Some(scope) } else { None });
-            }
-            Row::Request(id, decided) => self.requests.load(id, decided),
-            Row::HoldKey(id, key) => {
-                if self.hold_keys.named(key.key.hash()).is_some() {
-                    return Err(BadRows(format!("hold {id} has the key of another")));
-                }
-                self.hold_keys.insert(id, key);
-            }
+            Row::Request(id, decided) => self.retries.requests.load(id, decided),
             Row::Key(slot, outcome) => {
-                if !self.keys.load(slot, outcome) {
+                if !self.retries.keys.load(slot, outcome) {
                     return Err(BadRows(format!("a key is missing before {slot:?}")));
                 }
             }
+            row => self.put_row(row),
         }
         Ok(())
     }
 
-    /// Takes in a scope without its place: that follows when all of them are there.
-    pub(crate) fn load_scope(&mut self, row: Row) -> Result<(), BadRows> {
-        let Row::Scope { id, name, parent, kind, labels, rules, template } = row else {
-            unreachable!("only rows of scopes are loaded here");
-        };
-        if parent.is_none() != rules.is_some() {
-            return Err(BadRows(format!("scope {}: a root has rules, and only a root", id.0)));
-        }
-        let path = Path::parse(&name).map_err(|error| BadRows(format!("scope {} {error}", id.0)))?;
-        if path.parent().is_some() {
-            return Err(BadRows(format!("scope {} has a path for a name", id.0)));
-        }
-        let slot = self
-            .scopes
-            .get_mut(id.0 as usize)
-            .ok_or_else(|| BadRows(format!("scope {} is beyond the last", id.0)))?;
-        *slot = Some(Box::new(Scope {
-            id,
-            path,
-            kind,
-            parent,
-            children: Default::default(),
-            labels,
-            rules: rules.map(Box::new),
-            template: template.map(Box::new),
-            accounts: Default::default(),
-        }));
-        Ok(())
-    }
-
-    /// Makes a scope a child of its parent, or a tree. False when its number is of none.
-    fn tell_parent(&mut self, number: usize) -> Result<bool, BadRows> {
-        let Some(scope) = self.scopes[number].as_deref() else {
-            return Ok(false);
-        };
-        let (id, name, parent) = (scope.id, scope.path.name().into(), scope.parent);
-        let siblings = match parent {
-            Some(parent) => &mut self.loaded_scope(parent)?.children,
-            None => &mut self.trees,
-        };
-        if siblings.insert(name, id).is_some() {
-            return Err(BadRows(format!("scope {} has the name of a sibling", id.0)));
-        }
-        Ok(true)
-    }
-
-    /// Lets a scope be found by its path, and makes those of its children, which are below.
-    fn pass_path(&mut self, id: ScopeId, below: &mut Vec<ScopeId>) {
-        let path = self.scope(id).path.clone();
-        self.paths.insert(&path, id);
-        let first = below.len();
-        below.extend(self.scope(id).children.values());
-        for child in &below[first..] {
-            let scope = self.scope_mut(*child);
-            scope.path = path.child(scope.path.name());
+    /// Why a row cannot follow those before it.
+    fn misfit(&self, row: &Row) -> Option<String> {
+        let gap = || format!("a row is missing before {:?}", row.key());
+        match *row {
+            Row::Globals(Globals { version, .. }) => (version <= OLDEST || version > NEWEST)
+                .then(|| format!("this release has no rules for cluster version {version}")),
+            Row::Resource(id, _) => (id.0 as usize != self.resources().len())
+                .then(|| format!("resource {} is out of order", id.0)),
+            Row::Template(id, ref it) => {
+                (self.tree.template_id(&it.name) != id).then(|| format!("template {} is out of order", id.0))
+            }
+            Row::PriceEntry(key, ..) if !self.money.prices().contains_key(&key) => Some(gap()),
+            Row::PriceEntry(key, number, _) => (self.price_entries(key).len() != number as usize).then(gap),
+            Row::Credit(scope, budget, ..) if self.account(scope, budget).is_none() => Some(gap()),
+            Row::Credit(scope, budget, n, _) => (self.money.credit_count((scope, budget)) != n).then(gap),
+            Row::Closed(Closing { hold, .. }) | Row::ClosedWithin(Closing { hold, .. }, _) => {
+                (self.closing(hold).is_some() || self.live_hold(hold).is_some())
+                    .then(|| format!("hold {hold} is closed twice, or still live"))
+            }
+            Row::HoldKey(id, ref it) => self
+                .retries
+                .hold_keys
+                .named(it.key.hash())
+                .map(|_| format!("hold {id} has the key of another")),
+            _ => None,
         }
     }
 
     /// Last, since it follows the paths of scopes and the lines of holds.
-    fn index_billings_and_bookings(&mut self) -> Result<(), BadRows> {
-        let (billings, bookings) = (std::mem::take(&mut self.billings), std::mem::take(&mut self.bookings));
-        let billed = billings.values().flat_map(|billing| &billing.lines).map(|line| line.key.scope);
-        let booked = bookings.values().flat_map(|booking| &booking.lines).map(|line| line.scope);
-        let priced = self.prices.keys().filter_map(|key| key.scope);
-        billed
-            .chain(booked)
-            .chain(priced)
-            .collect::<Vec<_>>()
-            .into_iter()
-            .try_for_each(|scope| self.loaded_scope(scope).map(drop))?;
-        let mut holds = billings.keys().chain(bookings.values().flat_map(|booking| &booking.holds));
-        if let Some(hold) = holds.find(|hold| self.live_hold(**hold).is_none()) {
+    fn load_timed(&mut self, rows: Vec<Row>) -> Result<(), BadRows> {
+        let mut scopes: Vec<_> = self.prices_from(None).filter_map(|(key, _)| key.scope).collect();
+        let mut holds = Vec::new();
+        for row in &rows {
+            if let Row::Billing(hold, billing) = row {
+                scopes.extend(billing.lines.iter().map(|line| line.key.scope));
+                holds.push(hold);
+            } else if let Row::Booking(booking) = row {
+                scopes.extend(booking.lines.iter().map(|line| line.scope));
+                holds.extend(&booking.holds);
+            }
+        }
+        scopes.into_iter().try_for_each(|scope| self.tree.loaded_scope(scope).map(drop))?;
+        if let Some(hold) = holds.into_iter().find(|hold| self.live_hold(**hold).is_none()) {
             return Err(BadRows(format!("hold {hold} is billed or draws on a booking, and is not live")));
         }
-        billings.into_iter().for_each(|(hold, billing)| self.set_billing(hold, Some(billing)));
-        bookings.into_iter().for_each(|(id, booking)| self.set_booking(id, Some(booking)));
-        Ok(())
+        rows.into_iter().try_for_each(|row| self.load(row))
     }
 
     /// Counts above a scope what it promises.
     fn count_promises(&mut self, number: usize) {
         let promise_of = |state: &Self, account: usize| {
-            let scope = state.scopes[number].as_deref()?;
+            let scope = state.tree.slots()[number].as_deref()?;
             let account = scope.accounts.get(account)?;
             Some((scope.id, scope.parent, account.resource, limit_of(Some(account))))
         };
         let mut account = 0;
         while let Some((id, parent, resource, limit)) = promise_of(self, account) {
-            self.promise_more(parent, resource, &limit.unwrap_or_default(), 1);
-            self.invalidate_account((id, resource));
+            self.tree.promise_more(parent, resource, &limit.unwrap_or_default(), 1);
+            self.pool.invalidate_account(&self.tree, (id, resource));
             account += 1;
         }
-        self.refresh_pool();
-    }
-
-    fn loaded_scope(&mut self, id: ScopeId) -> Result<&mut Scope, BadRows> {
-        self.scopes
-            .get_mut(id.0 as usize)
-            .and_then(Option::as_deref_mut)
-            .ok_or_else(|| BadRows(format!("scope {} is missing", id.0)))
+        self.pool.refresh_pool(&self.tree);
     }
 
     /// Templates, scopes and accounts are loaded before it.
     pub(crate) fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
         let exists = |scope| self.find_scope(scope).is_some();
-        let Automation { rules, alerts, .. } = &self.automation;
+        let (rules, alerts) = (self.automation.rules(), self.automation.alerts());
         let fits = match &entry {
             Entry::Rule(rule) => {
                 exists(rule.scope)
@@ -318,7 +233,7 @@ impl State {
             Entry::Assignment(scope, assignment) => {
                 exists(*scope)
                     && assignment.template().is_none_or(|name| self.template(name).is_some())
-                    && assignment.quotas.keys().all(|resource| (resource.0 as usize) < self.resources.len())
+                    && assignment.quotas.keys().all(|resource| (resource.0 as usize) < self.resources().len())
             }
             Entry::Scan(scope, _) => exists(*scope),
             Entry::Scaler(scope, resource, scaler) => self.is_scalable((*scope, *resource), scaler),
@@ -343,7 +258,32 @@ impl State {
         if history == PathHistory::default() {
             return Err(BadRows(format!("{:?} is empty", RowKey::PathHistory(at))));
         }
-        self.set_path_history(at, history);
+        self.tree.set_path_history(at, history);
         Ok(())
     }
+}
+
+/// Its path is only its name, until its parent is known.
+pub(crate) fn scope_of(row: Row) -> Result<Scope, BadRows> {
+    let Row::Scope { id, name, parent, kind, labels, rules, template } = row else {
+        unreachable!("only rows of scopes are loaded here");
+    };
+    if parent.is_none() != rules.is_some() {
+        return Err(BadRows(format!("scope {}: a root has rules, and only a root", id.0)));
+    }
+    let path = Path::parse(&name).map_err(|error| BadRows(format!("scope {} {error}", id.0)))?;
+    if path.parent().is_some() {
+        return Err(BadRows(format!("scope {} has a path for a name", id.0)));
+    }
+    Ok(Scope {
+        id,
+        path,
+        kind,
+        parent,
+        children: Default::default(),
+        labels,
+        rules: rules.map(Box::new),
+        template: template.map(Box::new),
+        accounts: Default::default(),
+    })
 }

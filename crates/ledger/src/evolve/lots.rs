@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::LogTime;
 use crate::access::Identity;
-use crate::event::{Body, FlatEvent};
-use crate::hold::HoldId;
+use crate::event::FlatEvent;
 use crate::money::{COST, Claim, CostKey, Lot, Paid, Receipt, spanning};
-use crate::state::{Reversal, RowKey, Selection, State};
-use crate::tree::{Place, Quota, ResourceId, ResourceKind, Scope, ScopeId};
-use crate::value::{Amount, MAX_TOTAL, rules};
+use crate::state::{Reversal, RowKey, Selection};
+use crate::tree::Place;
+use crate::value::{MAX_TOTAL, rules};
+use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceKind, Scope, ScopeId, State};
 
 /// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
 const MAX_LOTS: usize = 32;
@@ -36,9 +35,9 @@ impl State {
         let may_spend = hold.is_some() || matches!(event.body, Body::Consumed(_) | Body::Refunded { .. });
         let is_recorded = |scope, resource| {
             self.resource(resource).kind == ResourceKind::Budget
-                && (!self.lots.is_empty()
-                    || !self.prices.is_empty()
-                    || self.wallets.contains_key(&(scope, resource))
+                && (!self.money.lots().is_empty()
+                    || !self.money.prices().is_empty()
+                    || self.money.has_wallet((scope, resource))
                     || hold.is_some() && self.has_auth()
                     || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))
         };
@@ -48,7 +47,7 @@ impl State {
             && self.has(rules::LOTS)
             && (event.cost.is_some()
                 || event.has_extras && has_budget()
-                || hold.is_some_and(|hold| self.receipts.contains_key(&hold))
+                || hold.is_some_and(|hold| self.money.receipts().contains_key(&hold))
                 || event.touched.iter().any(|touched| is_recorded(touched.scope, touched.resource)));
         is_concerned.then(|| Box::new(self.find_spends(event, hold)))
     }
@@ -59,14 +58,14 @@ impl State {
         for touched in
             event.touched.iter().filter(|it| self.resource(it.resource).kind == ResourceKind::Budget)
         {
-            let change = self.units_of(touched.resource, touched.used_change);
+            let change = self.tree.units_of(touched.resource, touched.used_change);
             *lines.entry((touched.scope, touched.resource)).or_default() += change;
             if let Some(parent) = self.scope(touched.scope).parent {
                 *lines.entry((parent, touched.resource)).or_default() -= change;
             }
         }
         for charged in event.cost.iter().flat_map(|cost| &cost.charges) {
-            let units = self.units_of(charged.key.budget, charged.amount);
+            let units = self.tree.units_of(charged.key.budget, charged.amount);
             *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
             charges.insert(charged.key, units);
         }
@@ -84,11 +83,6 @@ impl State {
         Spends { lines, charges, reversal, queued_by }
     }
 
-    pub(crate) fn units_of(&self, resource: ResourceId, number: Decimal) -> i128 {
-        number.mantissa()
-            * 10i128.pow(u32::from(self.resource(resource).decimals).saturating_sub(number.scale()))
-    }
-
     /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
     pub(crate) fn record_spends(&mut self, event: &FlatEvent<'_>, spends: Spends, time: LogTime) {
         let Spends { mut lines, charges, reversal, queued_by } = spends;
@@ -100,7 +94,7 @@ impl State {
         unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
         lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
         lines.retain(|_, units| *units > 0);
-        let cost = self.resource_ids.get(COST).copied();
+        let cost = self.tree.last_resource(COST);
         // Cost goes first, since the other lots point into its lots.
         let mut spent = BTreeMap::<_, i128>::new();
         let charged = charges.iter().map(|(key, units)| ((key.scope, key.budget), *units));
@@ -118,13 +112,13 @@ impl State {
                     budget,
                     price: items.map(|item| item.unit_price).min()?,
                     units,
-                    baseline: self.baseline((scope, budget)),
+                    baseline: self.money.baseline((scope, budget)),
                 })
             });
             let meters = self.enter_meters(place, time);
             let is_plain = meters.is_empty()
                 && charges.is_empty()
-                && !self.lots.contains_key(&place)
+                && !self.money.lots().contains_key(&place)
                 && !self.has_price_list(priced);
             if !is_plain {
                 let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
@@ -158,7 +152,7 @@ impl State {
             place,
             revision: event.revision,
             units,
-            baseline: self.baseline(place),
+            baseline: self.money.baseline(place),
         }));
         receipt.claims = self.live_claims(hold, &receipt.claims);
         self.set_receipt(hold, receipt);
@@ -172,7 +166,7 @@ impl State {
             .filter_map(|above| above.quota(budget))
             .any(|quota| quota.meter().period.is_some());
         let matters = is_metered
-            || self.lots.contains_key(&place)
+            || self.money.lots().contains_key(&place)
             || !self.tariff().flows(scope, budget, amount, self.time).is_empty();
         if units > 0 && matters {
             let text = format!(
@@ -212,12 +206,12 @@ impl State {
 
     fn add_lot(&mut self, place @ (scope, budget): Place, mut new: Lot, is_claimed: bool) {
         self.mark(RowKey::Lots(scope, budget));
-        let mut lots = std::mem::take(self.lots.entry(place).or_default());
+        let mut lots = self.money.set_lots(place, Some(Vec::new())).unwrap_or_default();
         let terms = |lot: &Lot| lot.paid.map(|paid| (paid.budget, paid.price));
         let cost_lot = |lot: &Lot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
         for lot in &mut lots {
             lot.meters.retain(|meter| {
-                self.still_counts((*meter, budget), lot.revision, new.times.0).is_some()
+                self.tree.still_counts((*meter, budget), lot.revision, new.times.0).is_some()
                     || self.is_prepaid((*meter, budget), new.times.0)
             });
         }
@@ -243,10 +237,10 @@ impl State {
             let second = Lot { is_merged: true, ..lots.remove(1) };
             let Lot { units, paid, .. } = lots[0].absorb(&second);
             if let Some(paid) = paid {
-                paid.units = paid.units.min(self.cost_of(budget, *units, paid.price, paid.budget));
+                paid.units = paid.units.min(self.tariff().cost_of(budget, *units, paid.price, paid.budget));
             }
         }
-        self.lots.insert(place, lots);
+        self.money.set_lots(place, Some(lots));
     }
 
     /// One claim per lot, for no more than the hold still has committed: a release gives up the oldest.
@@ -275,27 +269,24 @@ impl State {
     }
 
     pub(crate) fn drop_lots(&mut self, place: Place) {
-        if self.lots.contains_key(&place) {
+        if self.money.lots().contains_key(&place) {
             self.mark(RowKey::Lots(place.0, place.1));
-            self.lots.remove(&place);
+            self.money.set_lots(place, None);
         }
     }
 
     pub(super) fn set_lots(&mut self, place: Place, lots: Vec<Lot>) {
         if self.lots_at(place) != lots {
             self.mark(RowKey::Lots(place.0, place.1));
-            self.lots.insert(place, lots);
+            self.money.set_lots(place, Some(lots));
         }
     }
 
     pub(super) fn set_receipt(&mut self, hold: HoldId, receipt: Receipt) {
         let receipt = Some(receipt).filter(|receipt| *receipt != Receipt::default());
-        if self.receipts.get(&hold) != receipt.as_ref() {
+        if self.money.receipts().get(&hold) != receipt.as_ref() {
             self.mark(RowKey::Receipt(hold));
-            match receipt {
-                Some(receipt) => self.receipts.insert(hold, receipt),
-                None => self.receipts.remove(&hold),
-            };
+            self.money.set_receipt(hold, receipt);
         }
     }
 }

@@ -24,16 +24,16 @@ mod time;
 mod tree;
 
 use self::time::Settled;
-use crate::LogTime;
 use crate::command::{AuditedOperation, OperationKind};
-use crate::event::{Body, Cause, Decision, EpochCause, Event, FlatEvent, Touched};
-use crate::hold::{HoldFlags, HoldState};
+use crate::event::{Decision, EpochCause, FlatEvent, Touched};
+use crate::hold::HoldFlags;
 use crate::money::CreditPayment;
-use crate::outcome::{Details, Grant, Granted};
+use crate::outcome::Details;
 use crate::retry::IdSpaces;
-use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, RowKey, State};
-use crate::tree::{Account, Applied, Floors, Metering, Quota, ResourceId, ScopeId};
+use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, RowKey};
+use crate::tree::{Account, Applied, Floors, Metering};
 use crate::value::rules;
+use crate::{Body, Cause, Event, Grant, Granted, HoldState, LogTime, Quota, ResourceId, ScopeId, State};
 
 impl State {
     /// Folds the next event into the state, and remembers the request it answers.
@@ -149,7 +149,7 @@ impl State {
         };
         self.keep(RowKey::Account(scope, resource));
         // Clocks are all else that changes here, and deadlines follow from them.
-        if let Some(account) = self.scope_mut(scope).known_account_mut(resource)
+        if let Some(account) = self.tree.scope_mut(scope).known_account_mut(resource)
             && account
                 .quota
                 .as_ref()
@@ -179,8 +179,8 @@ impl State {
             }
         };
         // Within a period, a meter moves no deadline but that of what accrues.
-        if self.burns.is_empty()
-            && let Some(account) = self.scope_mut(scope).known_account_mut(resource)
+        if self.money.burns().is_empty()
+            && let Some(account) = self.tree.scope_mut(scope).known_account_mut(resource)
             && account
                 .quota
                 .as_ref()
@@ -216,34 +216,12 @@ impl State {
         change: impl FnOnce(&mut Account),
     ) {
         let decimals = self.resource(resource).decimals;
-        let account = self.scope_mut(scope).account_mut(resource, decimals);
+        let account = self.tree.scope_mut(scope).account_mut(resource, decimals);
         let before = deadline_of(account);
         change(account);
         let after = deadline_of(account);
-        self.move_policy_deadline(Due::Quota(scope, resource), before, after);
+        self.deadlines.reschedule(Due::Quota(scope, resource), before, after);
         self.watch_exhaustion(scope, resource);
-    }
-
-    pub(super) fn move_policy_deadline(&mut self, due: Due, before: Option<LogTime>, after: Option<LogTime>) {
-        if before == after {
-            return;
-        }
-        if let Due::Quota(scope, resource) = due {
-            match after {
-                Some(_) => self.quota_deadlines.insert((resource, scope)),
-                None => self.quota_deadlines.remove(&(resource, scope)),
-            };
-        }
-        let deadlines = match due {
-            Due::Billing(_) | Due::Exhaustion(..) => &mut self.cost_deadlines,
-            _ => &mut self.policy_deadlines,
-        };
-        if let Some(before) = before {
-            deadlines.remove(&(before, due));
-        }
-        if let Some(after) = after {
-            deadlines.insert((after, due));
-        }
     }
 
     fn fold_body(&mut self, event: &FlatEvent<'_>, at: LogTime) {
@@ -254,7 +232,7 @@ impl State {
             Body::ScopeUpdated { scope, labels, rules, .. } => {
                 self.note_lost_labels(*scope, labels);
                 self.mark(RowKey::Scope(*scope));
-                let scope = self.scope_mut(*scope);
+                let scope = self.tree.scope_mut(*scope);
                 scope.labels = labels.clone();
                 scope.rules = rules.clone().map(Box::new);
             }
@@ -276,14 +254,14 @@ impl State {
             }
             Body::ResourceRegistered { id, resource } => {
                 self.mark(RowKey::Resource(*id));
-                assert_eq!(self.add_resource(resource.clone()), *id, "resources are numbered in order");
+                assert_eq!(self.tree.add_resource(resource.clone()), *id, "resources are numbered in order");
             }
             Body::ResourceUpdated(raised) => self.rescale(raised),
             Body::ResourceDeleted { id, .. } => self.delete_resource(*id),
             Body::TemplatePut { template } => self.put_template(template),
             Body::TemplateApplied { scope, template, version, quotas, .. } => {
                 self.mark(RowKey::Scope(*scope));
-                self.scope_mut(*scope).template = Some(Box::new(Applied {
+                self.tree.scope_mut(*scope).template = Some(Box::new(Applied {
                     template: template.clone(),
                     version: *version,
                     quotas: quotas.clone(),

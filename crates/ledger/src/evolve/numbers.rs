@@ -1,14 +1,15 @@
 //! Keeps the floors and path histories, so that no version or sequence repeats for one path.
 
-use crate::state::{RowKey, State};
-use crate::tree::{Floors, PathHistory, ResourceId, ScopeId};
+use crate::state::RowKey;
+use crate::tree::{Floors, PathHistory};
 use crate::value::rules;
+use crate::{ResourceId, ScopeId, State};
 
 impl State {
     /// At the upgrade to version 13, before which deletions and moves left no record. An event raises a number by at
     /// most one, so the revision bounds them all.
     pub(crate) fn begin_floors(&mut self) {
-        if !self.has(rules::NUMBER_FLOORS) && !self.scopes.is_empty() {
+        if !self.has(rules::NUMBER_FLOORS) && !self.tree.slots().is_empty() {
             self.skip_numbers_through(self.revision);
         }
     }
@@ -59,7 +60,7 @@ impl State {
             return;
         }
         self.mark(RowKey::Account(scope, resource));
-        let account = self.scope_mut(scope).known_account_mut(resource).expect("it was found just now");
+        let account = self.tree.scope_mut(scope).known_account_mut(resource).expect("it was found just now");
         (account.version, account.sequence) = after;
         // Drift tells a manual change by the version, and this is none.
         let applied = self.scope(scope).template.as_deref();
@@ -67,7 +68,7 @@ impl State {
             applied.and_then(|applied| applied.quotas.iter().position(|of| *of == (resource, before.0)));
         if let Some(position) = position {
             self.mark(RowKey::Scope(scope));
-            let applied = self.scope_mut(scope).template.as_mut().expect("it was found just now");
+            let applied = self.tree.scope_mut(scope).template.as_mut().expect("it was found just now");
             applied.quotas[position].1 = after.0;
         }
     }
@@ -75,7 +76,7 @@ impl State {
     fn change_path_history(&mut self, at: Option<ScopeId>, history: PathHistory) {
         if self.has(rules::NUMBER_FLOORS) && history != self.path_history(at) {
             self.mark(RowKey::PathHistory(at));
-            self.set_path_history(at, history);
+            self.tree.set_path_history(at, history);
         }
     }
 

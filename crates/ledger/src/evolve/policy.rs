@@ -1,9 +1,9 @@
 //! Folding what happens to quotas and transfers.
 
-use crate::event::{Body, FlatEvent, Overrun, OverrunReason, TransferSide};
-use crate::state::{Due, RowKey, State};
-use crate::tree::{Account, Limit, Planned, Promise, Quota, ResourceId, Scheduled, ScopeId, Transfer};
-use crate::{LogTime, Revision};
+use crate::event::{FlatEvent, Overrun, OverrunReason, TransferSide};
+use crate::state::{Due, RowKey};
+use crate::tree::{Account, Planned, Promise, Scheduled, Transfer};
+use crate::{Body, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
 
 impl State {
     /// The change takes effect `at` a time, which is before the event's if it was overdue.
@@ -131,19 +131,13 @@ impl State {
     }
 
     pub(crate) fn put_transfer(&mut self, transfer: Transfer) {
-        self.move_policy_deadline(Due::Transfer(transfer.id), None, Some(transfer.until));
-        for side in [transfer.from, transfer.to] {
-            self.loans.insert((side, transfer.resource, transfer.id));
-        }
-        self.transfers.insert(transfer.id, transfer);
+        self.deadlines.reschedule(Due::Transfer(transfer.id), None, Some(transfer.until));
+        self.tree.put_transfer(transfer);
     }
 
     pub(crate) fn drop_transfer(&mut self, id: Revision) {
-        let transfer = self.transfers.remove(&id).expect("a transfer that goes back is there");
-        self.move_policy_deadline(Due::Transfer(id), Some(transfer.until), None);
-        for side in [transfer.from, transfer.to] {
-            self.loans.remove(&(side, transfer.resource, id));
-        }
+        let transfer = self.tree.remove_transfer(id);
+        self.deadlines.reschedule(Due::Transfer(id), Some(transfer.until), None);
     }
 
     pub(crate) fn count_overruns(&mut self, overruns: &[Overrun]) {
@@ -172,11 +166,11 @@ impl State {
 
     /// Updates the sums above a scope whose promise was `before`.
     pub(crate) fn replace_promise(&mut self, scope: ScopeId, resource: ResourceId, before: &Promise) {
-        self.invalidate_account((scope, resource));
+        self.pool.invalidate_account(&self.tree, (scope, resource));
         let (parent, after) = (self.scope(scope).parent, self.promise(scope, resource));
         if after != *before {
-            self.promise_more(parent, resource, &after, 1);
-            self.promise_more(parent, resource, before, -1);
+            self.tree.promise_more(parent, resource, &after, 1);
+            self.tree.promise_more(parent, resource, before, -1);
         }
     }
 }

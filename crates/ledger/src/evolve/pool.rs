@@ -1,11 +1,12 @@
 //! Folding events into pools and bookings.
 
 use super::hold;
-use crate::event::{Body, FlatEvent, QueueChange, QueueEvent, QueueScanned, WaitEnd};
-use crate::hold::{HoldFlags, HoldId, HoldState};
-use crate::pool::{Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
-use crate::state::{BadRows, RowKey, State};
-use crate::tree::ResourceKind;
+use crate::event::{FlatEvent, QueueChange, QueueEvent, QueueScanned, WaitEnd};
+use crate::hold::HoldFlags;
+use crate::pool::{Booking, BookingId, Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
+use crate::state::{Due, RowKey};
+use crate::value::BadRows;
+use crate::{Body, HoldId, HoldState, ResourceKind, State};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -16,21 +17,6 @@ impl State {
         }
     }
 
-    /// The rows of a hold and of its flags can come and go in any order.
-    pub(crate) fn replace_flags(&mut self, id: HoldId, flags: Option<HoldFlags>) {
-        let is_live = self.live_hold(id).is_some();
-        if is_live {
-            self.add_to_timelines(id, -1);
-            self.count_lease(id, -1);
-        }
-        self.pool.flags.remove(&id);
-        self.pool.flags.extend(flags.map(|flags| (id, flags)));
-        if is_live {
-            self.add_to_timelines(id, 1);
-            self.count_lease(id, 1);
-        }
-    }
-
     fn put_pool_row(&mut self, row: PoolRow) {
         self.mark(RowKey::Pool(row.key()));
         self.set_pool_row(row.key(), Some(row));
@@ -38,7 +24,7 @@ impl State {
 
     #[inline]
     pub(crate) fn drop_pool_row(&mut self, key: PoolKey) {
-        if self.pool.row(key).is_some() {
+        if self.pool.row(&self.holds, key).is_some() {
             self.mark(RowKey::Pool(key));
             self.set_pool_row(key, None);
         }
@@ -55,7 +41,7 @@ impl State {
                     && lines.len() > 0
                     && lines.all(|line| {
                         self.find_scope(line.scope).is_some()
-                            && (line.resource.0 as usize) < self.resources.len()
+                            && (line.resource.0 as usize) < self.resources().len()
                     })
             }
         };
@@ -63,7 +49,7 @@ impl State {
             return Err(BadRows(format!("{:?} does not fit the holds and scopes", row.key())));
         }
         self.set_pool_row(row.key(), Some(row));
-        self.refresh_pool();
+        self.pool.refresh_pool(&self.tree);
         Ok(())
     }
 
@@ -90,7 +76,8 @@ impl State {
                 self.add_hold_key(id, event);
             }
             QueueChange::Earmarked(earmark) => {
-                let waiter = Waiter { earmark: *earmark, revision, ..Waiter::clone(&self.pool.waiters[&id]) };
+                let waiter =
+                    Waiter { earmark: *earmark, revision, ..Waiter::clone(&self.pool.waiters()[&id]) };
                 self.put_pool_row(PoolRow::Waiter(waiter.into()));
             }
             QueueChange::Dequeued(end) => {
@@ -110,11 +97,11 @@ impl State {
                 });
                 self.put_pool_row(PoolRow::Preemptible(
                     id,
-                    Preemptible { notice, ..self.pool.preemptible[&id] },
+                    Preemptible { notice, ..*self.preemptible(id).expect("a victim is preemptible") },
                 ));
             }
             QueueChange::Overdue => {
-                let mut terms = self.pool.preemptible[&id];
+                let mut terms = *self.preemptible(id).expect("a victim is preemptible");
                 terms.notice.iter_mut().for_each(|notice| notice.is_overdue = true);
                 self.put_pool_row(PoolRow::Preemptible(id, terms));
             }
@@ -145,10 +132,10 @@ impl State {
     }
 
     fn drop_waiter(&mut self, id: HoldId) {
-        let root = self.root_of(self.pool.waiters[&id].home());
+        let root = self.root_of(self.pool.waiters()[&id].home());
         self.mark(RowKey::Pool(PoolKey::Waiter(id)));
         self.set_pool_row(PoolKey::Waiter(id), None);
-        if self.pool.progress.contains_key(&root) && !self.is_awaited(root) {
+        if !self.pool.is_awaited(root) {
             self.drop_pool_row(PoolKey::Progress(root));
         }
     }
@@ -157,15 +144,14 @@ impl State {
     #[inline]
     pub(crate) fn note_for_pool(&mut self, event: &FlatEvent<'_>) {
         if self.pool.is_active() && !self.is_outside_pools(event) {
-            event
-                .touched
-                .iter()
-                .for_each(|touched| self.invalidate_account((touched.scope, touched.resource)));
-            if !self.pool.waiters.is_empty() {
+            event.touched.iter().for_each(|touched| {
+                self.pool.invalidate_account(&self.tree, (touched.scope, touched.resource))
+            });
+            if !self.pool.waiters().is_empty() {
                 self.wake(event);
             }
         }
-        self.refresh_pool();
+        self.pool.refresh_pool(&self.tree);
     }
 
     /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
@@ -173,9 +159,11 @@ impl State {
         matches!(
             event.body,
             Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_)
-        ) & event.touched.first().map(|touched| self.root_of(touched.scope)).is_some_and(|root| {
-            !self.pool.queues.contains_key(&root) && self.pool.resources_at(root).next().is_none()
-        })
+        ) & event
+            .touched
+            .first()
+            .map(|touched| self.root_of(touched.scope))
+            .is_some_and(|root| !self.pool.is_active_in(root))
     }
 
     /// Notes the trees in which an event may let a waiter proceed.
@@ -201,32 +189,60 @@ impl State {
             | Body::PriceListed(_)
             | Body::ClusterSettingsUpdated { .. }
             | Body::AccessChanged(_) => {
-                let roots = self.pool.awaited.keys().map(|place| self.root_of(place.0));
-                return self.pool.woken.extend(roots.collect::<Vec<_>>());
+                return self.woken.extend(self.pool.awaited_roots(&self.tree));
             }
             Body::Queue(queue) => {
                 let root = self.root_of(queue.lines[0].scope);
                 let is_behind = matches!(queue.change, QueueChange::Queued(_))
-                    && !self.pool.scanned.contains(&(root, queue.hold));
+                    && self.pool.next_scanned(root, queue.hold) != Some(queue.hold);
                 (!is_behind).then_some(root)
             }
             Body::BookingCreated { lines, .. }
             | Body::BookingExtended { lines, .. }
             | Body::BookingEnded { lines, .. } => Some(lines[0].scope),
             Body::ScopeMoved { scope, .. } => Some(*scope),
-            Body::ScopeDeleted { path, .. } => self.trees.get(path.tree()).copied(),
+            Body::ScopeDeleted { path, .. } => {
+                path.parent().and_then(|parent| self.scope_at(&parent)).map(|parent| parent.id)
+            }
             // A shorter hold may leave room beside a booking.
-            Body::Renewed { hold, .. } if !self.timelines.is_empty() => {
+            Body::Renewed { hold, .. } if !self.bookings.is_empty() => {
                 self.live_hold(*hold).map(|hold| hold.lines[0].scope)
             }
             _ => event.touched.first().map(|touched| self.root_of(touched.scope)).filter(|root| {
                 event.touched.iter().any(|touched| {
-                    self.pool.awaited.contains_key(&(*root, touched.resource))
+                    self.pool.has_waiters_for((*root, touched.resource))
                         || self.resource(touched.resource).kind == ResourceKind::Capacity
-                        || !self.prices.is_empty()
+                        || !self.money.prices().is_empty()
                 })
             }),
         };
-        self.pool.woken.extend(scope.map(|scope| self.root_of(scope)).filter(|root| self.is_awaited(*root)));
+        self.woken.extend(scope.map(|scope| self.root_of(scope)).filter(|root| self.pool.is_awaited(*root)));
+    }
+
+    pub(crate) fn set_pool_row(&mut self, key: PoolKey, row: Option<PoolRow>) {
+        let PoolKey::Flags(id) = key else { return self.pool.set_row(&self.tree, &self.holds, key, row) };
+        // A lasting hold does not end on the timelines.
+        self.bookings.add_to_timelines(&self.tree, &self.holds, id, -1);
+        self.holds.set_flags(id, if let Some(PoolRow::Flags(_, flags)) = row { Some(flags) } else { None });
+        self.bookings.add_to_timelines(&self.tree, &self.holds, id, 1);
+    }
+
+    pub(crate) fn set_booking(&mut self, id: BookingId, booking: Option<Booking>) {
+        let both = [self.bookings.get(id), booking.as_ref()];
+        let [before, after] = both.map(|booking| Some(booking?.deadline().0));
+        self.deadlines.reschedule(Due::Booking(id), before, after);
+        for (booking, sign) in both.into_iter().zip([-1, 1]) {
+            let Some(Booking { lines, windows, .. }) = booking else { continue };
+            let more = sign * (windows.len() * lines.len()).cast_signed();
+            self.holds.count_holds(&self.tree, lines.first().map(|line| line.scope), more);
+        }
+        self.bookings.put(&self.tree, &self.holds, id, booking);
+    }
+
+    pub(crate) fn set_draw(&mut self, id: BookingId, hold: HoldId, draws: bool) {
+        self.mark(RowKey::Booking(id));
+        let before = self.bookings[&id].deadline().0;
+        self.bookings.put_draw(&self.tree, &self.holds, id, hold, draws);
+        self.deadlines.reschedule(Due::Booking(id), Some(before), Some(self.bookings[&id].deadline().0));
     }
 }

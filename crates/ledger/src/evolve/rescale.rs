@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use crate::money::HOUR;
-use crate::state::{RowKey, State};
-use crate::tree::{
-    Account, CapUse, CreditMeter, Limit, Planned, Policy, Raised, ResourceId, Template, Terms,
-};
-use crate::value::{Amount, MAX_DEFICIT, MAX_HOURLY, MAX_TOTAL};
+use crate::state::RowKey;
+use crate::tree::{Account, CapUse, CreditMeter, Planned, Raised, Template, Terms, Transfer};
+use crate::value::{MAX_DEFICIT, MAX_HOURLY, MAX_TOTAL};
+use crate::{Amount, Limit, Policy, ResourceId, State};
 
 impl State {
     pub(crate) fn rescale(&mut self, &Raised { id: resource, decimals, previous, .. }: &Raised) {
@@ -15,8 +14,7 @@ impl State {
         let factor = 10i128.pow((decimals - previous).into());
         // Taken out first and put back last, so that their timelines are built at one scale.
         let booked = self
-            .bookings
-            .values()
+            .bookings_from(0)
             .filter(|booking| booking.lines.iter().any(|line| line.resource == resource));
         let bookings: Vec<_> = booked.cloned().collect();
         for booking in &bookings {
@@ -26,7 +24,7 @@ impl State {
         self.rescale_lots(resource, factor);
         self.rescale_credits(resource, decimals, factor);
         self.mark(RowKey::Resource(resource));
-        self.resources[resource.0 as usize].decimals = decimals;
+        self.tree.resource_mut(resource).decimals = decimals;
 
         let templates = self.templates().filter(|template| template.policy(resource).is_some());
         for mut template in templates.map(|template| Template::clone(template)).collect::<Vec<_>>() {
@@ -36,30 +34,29 @@ impl State {
             self.put_template(&Arc::new(template));
         }
 
-        let scopes = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
+        let scopes = self.tree.slots().iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in scopes.map(|scope| scope.id).collect::<Vec<_>>() {
             // As a change of policy, so that the sums of limits above follow.
             self.change_policy(scope, resource, self.time, |account| to.account(account, factor));
         }
 
-        let loans = self.transfers.values().filter(|loan| loan.resource == resource);
-        for id in loans.map(|loan| loan.id).collect::<Vec<_>>() {
-            self.mark(RowKey::Transfer(id));
-            let loan = self.transfers.get_mut(&id).expect("it was just found");
-            loan.amount = to.amount(loan.amount);
+        let loans = self.tree.transfers().values().filter(|loan| loan.resource == resource);
+        for loan in loans.copied().collect::<Vec<_>>() {
+            self.mark(RowKey::Transfer(loan.id));
+            self.tree.put_transfer(Transfer { amount: to.amount(loan.amount), ..loan });
         }
 
         let holds =
             self.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == resource));
         for id in holds.map(|hold| hold.id).collect::<Vec<_>>() {
             self.mark(RowKey::Hold(id));
-            self.index_preemptible(id, false);
-            self.holds.update(id, |hold| {
+            self.pool.index_preemptible(&self.tree, &self.holds, id, false);
+            self.holds.restate(id, |hold| {
                 for line in hold.lines.iter_mut().filter(|line| line.resource == resource) {
                     (line.held, line.used) = (to.amount(line.held), to.amount(line.used));
                 }
             });
-            self.index_preemptible(id, true);
+            self.pool.index_preemptible(&self.tree, &self.holds, id, true);
         }
         for mut booking in bookings {
             booking
@@ -70,7 +67,8 @@ impl State {
             self.set_booking(booking.id, Some(booking));
         }
         let billed = self
-            .billings
+            .money
+            .billings()
             .iter()
             .filter(|(_, billing)| billing.lines.iter().any(|line| line.key.budget == resource));
         for (hold, mut billing) in billed.map(|(hold, billing)| (*hold, billing.clone())).collect::<Vec<_>>()
@@ -95,7 +93,7 @@ impl State {
         let scale = |of: ResourceId, units: &mut i128| {
             *units = units.saturating_mul(if of == resource { factor } else { 1 }).min(MAX_TOTAL);
         };
-        for (place, mut lots) in self.lots.clone() {
+        for (place, mut lots) in self.money.lots().clone() {
             for lot in &mut lots {
                 for units in [&mut lot.units, &mut lot.unclaimed, &mut lot.refunded] {
                     scale(place.1, units);
@@ -107,7 +105,7 @@ impl State {
             }
             self.set_lots(place, lots);
         }
-        for (hold, mut receipt) in self.receipts.clone() {
+        for (hold, mut receipt) in self.money.receipts().clone() {
             for claim in &mut receipt.claims {
                 scale(claim.place.1, &mut claim.units);
                 scale(claim.place.1, &mut claim.baseline);

@@ -1,12 +1,11 @@
 //! Remembering outcomes under request ids and idempotency keys.
 
-use crate::Revision;
-use crate::event::{Cause, FlatEvent};
-use crate::hold::HoldId;
+use crate::event::FlatEvent;
 use crate::outcome::Verdict;
-use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, RequestId, WINDOW_MS};
-use crate::state::{RowKey, State};
+use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, WINDOW_MS};
+use crate::state::RowKey;
 use crate::value::{MINUTE_MS, Setting, rules};
+use crate::{Cause, HoldId, RequestId, Revision, State};
 
 /// How many expired keys each decided request removes. More than one, so that the table shrinks under any load.
 const FORGOTTEN_PER_REQUEST: usize = 8;
@@ -24,25 +23,29 @@ impl State {
             self.mark(RowKey::HoldKey(hold));
             let grant = event.verdict().expect("a reservation that made a hold was granted");
             let (key, fingerprint) = (cause.key.clone(), cause.key_fingerprint);
-            self.hold_keys.insert(hold, HoldKey { key, fingerprint, revision: event.revision, grant });
+            self.retries
+                .hold_keys
+                .insert(hold, HoldKey { key, fingerprint, revision: event.revision, grant });
         }
     }
 
     #[inline]
     pub(crate) fn drop_hold_key(&mut self, hold: HoldId) {
-        if !self.hold_keys.by_hash.is_empty() && self.hold_key(hold).is_some() {
+        if !self.retries.hold_keys.by_hash.is_empty() && self.hold_key(hold).is_some() {
             self.mark(RowKey::HoldKey(hold));
-            self.hold_keys.remove(hold);
+            self.retries.hold_keys.remove(hold);
         }
     }
 
     /// Remembers the outcome under a key, for the window that holds now. Its last event was just folded.
     pub(crate) fn remember_key(&mut self, key: &Key, fingerprint: KeyFingerprint, verdict: Verdict) {
         let revision = self.revision;
-        let made_hold = self.hold_keys.named(key.hash).is_some();
+        let made_hold = self.retries.hold_keys.named(key.hash).is_some();
         let until = self.time.saturating_add(self.settings().get(Setting::KeyWindow));
-        let slot =
-            self.keys.insert(until, KeyOutcome { hash: key.hash, fingerprint, revision, verdict, made_hold });
+        let slot = self
+            .retries
+            .keys
+            .insert(until, KeyOutcome { hash: key.hash, fingerprint, revision, verdict, made_hold });
         self.changed.note(RowKey::Key(slot));
     }
 
@@ -50,7 +53,7 @@ impl State {
     #[inline]
     pub(crate) fn forget_expired_keys(&mut self) {
         for _ in 0..FORGOTTEN_PER_REQUEST {
-            let Some(slot) = self.keys.pop_expired(self.time) else { return };
+            let Some(slot) = self.retries.keys.pop_expired(self.time) else { return };
             self.changed.note(RowKey::Key(slot));
         }
     }
@@ -59,14 +62,14 @@ impl State {
     pub(crate) fn remember(&mut self, Remembered { id, fingerprint }: Remembered, verdict: Verdict) {
         assert!(self.undo.is_none(), "a request is remembered when nothing is taken back any more");
         let decided = Decided { fingerprint, revision: self.revision, verdict };
-        self.requests.floor = self.request_floor_at(self.time);
+        self.retries.requests.restore(self.request_floor_at(self.time));
         // Version 12 has no such minutes, and forgets however recent the decision.
         let first_recent = self.globals.recent_minutes.values().next().copied().unwrap_or(Revision::MAX);
         let capacity = usize::try_from(self.settings().get(Setting::RequestCapacity)).expect("it is bounded");
         self.forget_expired_keys();
         let (changed, floors) = (&mut self.changed, &mut self.globals.request_floors);
         changed.note(RowKey::Request(id));
-        self.requests.insert(id, decided, self.time, first_recent, capacity, |id, owner| {
+        self.retries.requests.insert(id, decided, self.time, first_recent, capacity, |id, owner| {
             changed.note_forgotten(id);
             if let Some(owner) = owner {
                 changed.note(RowKey::Globals);
@@ -84,7 +87,7 @@ impl State {
             return;
         }
         self.mark(RowKey::Globals);
-        self.globals.request_floors.retain(|_, floor| *floor > self.requests.floor);
+        self.globals.request_floors.retain(|_, floor| *floor > self.retries.requests.floor());
         let minutes = &mut self.globals.recent_minutes;
         // Only an upgrade finds none. All that is remembered then counts as recent: ids from the future get a window's
         // time to be shielded.
@@ -99,9 +102,9 @@ impl State {
         self.globals.recent_minutes.clear();
         let ancient = RequestId::just_before(self.time.saturating_sub(ANCIENT_MS));
         match reopened_from_ms {
-            Some(from_ms) => self.requests.floor = RequestId::just_before(from_ms),
+            Some(from_ms) => self.retries.requests.restore(RequestId::just_before(from_ms)),
             None if !self.has(rules::REQUEST_FLOOR) => {
-                self.requests.floor = self.requests.floor.max(ancient);
+                self.retries.requests.restore(self.retries.requests.floor().max(ancient));
             }
             None => {}
         }

@@ -3,17 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::LogTime;
 use crate::command::{CountDenials, MAX_COUNTED};
 use crate::decide::quota_name;
-use crate::event::{Body, Cause, EventLine, FlatEvent, PriceListed};
-use crate::hold::{HoldId, HoldLine, HoldState};
+use crate::event::{EventLine, FlatEvent, PriceListed};
+use crate::hold::HoldLine;
 use crate::money::{Billing, COST, PriceEntry, PriceKey, row_number, with_step};
-use crate::outcome::Rejection;
 use crate::pool::{BookedLine, Booking};
-use crate::state::{RowKey, State};
-use crate::tree::{Metering, Place, Policy, Quota, ResourceId, ResourceKind, ScopeId, Template, Timing};
+use crate::state::RowKey;
+use crate::tree::{Metering, Place, Template, Timing};
 use crate::value::{Every, rules};
+use crate::{
+    Body, Cause, HoldId, HoldState, LogTime, Policy, Quota, Rejection, ResourceId, ResourceKind, ScopeId,
+    State,
+};
 
 /// By account, the units that an event charges after they had been accruing.
 pub(crate) type Settled = BTreeMap<Place, i128>;
@@ -45,8 +47,7 @@ impl State {
             }
             Body::PriceSet { key, step, .. } => {
                 self.mark(RowKey::Price(*key));
-                let steps = self.prices.entry(*key).or_default();
-                *steps = with_step(steps, *step);
+                self.money.set_price(*key, Some(with_step(self.money.price_steps(*key, None), *step)));
                 let affected = self.has(rules::SCOPED_REPRICING).then(|| self.priced_through(key.resource));
                 self.settle_by(
                     step.from,
@@ -111,7 +112,6 @@ impl State {
             self.set_billing(hold, cost.billing.clone());
         }
         if let Some(booking) = event.booking {
-            self.mark(RowKey::Booking(booking));
             self.set_draw(booking, hold, true);
         }
     }
@@ -172,7 +172,7 @@ impl State {
     /// After the counters: notes which budgets are dry, and when the others will be.
     #[inline]
     pub(crate) fn fold_exhaustion(&mut self, event: &FlatEvent<'_>, metering: Metering) {
-        if self.prices.is_empty() && self.burns.is_empty() {
+        if self.money.prices().is_empty() && self.money.burns().is_empty() {
             return;
         }
         let is_told = matches!(event.body, Body::BudgetExhausted { .. });
@@ -240,7 +240,7 @@ impl State {
 
     /// A budget has new boundaries, at which what accrues below it must be settled.
     pub(crate) fn settle_within(&mut self, scope: ScopeId, budget: ResourceId, at: LogTime) {
-        if self.prices.keys().any(|key| key.budget == budget) {
+        if self.money.prices().keys().any(|key| key.budget == budget) {
             self.settle_by(at, Some(scope), None, |state, line| state.is_accruing(line, at));
         }
     }
@@ -252,22 +252,22 @@ impl State {
 
     /// Other prices and periods may hold at a scope's new place.
     pub(crate) fn reprice_moved(&mut self, scope: ScopeId) {
-        if !self.prices.is_empty() {
-            self.settle_by(self.time, Some(scope), None, |state, line| state.is_priced(line.resource));
+        if !self.money.prices().is_empty() {
+            self.settle_by(self.time, Some(scope), None, |state, line| state.money.is_priced(line.resource));
         }
     }
 
     pub(crate) fn drop_prices(&mut self, keys: Vec<PriceKey>) {
         for key in keys {
             self.mark(RowKey::Price(key));
-            self.prices.remove(&key);
-            self.drop_price_list(key);
+            self.mark_price_list(key);
+            self.money.set_price(key, None);
         }
     }
 
     /// The holds at or below a scope that may be counted in the burns or timelines above it.
     pub(crate) fn timed_holds_within(&self, scope: ScopeId) -> Vec<HoldId> {
-        if self.burns.is_empty() && self.timelines.is_empty() {
+        if self.money.burns().is_empty() && self.bookings.is_empty() {
             return Vec::new();
         }
         self.holds_within(scope).map(|hold| hold.id).collect()
@@ -275,7 +275,7 @@ impl State {
 
     pub(crate) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
         for &hold in holds {
-            self.add_to_timelines(hold, sign);
+            self.bookings.add_to_timelines(&self.tree, &self.holds, hold, sign);
             if let Some(billing) = self.billing(hold).cloned() {
                 self.add_burn(&billing, sign);
             }
@@ -285,8 +285,7 @@ impl State {
     /// A hold is about to be closed.
     #[inline]
     pub(crate) fn end_draw(&mut self, hold: HoldId) {
-        if let Some(&booking) = self.draws.get(&hold) {
-            self.mark(RowKey::Booking(booking));
+        if let Some(booking) = self.booking_of(hold).map(|booking| booking.id) {
             self.set_draw(booking, hold, false);
         }
     }
@@ -371,26 +370,24 @@ impl State {
     }
 
     pub(crate) fn fold_price_listed(&mut self, PriceListed { key, labels, step, .. }: &PriceListed) {
-        if !self.prices.contains_key(key) {
+        if !self.money.prices().contains_key(key) {
             self.mark(RowKey::Price(*key));
-            self.prices.insert(*key, Vec::new());
+            self.money.set_price(*key, Some(Vec::new()));
         }
-        let position =
-            self.price_lists.get(key).map_or(0, |list| list.position(labels).unwrap_or(list.entries.len()));
+        let position = self.money.entry_position(*key, labels);
         let entry = PriceEntry {
             labels: labels.clone(),
             steps: with_step(self.price_steps(*key, Some(labels)), *step),
         };
         self.mark(RowKey::PriceEntry(*key, row_number(position)));
-        self.put_price_entry(*key, row_number(position), entry);
+        self.money.put_price_entry(*key, row_number(position), entry);
     }
 
     /// Last first, so that a rollback appends them in order.
-    pub(crate) fn drop_price_list(&mut self, key: PriceKey) {
+    pub(crate) fn mark_price_list(&mut self, key: PriceKey) {
         (0..row_number(self.price_entries(key).len()))
             .rev()
             .for_each(|number| self.mark(RowKey::PriceEntry(key, number)));
-        self.price_lists.remove(&key);
     }
 
     /// Lots do not record the windows of caps. So a cap above other scopes is freed only for a spend that has an earlier

@@ -1,12 +1,11 @@
 //! Folding what happens to scopes, resources and templates.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::deadline_of;
-use crate::state::{Due, RowKey, State};
-use crate::tree::{ResourceId, Scope, ScopeId, Template, TreeRules};
-use crate::value::{Labels, Name, Path};
+use crate::state::{Due, RowKey};
+use crate::tree::{Template, TreeRules};
+use crate::{Labels, Name, Path, ResourceId, Scope, ScopeId, State};
 
 impl State {
     pub(super) fn create_scope(
@@ -17,14 +16,12 @@ impl State {
         labels: &Labels,
         rules: Option<&TreeRules>,
     ) {
-        assert_eq!(id, self.next_scope(), "scopes are numbered in order");
+        assert_eq!(id, self.tree.next_scope(), "scopes are numbered in order");
         self.mark(RowKey::Scope(id));
         let parent = path
             .parent()
             .map(|parent| self.scope_at(&parent).expect("the parent of a new scope is there").id);
-        self.children_mut(parent).insert(path.name().into(), id);
-        self.paths.insert(path, id);
-        self.scopes.push(Some(Box::new(Scope {
+        self.tree.insert_scope(Scope {
             id,
             path: path.clone(),
             kind: kind.clone(),
@@ -34,55 +31,24 @@ impl State {
             rules: rules.cloned().map(Box::new),
             template: None,
             accounts: Default::default(),
-        })));
+        });
         self.note_arrival(id);
     }
 
     /// Hangs a scope where a path says, with everything below it. A root stays a root.
     pub(crate) fn place_scope(&mut self, id: ScopeId, path: &Path) {
         self.directory.invalidate();
-        let scope = self.scope(id);
-        let (name, parent) = (scope.path.name().to_owned(), scope.parent);
+        let parent = self.scope(id).parent;
         let above = path.parent().map(|above| self.scope_at(&above).expect("the new parent is there").id);
         assert_eq!(parent.is_some(), above.is_some(), "a root stays a root, and nothing else becomes one");
         let moved = if parent == above { Vec::new() } else { self.timed_holds_within(id) };
-        self.invalidate_scope(id);
+        self.pool.invalidate_scope(id);
         self.add_timed_holds(&moved, -1);
-        self.promise_all(id, parent, -1);
-        self.children_mut(parent).remove(name.as_str());
-        self.children_mut(above).insert(path.name().into(), id);
-        self.scope_mut(id).parent = above;
+        self.tree.move_scope(id, above, path);
         if let Some((from, to)) = parent.zip(above).filter(|(from, to)| from != to) {
-            self.hold_index.scope_moved(&self.scopes, id, from, to);
-            self.count_holds(parent, -self.hold_count(id));
-            self.count_holds(above, self.hold_count(id));
+            self.holds.scope_moved(&self.tree, id, from, to);
         }
-        self.promise_all(id, above, 1);
         self.add_timed_holds(&moved, 1);
-        self.change_path(id, path.clone());
-        let below: Vec<ScopeId> = self.subtree(id).skip(1).map(|scope| scope.id).collect();
-        // Parents come before their children.
-        for id in below {
-            let scope = self.scope(id);
-            let parent = self.scope(scope.parent.expect("what lies below has a parent"));
-            let path = parent.path.child(scope.path.name());
-            self.change_path(id, path);
-        }
-    }
-
-    /// The children of a scope, or the roots.
-    fn children_mut(&mut self, parent: Option<ScopeId>) -> &mut BTreeMap<Box<str>, ScopeId> {
-        match parent {
-            Some(parent) => &mut self.scope_mut(parent).children,
-            None => &mut self.trees,
-        }
-    }
-
-    fn change_path(&mut self, id: ScopeId, path: Path) {
-        let before = self.scope(id).path.clone();
-        self.paths.remove(&before, id);
-        self.paths.insert(&path, id);
-        self.scope_mut(id).path = path;
     }
 
     pub(super) fn delete_scope(&mut self, id: ScopeId) {
@@ -98,58 +64,44 @@ impl State {
             self.drop_lots((id, resource));
             self.drop_wallet((id, resource));
         }
-        self.drop_prices(self.prices_at(id).collect());
+        self.drop_prices(self.money.prices_at(id).collect());
         self.mark(RowKey::Scope(id));
         self.drop_scope(id);
     }
 
     pub(crate) fn drop_scope(&mut self, id: ScopeId) {
-        self.invalidate_scope(id);
-        self.hold_index.scope_deleted(id);
-        // Orphans count nowhere. The scope keeps their number, for a rollback.
-        self.count_holds(self.scope(id).parent, -self.hold_count(id));
+        self.pool.invalidate_scope(id);
+        self.holds.scope_deleted(&self.tree, id);
         self.directory.invalidate();
-        self.promise_all(id, self.scope(id).parent, -1);
-        let scope = self.scopes[id.0 as usize].take().expect("a deleted scope is there");
-        assert!(scope.children.is_empty(), "what lies below was deleted first");
-        for account in &scope.accounts {
-            self.move_policy_deadline(Due::Quota(id, account.resource), deadline_of(account), None);
+        for account in &self.tree.remove_scope(id).accounts {
+            self.deadlines.reschedule(Due::Quota(id, account.resource), deadline_of(account), None);
         }
-        self.children_mut(scope.parent).remove(scope.path.name());
-        self.paths.remove(&scope.path, id);
     }
 
     pub(super) fn delete_resource(&mut self, resource: ResourceId) {
         self.drop_prices(
-            self.prices
+            self.money
+                .prices()
                 .keys()
                 .filter(|key| key.resource == resource || key.budget == resource)
                 .copied()
                 .collect(),
         );
-        let counted = self.scopes.iter().flatten().filter(|scope| scope.account(resource).is_some());
+        let counted = self.tree.slots().iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in counted.map(|scope| scope.id).collect::<Vec<_>>() {
             self.retire_numbers(scope, resource);
             self.drop_lots((scope, resource));
             self.drop_wallet((scope, resource));
             self.mark(RowKey::Account(scope, resource));
-            self.scope_mut(scope).accounts.retain(|account| account.resource != resource);
+            self.tree.scope_mut(scope).accounts.retain(|account| account.resource != resource);
         }
         self.mark(RowKey::Globals);
         self.globals.deleted_resources.insert(resource);
     }
 
     pub(crate) fn put_template(&mut self, template: &Arc<Template>) {
-        match self.template_ids.get(&template.name).copied() {
-            Some(id) => {
-                self.mark(RowKey::Template(id));
-                self.templates[id.0 as usize] = template.clone();
-            }
-            None => {
-                self.mark(RowKey::Template(self.next_template()));
-                self.add_template(template.clone());
-            }
-        }
+        self.mark(RowKey::Template(self.tree.template_id(&template.name)));
+        self.tree.put_template(template.clone());
     }
 
     pub(crate) fn note_lost_labels(&mut self, id: ScopeId, new: &Labels) {

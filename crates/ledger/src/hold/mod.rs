@@ -10,9 +10,8 @@ use std::ops::{Deref, DerefMut};
 use std::slice;
 use std::sync::Arc;
 
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::{Amount, Labels, Rising};
-use crate::{LogTime, Revision};
+use crate::value::Rising;
+use crate::{Amount, Labels, LogTime, ResourceId, Revision, ScopeId};
 
 pub use self::index::*;
 pub use self::packed::*;

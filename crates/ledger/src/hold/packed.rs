@@ -4,8 +4,8 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::{Hold, HoldId, HoldLines, HoldState, Origin, Tags};
-use crate::value::{Labels, unpack};
-use crate::{LogTime, Revision};
+use crate::value::unpack;
+use crate::{Labels, LogTime, Revision};
 
 /// A [`Hold`] whose actor and tags share one string.
 #[derive(Debug, Clone)]

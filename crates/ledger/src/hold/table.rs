@@ -1,10 +1,13 @@
-//! The live holds by id.
+//! The live holds by id, and the indexes that follow from them.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::sync::OnceLock;
 
-use super::{Hold, HoldId, PackedHold};
-use crate::value::Rising;
+use super::{ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, PackedHold, UnsettledHolds};
+use crate::tree::{Place, Tree};
+use crate::value::{MAX_DEPTH, Rising, set_entry};
+use crate::{LogTime, Revision, Scope, ScopeId};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HoldTable {
@@ -54,4 +57,185 @@ impl HoldTable {
         }
         self.packed.remove(id)
     }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Holds {
+    pub(super) table: HoldTable,
+    /// Follows from the holds, lazily.
+    pub(super) index: HoldIndex,
+    /// By scope number: the live holds and booked windows whose first line is at or below it.
+    pub(super) counts: Vec<isize>,
+    /// When holds expire; follows from their rows.
+    pub(super) deadlines: Rising<(LogTime, HoldId), ()>,
+    pub(crate) closed: ClosedHolds,
+    pub(crate) unsettled: UnsettledHolds,
+    /// Only of the holds that have any.
+    flags: BTreeMap<HoldId, HoldFlags>,
+    /// The number of live leases; follows from the flags.
+    leases: BTreeMap<Place, usize>,
+}
+
+impl Holds {
+    pub(crate) fn hold(&self, id: HoldId) -> Option<&Hold> {
+        self.table.unpacked().get(&id)
+    }
+
+    pub(crate) fn holds_from(&self, id: HoldId) -> impl Iterator<Item = &Hold> {
+        self.table.unpacked().range(id..).map(|(_, hold)| hold)
+    }
+
+    /// As [`Self::hold`], without the copy.
+    #[inline]
+    pub(crate) fn live_hold(&self, id: HoldId) -> Option<&PackedHold> {
+        self.table.get(id)
+    }
+
+    /// As [`Self::holds_from`], without the copy.
+    pub(crate) fn live_holds_from(&self, id: HoldId) -> impl Iterator<Item = &PackedHold> {
+        self.table.iter_from(id)
+    }
+
+    pub(crate) fn hold_count(&self, scope: ScopeId) -> isize {
+        self.counts.get(scope.0 as usize).copied().unwrap_or(0)
+    }
+
+    /// Adds to the counts of a scope and its ancestors.
+    pub(crate) fn count_holds(&mut self, tree: &Tree, mut next: Option<ScopeId>, more: isize) {
+        self.counts.resize(tree.slots().len(), 0);
+        // Bounded: rows that are being loaded may have a cycle.
+        for _ in 0..MAX_DEPTH {
+            let Some(&Scope { id, parent, .. }) = next.and_then(|id| tree.find_scope(id)) else { return };
+            self.counts[id.0 as usize] += more;
+            next = parent;
+        }
+    }
+
+    #[inline]
+    pub(crate) fn hold_flags(&self, id: HoldId) -> HoldFlags {
+        self.flags.get(&id).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn lease_count(&self, place: Place) -> usize {
+        self.leases.get(&place).copied().unwrap_or(0)
+    }
+
+    /// Of a live hold.
+    #[inline]
+    pub(crate) fn count_lease(&mut self, id: HoldId, more: isize) {
+        let lease = self.hold_flags(id).lease.then(|| self.live_hold(id)).flatten();
+        let Some(place) = lease.and_then(|hold| hold.lines.first()).map(|line| (line.scope, line.resource))
+        else {
+            return;
+        };
+
+        match self.lease_count(place).strict_add_signed(more) {
+            0 => self.leases.remove(&place),
+            count => self.leases.insert(place, count),
+        };
+    }
+
+    /// The expiry of a hold, if bookings and guarantees may rely on it.
+    pub(crate) fn planned_end(&self, hold: &PackedHold) -> Option<NonZeroU64> {
+        hold.expires_at.filter(|_| !self.hold_flags(hold.id).lasting)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.table.len()
+    }
+
+    /// The expiries, earliest first.
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = (LogTime, HoldId)> {
+        self.deadlines.iter().map(|(deadline, ())| deadline)
+    }
+
+    pub(crate) fn flagged(&self) -> impl Iterator<Item = (HoldId, HoldFlags)> {
+        self.flags.iter().map(|(id, flags)| (*id, *flags))
+    }
+
+    pub(crate) fn all_leases(&self) -> usize {
+        self.leases.values().sum()
+    }
+
+    pub(crate) fn set_flags(&mut self, id: HoldId, flags: Option<HoldFlags>) {
+        self.count_lease(id, -1);
+        set_entry(&mut self.flags, id, flags);
+        self.count_lease(id, 1);
+    }
+
+    pub(crate) fn insert(&mut self, tree: &Tree, hold: PackedHold) {
+        let id = hold.id;
+        self.move_deadline(id, None, hold.expires_at);
+        self.index.set(tree.slots(), &hold, true);
+        self.count_holds(tree, home_of(&hold), 1);
+        self.table.insert(hold);
+        self.count_lease(id, 1);
+    }
+
+    pub(crate) fn remove(&mut self, tree: &Tree, id: HoldId) {
+        self.count_lease(id, -1);
+        let hold = self.table.remove(id).expect("a closed hold was live");
+        self.index.set(tree.slots(), &hold, false);
+        self.count_holds(tree, home_of(&hold), -1);
+        self.move_deadline(id, hold.expires_at, None);
+    }
+
+    pub(crate) fn update(
+        &mut self,
+        tree: &Tree,
+        id: HoldId,
+        revision: Revision,
+        change: impl FnOnce(&mut PackedHold),
+    ) {
+        let [(before, home), (after, new_home)] = self.table.update(id, |hold| {
+            let before = (hold.expires_at, home_of(hold));
+            let indexed = self.index.before_change(hold);
+            change(hold);
+            hold.revision = revision;
+            if let Some(indexed) = indexed {
+                self.index.changed(tree.slots(), &indexed, hold);
+            }
+            [before, (hold.expires_at, home_of(hold))]
+        });
+        if new_home != home {
+            self.count_holds(tree, home, -1);
+            self.count_holds(tree, new_home, 1);
+        }
+        self.move_deadline(id, before, after);
+    }
+
+    /// For a change that no index sees, such as more decimals.
+    pub(crate) fn restate(&mut self, id: HoldId, change: impl FnOnce(&mut PackedHold)) {
+        self.table.update(id, change);
+    }
+
+    pub(crate) fn scope_moved(&mut self, tree: &Tree, id: ScopeId, from: ScopeId, to: ScopeId) {
+        self.index.scope_moved(tree.slots(), id, from, to);
+        self.count_holds(tree, Some(from), -self.hold_count(id));
+        self.count_holds(tree, Some(to), self.hold_count(id));
+    }
+
+    /// Orphans count nowhere. The scope keeps their number, for a rollback.
+    pub(crate) fn scope_deleted(&mut self, tree: &Tree, id: ScopeId) {
+        self.index.scope_deleted(id);
+        self.count_holds(tree, tree.scope(id).parent, -self.hold_count(id));
+    }
+
+    pub(crate) fn move_deadline(
+        &mut self,
+        id: HoldId,
+        before: Option<NonZeroU64>,
+        after: Option<NonZeroU64>,
+    ) {
+        if let Some(before) = before.filter(|_| before != after) {
+            self.deadlines.remove((before.get(), id));
+        }
+        if let Some(after) = after.filter(|_| before != after) {
+            self.deadlines.insert((after.get(), id), ());
+        }
+    }
+}
+
+fn home_of(hold: &PackedHold) -> Option<ScopeId> {
+    hold.lines.first().map(|line| line.scope)
 }

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use super::{HoldId, PackedHold, Tags};
-use crate::LogTime;
-use crate::state::State;
-use crate::tree::ScopeId;
-use crate::value::{HOUR_MS, Path};
+use super::{HoldId, Holds, PackedHold, Tags};
+use crate::tree::Tree;
+use crate::value::HOUR_MS;
+use crate::{LogTime, Path, ScopeId};
 
 /// Beyond so many the hold that expired first is forgotten.
 const MAX_UNSETTLED: usize = 100_000;
@@ -82,14 +81,14 @@ impl UnsettledHolds {
     }
 }
 
-impl State {
+impl Holds {
     /// The present path of a live or expired hold that has only one scope.
-    pub(crate) fn sole_scope_of(&self, id: HoldId) -> Option<&Path> {
+    pub(crate) fn sole_scope_of<'a>(&self, tree: &'a Tree, id: HoldId) -> Option<&'a Path> {
         if let Some(expired) = self.unsettled.get(id) {
-            return self.path_of(*expired.scopes.first()?).filter(|_| expired.scopes.len() == 1);
+            return tree.path_of(*expired.scopes.first()?).filter(|_| expired.scopes.len() == 1);
         }
         let lines = &self.live_hold(id)?.lines;
         let scope = lines.first()?.scope;
-        self.path_of(scope).filter(|_| lines.iter().all(|line| line.scope == scope))
+        tree.path_of(scope).filter(|_| lines.iter().all(|line| line.scope == scope))
     }
 }

@@ -3,16 +3,17 @@
 //! Each priced hold has a [`Billing`], which events settle from time to time. In between, what holds without a time to
 //! live accrue is linear in time, so each account keeps the sum of their lines: one lookup tells what is accruing there.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use crate::LogTime;
-use crate::hold::{HoldId, Tags};
-use crate::state::State;
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::{Amount, CENTURY_HOURS, HOUR_MS, Labels, MAX_TOTAL};
+use super::Money;
+use crate::hold::Tags;
+use crate::tree::Place;
+use crate::value::{CENTURY_HOURS, HOUR_MS, MAX_TOTAL, Width, set_entry};
+use crate::{Amount, HoldId, Labels, LogTime, ResourceId, ScopeId};
 
 /// Accruals are counted in units × milliseconds; so many make a unit.
 pub const HOUR: i128 = HOUR_MS as i128;
@@ -117,25 +118,37 @@ pub struct CreditPayment {
     pub amount: Decimal,
 }
 
-impl State {
-    /// What a live hold costs, if anything.
-    pub fn billing(&self, hold: HoldId) -> Option<&Billing> {
+impl Money {
+    pub(crate) fn billing(&self, hold: HoldId) -> Option<&Billing> {
         self.billings.get(&hold)
-    }
-
-    /// The units that holds without a time to live have accrued at an account, and that are not charged yet.
-    #[inline]
-    pub(crate) fn accruing(&self, scope: ScopeId, budget: ResourceId, now: LogTime) -> i128 {
-        if self.burns.is_empty() {
-            return 0;
-        }
-        let Some(burn) = self.burns.get(&(scope, budget)) else { return 0 };
-        let accrued = self.width().wrap(I256::new(burn.hourly) * i128::from(now) - burn.offset) / HOUR;
-        accrued.clamp(I256::ZERO, MAX_TOTAL.into()).as_i128()
     }
 
     /// The units that those holds accrue there in a century.
     pub(crate) fn century_of_accrual(&self, scope: ScopeId, budget: ResourceId) -> i128 {
         self.burns.get(&(scope, budget)).map_or(0, |burn| burn.hourly.saturating_mul(CENTURY_HOURS))
+    }
+
+    /// The units that holds without a time to live have accrued at an account, and that are not charged yet.
+    #[inline]
+    pub(crate) fn accruing(&self, scope: ScopeId, budget: ResourceId, now: LogTime, width: Width) -> i128 {
+        let Some(burn) = self.burns.get(&(scope, budget)) else { return 0 };
+        let accrued = width.wrap(I256::new(burn.hourly) * i128::from(now) - burn.offset) / HOUR;
+        accrued.clamp(I256::ZERO, MAX_TOTAL.into()).as_i128()
+    }
+
+    pub(crate) fn billings(&self) -> &BTreeMap<HoldId, Billing> {
+        &self.billings
+    }
+
+    pub(crate) fn set_billing(&mut self, hold: HoldId, billing: Option<Billing>) -> Option<Billing> {
+        set_entry(&mut self.billings, hold, billing)
+    }
+
+    pub(crate) fn burns(&self) -> &BTreeMap<Place, Burn> {
+        &self.burns
+    }
+
+    pub(crate) fn set_burn(&mut self, place: Place, burn: Burn) {
+        set_entry(&mut self.burns, place, Some(burn).filter(|burn| burn.hourly != 0));
     }
 }

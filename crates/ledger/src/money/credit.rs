@@ -1,17 +1,16 @@
 //! Credits: prepaid amounts of a budget, which pay for spends above the allowance of one quota.
 //!
-//! Admission sees only the quota's [`CreditMeter`], which raises its ceiling. `burn` draws the credits down when an
+//! Admission sees only the quota's [`CreditMeter`], which raises its ceiling. `evolve` draws the credits down when an
 //! event is folded. Pins follow from the held total, so a hold has no state of its own here.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::row_number;
-use crate::LogTime;
-use crate::hold::HoldId;
-use crate::state::{Due, State};
-use crate::tree::{CreditMeter, Place, Quota, ResourceId, ScopeId};
-use crate::value::Amount;
+use smallvec::SmallVec;
+
+use super::{Money, row_number};
+use crate::tree::{CreditMeter, Place, places_at};
+use crate::{Amount, HoldId, LogTime, Quota, ResourceId, ScopeId};
 
 /// Most credits of one quota that have something unspent.
 pub const MAX_OPEN: usize = 64;
@@ -74,7 +73,7 @@ impl Credit {
         (ended, self.terms.priority, self.terms.until.unwrap_or(LogTime::MAX))
     }
 
-    fn deadline(&self) -> Option<LogTime> {
+    pub(crate) fn deadline(&self) -> Option<LogTime> {
         match self.phase {
             Phase::Pending => Some(self.terms.from),
             Phase::Active => self.terms.until,
@@ -86,16 +85,15 @@ impl Credit {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Wallet {
     /// Append-only, since names are never used again.
-    pub(crate) credits: Vec<Credit>,
-    pub(crate) names: BTreeMap<Arc<str>, u32>,
+    pub(super) credits: Vec<Credit>,
+    pub(super) names: BTreeMap<Arc<str>, u32>,
     /// The credits with something unspent, in burn order.
-    pub(crate) open: Vec<u32>,
+    pub(super) open: Vec<u32>,
 }
 
-impl State {
+impl Money {
     /// All credits of a quota, oldest first.
-    #[doc(hidden)]
-    pub fn credits(&self, scope: ScopeId, resource: ResourceId) -> &[Credit] {
+    pub(crate) fn credits(&self, scope: ScopeId, resource: ResourceId) -> &[Credit] {
         self.wallets.get(&(scope, resource)).map_or(&[], |wallet| &wallet.credits)
     }
 
@@ -119,18 +117,14 @@ impl State {
     }
 
     /// The quotas of a scope that ever had a credit.
-    #[doc(hidden)]
-    pub fn wallets_at(&self, scope: ScopeId) -> impl Iterator<Item = (ScopeId, ResourceId)> {
-        self.wallets.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).map(|(place, _)| *place)
+    pub(crate) fn wallets_at(&self, scope: ScopeId) -> impl Iterator<Item = (ScopeId, ResourceId)> {
+        self.wallets.range(places_at(scope)).map(|(place, _)| *place)
     }
 
     /// Replaces or appends a credit; `None` removes the last.
-    pub(crate) fn put_credit(&mut self, place: Place, number: u32, credit: Option<Credit>) {
+    pub(crate) fn set_credit(&mut self, place: Place, number: u32, credit: Option<Credit>) {
         let Wallet { credits, names, open } = self.wallets.entry(place).or_default();
-        let (before, after) = (
-            credits.get(number as usize).and_then(Credit::deadline),
-            credit.as_ref().and_then(Credit::deadline),
-        );
+
         open.retain(|other| *other != number);
         if let Some(credit) = credit.as_ref().filter(|credit| credit.unspent() > 0) {
             let at = open.partition_point(|&other| {
@@ -149,10 +143,27 @@ impl State {
         if credits.is_empty() {
             self.wallets.remove(&place);
         }
-        self.move_policy_deadline(Due::Credit(place.0, place.1, number), before, after);
     }
 
     pub(crate) fn credit_count(&self, (scope, resource): Place) -> u32 {
         row_number(self.credits(scope, resource).len())
+    }
+
+    pub(crate) fn wallets(&self) -> impl ExactSizeIterator<Item = Place> {
+        self.wallets.keys().copied()
+    }
+
+    pub(crate) fn has_wallet(&self, place: Place) -> bool {
+        self.wallets.contains_key(&place)
+    }
+
+    pub(crate) fn credit_number(&self, place: Place, name: &str) -> u32 {
+        self.wallets[&place].names[name]
+    }
+
+    /// The numbers of the unspent credits in some phases, in the order of spending.
+    pub(crate) fn open_numbers(&self, place: Place, wanted: impl Fn(Phase) -> bool) -> SmallVec<[u32; 8]> {
+        let wallet = &self.wallets[&place];
+        wallet.open.iter().copied().filter(|number| wanted(wallet.credits[*number as usize].phase)).collect()
     }
 }

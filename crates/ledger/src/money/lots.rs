@@ -4,16 +4,16 @@
 //! lots, and so return no more cost than was paid and free no more of a period than the scope has put into it. Spends
 //! before a scope's first lot are *unrecorded*: they had no price and no period, or predate cluster version 14.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::hold::HoldId;
-use crate::state::State;
-use crate::tree::{Place, ResourceId, ScopeId};
-use crate::value::MAX_TOTAL;
-use crate::{LogTime, Revision};
+use super::Money;
+use crate::tree::{Place, Tree};
+use crate::value::{MAX_TOTAL, set_entry};
+use crate::{HoldId, LogTime, ResourceId, Revision, ScopeId};
 
 /// The range of every count of units here.
 pub const UNITS: RangeInclusive<i128> = 0..=MAX_TOTAL;
@@ -79,16 +79,7 @@ pub(crate) fn spanning(lots: &[Lot], revision: Revision) -> Option<usize> {
     lots.partition_point(|lot| lot.revision <= revision).checked_sub(1)
 }
 
-impl State {
-    pub(crate) fn lots_at(&self, place: Place) -> &[Lot] {
-        self.lots.get(&place).map_or(&[], Vec::as_slice)
-    }
-
-    /// The baseline of a claim on the newest lot.
-    pub(crate) fn baseline(&self, place: Place) -> i128 {
-        self.lots_at(place).last().map_or(0, |lot| lot.refunded)
-    }
-
+impl Tree {
     /// The start of a meter's current period, if that still counts the spends of a revision.
     pub(crate) fn still_counts(
         &self,
@@ -100,11 +91,22 @@ impl State {
         let period = quota.counting(now).filter(|_| !quota.has_turned(now))?;
         (1..=revision).contains(&quota.meter().first_spend).then_some(period.start)
     }
+}
+
+impl Money {
+    pub(crate) fn lots_at(&self, place: Place) -> &[Lot] {
+        self.lots.get(&place).map_or(&[], Vec::as_slice)
+    }
+
+    /// The baseline of a claim on the newest lot.
+    pub(crate) fn baseline(&self, place: Place) -> i128 {
+        self.lots_at(place).last().map_or(0, |lot| lot.refunded)
+    }
 
     /// Whether a quota has credits and no period. Lots name it, so that a refund after a move can point to it.
-    pub(crate) fn is_prepaid(&self, place @ (scope, budget): Place, now: LogTime) -> bool {
+    pub(crate) fn is_prepaid(&self, tree: &Tree, place @ (scope, budget): Place, now: LogTime) -> bool {
         self.wallets.contains_key(&place)
-            && self.scope(scope).quota(budget).is_some_and(|quota| quota.counting(now).is_none())
+            && tree.scope(scope).quota(budget).is_some_and(|quota| quota.counting(now).is_none())
     }
 
     /// Whether a principal other than this one has committed budget of a hold.
@@ -112,5 +114,21 @@ impl State {
         self.receipts
             .get(&hold)
             .is_some_and(|receipt| receipt.payers.iter().any(|payer| **payer != *principal))
+    }
+
+    pub(crate) fn lots(&self) -> &BTreeMap<Place, Vec<Lot>> {
+        &self.lots
+    }
+
+    pub(crate) fn set_lots(&mut self, place: Place, lots: Option<Vec<Lot>>) -> Option<Vec<Lot>> {
+        set_entry(&mut self.lots, place, lots)
+    }
+
+    pub(crate) fn receipts(&self) -> &BTreeMap<HoldId, Receipt> {
+        &self.receipts
+    }
+
+    pub(crate) fn set_receipt(&mut self, hold: HoldId, receipt: Option<Receipt>) {
+        set_entry(&mut self.receipts, hold, receipt);
     }
 }

@@ -6,8 +6,25 @@ mod lots;
 mod price;
 mod price_list;
 
+use std::collections::BTreeMap;
+
+use crate::HoldId;
+use crate::tree::Place;
+
 pub use self::billing::*;
 pub use self::credit::*;
 pub use self::lots::*;
 pub use self::price::*;
 pub use self::price_list::*;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Money {
+    prices: BTreeMap<PriceKey, Vec<PriceStep>>,
+    price_lists: BTreeMap<PriceKey, PriceList>,
+    wallets: BTreeMap<Place, Wallet>,
+    billings: BTreeMap<HoldId, Billing>,
+    /// Follows from the billings.
+    burns: BTreeMap<Place, Burn>,
+    lots: BTreeMap<Place, Vec<Lot>>,
+    receipts: BTreeMap<HoldId, Receipt>,
+}

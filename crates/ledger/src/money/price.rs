@@ -1,14 +1,14 @@
 //! Prices: what a unit of a resource adds to a budget, by scope and by time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use crate::LogTime;
-use crate::state::State;
-use crate::tree::{ResourceId, ResourceKind, ScopeId};
-use crate::value::{Amount, Labels, MAX_UNITS, Width};
+use super::Money;
+use crate::tree::Tree;
+use crate::value::{MAX_UNITS, Width, set_entry};
+use crate::{Amount, Labels, LogTime, ResourceId, ResourceKind, ScopeId};
 
 /// The budget that prices charge unless they name another.
 pub const COST: &str = "cost_usd";
@@ -79,16 +79,131 @@ pub(crate) fn product(units: i128, scale: u8, price: Decimal, decimals: u8, widt
     ((I256::new(units) * price + one - 1) / one).min(UNCOUNTABLE.into()).as_i128()
 }
 
-impl State {
-    /// All prices from a key on, each with its steps, oldest first.
-    pub fn prices_from(&self, key: Option<PriceKey>) -> impl Iterator<Item = (PriceKey, &[PriceStep])> {
+/// The prices of a state, as they are or as a command would make them.
+#[derive(Clone, Copy)]
+pub(crate) struct Tariff<'a> {
+    pub(crate) tree: &'a Tree,
+    pub(crate) money: &'a Money,
+    pub(crate) width: Width,
+    /// A price with other steps.
+    pub(crate) set: Option<(PriceKey, &'a [PriceStep])>,
+    /// A scope with another parent.
+    pub(crate) moved: Option<(ScopeId, ScopeId)>,
+    pub(crate) labels: Option<&'a Labels>,
+}
+
+impl Tariff<'_> {
+    /// A scope and its ancestors.
+    pub(crate) fn path_up(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
+        std::iter::successors(Some(scope), |scope| match self.moved {
+            Some((moved, parent)) if moved == *scope => Some(parent),
+            _ => self.tree.find_scope(*scope)?.parent,
+        })
+    }
+
+    /// The prices of a resource that bear on a scope: the nearest first, then those with the most labels.
+    fn prices_on(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+    ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
+        self.path_up(scope).map(Some).chain([None]).flat_map(move |scope| {
+            let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
+            let set = self.set.filter(|(set, _)| *set == key(set.budget.0));
+            let stored =
+                self.money.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (*key, &steps[..]));
+            let kept = stored.filter(move |(key, _)| set.is_none_or(|(set, _)| set != *key));
+            kept.chain(set).flat_map(move |(key, steps)| {
+                let listed =
+                    self.labels.and_then(|labels| Some(self.money.price_lists.get(&key)?.matching(labels)));
+                listed.into_iter().flatten().chain([steps]).map(move |steps| (key.budget, steps))
+            })
+        })
+    }
+
+    /// The nearest price at a time.
+    pub(crate) fn price(
+        &self,
+        scope: ScopeId,
+        priced: ResourceId,
+        budget: ResourceId,
+        time: LogTime,
+    ) -> Option<Decimal> {
+        self.prices_on(scope, priced)
+            .filter(|(into, _)| *into == budget)
+            .find_map(|(_, steps)| step_at(steps, time)?.amount)
+    }
+
+    /// What an amount costs at a scope: directly, and through the budgets that it accrues.
+    pub(crate) fn flows(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        amount: Amount,
+        time: LogTime,
+    ) -> Vec<Flow> {
+        let mut flows = self.direct_flows(scope, resource, amount.units(), time);
+        if self.tree.resource(resource).kind == ResourceKind::Capacity {
+            let onward =
+                flows.iter().flat_map(|flow| self.direct_flows(scope, flow.budget, flow.units, time));
+            flows.extend(onward.collect::<Vec<_>>());
+        }
+        flows
+    }
+
+    fn direct_flows(&self, scope: ScopeId, priced: ResourceId, units: i128, time: LogTime) -> Vec<Flow> {
+        let mut flows: Vec<Flow> = Vec::new();
+        for (budget, steps) in self.prices_on(scope, priced) {
+            if let Some(price) = step_at(steps, time).and_then(|step| step.amount)
+                && flows.iter().all(|nearer| nearer.budget != budget)
+            {
+                let units = self.cost_of(priced, units, price, budget);
+                flows.push(Flow { priced, budget, units, price });
+            }
+        }
+        flows.retain(|flow| flow.units > 0);
+        flows
+    }
+
+    /// The first time from one on at which [`Tariff::flows`] may change.
+    pub(crate) fn next_change(&self, scope: ScopeId, resource: ResourceId, from: LogTime) -> Option<LogTime> {
+        let onward = self.prices_on(scope, resource).flat_map(|(budget, _)| self.prices_on(scope, budget));
+        let next = |(_, steps): (_, &[PriceStep])| {
+            steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)
+        };
+        self.prices_on(scope, resource).chain(onward).filter_map(next).min()
+    }
+
+    /// The cost of so many units in units of the budget, rounded up.
+    pub(crate) fn cost_of(
+        &self,
+        priced: ResourceId,
+        units: i128,
+        price: Decimal,
+        budget: ResourceId,
+    ) -> i128 {
+        product(
+            units,
+            self.tree.resource(priced).decimals,
+            price,
+            self.tree.resource(budget).decimals,
+            self.width,
+        )
+    }
+}
+
+impl Money {
+    pub(crate) fn prices_from(
+        &self,
+        key: Option<PriceKey>,
+    ) -> impl Iterator<Item = (PriceKey, &[PriceStep])> {
         let first = PriceKey { resource: ResourceId(0), scope: None, budget: ResourceId(0) };
         self.prices.range(key.unwrap_or(first)..).map(|(key, steps)| (*key, &steps[..]))
     }
 
     /// The resources whose cost depends on the price of one: itself, and the capacities that accrue it.
-    pub(crate) fn priced_through(&self, resource: ResourceId) -> BTreeSet<ResourceId> {
-        let is_budget = self.resource(resource).kind == ResourceKind::Budget;
+    pub(crate) fn priced_through(&self, tree: &Tree, resource: ResourceId) -> BTreeSet<ResourceId> {
+        let is_budget = tree.resource(resource).kind == ResourceKind::Budget;
         let accruing = self.prices.keys().take_while(|_| is_budget).filter(|key| key.budget == resource);
         accruing.map(|key| key.resource).chain([resource]).collect()
     }
@@ -117,98 +232,23 @@ impl State {
         have_ended(&self.prices[&key], now)
             && self.price_entries(key).iter().all(|entry| have_ended(&entry.steps, now))
     }
-}
 
-/// The prices of a state, as they are or as a command would make them.
-#[derive(Clone, Copy)]
-pub(crate) struct Tariff<'a> {
-    pub(crate) state: &'a State,
-    /// A price with other steps.
-    pub(crate) set: Option<(PriceKey, &'a [PriceStep])>,
-    /// A scope with another parent.
-    pub(crate) moved: Option<(ScopeId, ScopeId)>,
-    pub(crate) labels: Option<&'a Labels>,
-}
-
-impl Tariff<'_> {
-    /// A scope and its ancestors.
-    pub(crate) fn path_up(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
-        std::iter::successors(Some(scope), |scope| match self.moved {
-            Some((moved, parent)) if moved == *scope => Some(parent),
-            _ => self.state.find_scope(*scope)?.parent,
-        })
+    pub(crate) fn prices(&self) -> &BTreeMap<PriceKey, Vec<PriceStep>> {
+        &self.prices
     }
 
-    /// The prices of a resource that bear on a scope: the nearest first, then those with the most labels.
-    fn prices_on(
-        &self,
-        scope: ScopeId,
-        resource: ResourceId,
-    ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
-        self.path_up(scope).map(Some).chain([None]).flat_map(move |scope| {
-            let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
-            let set = self.set.filter(|(set, _)| *set == key(set.budget.0));
-            let stored =
-                self.state.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (*key, &steps[..]));
-            let kept = stored.filter(move |(key, _)| set.is_none_or(|(set, _)| set != *key));
-            kept.chain(set).flat_map(move |(key, steps)| {
-                let listed =
-                    self.labels.and_then(|labels| Some(self.state.price_lists.get(&key)?.matching(labels)));
-                listed.into_iter().flatten().chain([steps]).map(move |steps| (key.budget, steps))
-            })
-        })
-    }
-
-    /// The nearest price at a time.
-    pub(crate) fn price(
-        &self,
-        scope: ScopeId,
-        priced: ResourceId,
-        budget: ResourceId,
-        time: LogTime,
-    ) -> Option<Decimal> {
-        self.prices_on(scope, priced)
-            .filter(|(into, _)| *into == budget)
-            .find_map(|(_, steps)| step_at(steps, time)?.amount)
-    }
-
-    /// What an amount costs at a scope: directly, and through the budgets that it accrues.
-    pub(crate) fn flows(
-        &self,
-        scope: ScopeId,
-        resource: ResourceId,
-        amount: Amount,
-        time: LogTime,
-    ) -> Vec<Flow> {
-        let mut flows = self.direct_flows(scope, resource, amount.units(), time);
-        if self.state.resource(resource).kind == ResourceKind::Capacity {
-            let onward =
-                flows.iter().flat_map(|flow| self.direct_flows(scope, flow.budget, flow.units, time));
-            flows.extend(onward.collect::<Vec<_>>());
+    /// A price that is removed takes its list along.
+    pub(crate) fn set_price(&mut self, key: PriceKey, steps: Option<Vec<PriceStep>>) {
+        if steps.is_none() {
+            self.price_lists.remove(&key);
         }
-        flows
+        set_entry(&mut self.prices, key, steps);
     }
 
-    fn direct_flows(&self, scope: ScopeId, priced: ResourceId, units: i128, time: LogTime) -> Vec<Flow> {
-        let mut flows: Vec<Flow> = Vec::new();
-        for (budget, steps) in self.prices_on(scope, priced) {
-            if let Some(price) = step_at(steps, time).and_then(|step| step.amount)
-                && flows.iter().all(|nearer| nearer.budget != budget)
-            {
-                let units = self.state.cost_of(priced, units, price, budget);
-                flows.push(Flow { priced, budget, units, price });
-            }
-        }
-        flows.retain(|flow| flow.units > 0);
-        flows
-    }
-
-    /// The first time from one on at which [`Tariff::flows`] may change.
-    pub(crate) fn next_change(&self, scope: ScopeId, resource: ResourceId, from: LogTime) -> Option<LogTime> {
-        let onward = self.prices_on(scope, resource).flat_map(|(budget, _)| self.prices_on(scope, budget));
-        let next = |(_, steps): (_, &[PriceStep])| {
-            steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)
-        };
-        self.prices_on(scope, resource).chain(onward).filter_map(next).min()
+    /// Whether a price that has not ended, or a billing, names a resource.
+    pub(crate) fn is_in_use(&self, id: ResourceId, now: LogTime) -> bool {
+        let mut billed = self.billings.values().flat_map(|billing| &billing.lines);
+        self.prices.keys().any(|key| (key.resource == id || key.budget == id) && !self.has_ended(*key, now))
+            || billed.any(|line| line.key.priced == id || line.key.budget == id)
     }
 }

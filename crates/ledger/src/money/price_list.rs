@@ -4,11 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use smallvec::SmallVec;
 
-use super::{PriceKey, PriceStep};
-use crate::LogTime;
-use crate::state::State;
-use crate::tree::ResourceId;
-use crate::value::Labels;
+use super::{Money, PriceKey, PriceStep};
+use crate::{Labels, LogTime, ResourceId};
 
 /// Most label sets of one list.
 pub(crate) const MAX_ENTRIES: usize = 16_384;
@@ -173,11 +170,10 @@ pub(crate) fn row_number(position: usize) -> u32 {
     position.try_into().expect("a list has fewer than 2^32 rows")
 }
 
-impl State {
+impl Money {
     /// In the order in which they were first set. [`State::prices_from`] has each key with entries, if need be
     /// without steps.
-    #[doc(hidden)]
-    pub fn price_entries(&self, key: PriceKey) -> &[PriceEntry] {
+    pub(crate) fn price_entries(&self, key: PriceKey) -> &[PriceEntry] {
         self.price_lists.get(&key).map_or(&[], |list| &list.entries)
     }
 
@@ -206,5 +202,18 @@ impl State {
         if self.price_entries(key).is_empty() {
             self.price_lists.remove(&key);
         }
+    }
+
+    pub(crate) fn has_price_lists(&self) -> bool {
+        !self.price_lists.is_empty()
+    }
+
+    pub(crate) fn price_list(&self, key: PriceKey) -> Option<&PriceList> {
+        self.price_lists.get(&key)
+    }
+
+    /// The position that an entry has, or would get.
+    pub(crate) fn entry_position(&self, key: PriceKey, labels: &Labels) -> usize {
+        self.price_list(key).map_or(0, |list| list.position(labels).unwrap_or(list.entries.len()))
     }
 }

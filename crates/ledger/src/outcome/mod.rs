@@ -7,10 +7,8 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::hold::HoldId;
 use crate::pool::BookingId;
-use crate::value::Path;
-use crate::{LogTime, Revision};
+use crate::{HoldId, LogTime, Path, Revision};
 
 pub use self::rejection::*;
 

@@ -29,11 +29,10 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::hold::{HoldId, HoldState};
 use crate::pool::BookingId;
-use crate::tree::{Lock, Rule};
-use crate::value::{Malformed, Name, Path, Window};
-use crate::{LogTime, Revision};
+use crate::tree::Rule;
+use crate::value::Window;
+use crate::{HoldId, HoldState, Lock, LogTime, Malformed, Name, Path, Revision};
 
 /// Why a command is not carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,19 +1,13 @@
 //! Bookings: capacity that is promised for times to come.
-//!
-//! | file | subject |
-//! |---|---|
-//! | `timeline` | what is booked and held at an account over time; follows from bookings and holds |
-//! | `steps` | a step function of time |
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::LogTime;
-use crate::hold::{HoldId, HoldLine};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::{Amount, Window};
+use super::Timeline;
+use crate::hold::HoldLine;
+use crate::tree::{Place, Tree};
+use crate::value::Window;
+use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId};
 
 /// A booking is named as a hold is: by its revision, plus the offset of its epoch.
 pub type BookingId = u64;
@@ -84,29 +78,15 @@ impl Booking {
     }
 }
 
-impl State {
-    /// A booking that has not ended.
-    pub fn booking(&self, id: BookingId) -> Result<&Booking, Rejection> {
-        self.bookings.get(&id).ok_or_else(|| unknown(id))
-    }
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Bookings {
+    pub(super) by_id: BTreeMap<BookingId, Booking>,
+    /// Both follow from the bookings and the holds.
+    pub(super) draws: BTreeMap<HoldId, BookingId>,
+    pub(super) timelines: BTreeMap<Place, Timeline>,
+}
 
-    /// The bookings from an id on, oldest first.
-    pub fn bookings_from(&self, id: BookingId) -> impl Iterator<Item = &Booking> {
-        self.bookings.range(id..).map(|(_, booking)| booking)
-    }
-
-    /// The booking that a live hold draws on.
-    pub fn booking_of(&self, hold: HoldId) -> Option<&Booking> {
-        self.draws.get(&hold).map(|id| &self.bookings[id])
-    }
-
-    /// The bookings with a line of a resource at or below a scope.
-    pub(crate) fn bookings_at(&self, scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = &Booking> {
-        let ids =
-            self.timelines.get(&(scope, resource)).into_iter().flat_map(|timeline| timeline.lines.keys());
-        ids.map(|id| &self.bookings[id])
-    }
-
+impl Tree {
     /// Which line of a booking a line of a hold draws on: the nearest at or above its scope.
     pub(crate) fn line_drawn_on(&self, booking: &Booking, line: &HoldLine) -> Option<usize> {
         self.path_up(line.scope).find_map(|scope| {
@@ -115,5 +95,47 @@ impl State {
                 .iter()
                 .position(|booked| booked.scope == scope.id && booked.resource == line.resource)
         })
+    }
+}
+
+impl Bookings {
+    pub(crate) fn booking(&self, id: BookingId) -> Result<&Booking, Rejection> {
+        self.by_id.get(&id).ok_or_else(|| unknown(id))
+    }
+
+    pub(crate) fn bookings_from(&self, id: BookingId) -> impl Iterator<Item = &Booking> {
+        self.by_id.range(id..).map(|(_, booking)| booking)
+    }
+
+    pub(crate) fn booking_of(&self, hold: HoldId) -> Option<&Booking> {
+        self.draws.get(&hold).map(|id| &self.by_id[id])
+    }
+
+    /// The bookings with a line of a resource at or below a scope.
+    pub(crate) fn bookings_at(&self, scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = &Booking> {
+        let ids =
+            self.timelines.get(&(scope, resource)).into_iter().flat_map(|timeline| timeline.lines.keys());
+        ids.map(|id| &self.by_id[id])
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    pub(crate) fn get(&self, id: BookingId) -> Option<&Booking> {
+        self.by_id.get(&id)
+    }
+
+    /// Those with live draws, by id.
+    pub(crate) fn drawn_on(&self) -> impl Iterator<Item = &Booking> {
+        BTreeSet::from_iter(self.draws.values()).into_iter().map(|id| &self[id])
+    }
+}
+
+impl std::ops::Index<&BookingId> for Bookings {
+    type Output = Booking;
+
+    fn index(&self, id: &BookingId) -> &Booking {
+        &self.by_id[id]
     }
 }

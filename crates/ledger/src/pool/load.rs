@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use super::toggle;
+use super::{Pool, toggle};
 use crate::hold::HoldLine;
-use crate::state::State;
-use crate::tree::{Place, ResourceKind, ScopeId, Sharing};
-use crate::value::Amount;
+use crate::tree::{Place, Sharing, Tree};
+use crate::{Amount, ResourceKind, ScopeId};
 use View::{Claimed, Current, Earmarked, Firm, Kept, Overdue, Preemptible, Projected, Promised};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,123 +64,11 @@ pub(crate) struct LoadNode {
 /// Units of capacities, by the place of their line.
 pub(crate) type Demand = Vec<(Place, i128)>;
 
-impl State {
-    pub(crate) fn root_of(&self, scope: ScopeId) -> ScopeId {
-        self.path_up(scope).last().map_or(scope, |root| root.id)
-    }
-
-    pub(crate) fn taken_at(&self, (scope, resource): Place) -> i128 {
-        self.account(scope, resource).map_or(0, |account| account.taken().units())
-    }
-
-    pub(crate) fn load_at(&self, place: Place, view: View) -> i128 {
-        view.counted(self.taken_at(place))
-            + self.pool.loads.get(&place).map_or(0, |node| node.extra[view as usize])
-    }
-
-    /// Whether the tree of a place has guarantees of its resource.
-    pub(crate) fn is_shared(&self, (scope, resource): Place) -> bool {
-        self.load_at((self.root_of(scope), resource), Promised) > 0
-    }
-
-    /// Whether guarantees or earmarks may bear on a line.
-    #[inline]
-    pub(crate) fn is_pooled(&self, (scope, resource): Place) -> bool {
-        self.pool.is_active() && {
-            let top = (self.root_of(scope), resource);
-            self.pool.loads.contains_key(&top)
-                || self.pool.heads.contains_key(&top.0) && self.pool.awaited.contains_key(&top)
-        }
-    }
-
-    pub(crate) fn demand(&self, lines: &[HoldLine]) -> Demand {
-        let capacities =
-            lines.iter().filter(|line| self.resource(line.resource).kind == ResourceKind::Capacity);
-        capacities.map(|line| ((line.scope, line.resource), line.live().units())).collect()
-    }
-
-    /// The sums of a demand at all places of its paths.
-    pub(crate) fn spread(&self, demand: &Demand) -> BTreeMap<Place, i128> {
-        let mut sums = BTreeMap::new();
-        for &((scope, resource), units) in demand {
-            self.path_up(scope).for_each(|above| *sums.entry((above.id, resource)).or_default() += units);
-        }
-        sums
-    }
-
-    /// The most that completing a claim adds to each load, whichever other claims complete first: they may fill or
-    /// empty an unlent guarantee that would absorb the change.
-    pub(crate) fn worst_growth(
-        &self,
-        demand: &Demand,
-        freed: &Demand,
-        is_recorded: bool,
-    ) -> BTreeMap<Place, i128> {
-        let own = i128::from(is_recorded);
-        let [highest, earmarked, projected] =
-            [Claimed, Earmarked, Projected].map(|view| Loads::new(self, view).with(demand, -own));
-        let projected = projected.with(freed, own);
-        let (mut pending, mut growth) = (BTreeMap::<(usize, Place), i128>::new(), BTreeMap::new());
-        for (place, units) in
-            demand.iter().copied().chain(freed.iter().map(|(place, units)| (*place, -units)))
-        {
-            *pending.entry((self.path_up(place.0).count(), place)).or_default() += units;
-        }
-        while let Some(((depth, place), units)) = pending.pop_last() {
-            growth.insert(place, units);
-            let Some(parent) = self.scope(place.0).parent else { continue };
-            let kept = self.sharing_at(place).kept();
-            let before = if units > 0 {
-                highest.at(place)
-            } else {
-                (projected.at(place) - earmarked.at(place)).max(-units)
-            };
-            *pending.entry((depth - 1, (parent, place.1))).or_default() +=
-                kept.max(before + units) - kept.max(before);
-        }
-        growth
-    }
-
-    pub(super) fn adjust_load(&mut self, place: Place, view: View, units: i128) {
-        self.pool.loads.entry(place).or_default().extra[view as usize] += units;
-        self.pool.stale_loads.insert(place);
-    }
-
-    pub(super) fn refresh_load(&mut self, place @ (scope, resource): Place) {
-        let (sharing, taken) = (*self.sharing_at(place), self.taken_at(place));
-        let parent = self.find_scope(scope).and_then(|scope| scope.parent);
-        let pool = &mut self.pool;
-        let node = pool.loads.entry(place).or_default();
-        let extra = node.extra;
-        let contribution =
-            VIEWS.map(|view| extra[view as usize].max(view.floor(&sharing) - view.counted(taken)));
-        let borrows =
-            extra[Preemptible as usize] > 0 && taken + extra[Projected as usize] > sharing.guaranteed();
-        let new = LoadNode { extra, contribution, parent, borrows };
-        let old = std::mem::replace(node, new.clone());
-        if [extra, contribution] == [Sums::default(); 2] {
-            pool.loads.remove(&place);
-        }
-        if (old.contribution, old.parent, old.borrows) == (contribution, parent, borrows) {
-            return;
-        }
-        let is_relisted = (old.parent, old.borrows) != (parent, borrows);
-        for (node, sign) in [(old, -1), (new, 1)] {
-            let Some(above) = node.parent.map(|parent| (parent, resource)) else { continue };
-            let sums = &mut pool.loads.entry(above).or_default().extra;
-            sums.iter_mut().zip(node.contribution).for_each(|(sum, units)| *sum += sign * units);
-            if is_relisted && node.borrows {
-                toggle(&mut pool.borrowers, (above, scope), sign > 0);
-            }
-            pool.stale_loads.insert(above);
-        }
-    }
-}
-
 /// The loads of one view after hypothetical changes.
 #[derive(Clone)]
 pub(crate) struct Loads<'a> {
-    state: &'a State,
+    pool: &'a Pool,
+    tree: &'a Tree,
     pub(crate) view: View,
     /// Sorted by place.
     changes: SmallVec<[(Place, i128); 4]>,
@@ -189,8 +76,8 @@ pub(crate) struct Loads<'a> {
 }
 
 impl<'a> Loads<'a> {
-    pub(crate) fn new(state: &'a State, view: View) -> Self {
-        Self { state, view, changes: SmallVec::new(), new_floor: None }
+    pub(crate) fn new(pool: &'a Pool, tree: &'a Tree, view: View) -> Self {
+        Self { pool, tree, view, changes: SmallVec::new(), new_floor: None }
     }
 
     pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
@@ -203,7 +90,7 @@ impl<'a> Loads<'a> {
     }
 
     pub(crate) fn at(&self, place: Place) -> i128 {
-        self.state.load_at(place, self.view) + self.change(place)
+        self.pool.load_at(self.tree, place, self.view) + self.change(place)
     }
 
     pub(crate) fn change(&self, place: Place) -> i128 {
@@ -213,11 +100,11 @@ impl<'a> Loads<'a> {
     fn floor(&self, place: Place) -> i128 {
         self.new_floor
             .filter(|(at, _)| *at == place)
-            .map_or_else(|| self.view.floor(self.state.sharing_at(place)), |(_, floor)| floor)
+            .map_or_else(|| self.view.floor(self.tree.sharing_at(place)), |(_, floor)| floor)
     }
 
     pub(crate) fn add(&mut self, (scope, resource): Place, mut units: i128) {
-        for place in self.state.path_up(scope).map(|above| (above.id, resource)) {
+        for place in self.tree.path_up(scope).map(|above| (above.id, resource)) {
             let (before, floor) = (self.at(place), self.floor(place));
             match self.changes.binary_search_by_key(&place, |change| change.0) {
                 Ok(found) => self.changes[found].1 += units,
@@ -235,14 +122,121 @@ impl<'a> Loads<'a> {
     }
 
     pub(crate) fn set_parent(&mut self, place: Place, parent: ScopeId) {
-        self.attach(place, self.state.scope(place.0).parent, -1);
+        self.attach(place, self.tree.scope(place.0).parent, -1);
         self.attach(place, Some(parent), 1);
     }
 
     pub(crate) fn set_sharing(&mut self, place: Place, sharing: &Sharing<Amount>) {
-        let parent = self.state.scope(place.0).parent;
+        let parent = self.tree.scope(place.0).parent;
         self.attach(place, parent, -1);
         self.new_floor = Some((place, self.view.floor(sharing)));
         self.attach(place, parent, 1);
+    }
+}
+
+impl Tree {
+    pub(crate) fn demand(&self, lines: &[HoldLine]) -> Demand {
+        let capacities =
+            lines.iter().filter(|line| self.resource(line.resource).kind == ResourceKind::Capacity);
+        capacities.map(|line| ((line.scope, line.resource), line.live().units())).collect()
+    }
+
+    /// The sums of a demand at all places of its paths.
+    pub(crate) fn spread(&self, demand: &Demand) -> BTreeMap<Place, i128> {
+        let mut sums = BTreeMap::new();
+        for &((scope, resource), units) in demand {
+            self.path_up(scope).for_each(|above| *sums.entry((above.id, resource)).or_default() += units);
+        }
+        sums
+    }
+}
+
+impl Pool {
+    pub(crate) fn load_at(&self, tree: &Tree, place: Place, view: View) -> i128 {
+        view.counted(tree.taken_at(place))
+            + self.loads.get(&place).map_or(0, |node| node.extra[view as usize])
+    }
+
+    /// Whether the tree of a place has guarantees of its resource.
+    pub(crate) fn is_shared(&self, tree: &Tree, (scope, resource): Place) -> bool {
+        self.load_at(tree, (tree.root_of(scope), resource), Promised) > 0
+    }
+
+    /// Whether guarantees or earmarks may bear on a line.
+    #[inline]
+    pub(crate) fn is_pooled(&self, tree: &Tree, (scope, resource): Place) -> bool {
+        self.is_active() && {
+            let top = (tree.root_of(scope), resource);
+            self.loads.contains_key(&top)
+                || self.heads.contains_key(&top.0) && self.awaited.contains_key(&top)
+        }
+    }
+
+    /// The most that completing a claim adds to each load, whichever other claims complete first: they may fill or
+    /// empty an unlent guarantee that would absorb the change.
+    pub(crate) fn worst_growth(
+        &self,
+        tree: &Tree,
+        demand: &Demand,
+        freed: &Demand,
+        is_recorded: bool,
+    ) -> BTreeMap<Place, i128> {
+        let own = i128::from(is_recorded);
+        let [highest, earmarked, projected] =
+            [Claimed, Earmarked, Projected].map(|view| Loads::new(self, tree, view).with(demand, -own));
+        let projected = projected.with(freed, own);
+        let (mut pending, mut growth) = (BTreeMap::<(usize, Place), i128>::new(), BTreeMap::new());
+        for (place, units) in
+            demand.iter().copied().chain(freed.iter().map(|(place, units)| (*place, -units)))
+        {
+            *pending.entry((tree.path_up(place.0).count(), place)).or_default() += units;
+        }
+        while let Some(((depth, place), units)) = pending.pop_last() {
+            growth.insert(place, units);
+            let Some(parent) = tree.scope(place.0).parent else { continue };
+            let kept = tree.sharing_at(place).kept();
+            let before = if units > 0 {
+                highest.at(place)
+            } else {
+                (projected.at(place) - earmarked.at(place)).max(-units)
+            };
+            *pending.entry((depth - 1, (parent, place.1))).or_default() +=
+                kept.max(before + units) - kept.max(before);
+        }
+        growth
+    }
+
+    pub(super) fn adjust_load(&mut self, place: Place, view: View, units: i128) {
+        self.loads.entry(place).or_default().extra[view as usize] += units;
+        self.stale_loads.insert(place);
+    }
+
+    pub(super) fn refresh_load(&mut self, tree: &Tree, place @ (scope, resource): Place) {
+        let (sharing, taken) = (*tree.sharing_at(place), tree.taken_at(place));
+        let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
+        let node = self.loads.entry(place).or_default();
+        let extra = node.extra;
+        let contribution =
+            VIEWS.map(|view| extra[view as usize].max(view.floor(&sharing) - view.counted(taken)));
+        let borrows =
+            extra[Preemptible as usize] > 0 && taken + extra[Projected as usize] > sharing.guaranteed();
+        let new = LoadNode { extra, contribution, parent, borrows };
+        let old = std::mem::replace(node, new.clone());
+        if [extra, contribution] == [Sums::default(); 2] {
+            self.loads.remove(&place);
+        }
+        if (old.contribution, old.parent, old.borrows) == (contribution, parent, borrows) {
+            return;
+        }
+        let is_relisted = (old.parent, old.borrows) != (parent, borrows);
+        for (node, sign) in [(old, -1), (new, 1)] {
+            let Some(above) = node.parent.map(|parent| (parent, resource)) else { continue };
+            let sums = &mut self.loads.entry(above).or_default().extra;
+            sums.iter_mut().zip(node.contribution).for_each(|(sum, units)| *sum += sign * units);
+            if is_relisted && node.borrows {
+                toggle(&mut self.borrowers, (above, scope), sign > 0);
+            }
+            self.stale_loads.insert(above);
+        }
     }
 }

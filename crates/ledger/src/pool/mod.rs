@@ -1,19 +1,9 @@
-//! Shared pools: guarantees, the queue and reclaim.
-//!
-//! | file | subject |
-//! |---|---|
-//! | `policy` | the guarantee, lending limit, weight and notice of a quota |
-//! | `store` | rows, their indexes, and folding events into them |
-//! | `load` | use together with idle guarantees and earmarks, summed up the tree |
-//! | `order` | waiters by fair share, priority and arrival |
-//! | `pass`, `scheduler` | the next waiter to examine; its grant, claim or end |
-//! | `view` | reads |
-//!
-//! The decisions are in `decide`: `shared`, `firm`, `guarantee`, `queue` and `reclaim`.
+//! Shared pools: the loads under guarantees, the queue, the victims of reclaim, and bookings.
 
 mod booking;
 mod load;
 mod order;
+mod pass;
 mod steps;
 mod store;
 mod timeline;
@@ -21,13 +11,13 @@ mod timeline;
 use std::sync::Arc;
 
 use crate::access::Identity;
-use crate::hold::{HoldFlags, HoldId, HoldLine, Origin, Tags};
-use crate::tree::ScopeId;
-use crate::{LogTime, Revision};
+use crate::hold::{HoldFlags, HoldLine, Origin, Tags};
+use crate::{HoldId, LogTime, Revision, ScopeId};
 
 pub use self::booking::*;
 pub(crate) use self::load::*;
 pub(crate) use self::order::*;
+pub(crate) use self::pass::*;
 pub(crate) use self::steps::*;
 pub(crate) use self::store::*;
 pub(crate) use self::timeline::*;

@@ -9,10 +9,10 @@ use ethnum::I256;
 use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
-use super::{FIRST_VICTIM, View, Waiter, toggle};
-use crate::hold::{HoldFlags, HoldId};
-use crate::state::State;
-use crate::tree::{Place, ResourceId, ResourceKind, ScopeId};
+use super::{Earmark, Pool, View, Waiter, toggle};
+use crate::hold::HoldFlags;
+use crate::tree::{Place, Tree};
+use crate::{HoldId, ResourceId, ResourceKind, ScopeId};
 
 /// The fractional bits of a share.
 pub(crate) const SHARE_BITS: u32 = 120;
@@ -47,12 +47,12 @@ type Units = SmallVec<[(ResourceId, i128); 2]>;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueueNode {
     /// The number of waiters at and below the scope.
-    pub(crate) depth: isize,
-    pub(crate) all: Ranking,
+    pub(super) depth: isize,
+    pub(super) all: Ranking,
     /// The items that may have a waiter within a guarantee.
-    pub(crate) entitled: Ranking,
+    pub(super) entitled: Ranking,
     /// The children with a waiter that outranks a hold of its own scope.
-    pub(crate) outranking: Ranking,
+    pub(super) outranking: Ranking,
     own: BTreeSet<Turn>,
     needs: BTreeMap<ResourceId, BTreeSet<(i128, Item)>>,
     /// The shares below were computed with them.
@@ -111,33 +111,20 @@ impl QueueNode {
     }
 }
 
-impl State {
-    pub(crate) fn shape(&self, Waiter { lines, terms, .. }: &Waiter) -> Shape {
-        let has_budget = lines.iter().any(|line| self.resource(line.resource).kind == ResourceKind::Budget);
-        Shape {
-            lines: lines.iter().map(|line| ((line.scope, line.resource), line.held.units())).collect(),
-            priority: terms.scheduling.priority,
-            preemptible: terms.scheduling.preemptible,
-            flags: terms.flags,
-            commit: terms.commit,
-            ttl_ms: terms.ttl_ms,
-            labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
-        }
-    }
-
-    pub(super) fn index_class(&mut self, waiter: &Waiter, root: ScopeId, is_in: bool) {
-        let (shape, home) = (self.shape(waiter), waiter.home());
-        let class = self.pool.classes.entry(shape.clone()).or_default();
+impl Pool {
+    pub(super) fn index_class(&mut self, tree: &Tree, waiter: &Waiter, root: ScopeId, is_in: bool) {
+        let (shape, home) = (shape(tree, waiter), waiter.home());
+        let class = self.classes.entry(shape.clone()).or_default();
         let old = class.first().copied();
         toggle(class, waiter.id, is_in);
         let new = class.first().copied();
         if new.is_none() {
-            self.pool.classes.remove(&shape);
+            self.classes.remove(&shape);
         }
         if old == new {
             return;
         }
-        let demand = self.demand(&waiter.lines);
+        let demand = tree.demand(&waiter.lines);
         let mut needs: Units = demand
             .iter()
             .filter(|(place, _)| place.0 == home)
@@ -156,30 +143,30 @@ impl State {
             is_outranking: false,
             needs: needs.clone(),
         };
-        let node = self.pool.queues.entry(home).or_default();
+        let node = self.queues.entry(home).or_default();
         node.replace(old.map(entry).as_ref(), new.map(entry).as_ref());
         for (first, is_in) in [(old, false), (new, true)] {
             let Some(id) = first else { continue };
             toggle(&mut node.own, turn(id), is_in);
-            toggle(&mut self.pool.scanned, (root, id), is_in);
+            toggle(&mut self.scanned, (root, id), is_in);
         }
     }
 
     /// The borrowed fraction of the limit above, divided by the weight.
-    pub(crate) fn weighted_share(&self, place: Place) -> I256 {
-        let sharing = self.sharing_at(place);
-        let borrowed = self.load_at(place, View::Projected) - sharing.guaranteed();
-        let Some(limit) = self.limit_above(place).filter(|_| borrowed > 0) else { return I256::ZERO };
+    pub(crate) fn weighted_share(&self, tree: &Tree, place: Place) -> I256 {
+        let sharing = tree.sharing_at(place);
+        let borrowed = self.load_at(tree, place, View::Projected) - sharing.guaranteed();
+        let Some(limit) = tree.limit_above(place).filter(|_| borrowed > 0) else { return I256::ZERO };
         let weight = sharing.weight.unwrap_or(Decimal::ONE);
         (I256::new(borrowed) << SHARE_BITS) * 10i128.pow(weight.scale())
             / (I256::new(limit.units().max(1)) * weight.mantissa())
     }
 
-    pub(crate) fn has_idle_guarantee(&self, scope: ScopeId, node: &QueueNode) -> bool {
+    pub(crate) fn has_idle_guarantee(&self, tree: &Tree, scope: ScopeId, node: &QueueNode) -> bool {
         node.needs
             .keys()
             .map(|resource| (scope, *resource))
-            .any(|place| self.load_at(place, View::Projected) < self.sharing_at(place).guaranteed())
+            .any(|place| self.load_at(tree, place, View::Projected) < tree.sharing_at(place).guaranteed())
     }
 
     /// The classes of a scope that have a higher priority than one of its preemptible holds.
@@ -188,31 +175,29 @@ impl State {
         scope: ScopeId,
         node: &'a QueueNode,
     ) -> impl Iterator<Item = Item> + use<'a> {
-        let lowest = node.needs.keys().filter_map(|resource| {
-            let (place, order) = self.pool.candidates.range(((scope, *resource), FIRST_VICTIM)..).next()?;
-            (*place == (scope, *resource)).then_some(order.0)
-        });
+        let lowest =
+            node.needs.keys().filter_map(|resource| Some(self.next_victim((scope, *resource), None)?.0));
         let lowest = lowest.min().unwrap_or(i32::MAX);
         node.own.iter().take_while(move |(priority, _)| priority.0 > lowest).map(|(_, id)| Item::Waiter(*id))
     }
 
-    pub(super) fn refresh_queue(&mut self, scope: ScopeId) {
-        let Some(node) = self.pool.queues.get(&scope) else { return };
-        let parent = self.find_scope(scope).and_then(|scope| scope.parent);
+    pub(super) fn refresh_queue(&mut self, tree: &Tree, scope: ScopeId) {
+        let Some(node) = self.queues.get(&scope) else { return };
+        let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
         let entry = parent.and(node.all.first()).map(|&(_, turn, _)| {
-            let share = node.needs.keys().map(|resource| self.weighted_share((scope, *resource))).max();
+            let share = node.needs.keys().map(|resource| self.weighted_share(tree, (scope, *resource))).max();
             Entry {
                 rank: (share.unwrap_or_default(), turn, Item::Child(scope)),
-                is_entitled: !node.entitled.is_empty() || self.has_idle_guarantee(scope, node),
+                is_entitled: !node.entitled.is_empty() || self.has_idle_guarantee(tree, scope, node),
                 is_outranking: !node.outranking.is_empty() || self.outranking(scope, node).next().is_some(),
                 needs: node.needs().collect(),
             }
         });
         let new = Listing { parent, depth: node.depth, entry };
-        let capacities = self
+        let capacities = tree
             .accounts(scope)
             .iter()
-            .filter(|account| self.resource(account.resource).kind == ResourceKind::Capacity);
+            .filter(|account| tree.resource(account.resource).kind == ResourceKind::Capacity);
         let limits: Units = capacities
             .filter_map(|account| {
                 Some((account.resource, account.quota.as_ref()?.policy.effective()?.units()))
@@ -221,12 +206,11 @@ impl State {
         if limits != node.limits || parent != node.listing.parent {
             self.invalidate_shares_below(scope);
         }
-        let pool = &mut self.pool;
-        let node = pool.queues.entry(scope).or_default();
+        let node = self.queues.entry(scope).or_default();
         node.limits = limits;
         let old = std::mem::replace(&mut node.listing, new.clone());
         if node.depth == 0 && node.all.is_empty() {
-            pool.queues.remove(&scope);
+            self.queues.remove(&scope);
         }
         if old == new {
             return;
@@ -235,10 +219,10 @@ impl State {
         for parent in [old.parent, parent.filter(|_| parent != old.parent)].into_iter().flatten() {
             let [old, new] =
                 [&old, &new].map(|listing| if listing.parent == Some(parent) { listing } else { &absent });
-            let above = pool.queues.entry(parent).or_default();
+            let above = self.queues.entry(parent).or_default();
             above.depth += new.depth - old.depth;
             above.replace(old.entry.as_ref(), new.entry.as_ref());
-            pool.stale_queues.insert(parent);
+            self.stale_queues.insert(parent);
         }
     }
 
@@ -246,7 +230,7 @@ impl State {
         // Stale listings can form a cycle after moves were rolled back.
         let (mut pending, mut found) = (vec![scope], BTreeSet::new());
         while let Some(scope) = pending.pop() {
-            for (.., item) in self.pool.queues.get(&scope).into_iter().flat_map(|node| &node.all) {
+            for (.., item) in self.queues.get(&scope).into_iter().flat_map(|node| &node.all) {
                 if let Item::Child(child) = *item
                     && found.insert(child)
                 {
@@ -254,6 +238,49 @@ impl State {
                 }
             }
         }
-        self.pool.stale_queues.extend(found);
+        self.stale_queues.extend(found);
+    }
+
+    pub(crate) fn queue(
+        &self,
+        tree: &Tree,
+        root: ScopeId,
+        is_entitled: impl Fn(&Waiter) -> bool,
+    ) -> Vec<HoldId> {
+        let firsts = self.scanned.range((root, 0)..=(root, HoldId::MAX)).map(|(_, id)| &*self.waiters[id]);
+        let ranked = firsts.filter(|first| !first.is_claimant()).map(|first| {
+            let shares = tree
+                .path_up(first.home())
+                .filter_map(|above| self.queues.get(&above.id))
+                .map(QueueNode::share);
+            let mut shares: Vec<I256> = shares.skip_while(|share| *share == 0).collect();
+            shares.reverse();
+            (first, !is_entitled(first), shares)
+        });
+        let classes: Vec<_> = ranked.collect();
+        let mut order = Vec::new();
+        for (first, is_borrowing, shares) in &classes {
+            order.extend(self.classes[&shape(tree, first)].iter().map(|id| {
+                let is_head = *id == first.id && first.earmark == Some(Earmark::Head);
+                (is_borrowing, !is_head, shares, Reverse(first.terms.scheduling.priority), *id)
+            }));
+        }
+        order.sort();
+        let mut claimants: Vec<_> = self.claimants(root).collect();
+        claimants.sort_by_key(|waiter| waiter.revision);
+        claimants.into_iter().map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
+    }
+}
+
+pub(crate) fn shape(tree: &Tree, Waiter { lines, terms, .. }: &Waiter) -> Shape {
+    let has_budget = lines.iter().any(|line| tree.resource(line.resource).kind == ResourceKind::Budget);
+    Shape {
+        lines: lines.iter().map(|line| ((line.scope, line.resource), line.held.units())).collect(),
+        priority: terms.scheduling.priority,
+        preemptible: terms.scheduling.preemptible,
+        flags: terms.flags,
+        commit: terms.commit,
+        ttl_ms: terms.ttl_ms,
+        labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
     }
 }

@@ -1,14 +1,14 @@
-//! The rows of pools with their indexes, and the events that change them.
+//! The rows of pools with their indexes.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use super::{Earmark, LoadNode, PoolKey, PoolRow, Preemptible, Progress, QueueNode, Shape, View, Waiter};
-use crate::hold::{HoldFlags, HoldId};
-use crate::state::State;
-use crate::tree::{Place, ResourceId, ResourceKind, ScopeId};
-use crate::{LogTime, Revision};
+use crate::hold::Holds;
+use crate::tree::{Place, Tree, places_at};
+use crate::{HoldId, LogTime, ResourceKind, Revision, ScopeId};
 
 /// Lowest priority first, then the newest.
 pub(crate) type VictimOrder = (i32, Reverse<LogTime>, Reverse<HoldId>);
@@ -25,37 +25,31 @@ pub(crate) enum Awaits {
 /// The first four fields are rows, from which the others follow.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pool {
-    pub(crate) preemptible: BTreeMap<HoldId, Preemptible>,
-    pub(crate) waiters: BTreeMap<HoldId, Arc<Waiter>>,
-    pub(crate) progress: BTreeMap<ScopeId, Progress>,
-    pub(crate) flags: BTreeMap<HoldId, HoldFlags>,
-    /// The number of live leases, by their line and in all.
-    leases: BTreeMap<Place, usize>,
-    pub(crate) all_leases: usize,
-    pub(crate) deadlines: BTreeSet<(LogTime, PoolKey)>,
-    pub(crate) loads: BTreeMap<Place, LoadNode>,
+    pub(super) preemptible: BTreeMap<HoldId, Preemptible>,
+    pub(super) waiters: BTreeMap<HoldId, Arc<Waiter>>,
+    pub(super) progress: BTreeMap<ScopeId, Progress>,
+    pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
+    pub(super) loads: BTreeMap<Place, LoadNode>,
     /// The children of a place that are over their guarantee, with a candidate below them.
-    pub(crate) borrowers: BTreeSet<(Place, ScopeId)>,
+    pub(super) borrowers: BTreeSet<(Place, ScopeId)>,
     /// The lines of preemptible holds without a notice.
-    pub(crate) candidates: BTreeSet<(Place, VictimOrder)>,
+    pub(super) candidates: BTreeSet<(Place, VictimOrder)>,
     /// By claimant.
-    pub(crate) victims: BTreeSet<(HoldId, HoldId)>,
+    pub(super) victims: BTreeSet<(HoldId, HoldId)>,
     /// The notices of live victims, by root.
     notices: BTreeSet<(ScopeId, Revision)>,
     claims: BTreeSet<(ScopeId, Awaits, Revision, HoldId)>,
     pub(super) heads: BTreeMap<ScopeId, HoldId>,
     /// The number of waiting lines, at their own places and at their roots.
-    pub(crate) awaited: BTreeMap<Place, isize>,
-    pub(crate) queues: BTreeMap<ScopeId, QueueNode>,
+    pub(super) awaited: BTreeMap<Place, isize>,
+    pub(super) queues: BTreeMap<ScopeId, QueueNode>,
     /// Waiters that fit or fail alike, without claimants.
-    pub(crate) classes: BTreeMap<Shape, BTreeSet<HoldId>>,
+    pub(super) classes: BTreeMap<Shape, BTreeSet<HoldId>>,
     /// Claimants and the first of each class, by root.
-    pub(crate) scanned: BTreeSet<(ScopeId, HoldId)>,
+    pub(super) scanned: BTreeSet<(ScopeId, HoldId)>,
     /// Both are empty between events.
     pub(super) stale_loads: BTreeSet<Place>,
     pub(super) stale_queues: BTreeSet<ScopeId>,
-    /// The roots that need a pass. It lasts only for one log entry.
-    pub(crate) woken: BTreeSet<ScopeId>,
 }
 
 pub(super) fn toggle<T: Ord>(set: &mut BTreeSet<T>, item: T, is_in: bool) {
@@ -76,20 +70,20 @@ impl Pool {
         self.deadlines.first().map(|(time, _)| *time)
     }
 
-    pub(crate) fn row(&self, key: PoolKey) -> Option<PoolRow> {
+    pub(crate) fn row(&self, holds: &Holds, key: PoolKey) -> Option<PoolRow> {
         Some(match key {
             PoolKey::Preemptible(id) => PoolRow::Preemptible(id, *self.preemptible.get(&id)?),
             PoolKey::Waiter(id) => PoolRow::Waiter(self.waiters.get(&id)?.clone()),
             PoolKey::Progress(root) => PoolRow::Progress(root, *self.progress.get(&root)?),
-            PoolKey::Flags(id) => PoolRow::Flags(id, *self.flags.get(&id)?),
+            PoolKey::Flags(id) => PoolRow::Flags(id, Some(holds.hold_flags(id)).filter(|flags| flags.any())?),
         })
     }
 
-    pub(crate) fn rows(&self) -> impl Iterator<Item = PoolRow> {
+    pub(crate) fn rows(&self, holds: &Holds) -> impl Iterator<Item = PoolRow> {
         (self.preemptible.iter().map(|(id, terms)| PoolRow::Preemptible(*id, *terms)))
             .chain(self.waiters.values().cloned().map(PoolRow::Waiter))
             .chain(self.progress.iter().map(|(root, progress)| PoolRow::Progress(*root, *progress)))
-            .chain(self.flags.iter().map(|(id, flags)| PoolRow::Flags(*id, *flags)))
+            .chain(holds.flagged().map(|(id, flags)| PoolRow::Flags(id, flags)))
     }
 
     pub(crate) fn head(&self, root: ScopeId) -> Option<&Waiter> {
@@ -104,7 +98,229 @@ impl Pool {
     }
 
     pub(crate) fn resources_at(&self, scope: ScopeId) -> impl Iterator<Item = Place> {
-        self.loads.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).map(|(place, _)| *place)
+        self.loads.range(places_at(scope)).map(|(place, _)| *place)
+    }
+
+    fn awaits(&self, claimant: &Waiter) -> Awaits {
+        match claimant.earmark {
+            _ if self.victims_of(claimant.id).next().is_some() => Awaits::OwnVictims,
+            Some(Earmark::DependentClaim) => Awaits::EarlierVictims,
+            _ => Awaits::Nothing,
+        }
+    }
+
+    /// Whether it is a claimant, and the victims that it relies on have ended.
+    pub(crate) fn is_ready(&self, tree: &Tree, waiter: &Waiter) -> bool {
+        waiter.is_claimant()
+            && match self.awaits(waiter) {
+                Awaits::Nothing => true,
+                Awaits::OwnVictims => false,
+                Awaits::EarlierVictims => {
+                    let root = tree.root_of(waiter.home());
+                    self.notices.range((root, 0)..(root, waiter.revision)).next().is_none()
+                }
+            }
+    }
+
+    pub(crate) fn set_row(&mut self, tree: &Tree, holds: &Holds, key: PoolKey, row: Option<PoolRow>) {
+        self.row(holds, key).iter().for_each(|old| self.index_row(tree, holds, old, false));
+        match (key, &row) {
+            (_, Some(PoolRow::Preemptible(id, terms))) => drop(self.preemptible.insert(*id, *terms)),
+            (_, Some(PoolRow::Waiter(waiter))) => drop(self.waiters.insert(waiter.id, waiter.clone())),
+            (_, Some(PoolRow::Progress(root, progress))) => drop(self.progress.insert(*root, *progress)),
+            (PoolKey::Preemptible(id), None) => drop(self.preemptible.remove(&id)),
+            (PoolKey::Waiter(id), None) => drop(self.waiters.remove(&id)),
+            (PoolKey::Progress(root), None) => drop(self.progress.remove(&root)),
+            (PoolKey::Flags(_), _) | (_, Some(PoolRow::Flags(..))) => {
+                unreachable!("the holds keep their flags")
+            }
+        }
+        row.iter().for_each(|new| self.index_row(tree, holds, new, true));
+    }
+
+    fn index_row(&mut self, tree: &Tree, holds: &Holds, row: &PoolRow, is_in: bool) {
+        if let Some(time) = row.deadline() {
+            toggle(&mut self.deadlines, (time, row.key()), is_in);
+        }
+        match row {
+            PoolRow::Preemptible(id, terms) => {
+                self.index_preemptible(tree, holds, *id, is_in);
+                let Some(notice) = terms.notice else { return };
+                toggle(&mut self.notices, (notice.root, notice.revision), is_in);
+                self.index_claim(tree, notice.claimant, false);
+                toggle(&mut self.victims, (notice.claimant, *id), is_in);
+                self.index_claim(tree, notice.claimant, true);
+            }
+            PoolRow::Waiter(waiter) => self.index_waiter(tree, waiter, is_in),
+            PoolRow::Progress(..) | PoolRow::Flags(..) => {}
+        }
+    }
+
+    fn index_claim(&mut self, tree: &Tree, id: HoldId, is_in: bool) {
+        if let Some(waiter) = self.waiter(id).filter(|waiter| waiter.is_claimant()) {
+            let claim = (tree.root_of(waiter.home()), self.awaits(waiter), waiter.revision, id);
+            toggle(&mut self.claims, claim, is_in);
+            toggle(&mut self.scanned, (claim.0, id), is_in);
+        }
+    }
+
+    fn index_waiter(&mut self, tree: &Tree, waiter: &Waiter, is_in: bool) {
+        let (root, sign) = (tree.root_of(waiter.home()), if is_in { 1 } else { -1 });
+        for place in waiter.lines.iter().flat_map(|line| [(line.scope, line.resource), (root, line.resource)])
+        {
+            let count = self.awaited.entry(place).or_default();
+            *count += sign;
+            if *count == 0 {
+                self.awaited.remove(&place);
+            }
+        }
+        self.queues.entry(waiter.home()).or_default().depth += sign;
+        self.stale_queues.insert(waiter.home());
+        if waiter.earmark == Some(Earmark::Head) {
+            if is_in {
+                self.heads.insert(root, waiter.id)
+            } else {
+                self.heads.remove(&root)
+            };
+        }
+        if !waiter.is_claimant() {
+            return self.index_class(tree, waiter, root, is_in);
+        }
+        self.index_claim(tree, waiter.id, is_in);
+        let firm = (!waiter.terms.scheduling.preemptible).then_some(View::Firm);
+        for (place, units) in tree.demand(&waiter.lines) {
+            for view in [View::Claimed, View::Projected, View::Earmarked].into_iter().chain(firm) {
+                self.adjust_load(place, view, sign as i128 * units);
+            }
+        }
+    }
+
+    /// A hold counts as preemptible while both of its rows exist, so they can come and go in any order.
+    #[inline]
+    pub(crate) fn index_preemptible(&mut self, tree: &Tree, holds: &Holds, id: HoldId, is_in: bool) {
+        let Some(&terms) = self.preemptible(id) else { return };
+        let Some(hold) = holds.live_hold(id) else { return };
+        let order = (terms.priority, Reverse(hold.created_at), Reverse(id));
+        for (place, units) in tree.demand(&hold.lines) {
+            let units = if is_in { units } else { -units };
+            self.adjust_load(place, View::Firm, -units);
+            if let Some(notice) = terms.notice {
+                self.adjust_load(place, View::Overdue, i128::from(notice.is_overdue) * units);
+                self.adjust_load(place, View::Projected, -units);
+            } else {
+                self.adjust_load(place, View::Preemptible, units);
+                toggle(&mut self.candidates, (place, order), is_in);
+            }
+        }
+    }
+
+    /// The counters or the policy of an account have changed.
+    #[inline]
+    pub(crate) fn invalidate_account(&mut self, tree: &Tree, place: Place) {
+        if self.loads.contains_key(&place) || tree.sharing_at(place).guaranteed() > 0 {
+            self.stale_loads.insert(place);
+        }
+        if self.queues.contains_key(&place.0) && tree.resource(place.1).kind == ResourceKind::Capacity {
+            self.stale_queues.insert(place.0);
+        }
+    }
+
+    /// A scope moves, or is deleted.
+    pub(crate) fn invalidate_scope(&mut self, scope: ScopeId) {
+        if self.is_active() {
+            self.stale_loads.extend(self.resources_at(scope).collect::<Vec<_>>());
+            self.stale_queues.insert(scope);
+        }
+    }
+
+    /// Children mostly have the higher numbers, so they go first.
+    #[inline]
+    pub(crate) fn refresh_pool(&mut self, tree: &Tree) {
+        while let Some(place) = self.stale_loads.pop_last() {
+            self.refresh_load(tree, place);
+            if self.queues.contains_key(&place.0) {
+                self.stale_queues.insert(place.0);
+            }
+        }
+        while let Some(scope) = self.stale_queues.pop_last() {
+            self.refresh_queue(tree, scope);
+        }
+    }
+
+    /// Whether a waiter has a line at a scope, or in the tree of a root.
+    pub(crate) fn is_awaited(&self, scope: ScopeId) -> bool {
+        self.awaited.range(places_at(scope)).next().is_some()
+    }
+
+    pub(crate) fn waiter(&self, id: HoldId) -> Option<&Waiter> {
+        self.waiters.get(&id).map(Arc::as_ref)
+    }
+
+    /// By arrival.
+    pub(crate) fn waiters_from(&self, id: HoldId) -> impl Iterator<Item = &Waiter> {
+        self.waiters.range(id..).map(|(_, waiter)| &**waiter)
+    }
+
+    /// The number of waiters whose first line is at or below a scope.
+    pub(crate) fn queue_depth(&self, scope: ScopeId) -> usize {
+        self.queues.get(&scope).map_or(0, |node| node.depth.unsigned_abs())
+    }
+
+    /// `None` for a firm hold.
+    #[inline]
+    pub(crate) fn preemptible(&self, id: HoldId) -> Option<&Preemptible> {
+        self.preemptible.get(&id)
+    }
+
+    /// All live holds with a notice.
+    pub(crate) fn victims(&self) -> impl Iterator<Item = HoldId> {
+        self.victims.iter().map(|(_, victim)| *victim)
+    }
+
+    pub(crate) fn victims_of(&self, claimant: HoldId) -> impl Iterator<Item = HoldId> {
+        self.victims.range((claimant, 0)..=(claimant, HoldId::MAX)).map(|(_, victim)| *victim)
+    }
+
+    pub(crate) fn waiters(&self) -> &BTreeMap<HoldId, Arc<Waiter>> {
+        &self.waiters
+    }
+
+    pub(crate) fn progress(&self, root: ScopeId) -> Option<Progress> {
+        self.progress.get(&root).copied()
+    }
+
+    pub(crate) fn due(&self, now: LogTime) -> impl Iterator<Item = PoolKey> {
+        self.deadlines.iter().take_while(move |(time, _)| *time <= now).map(|(_, key)| *key)
+    }
+
+    /// Of the account of a line, or of its root.
+    pub(crate) fn has_waiters_for(&self, place: Place) -> bool {
+        self.awaited.contains_key(&place)
+    }
+
+    pub(crate) fn is_active_in(&self, root: ScopeId) -> bool {
+        self.queues.contains_key(&root) || self.resources_at(root).next().is_some()
+    }
+
+    /// The first waiter from an id on that a scan examines.
+    pub(crate) fn next_scanned(&self, root: ScopeId, from: HoldId) -> Option<HoldId> {
+        self.scanned.range((root, from)..=(root, HoldId::MAX)).next().map(|(_, id)| *id)
+    }
+
+    pub(crate) fn next_victim(&self, place: Place, after: Option<VictimOrder>) -> Option<VictimOrder> {
+        let from =
+            after.map_or(Bound::Included((place, FIRST_VICTIM)), |order| Bound::Excluded((place, order)));
+        let &(found, order) = self.candidates.range((from, Bound::Unbounded)).next()?;
+        (found == place).then_some(order)
+    }
+
+    pub(crate) fn borrowing_children(&self, place: Place) -> impl Iterator<Item = Place> {
+        let children = self.borrowers.range((place, ScopeId(0))..=(place, ScopeId(u32::MAX)));
+        children.map(move |(_, child)| (*child, place.1))
+    }
+
+    pub(crate) fn awaited_roots(&self, tree: &Tree) -> impl Iterator<Item = ScopeId> {
+        self.awaited.keys().map(|place| tree.root_of(place.0))
     }
 }
 
@@ -120,182 +336,5 @@ impl PoolRow {
                 progress.cursor.map(|cursor| cursor.moved_at).into_iter().chain(progress.retry_at).min()
             }
         }
-    }
-}
-
-impl State {
-    fn awaits(&self, claimant: &Waiter) -> Awaits {
-        match claimant.earmark {
-            _ if self.victims_of(claimant.id).next().is_some() => Awaits::OwnVictims,
-            Some(Earmark::DependentClaim) => Awaits::EarlierVictims,
-            _ => Awaits::Nothing,
-        }
-    }
-
-    /// Whether it is a claimant, and the victims that it relies on have ended.
-    pub(crate) fn is_ready(&self, waiter: &Waiter) -> bool {
-        waiter.is_claimant()
-            && match self.awaits(waiter) {
-                Awaits::Nothing => true,
-                Awaits::OwnVictims => false,
-                Awaits::EarlierVictims => {
-                    let root = self.root_of(waiter.home());
-                    self.pool.notices.range((root, 0)..(root, waiter.revision)).next().is_none()
-                }
-            }
-    }
-
-    pub(crate) fn set_pool_row(&mut self, key: PoolKey, row: Option<PoolRow>) {
-        self.pool.row(key).iter().for_each(|old| self.index_row(old, false));
-        match (key, &row) {
-            (_, Some(PoolRow::Preemptible(id, terms))) => drop(self.pool.preemptible.insert(*id, *terms)),
-            (_, Some(PoolRow::Waiter(waiter))) => drop(self.pool.waiters.insert(waiter.id, waiter.clone())),
-            (_, Some(PoolRow::Progress(root, progress))) => drop(self.pool.progress.insert(*root, *progress)),
-            (PoolKey::Preemptible(id), None) => drop(self.pool.preemptible.remove(&id)),
-            (PoolKey::Waiter(id), None) => drop(self.pool.waiters.remove(&id)),
-            (PoolKey::Progress(root), None) => drop(self.pool.progress.remove(&root)),
-            (_, Some(PoolRow::Flags(id, flags))) => self.replace_flags(*id, Some(*flags)),
-            (PoolKey::Flags(id), None) => self.replace_flags(id, None),
-        }
-        row.iter().for_each(|new| self.index_row(new, true));
-    }
-
-    #[inline]
-    #[doc(hidden)]
-    pub fn hold_flags(&self, id: HoldId) -> HoldFlags {
-        self.pool.flags.get(&id).copied().unwrap_or_default()
-    }
-
-    pub(crate) fn lease_count(&self, place: Place) -> usize {
-        self.pool.leases.get(&place).copied().unwrap_or(0)
-    }
-
-    /// Of a live hold.
-    #[inline]
-    pub(crate) fn count_lease(&mut self, id: HoldId, more: isize) {
-        let lease = self.hold_flags(id).lease.then(|| self.live_hold(id)).flatten();
-        let Some(place) = lease.and_then(|hold| hold.lines.first()).map(|line| (line.scope, line.resource))
-        else {
-            return;
-        };
-        self.pool.all_leases = self.pool.all_leases.strict_add_signed(more);
-        match self.lease_count(place).strict_add_signed(more) {
-            0 => self.pool.leases.remove(&place),
-            count => self.pool.leases.insert(place, count),
-        };
-    }
-
-    fn index_row(&mut self, row: &PoolRow, is_in: bool) {
-        if let Some(time) = row.deadline() {
-            toggle(&mut self.pool.deadlines, (time, row.key()), is_in);
-        }
-        match row {
-            PoolRow::Preemptible(id, terms) => {
-                self.index_preemptible(*id, is_in);
-                let Some(notice) = terms.notice else { return };
-                toggle(&mut self.pool.notices, (notice.root, notice.revision), is_in);
-                self.index_claim(notice.claimant, false);
-                toggle(&mut self.pool.victims, (notice.claimant, *id), is_in);
-                self.index_claim(notice.claimant, true);
-            }
-            PoolRow::Waiter(waiter) => self.index_waiter(waiter, is_in),
-            PoolRow::Progress(..) | PoolRow::Flags(..) => {}
-        }
-    }
-
-    fn index_claim(&mut self, id: HoldId, is_in: bool) {
-        if let Some(waiter) = self.waiter(id).filter(|waiter| waiter.is_claimant()) {
-            let claim = (self.root_of(waiter.home()), self.awaits(waiter), waiter.revision, id);
-            toggle(&mut self.pool.claims, claim, is_in);
-            toggle(&mut self.pool.scanned, (claim.0, id), is_in);
-        }
-    }
-
-    fn index_waiter(&mut self, waiter: &Waiter, is_in: bool) {
-        let (root, sign) = (self.root_of(waiter.home()), if is_in { 1 } else { -1 });
-        for place in waiter.lines.iter().flat_map(|line| [(line.scope, line.resource), (root, line.resource)])
-        {
-            let count = self.pool.awaited.entry(place).or_default();
-            *count += sign;
-            if *count == 0 {
-                self.pool.awaited.remove(&place);
-            }
-        }
-        self.pool.queues.entry(waiter.home()).or_default().depth += sign;
-        self.pool.stale_queues.insert(waiter.home());
-        if waiter.earmark == Some(Earmark::Head) {
-            if is_in {
-                self.pool.heads.insert(root, waiter.id)
-            } else {
-                self.pool.heads.remove(&root)
-            };
-        }
-        if !waiter.is_claimant() {
-            return self.index_class(waiter, root, is_in);
-        }
-        self.index_claim(waiter.id, is_in);
-        let firm = (!waiter.terms.scheduling.preemptible).then_some(View::Firm);
-        for (place, units) in self.demand(&waiter.lines) {
-            for view in [View::Claimed, View::Projected, View::Earmarked].into_iter().chain(firm) {
-                self.adjust_load(place, view, sign as i128 * units);
-            }
-        }
-    }
-
-    /// A hold counts as preemptible while both of its rows exist, so they can come and go in any order.
-    #[inline]
-    pub(crate) fn index_preemptible(&mut self, id: HoldId, is_in: bool) {
-        let Some(&terms) = self.preemptible(id) else { return };
-        let Some(hold) = self.live_hold(id) else { return };
-        let order = (terms.priority, Reverse(hold.created_at), Reverse(id));
-        for (place, units) in self.demand(&hold.lines) {
-            let units = if is_in { units } else { -units };
-            self.adjust_load(place, View::Firm, -units);
-            if let Some(notice) = terms.notice {
-                self.adjust_load(place, View::Overdue, i128::from(notice.is_overdue) * units);
-                self.adjust_load(place, View::Projected, -units);
-            } else {
-                self.adjust_load(place, View::Preemptible, units);
-                toggle(&mut self.pool.candidates, (place, order), is_in);
-            }
-        }
-    }
-
-    /// The counters or the policy of an account have changed.
-    #[inline]
-    pub(crate) fn invalidate_account(&mut self, place: Place) {
-        if self.pool.loads.contains_key(&place) || self.sharing_at(place).guaranteed() > 0 {
-            self.pool.stale_loads.insert(place);
-        }
-        if self.pool.queues.contains_key(&place.0) && self.resource(place.1).kind == ResourceKind::Capacity {
-            self.pool.stale_queues.insert(place.0);
-        }
-    }
-
-    /// A scope moves, or is deleted.
-    pub(crate) fn invalidate_scope(&mut self, scope: ScopeId) {
-        if self.pool.is_active() {
-            self.pool.stale_loads.extend(self.pool.resources_at(scope).collect::<Vec<_>>());
-            self.pool.stale_queues.insert(scope);
-        }
-    }
-
-    /// Children mostly have the higher numbers, so they go first.
-    #[inline]
-    pub(crate) fn refresh_pool(&mut self) {
-        while let Some(place) = self.pool.stale_loads.pop_last() {
-            self.refresh_load(place);
-            if self.pool.queues.contains_key(&place.0) {
-                self.pool.stale_queues.insert(place.0);
-            }
-        }
-        while let Some(scope) = self.pool.stale_queues.pop_last() {
-            self.refresh_queue(scope);
-        }
-    }
-
-    /// Whether a waiter has a line at a scope, or in the tree of a root.
-    pub(crate) fn is_awaited(&self, scope: ScopeId) -> bool {
-        self.pool.awaited.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))).next().is_some()
     }
 }

@@ -3,9 +3,8 @@
 use std::borrow::Cow;
 
 use crate::automation::Source;
-use crate::state::State;
-use crate::tree::{Applied, Policy, ResourceId, ScopeId};
-use crate::value::Name;
+use crate::tree::Applied;
+use crate::{Name, Policy, ResourceId, ScopeId, State};
 
 /// A scope that is not what its template says now.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,14 +4,12 @@
 
 use std::sync::Arc;
 
-use crate::LogTime;
 use crate::apply::{advance, decide_permitted};
 use crate::command::{Action, Reservation, Reserve};
 use crate::decide::{self, Context, Decided};
-use crate::event::Cause;
-use crate::outcome::{Rejection, Verdict};
+use crate::outcome::Verdict;
 use crate::pool::Scheduling;
-use crate::state::State;
+use crate::{Cause, LogTime, Rejection, State};
 
 /// The state in which a reservation was decided.
 #[derive(Clone, Copy)]

@@ -3,16 +3,14 @@
 //!
 //! What is taken, locked, scheduled or on loan is no part of a plan.
 
-use crate::LogTime;
-use crate::apply::bulk::as_said;
 use crate::automation::Source;
 use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, Supplement, TemplateQuota};
 use crate::money::{PriceKey, step_at};
 use crate::outcome::QuotaName;
 use crate::pool::View;
-use crate::state::State;
-use crate::tree::{ChildPolicy, Limit, Quota, ResourceId, Scope, ScopeId, Template};
-use crate::value::{Amount, Name, rules};
+use crate::tree::{ChildPolicy, Template};
+use crate::value::rules;
+use crate::{Amount, Limit, LogTime, Name, Quota, ResourceId, Scope, ScopeId, State, as_said};
 
 /// All resources and templates, and the scopes at and below one; all scopes without one.
 pub fn export(state: &State, within: Option<ScopeId>) -> Plan {
@@ -45,7 +43,7 @@ fn scopes(state: &State, within: Option<ScopeId>, depth: usize) -> impl Iterator
     };
     roots.into_iter().flat_map(move |root| {
         let lowest = root.path.segments().count().saturating_add(depth);
-        state.subtree_pruned(root.id, move |scope| scope.path.segments().count() < lowest)
+        state.tree.subtree_pruned(root.id, move |scope| scope.path.segments().count() < lowest)
     })
 }
 
@@ -149,7 +147,7 @@ pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
         state.pool.resources_at(scope.id).map(|(_, id)| id).filter(|id| scope.account(*id).is_none());
     let counted = scope.accounts().iter().map(|account| account.resource).chain(pooled);
     Supplement {
-        prices: state.prices_at(scope.id).flat_map(|key| current_prices(state, key, now)).collect(),
+        prices: state.money.prices_at(scope.id).flat_map(|key| current_prices(state, key, now)).collect(),
         absent: assigned
             .filter(|id| scope.quota(*id).is_none() && !state.globals.deleted_resources.contains(id))
             .map(name)
@@ -201,7 +199,7 @@ fn has_excess_guarantees(state: &State, scope: &Scope, resource: ResourceId) -> 
     let (own, below) =
         (state.sharing_at(place).guarantee.map(Amount::units), state.load_at(place, View::Promised));
     let ceilings = [scope.quota(resource).and_then(Quota::assured), lasting_units(state, scope, resource)];
-    own.or_else(|| state.limit_above(place).map(|_| 0)).is_some_and(|bound| below > bound)
+    own.or_else(|| state.tree.limit_above(place).map(|_| 0)).is_some_and(|bound| below > bound)
         || ceilings.into_iter().flatten().any(|ceiling| below.max(own.unwrap_or(0)) > ceiling)
 }
 
@@ -210,7 +208,7 @@ fn has_excess_limits(state: &State, scope: &Scope, resource: ResourceId) -> bool
     let policy = state.rules(scope.id).child_policy;
     let units = |scope: &Scope| lasting_units(state, scope, resource);
     let Some(ceiling) = units(scope).filter(|_| policy != ChildPolicy::Unchecked) else { return false };
-    let nearest = state.subtree_pruned(scope.id, |below| below.id == scope.id || units(below).is_none());
+    let nearest = state.tree.subtree_pruned(scope.id, |below| below.id == scope.id || units(below).is_none());
     let mut limits = nearest.skip(1).filter_map(|below| compared_units(state, below, scope.id, resource));
     match policy {
         ChildPolicy::SumWithinParent => limits.fold(0, i128::saturating_add) > ceiling,
@@ -226,7 +224,8 @@ fn exceeds_limit_above(state: &State, scope: &Scope, resource: ResourceId) -> bo
     match state.rules(scope.id).child_policy {
         ChildPolicy::Unchecked => false,
         ChildPolicy::SumWithinParent
-            if state.share(&state.promised_below(above, resource), state.period_length(above, resource))
+            if state
+                .share(&state.tree.promised_below(above, resource), state.period_length(above, resource))
                 > ceiling =>
         {
             true

@@ -5,10 +5,7 @@ mod tests;
 
 use std::cmp::Reverse;
 
-use crate::hold::{HoldId, PackedHold};
-use crate::state::State;
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::Amount;
+use crate::{Amount, HoldId, PackedHold, ResourceId, ScopeId, State};
 
 /// What one hold takes of a resource at or below a scope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +34,7 @@ impl State {
     fn largest_of(&self, scope: ScopeId, resource: ResourceId, count: usize) -> Vec<Holder> {
         let rank = |holder: &Holder| (Reverse(holder.live()), holder.hold);
         let mut largest = Vec::new();
-        for hold in self.holds_maybe_largest(scope, resource, count) {
+        for hold in self.holds.holds_maybe_largest(scope, resource, count) {
             if let Some(holder) = self.holder(hold, scope, resource) {
                 largest.insert(largest.partition_point(|other| rank(other) < rank(&holder)), holder);
                 largest.truncate(count);

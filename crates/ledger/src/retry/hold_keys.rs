@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Key, KeyFingerprint, KeyHash, KeyOutcome};
-use crate::Revision;
-use crate::hold::HoldId;
-use crate::outcome::Grant;
-use crate::state::State;
+use super::{Key, KeyFingerprint, KeyHash, KeyOutcome, Retries};
 use crate::value::Rising;
+use crate::{Grant, HoldId, Revision};
 
 /// The key under which a live hold was reserved, with what a repeat is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,14 +56,12 @@ impl HoldKeys {
     }
 }
 
-impl State {
-    /// The key of a live hold.
-    pub fn hold_key(&self, hold: HoldId) -> Option<&HoldKey> {
+impl Retries {
+    pub(crate) fn hold_key(&self, hold: HoldId) -> Option<&HoldKey> {
         self.hold_keys.by_hold.get(hold)
     }
 
-    /// The keys of live holds from an id on, ascending.
-    pub fn hold_keys_from(&self, hold: HoldId) -> impl Iterator<Item = (HoldId, &HoldKey)> {
+    pub(crate) fn hold_keys_from(&self, hold: HoldId) -> impl Iterator<Item = (HoldId, &HoldKey)> {
         self.hold_keys.by_hold.iter_from(hold)
     }
 }

@@ -1,23 +1,15 @@
 //! Idempotency keys: texts of the caller under which a command takes effect once.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `table` | the outcome under each key, until its window ends |
-//! | `shares` | how much of it each principal takes |
-//! | `holds` | the keys of live holds, which outlast that window |
-//!
 //! Unlike a request id, a key says nothing of its age, so a forgotten one cannot be refused. A full table therefore
 //! refuses new keys, and never evicts old ones.
 
 use std::sync::Arc;
 
-use super::{KeyOutcome, KeySlot, KeyUsage};
-use crate::LogTime;
+use super::{KeyOutcome, KeySlot, KeyUsage, Retries};
 use crate::access::Identity;
-use crate::hold::HoldId;
-use crate::outcome::{Granted, Rejection, refusal};
-use crate::state::State;
-use crate::value::{Malformed, check_printable};
+use crate::outcome::refusal;
+use crate::value::check_printable;
+use crate::{Granted, HoldId, LogTime, Malformed, Rejection};
 
 /// Most bytes of a key.
 pub const MAX_KEY_BYTES: usize = 255;
@@ -73,7 +65,7 @@ impl Key {
     }
 }
 
-impl State {
+impl Retries {
     /// What was decided under a key, if that still holds at a time.
     pub(crate) fn first_outcome(&self, key: &Key, now: LogTime) -> Option<KeyOutcome> {
         self.hold_keys
@@ -82,8 +74,7 @@ impl State {
             .or_else(|| self.keys.find(key.hash, now))
     }
 
-    /// The hold that was reserved under a key: a live one, or a closed one within the key's window.
-    pub fn hold_with_key(&self, key: &Key, now: LogTime) -> Result<HoldId, Rejection> {
+    pub(crate) fn hold_with_key(&self, key: &Key, now: LogTime) -> Result<HoldId, Rejection> {
         let first = self.first_outcome(key, now).filter(|first| first.made_hold);
         match first.and_then(|first| first.verdict.ok()).map(|grant| grant.what) {
             Some(
@@ -96,13 +87,11 @@ impl State {
         }
     }
 
-    /// The rows of keys from a slot on, ascending.
-    pub fn keys_from(&self, slot: KeySlot) -> impl Iterator<Item = (KeySlot, KeyOutcome)> {
+    pub(crate) fn keys_from(&self, slot: KeySlot) -> impl Iterator<Item = (KeySlot, KeyOutcome)> {
         self.keys.iter_from(slot)
     }
 
-    /// How much of the table is taken by keys that have not expired at a time.
-    pub fn key_usage(&self, now: LogTime) -> KeyUsage {
+    pub(crate) fn key_usage(&self, now: LogTime) -> KeyUsage {
         self.keys.usage(now)
     }
 }

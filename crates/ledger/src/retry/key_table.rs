@@ -8,9 +8,8 @@ use std::num::NonZeroU64;
 
 use super::key_shares::Shares;
 use super::{KeyFingerprint, KeyHash, weight};
-use crate::hold::HoldId;
-use crate::outcome::{Grant, Granted, Verdict};
-use crate::{LogTime, Revision};
+use crate::outcome::Verdict;
+use crate::{Grant, Granted, HoldId, LogTime, Revision};
 
 /// The span over which the rate of new keys is measured.
 const RATE_SECONDS: u64 = 300;

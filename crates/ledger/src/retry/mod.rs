@@ -14,3 +14,10 @@ pub use self::key::*;
 pub use self::key_table::*;
 pub(crate) use self::own_ids::*;
 pub use self::request::*;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Retries {
+    pub(crate) requests: RequestTable,
+    pub(crate) keys: KeyTable,
+    pub(crate) hold_keys: HoldKeys,
+}

@@ -22,9 +22,8 @@ use std::fmt;
 use quorate_base::planted::{Bug, planted};
 
 use super::request_shares::Shares;
-use super::{Owner, Remembered};
+use super::{Owner, Remembered, Retries};
 use crate::outcome::Verdict;
-use crate::state::State;
 use crate::value::Rising;
 use crate::{LogTime, Revision};
 
@@ -174,7 +173,7 @@ pub(crate) struct RequestTable {
     /// Entries are large, and one that comes late or goes first moves those after it in its chunk.
     decided: Rising<RequestId, Decided, 32>,
     weight: usize,
-    pub(crate) floor: RequestId,
+    pub(super) floor: RequestId,
     shares: Shares,
 }
 
@@ -264,17 +263,23 @@ pub(crate) fn before_window(now: LogTime) -> RequestId {
     RequestId::just_before(now.saturating_sub(WINDOW_MS))
 }
 
-impl State {
+impl Retries {
     /// The first millisecond of which no id is at or below the floor.
-    #[doc(hidden)]
-    pub fn above_request_floor_ms(&self) -> u64 {
+    pub(crate) fn above_request_floor_ms(&self) -> u64 {
         self.requests.floor.time_ms() + 1
     }
 
     /// What the remembered requests count against the capacity.
-    #[doc(hidden)]
-    pub fn request_table_used(&self) -> u64 {
+    pub(crate) fn request_table_used(&self) -> u64 {
         self.requests.weight as u64
+    }
+
+    pub(crate) fn decided(&self, id: RequestId) -> Option<&Decided> {
+        self.requests.get(id)
+    }
+
+    pub(crate) fn decided_from(&self, id: RequestId) -> impl Iterator<Item = (RequestId, &Decided)> {
+        self.requests.iter_from(id)
     }
 }
 

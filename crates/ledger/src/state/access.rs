@@ -3,15 +3,12 @@
 use std::sync::Arc;
 
 use super::State;
-use crate::LogTime;
 use crate::access::{
-    ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, PrincipalId,
-    Rights, SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
+    ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, Rights,
+    SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
 };
-use crate::hold::HoldId;
-use crate::outcome::Rejection;
-use crate::tree::ScopeId;
-use crate::value::{Name, Path, rules};
+use crate::value::rules;
+use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, legacy};
 
 impl Rights {
     /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
@@ -20,7 +17,7 @@ impl Rights {
         match state.lines_named(id) {
             _ if !self.is_confined() => true,
             Some(lines) => lines.iter().any(|line| sees(line.scope)),
-            None => state.closed.scope_of(id).is_some_and(sees),
+            None => state.holds.closed.scope_of(id).is_some_and(sees),
         }
     }
 }
@@ -61,9 +58,9 @@ impl State {
         for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
             rights.add(scope, self.role(role).unwrap_or_default());
         }
-        if !self.path_histories.is_empty() {
+        if !self.tree.path_histories().is_empty() {
             let arrival =
-                |(path, _): &(Path, _)| Some((path.clone(), self.arrival_of(self.scope_at(path)?.id)));
+                |(path, _): &(Path, _)| Some((path.clone(), self.tree.arrival_of(self.scope_at(path)?.id)));
             rights.arrivals =
                 rights.subtrees.iter().filter_map(arrival).filter(|(_, arrived)| *arrived > 0).collect();
         }
@@ -81,8 +78,8 @@ impl State {
 
     /// Requests in a row mostly come from one caller, so the last answer is kept.
     fn find_asker(&mut self, signed: &Arc<str>, now: LogTime) -> Arc<Asker> {
-        let generation = self.directory.generation;
-        if let Some((then, time, asker)) = &self.directory.last
+        let generation = self.directory.generation();
+        if let Some((then, time, asker)) = &self.last_asker
             && (*then, *time) == (generation, now)
             && asker.signed == *signed
         {
@@ -96,7 +93,7 @@ impl State {
             principal: identity.principal.into(),
             rights: self.rights_of(&identity, now),
         });
-        self.directory.last = Some((generation, now, Arc::clone(&asker)));
+        self.last_asker = Some((generation, now, Arc::clone(&asker)));
         asker
     }
 
@@ -113,12 +110,11 @@ impl State {
     /// The shipped roles at the cluster version.
     #[doc(hidden)]
     pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
-        let unknown = if self.has(rules::GATEWAY_ROLES) { 0 } else { Permissions::SINCE_14.0 };
-        let newer = NEWER_ROLES.into_iter().filter(|(name, _)| {
-            self.has(rules::GATEWAY_ROLES)
-                && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
+        let is_current = self.has(rules::GATEWAY_ROLES);
+        let newer = NEWER_ROLES.into_iter().filter(move |(name, _)| {
+            is_current && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
         });
-        SHIPPED_ROLES.into_iter().map(move |(name, all)| (name, Permissions(all.0 & !unknown))).chain(newer)
+        if is_current { SHIPPED_ROLES } else { SHIPPED_ROLES.map(legacy::role) }.into_iter().chain(newer)
     }
 
     /// Whether authentication was turned on.
@@ -142,8 +138,7 @@ impl State {
 
     /// Whether a grant at exactly this scope may have a permission. Custom roles count: a what-if fork has none.
     pub(crate) fn is_granted_at(&self, scope: ScopeId, permission: Permission) -> bool {
-        let ids = self.directory.by_grant.range((Some(scope), 0)..=(Some(scope), PrincipalId::MAX));
-        ids.flat_map(|(_, id)| &self.directory.principals[id].grants).any(|(at, role)| {
+        self.directory.granted_at(scope).flat_map(|principal| &principal.grants).any(|(at, role)| {
             *at == Some(scope)
                 && self.shipped_roles().all(|(name, all)| name != role.as_str() || all.has(permission))
         })
@@ -152,7 +147,7 @@ impl State {
     /// Differs from before whenever somebody's rights may have changed; 0 on an open cluster.
     #[doc(hidden)]
     pub fn access_generation(&self) -> u64 {
-        if self.has_auth() { 1 + self.directory.generation } else { 0 }
+        if self.has_auth() { 1 + self.directory.generation() } else { 0 }
     }
 
     /// The grants of a principal whose scopes are still there; `None` is the top.

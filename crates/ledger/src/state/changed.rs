@@ -1,11 +1,9 @@
 //! Which rows changed since the last checkpoint.
 
 use super::RowKey;
-use crate::Revision;
-use crate::hold::HoldId;
-use crate::retry::{KeySlot, RequestId};
-use crate::tree::{Account, ResourceId, ScopeId};
-use crate::value::Amount;
+use crate::retry::KeySlot;
+use crate::tree::Account;
+use crate::{Amount, HoldId, RequestId, ResourceId, Revision, ScopeId};
 
 /// Room is made at once for so many changes at most.
 const EXPECTED: usize = 100_000;

@@ -1,11 +1,12 @@
 //! The order and the time in which overdue deadlines take effect.
 
+use std::collections::BTreeSet;
+
 use super::State;
-use crate::hold::HoldId;
 use crate::pool::BookingId;
-use crate::tree::{Planned, Policy, ResourceId, ScopeId};
+use crate::tree::Planned;
 use crate::value::{Setting, rules};
-use crate::{LogTime, Revision};
+use crate::{HoldId, LogTime, Policy, ResourceId, Revision, ScopeId};
 
 /// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
 pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;
@@ -34,8 +35,8 @@ impl State {
         let defers =
             self.has(rules::ACCRUAL_BACKLOG) && charged >= self.settings().get(Setting::AccrualBatch);
         let horizon = if defers { now.saturating_sub(MAX_BACKLOG_MS) } else { now };
-        let cost = self.cost_deadlines.first().filter(|(time, _)| *time <= horizon);
-        let policy = self.policy_deadlines.first().filter(|(time, _)| *time <= now);
+        let cost = self.deadlines.cost.first().filter(|(time, _)| *time <= horizon);
+        let policy = self.deadlines.policy.first().filter(|(time, _)| *time <= now);
         let order = |&&(time, due): &&(LogTime, Due)| {
             (time, !(self.has(rules::EXACT_PERIODS) && matches!(due, Due::Billing(_))), due)
         };
@@ -45,7 +46,7 @@ impl State {
     /// Whether accruals that were due by a time still wait.
     #[inline]
     pub(crate) fn has_backlog(&self, time: LogTime) -> bool {
-        self.cost_deadlines.first().is_some_and(|(due, _)| *due <= time) && self.has(rules::ACCRUAL_BACKLOG)
+        self.deadlines.cost.first().is_some_and(|(due, _)| *due <= time) && self.has(rules::ACCRUAL_BACKLOG)
     }
 
     pub(crate) fn is_in_backlog(&self, hold: HoldId, now: LogTime) -> bool {
@@ -59,14 +60,15 @@ impl State {
         let is_periodic = |due: Due| match due {
             Due::Quota(scope, resource) => self.is_periodic(scope, resource),
             Due::Transfer(id) => {
-                let loan = &self.transfers[&id];
+                let loan = &self.tree.transfers()[&id];
                 [loan.from, loan.to].into_iter().any(|side| self.is_periodic(side, loan.resource))
             }
             // Holds pin the cost that they accrued before the expiry, and no more.
             Due::Credit(..) => true,
             _ => false,
         };
-        self.policy_deadlines
+        self.deadlines
+            .policy
             .first()
             .filter(|(_, due)| self.has(rules::EXACT_PERIODS) && is_periodic(*due))
             .map_or(now, |(time, _)| now.min(*time))
@@ -81,5 +83,51 @@ impl State {
                     .iter()
                     .any(|item| matches!(&item.plan, Planned::Change { policy, .. } if has_period(policy)))
         })
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Deadlines {
+    /// When something is due on quotas and transfers; follows from their rows.
+    policy: BTreeSet<(LogTime, Due)>,
+    /// The same for billings and exhaustions, which may have a backlog.
+    cost: BTreeSet<(LogTime, Due)>,
+    /// The quotas among the deadlines.
+    quotas: BTreeSet<(ResourceId, ScopeId)>,
+}
+
+impl Deadlines {
+    pub(crate) fn reschedule(&mut self, due: Due, before: Option<LogTime>, after: Option<LogTime>) {
+        if before == after {
+            return;
+        }
+        if let Due::Quota(scope, resource) = due {
+            match after {
+                Some(_) => self.quotas.insert((resource, scope)),
+                None => self.quotas.remove(&(resource, scope)),
+            };
+        }
+        let deadlines = match due {
+            Due::Billing(_) | Due::Exhaustion(..) => &mut self.cost,
+            _ => &mut self.policy,
+        };
+        if let Some(before) = before {
+            deadlines.remove(&(before, due));
+        }
+        if let Some(after) = after {
+            deadlines.insert((after, due));
+        }
+    }
+
+    pub(crate) fn first_times(&self) -> impl Iterator<Item = LogTime> {
+        self.policy.first().into_iter().chain(self.cost.first()).map(|(time, _)| *time)
+    }
+
+    pub(crate) fn first_of_cost(&self) -> Option<&(LogTime, Due)> {
+        self.cost.first()
+    }
+
+    pub(crate) fn quotas(&self) -> &BTreeSet<(ResourceId, ScopeId)> {
+        &self.quotas
     }
 }

@@ -4,10 +4,9 @@
 //! own, and a position is judged together with the epoch in which it was handed out.
 
 use super::State;
-use crate::hold::HoldId;
 use crate::value::rules;
 use crate::value::version::Version;
-use crate::{LogTime, Revision};
+use crate::{HoldId, LogTime, Revision};
 
 /// The first cluster version with epochs.
 pub const EPOCHS_SINCE: Version = 13;

@@ -1,13 +1,11 @@
 //! Prices and accruals, at the arithmetic of the cluster version.
 
-use rust_decimal::Decimal;
-
 use super::State;
-use crate::LogTime;
-use crate::hold::{HoldLine, PackedHold};
-use crate::money::{Billing, COST, CostKey, PriceKey, Tariff, product, step_at};
-use crate::tree::{Enforcement, ResourceId, ResourceKind, Scope, ScopeId};
-use crate::value::{Labels, MAX_TOTAL, SMALL_GROWTH};
+use crate::hold::HoldLine;
+use crate::money::{Billing, COST, CostKey, PriceKey, Tariff, step_at};
+use crate::tree::Enforcement;
+use crate::value::{MAX_TOTAL, SMALL_GROWTH};
+use crate::{Labels, LogTime, PackedHold, ResourceId, ResourceKind, Scope, ScopeId};
 
 impl State {
     /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no
@@ -22,7 +20,8 @@ impl State {
             let period = account.quota.as_ref().and_then(|quota| quota.meter().period);
             period.map_or(account.used, |period| period.used.max(account.used)).units() + account.held.units()
         });
-        let total = taken.saturating_add(self.century_of_accrual(scope.id, resource)).saturating_add(units);
+        let total =
+            taken.saturating_add(self.money.century_of_accrual(scope.id, resource)).saturating_add(units);
         total <= MAX_TOTAL >> scope.path.segments().count()
     }
 
@@ -40,7 +39,7 @@ impl State {
         labels: &Labels,
         now: LogTime,
     ) -> bool {
-        let Some(&budget) = self.resource_ids.get(COST) else { return false };
+        let Some(budget) = self.tree.last_resource(COST) else { return false };
         let requires = |scope| {
             let steps = self.price_steps(PriceKey { resource, scope, budget }, Some(&Labels::default()));
             step_at(steps, now).is_some_and(|step| step.amount.is_some())
@@ -49,20 +48,16 @@ impl State {
             && self.tariff_for(labels).price(scope, resource, budget, now).is_none()
     }
 
-    /// The cost of so many units in units of the budget, rounded up.
-    pub(crate) fn cost_of(
-        &self,
-        priced: ResourceId,
-        units: i128,
-        price: Decimal,
-        budget: ResourceId,
-    ) -> i128 {
-        product(units, self.resource(priced).decimals, price, self.resource(budget).decimals, self.width())
-    }
-
     #[inline]
     pub(crate) fn tariff(&self) -> Tariff<'_> {
-        Tariff { state: self, set: None, moved: None, labels: None }
+        Tariff {
+            tree: &self.tree,
+            money: &self.money,
+            width: self.width(),
+            set: None,
+            moved: None,
+            labels: None,
+        }
     }
 
     /// With the prices for these labels. Only lines of a budget have such prices.
@@ -74,8 +69,8 @@ impl State {
     /// The live holds with a line at or below a scope that cost something.
     #[doc(hidden)]
     pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&PackedHold, &Billing)> {
-        let holds = (!self.billings.is_empty())
-            .then(|| self.holds_with(Some(scope), |resource| self.is_priced(resource), |_| true));
+        let holds = (!self.money.billings().is_empty())
+            .then(|| self.holds_with(Some(scope), |resource| self.money.is_priced(resource), |_| true));
         holds.into_iter().flatten().filter_map(|hold| Some((hold, self.billing(hold.id)?)))
     }
 
@@ -92,10 +87,14 @@ impl State {
         let used = quota.period_at(time).map_or(account.used, |period| period.used);
         Some(quota.ceiling_in(self, time)?.amount.units() - used.units() - account.held.units())
     }
-}
 
-/// The units of a budget that a scope has spent without its children.
-pub(crate) fn own_spend(state: &State, scope: ScopeId, budget: ResourceId) -> i128 {
-    let used = |scope| state.account(scope, budget).map_or(0, |account| account.used.units());
-    used(scope) - state.scope(scope).children.values().map(|child| used(*child)).sum::<i128>()
+    #[inline]
+    pub(crate) fn accruing(&self, scope: ScopeId, budget: ResourceId, now: LogTime) -> i128 {
+        self.money.accruing(scope, budget, now, self.width())
+    }
+
+    #[doc(hidden)]
+    pub fn has_prices_or_bookings(&self) -> bool {
+        !self.money.prices().is_empty() || !self.bookings.is_empty()
+    }
 }

@@ -1,11 +1,10 @@
-//! Reads of pools and bookings.
+//! Reads of pools and bookings that need other parts too.
 
 use super::State;
-use crate::LogTime;
-use crate::hold::{HoldId, HoldLine};
-use crate::pool::Booking;
+use crate::hold::HoldLine;
+use crate::pool::{Booking, Loads, View};
 use crate::tree::Place;
-use crate::value::Amount;
+use crate::{Amount, HoldId, LogTime};
 
 impl State {
     /// What live holds take of each line of a booking.
@@ -21,7 +20,7 @@ impl State {
     ) -> Vec<Amount> {
         let mut drawn: Vec<Amount> = booking.lines.iter().map(|line| line.amount.clamped(0)).collect();
         for line in lines {
-            if let Some(position) = self.line_drawn_on(booking, line) {
+            if let Some(position) = self.tree.line_drawn_on(booking, line) {
                 drawn[position] = self.width().sum(drawn[position], line.live());
             }
         }
@@ -36,5 +35,9 @@ impl State {
     #[doc(hidden)]
     pub fn lines_named(&self, id: HoldId) -> Option<&[HoldLine]> {
         self.live_hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
+    }
+
+    pub(crate) fn loads(&self, view: View) -> Loads<'_> {
+        Loads::new(&self.pool, &self.tree, view)
     }
 }

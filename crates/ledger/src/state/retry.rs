@@ -1,26 +1,23 @@
-//! Reads of request ids and idempotency keys.
+//! The floors of request ids, and the room for idempotency keys.
 
 use super::State;
-use crate::LogTime;
-use crate::retry::{Owner, RequestId, before_window, owner_of};
+use crate::retry::{Owner, owner_of};
 use crate::value::{Setting, rules};
+use crate::{LogTime, RequestId, legacy};
 
 impl State {
     /// Milliseconds until the table is full at its recent rate; `None` if it holds that rate.
     #[doc(hidden)]
     pub fn key_table_full_in(&self, now: LogTime) -> Option<u64> {
         let settings = self.settings();
-        self.keys.full_in(settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow), now)
+        self.retries.keys.full_in(settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow), now)
     }
 
     /// The greatest id that is refused as expired at a log time.
     #[inline]
     pub(crate) fn request_floor_at(&self, now: LogTime) -> RequestId {
-        if self.has(rules::REQUEST_FLOOR) {
-            self.requests.floor
-        } else {
-            self.requests.floor.max(before_window(now))
-        }
+        let floor = self.retries.requests.floor();
+        if self.has(rules::REQUEST_FLOOR) { floor } else { legacy::request_floor(floor, now) }
     }
 
     /// The same for the requests of a principal, or of none.
@@ -39,6 +36,11 @@ impl State {
     /// The time of the highest floor that any principal has.
     #[doc(hidden)]
     pub fn highest_request_floor_ms(&self) -> u64 {
-        self.globals.request_floors.values().copied().fold(self.requests.floor, RequestId::max).time_ms()
+        self.globals
+            .request_floors
+            .values()
+            .copied()
+            .fold(self.retries.requests.floor(), RequestId::max)
+            .time_ms()
     }
 }

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{State, own_spend};
-use crate::LogTime;
-use crate::hold::PackedHold;
+use super::State;
 use crate::money::{COST, Claim, CostKey, Lot, NOT_REFILLED, Paid, Receipt, spanning};
-use crate::tree::{Place, ResourceId};
-use crate::value::{Labels, MAX_TOTAL};
+use crate::tree::Place;
+use crate::value::MAX_TOTAL;
+use crate::{Labels, LogTime, PackedHold, ResourceId};
 
 const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
 const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
@@ -61,7 +60,7 @@ impl State {
         match selection {
             Selection::At(time, _) => reversing.spent_at = time,
             Selection::Of(hold) => {
-                reversing.done.receipt = self.receipts.get(&hold.id).cloned().unwrap_or_default();
+                reversing.done.receipt = self.money.receipts().get(&hold.id).cloned().unwrap_or_default();
                 for Claim { place, revision, units, baseline } in &reversing.done.receipt.claims {
                     let lots = self.lots_at(*place);
                     if spanning(lots, *revision)
@@ -77,7 +76,7 @@ impl State {
         lines.sort_by_key(|(place, _)| (self.resource(place.1).name.as_str() != COST, *place));
         for (place, units) in lines {
             let recorded: i128 = self.lots_at(place).iter().map(|lot| lot.units).sum();
-            let unrecorded = (own_spend(self, place.0, place.1) - recorded).max(0);
+            let unrecorded = (self.tree.own_spend(place.0, place.1) - recorded).max(0);
             let left = match selection {
                 Selection::At(time, labels) => reversing.refund(place, units, unrecorded, time, labels),
                 Selection::Of(hold) => reversing.correct(place, units, unrecorded, hold),
@@ -106,7 +105,7 @@ impl Reversing<'_> {
         if let Some((earlier, later)) = lots[..end].last().zip(lots.get(end)) {
             end += usize::from(later.times.0 - time < time.saturating_sub(earlier.times.1));
         }
-        if let Some(&cost) = self.state.resource_ids.get(COST).filter(|_| self.state.has_price_list(place.1))
+        if let Some(cost) = self.state.tree.last_resource(COST).filter(|_| self.state.has_price_list(place.1))
         {
             let tariff = self.state.tariff_for(labels);
             let has_price = |index: &usize| {
@@ -183,8 +182,8 @@ impl Reversing<'_> {
             *time = lot.times.1.min(*time);
         }
         for meter in lot.meters.iter().map(|scope| (*scope, priced)) {
-            let Some(start) = state.still_counts(meter, lot.revision, self.now) else {
-                if state.wallets.contains_key(&meter) && !state.is_within(scope, meter.0) {
+            let Some(start) = state.tree.still_counts(meter, lot.revision, self.now) else {
+                if state.money.has_wallet(meter) && !state.is_within(scope, meter.0) {
                     self.done.notes.insert(meter, NOT_REFILLED);
                 }
                 continue;
@@ -197,7 +196,7 @@ impl Reversing<'_> {
         }
         let Some(paid) = &mut lot.paid else { return units };
         // The rest of the lot stays paid in full, so that many small refunds gain nothing by rounding.
-        let cost_of = |units| state.cost_of(priced, units, paid.price, paid.budget);
+        let cost_of = |units| state.tariff().cost_of(priced, units, paid.price, paid.budget);
         let spare = (paid.units - cost_of(lot.units)).max(0);
         let cost = if lot.units == 0 { spare } else { spare.min(cost_of(units)) };
         let Paid { budget, units: claimed, baseline, price } = *paid;

@@ -11,16 +11,12 @@ use quorate_base::planted::{Bug, planted};
 use super::{Changes, Count, Globals, State};
 use crate::access::{Principal, PrincipalId};
 use crate::automation::{Entry, EntryKey};
-use crate::hold::{Closing, Hold, HoldId, Unsettled};
+use crate::hold::{Closing, Unsettled};
 use crate::money::{Billing, Credit, Lot, PriceEntry, PriceKey, PriceStep, Receipt};
 use crate::pool::{Booking, BookingId, PoolKey, PoolRow};
-use crate::retry::{Decided, HoldKey, KeyOutcome, KeySlot, RequestId};
-use crate::tree::{
-    Account, Applied, PathHistory, Resource, ResourceId, Scope, ScopeId, Template, TemplateId, Transfer,
-    TreeRules,
-};
-use crate::value::{Labels, Name};
-use crate::{LogTime, Revision};
+use crate::retry::{Decided, HoldKey, KeyOutcome, KeySlot};
+use crate::tree::{Account, Applied, PathHistory, Template, TemplateId, Transfer, TreeRules};
+use crate::{Hold, HoldId, Labels, LogTime, Name, RequestId, Resource, ResourceId, Revision, Scope, ScopeId};
 
 /// Which row. The order of the variants and their fields is the order of the rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -201,11 +197,6 @@ impl Row {
     }
 }
 
-/// Rows that do not make a state.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the rows do not make a state: {0}")]
-pub struct BadRows(pub(crate) String);
-
 impl State {
     /// The rows that changed since the last call, ascending, each once.
     pub fn take_changed(&mut self) -> Vec<RowKey> {
@@ -215,7 +206,8 @@ impl State {
     /// As [`State::take_changed`], with accounts apart of which nothing changed but what is counted there.
     pub fn take_changes(&mut self) -> Changes {
         self.changed.take_apart(|scope, resource| {
-            let account = self.scopes[scope.0 as usize].as_ref().and_then(|scope| scope.account(resource));
+            let account =
+                self.tree.slots()[scope.0 as usize].as_ref().and_then(|scope| scope.account(resource));
             Count::of(scope, account.expect("an account that was only counted is there"))
         })
     }
@@ -233,23 +225,27 @@ impl State {
                 (self.globals != Globals::default()).then(|| Row::Globals(self.globals.clone()))
             }
             RowKey::Resource(id) => {
-                self.resources.get(id.0 as usize).map(|resource| Row::Resource(id, resource.clone()))
+                self.resources().get(id.0 as usize).map(|resource| Row::Resource(id, resource.clone()))
             }
-            RowKey::Template(id) => {
-                self.templates.get(id.0 as usize).map(|template| Row::Template(id, template.clone()))
-            }
-            RowKey::Scope(id) => self.scopes.get(id.0 as usize)?.as_deref().map(scope_row),
+            RowKey::Template(id) => self
+                .tree
+                .templates_by_id()
+                .get(id.0 as usize)
+                .map(|template| Row::Template(id, template.clone())),
+            RowKey::Scope(id) => self.tree.slots().get(id.0 as usize)?.as_deref().map(scope_row),
             RowKey::Account(id, resource) => {
                 self.account(id, resource).map(|account| Row::Account(id, account.clone()))
             }
-            RowKey::Transfer(id) => self.transfers.get(&id).copied().map(Row::Transfer),
-            RowKey::Price(key) => self.prices.get(&key).map(|steps| Row::Price(key, steps.clone())),
+            RowKey::Transfer(id) => self.tree.transfers().get(&id).copied().map(Row::Transfer),
+            RowKey::Price(key) => self.money.prices().get(&key).map(|steps| Row::Price(key, steps.clone())),
             RowKey::Billing(id) => self.billing(id).map(|billing| Row::Billing(id, billing.clone())),
-            RowKey::Booking(id) => self.bookings.get(&id).cloned().map(Row::Booking),
+            RowKey::Booking(id) => self.bookings.get(id).cloned().map(Row::Booking),
             RowKey::Lots(scope, resource) => {
-                self.lots.get(&(scope, resource)).map(|lots| Row::Lots(scope, resource, lots.clone()))
+                self.money.lots().get(&(scope, resource)).map(|lots| Row::Lots(scope, resource, lots.clone()))
             }
-            RowKey::Receipt(id) => self.receipts.get(&id).map(|receipt| Row::Receipt(id, receipt.clone())),
+            RowKey::Receipt(id) => {
+                self.money.receipts().get(&id).map(|receipt| Row::Receipt(id, receipt.clone()))
+            }
             RowKey::PriceEntry(key, number) => {
                 Some(Row::PriceEntry(key, number, self.price_entries(key).get(number as usize)?.clone()))
             }
@@ -257,26 +253,30 @@ impl State {
                 let credit = self.credits(scope, resource).get(number as usize)?;
                 Some(Row::Credit(scope, resource, number, Box::new(credit.clone())))
             }
-            RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.unsettled.get(id)?.clone())),
-            RowKey::Pool(key) => self.pool.row(key).map(Row::Pool),
+            RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.holds.unsettled.get(id)?.clone())),
+            RowKey::Pool(key) => self.pool.row(&self.holds, key).map(Row::Pool),
             RowKey::Hold(id) => self.live_hold(id).map(|hold| Row::Hold(hold.unpack())),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
-            RowKey::Key(slot) => self.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
+            RowKey::Key(slot) => self.retries.keys.at(slot).map(|outcome| Row::Key(slot, outcome)),
             RowKey::Principal(id) => self.directory.get(id).cloned().map(Row::Principal),
             RowKey::Automation(key) => self.automation.get(key).map(Box::new).map(Row::Automation),
             RowKey::PathHistory(at) => {
-                self.path_histories.get(&at).map(|history| Row::PathHistory(at, *history))
+                self.tree.path_histories().get(&at).map(|history| Row::PathHistory(at, *history))
             }
-            RowKey::Closed(revision) => self.closed.at(revision).map(|closing| self.closed_row(closing)),
-            RowKey::Request(id) => self.requests.get(id).cloned().map(|decided| Row::Request(id, decided)),
+            RowKey::Closed(revision) => {
+                self.holds.closed.at(revision).map(|closing| self.closed_row(closing))
+            }
+            RowKey::Request(id) => {
+                self.retries.requests.get(id).cloned().map(|decided| Row::Request(id, decided))
+            }
         }
     }
 
     /// All rows, in the order of their keys.
     pub fn rows(&self) -> impl Iterator<Item = Row> {
-        let resources = (0..).map(ResourceId).zip(&self.resources);
-        let templates = (0..).map(TemplateId).zip(&self.templates);
-        let scopes = || self.scopes.iter().flatten().map(Box::as_ref);
+        let resources = (0..).map(ResourceId).zip(self.resources());
+        let templates = (0..).map(TemplateId).zip(self.tree.templates_by_id());
+        let scopes = || self.tree.slots().iter().flatten().map(Box::as_ref);
         std::iter::once(self.ledger_row())
             .chain(self.row(RowKey::Globals))
             .chain(resources.map(|(id, resource)| Row::Resource(id, resource.clone())))
@@ -285,37 +285,37 @@ impl State {
             .chain(scopes().flat_map(|scope| {
                 scope.accounts.iter().map(|account| Row::Account(scope.id, account.clone()))
             }))
-            .chain(self.transfers.values().copied().map(Row::Transfer))
-            .chain(self.prices.iter().map(|(key, steps)| Row::Price(*key, steps.clone())))
-            .chain(self.billings.iter().map(|(id, billing)| Row::Billing(*id, billing.clone())))
-            .chain(self.bookings.values().cloned().map(Row::Booking))
+            .chain(self.tree.transfers().values().copied().map(Row::Transfer))
+            .chain(self.money.prices().iter().map(|(key, steps)| Row::Price(*key, steps.clone())))
+            .chain(self.money.billings().iter().map(|(id, billing)| Row::Billing(*id, billing.clone())))
+            .chain(self.bookings_from(0).cloned().map(Row::Booking))
             .chain(self.directory.iter().cloned().map(Row::Principal))
-            .chain(self.path_histories.iter().map(|(at, history)| Row::PathHistory(*at, *history)))
+            .chain(self.tree.path_histories().iter().map(|(at, history)| Row::PathHistory(*at, *history)))
             .chain(self.automation.entries().map(Box::new).map(Row::Automation))
-            .chain(self.lots.iter().map(|(place, lots)| Row::Lots(place.0, place.1, lots.clone())))
-            .chain(self.receipts.iter().map(|(id, receipt)| Row::Receipt(*id, receipt.clone())))
+            .chain(self.money.lots().iter().map(|(place, lots)| Row::Lots(place.0, place.1, lots.clone())))
+            .chain(self.money.receipts().iter().map(|(id, receipt)| Row::Receipt(*id, receipt.clone())))
             .chain(
-                self.price_lists
+                self.money
+                    .prices()
                     .keys()
                     .flat_map(|key| (0..).map_while(|number| self.row(RowKey::PriceEntry(*key, number)))),
             )
-            .chain(
-                self.wallets
-                    .keys()
-                    .flat_map(|at| (0..).map_while(|number| self.row(RowKey::Credit(at.0, at.1, number)))),
-            )
-            .chain(self.unsettled.iter().map(|(id, hold)| Row::Unsettled(*id, hold.clone())))
-            .chain(self.pool.rows().map(Row::Pool))
+            .chain(self.money.wallets().flat_map(move |at| {
+                (0..).map_while(move |number| self.row(RowKey::Credit(at.0, at.1, number)))
+            }))
+            .chain(self.holds.unsettled.iter().map(|(id, hold)| Row::Unsettled(*id, hold.clone())))
+            .chain(self.pool.rows(&self.holds).map(Row::Pool))
             .chain(self.live_holds_from(0).map(|hold| Row::Hold(hold.unpack())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
-            .chain(self.closed.iter().map(|closing| self.closed_row(closing)))
-            .chain(self.requests.iter().map(|(id, decided)| Row::Request(id, decided.clone())))
+            .chain(self.holds.closed.iter().map(|closing| self.closed_row(closing)))
+            .chain(self.retries.requests.iter().map(|(id, decided)| Row::Request(id, decided.clone())))
             .chain(self.keys_from(KeySlot(0)).map(|(slot, outcome)| Row::Key(slot, outcome)))
     }
 
     #[doc(hidden)]
     pub fn closed_row(&self, closing: &Closing) -> Row {
-        self.closed
+        self.holds
+            .closed
             .scope_at(closing.revision)
             .map_or(Row::Closed(*closing), |scope| Row::ClosedWithin(*closing, scope))
     }
@@ -324,14 +324,10 @@ impl State {
         Row::Ledger {
             revision: self.revision,
             time: self.time,
-            next_scope: self.next_scope(),
-            request_floor: self.requests.floor(),
+            next_scope: self.tree.next_scope(),
+            request_floor: self.retries.requests.floor(),
             compacted_at: if planted(Bug::HorizonForgotten) { 0 } else { self.compacted_at },
         }
-    }
-
-    pub(crate) fn next_scope(&self) -> ScopeId {
-        ScopeId(u32::try_from(self.scopes.len()).expect("fewer than 2^32 scopes"))
     }
 }
 

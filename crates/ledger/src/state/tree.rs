@@ -1,12 +1,9 @@
-//! Reads of scopes, quotas and holds.
+//! The standing and the numbers of a quota, by the rules of the cluster version.
 
 use super::State;
-use crate::LogTime;
-use crate::hold::PackedHold;
-use crate::tree::{
-    Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Quota, ScopeId, Standing,
-};
-use crate::value::{Amount, rules};
+use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
+use crate::value::rules;
+use crate::{Amount, LogTime, PackedHold, Quota, ScopeId, legacy};
 
 impl Metering {
     /// Without lots, a correction frees only a period in which its hold was made.
@@ -98,10 +95,10 @@ impl State {
 
     /// What they must exceed at a scope.
     pub fn floors_at(&self, scope: ScopeId) -> Floors {
-        if self.path_histories.is_empty() {
+        if self.tree.path_histories().is_empty() {
             return self.floors();
         }
-        self.path_histories_above(scope).fold(self.floors(), |floors, history| Floors {
+        self.tree.path_histories_above(scope).fold(self.floors(), |floors, history| Floors {
             version: floors.version.max(history.version),
             sequence: floors.sequence.max(history.sequence),
             ..floors
@@ -121,11 +118,8 @@ impl Quota {
     #[doc(hidden)]
     pub fn ceiling_in(&self, state: &State, now: LogTime) -> Option<Ceiling> {
         let Ceiling { amount, rule } = self.ceiling(now)?;
-        let overridden = self
-            .active_override()
-            .filter(|_| !state.has(rules::OVERRIDE_ROLLOVER))
-            .and_then(|_| self.period_at(now));
-        let more = overridden.map_or(0, |period| period.rolled_over.units());
+        let more =
+            if state.has(rules::OVERRIDE_ROLLOVER) { 0 } else { legacy::rollover_of_override(self, now) };
         Some(Ceiling { amount: state.width().total(amount, amount.units() + more), rule })
     }
 }

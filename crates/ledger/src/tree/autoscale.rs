@@ -3,7 +3,8 @@
 use rust_decimal::Decimal;
 
 use super::{Limit, Policy};
-use crate::value::{Amount, MAX_DURATION_MS, MINUTE_MS, Malformed};
+use crate::value::{MAX_DURATION_MS, MINUTE_MS};
+use crate::{Amount, Malformed};
 
 /// Shorter times would let one quota fill the log.
 const MIN_DURATION_MS: u64 = 100;

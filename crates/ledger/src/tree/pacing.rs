@@ -1,8 +1,8 @@
 //! Caps, which are further windows on a budget, and rate refunds.
 
 use super::{Metering, Quota, Sharing};
-use crate::LogTime;
-use crate::value::{Amount, Calendar, Every, Malformed, Window};
+use crate::value::{Calendar, Every, Window};
+use crate::{Amount, LogTime, Malformed};
 
 pub const MAX_CAPS: usize = 4;
 

@@ -3,9 +3,10 @@
 //! Remembering each such path would grow without bound. It is summed up at the scope above instead, which keeps one
 //! tenant's deletions out of another's numbers.
 
-use super::ScopeId;
+use std::collections::BTreeMap;
+
+use super::{ScopeId, Tree};
 use crate::Revision;
-use crate::state::State;
 
 /// Of the path of one scope and those below it; of the top for the paths of roots. The default has no row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -21,7 +22,7 @@ pub struct PathHistory {
     pub sequence: u64,
 }
 
-impl State {
+impl Tree {
     pub(crate) fn path_history(&self, at: Option<ScopeId>) -> PathHistory {
         self.path_histories.get(&at).copied().unwrap_or_default()
     }
@@ -42,6 +43,10 @@ impl State {
     /// The first revision of which what was at and below the path of a scope is its own past.
     pub(crate) fn arrival_of(&self, scope: ScopeId) -> Revision {
         self.path_up(scope).map(|level| self.path_history(Some(level.id)).arrived).max().unwrap_or(0)
+    }
+
+    pub(crate) fn path_histories(&self) -> &BTreeMap<Option<ScopeId>, PathHistory> {
+        &self.path_histories
     }
 }
 

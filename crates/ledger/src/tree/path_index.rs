@@ -5,7 +5,7 @@
 //! the order of its slots is nowhere to be seen.
 
 use super::ScopeId;
-use crate::value::Path;
+use crate::Path;
 
 /// A slot in which nothing is.
 const EMPTY: Slot = Slot { hash: 0, id: u32::MAX };

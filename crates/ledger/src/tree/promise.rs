@@ -5,8 +5,7 @@
 
 use smallvec::{SmallVec, smallvec};
 
-use super::{Account, Policy, ResourceId, ScopeId};
-use crate::state::State;
+use super::{Account, Policy, ResourceId, ScopeId, Tree};
 use crate::value::Every;
 
 /// The mean length of a period in milliseconds; 0 for none.
@@ -30,7 +29,7 @@ pub(crate) fn limit_of(account: Option<&Account>) -> Option<Promise> {
     account?.quota.as_ref()?.policy.promise()
 }
 
-impl State {
+impl Tree {
     /// The period of a stored quota.
     pub(crate) fn period_length(&self, scope: ScopeId, resource: ResourceId) -> PeriodLength {
         self.scope(scope).quota(resource).map_or(0, |quota| quota.policy.period_length())

@@ -6,8 +6,7 @@ use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
 use super::{Bucket, CapUse, CreditMeter, Meter, Pacing, Sharing, Timing};
-use crate::value::Amount;
-use crate::{LogTime, Revision};
+use crate::{Amount, LogTime, Revision};
 
 /// Most changes and overrides that wait on one quota.
 pub const MAX_SCHEDULED: usize = 32;

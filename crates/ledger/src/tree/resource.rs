@@ -1,6 +1,7 @@
 //! What is counted.
 
-use crate::value::{MAX_DECIMALS, Malformed, Name};
+use crate::value::MAX_DECIMALS;
+use crate::{Malformed, Name};
 
 /// Most characters of a unit.
 const MAX_UNIT: usize = 32;

@@ -4,7 +4,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::value::{MAX_DEPTH, Malformed, Name};
+use crate::value::MAX_DEPTH;
+use crate::{Malformed, Name};
 
 /// The levels of a tree from the root down; none: any kind at any depth ("free").
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

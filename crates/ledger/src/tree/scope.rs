@@ -1,11 +1,12 @@
 //! A node of the tree and the use that is counted at it.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use smallvec::SmallVec;
 
 use super::{Applied, Quota, ResourceId, TreeRules};
-use crate::value::{Amount, Labels, Name, Path};
+use crate::{Amount, Labels, Name, Path};
 
 /// The number of a scope, given in the order of creation and never again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -132,6 +133,10 @@ impl Account {
 
 /// A scope and a resource.
 pub(crate) type Place = (ScopeId, ResourceId);
+
+pub(crate) fn places_at(scope: ScopeId) -> RangeInclusive<Place> {
+    (scope, ResourceId(0))..=(scope, ResourceId(u32::MAX))
+}
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,9 @@
 
 use rust_decimal::Decimal;
 
-use super::{Place, Policy, Quota, ResourceId, ScopeId};
-use crate::state::State;
-use crate::value::{Amount, MAX_DURATION_MS, Malformed};
+use super::{Place, Policy, Quota, ResourceId, ScopeId, Tree};
+use crate::value::MAX_DURATION_MS;
+use crate::{Amount, Malformed};
 
 pub const DEFAULT_NOTICE_MS: u64 = 120_000;
 
@@ -96,7 +96,7 @@ impl Quota {
     }
 }
 
-impl State {
+impl Tree {
     pub(crate) fn quota_at(&self, (scope, resource): Place) -> Option<&Quota> {
         self.account(scope, resource)?.quota.as_ref()
     }

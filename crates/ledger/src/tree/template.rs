@@ -3,7 +3,7 @@
 use rust_decimal::Decimal;
 
 use super::{Limit, Policy, ResourceId, Terms};
-use crate::value::{Amount, Name};
+use crate::{Amount, Name};
 
 /// Policies under one name.
 #[derive(Debug, Clone, PartialEq, Eq)]

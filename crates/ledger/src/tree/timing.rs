@@ -1,7 +1,8 @@
 //! What a policy says about time: its period and its rate.
 
 use super::{Autoscale, Pacing, PolicyField};
-use crate::value::{Amount, Anchor, Calendar, Every, MAX_BUCKET, Malformed, Zone};
+use crate::value::{Anchor, Calendar, Every, MAX_BUCKET, Zone};
+use crate::{Amount, Malformed};
 
 /// So much per duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -33,3 +33,8 @@ fn cut(mut text: String, most: usize) -> String {
     }
     text
 }
+
+/// Rows that do not make a state.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the rows do not make a state: {0}")]
+pub struct BadRows(pub(crate) String);

@@ -12,6 +12,8 @@ mod settings;
 mod text;
 pub mod version;
 
+use std::collections::BTreeMap;
+
 pub use self::amount::*;
 pub use self::bounds::*;
 pub use self::calendar::*;
@@ -21,3 +23,11 @@ pub use self::name::*;
 pub(crate) use self::rising::*;
 pub use self::settings::*;
 pub use self::text::*;
+
+/// Inserts or removes an entry, and returns the old value.
+pub(crate) fn set_entry<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    }
+}

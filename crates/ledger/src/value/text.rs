@@ -1,4 +1,4 @@
-//! The characters of names, and the cluster version that a request needs for its names and texts.
+//! The characters of names.
 //!
 //! The rule is a fixed list of code points: Unicode's tables differ between builds. NFC is the business of the edge.
 

@@ -12,22 +12,24 @@ use std::sync::Arc;
 use quorate_base::planted::{Bug, planted};
 
 use super::{Cost, happened_as};
-use crate::LogTime;
 use crate::command::{
-    AccessChange, Action, ApplyAndPrune, ApplyTemplate, AutomationChange, CancelSchedule, Command,
-    CreateScope, Document, MAX_BATCH, NewLimit, NewPolicy, Operation, Plan, PlannedScope, Request, SetQuota,
-    UpdateResource, UpdateScope,
+    AccessChange, Action, ApplyAndPrune, ApplyTemplate, AutomationChange, CancelSchedule, CreateScope,
+    Document, MAX_BATCH, NewLimit, NewPolicy, Operation, Plan, PlannedScope, SetQuota, UpdateResource,
+    UpdateScope,
 };
 use crate::decide::permit::Permit;
 use crate::decide::quota::guarantee::Baseline;
 use crate::decide::quota::place::check_tree;
 use crate::decide::quota::policy::resolve;
 use crate::decide::{self, Context};
-use crate::event::{AutomationEvent, Body, Cause, Decision, Event, Part};
-use crate::outcome::{MAX_NOTES, Note, Rejection};
-use crate::state::State;
-use crate::tree::{ChildPolicy, Limit, Policy, Resource, ResourceId, Scope, ScopeId, Transfer};
-use crate::value::{Amount, Malformed, Name, Path, Setting, rules};
+use crate::event::{AutomationEvent, Decision, Part};
+use crate::outcome::{MAX_NOTES, Note};
+use crate::tree::{ChildPolicy, Transfer};
+use crate::value::{Setting, rules};
+use crate::{
+    Amount, Body, Cause, Command, Event, Limit, LogTime, Malformed, Name, Path, Policy, Rejection, Request,
+    Resource, ResourceId, Scope, ScopeId, State,
+};
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
 /// for each. All of it is in memory until it is done, on each node, and a few commands can touch very much: a scope that
@@ -344,7 +346,7 @@ impl Parts<'_> {
         let known = self.state.scope(id).template.as_deref().is_some_and(|applied| {
             applied.template == *template && applied.version == *version && applied.quotas == *quotas
         });
-        if !known || self.state.overrides_rule(id, template) {
+        if !known || self.state.automation.overrides_rule(id, template) {
             self.permit(|may| may.quota(scope))?;
             if self.is_bound_strict() {
                 self.check_room()?;

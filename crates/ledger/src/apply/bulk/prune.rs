@@ -2,12 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::command::{ApplyAndPrune, Command, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
+use crate::command::{ApplyAndPrune, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
 use crate::decide::{self, Context};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::Scope;
-use crate::value::Name;
+use crate::{Command, Name, Rejection, Scope, State};
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;

@@ -4,13 +4,12 @@ use std::cmp::Ordering;
 
 use super::{Done, Parts, prune, within};
 use crate::access::Permission;
-use crate::command::{Action, Command, DeleteQuota, SetPrice, Supplement};
+use crate::command::{Action, DeleteQuota, SetPrice, Supplement};
 use crate::decide::price::check_form;
 use crate::decide::quota::place::{check_where_it_is, exceeded_limits};
 use crate::money::{PriceKey, step_at};
-use crate::outcome::{QuotaName, Rejection};
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::{Name, Path};
+use crate::outcome::QuotaName;
+use crate::{Command, Name, Path, Rejection, ResourceId, ScopeId};
 
 impl Parts<'_> {
     pub(super) fn supplement(&mut self, supplement: &Supplement) -> Done {

@@ -6,16 +6,18 @@ use std::num::NonZeroU64;
 use super::charge::{self, Admission, Change};
 use super::overflow::uncountable;
 use super::{LineChange, Step};
-use crate::LogTime;
 use crate::decide::price::check_priced;
 use crate::decide::{Context, Decided, admission, lease, settle};
-use crate::event::{Body, Decision, ItemizedCost};
-use crate::hold::{HoldId, HoldLine, PackedHold};
+use crate::event::{Decision, ItemizedCost};
+use crate::hold::HoldLine;
 use crate::money::{Billing, BillingLine, Charged, CostKey, Costing, Flow, HOUR, LineItem};
-use crate::outcome::Rejection;
-use crate::state::{Due, Reversal, State, own_spend};
-use crate::tree::{Metering, Quota, ResourceId, ResourceKind, ScopeId, divide_up};
-use crate::value::{Amount, HOUR_MS, Labels, MAX_HOURLY, MAX_UNITS, Width, rules};
+use crate::state::{Due, Reversal};
+use crate::tree::{Metering, divide_up};
+use crate::value::{HOUR_MS, MAX_HOURLY, MAX_UNITS, Width, rules};
+use crate::{
+    Amount, Body, HoldId, Labels, LogTime, PackedHold, Quota, Rejection, ResourceId, ResourceKind, ScopeId,
+    State, legacy,
+};
 
 /// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.
 const PAST_PERIODS: u64 = 32;
@@ -61,7 +63,7 @@ pub(super) fn add_cost<'a>(
         step.changes.iter().map(|line| line.1).chain(step.after.iter().map(|line| line.resource));
     // Every lease has a billing, priced or not.
     let is_billed = flags.lease || step.before.is_some_and(|hold| state.billing(hold.id).is_some());
-    if !is_billed && step.reversal.is_none() && !resources.any(|resource| state.is_priced(resource)) {
+    if !is_billed && step.reversal.is_none() && !resources.any(|resource| state.money.is_priced(resource)) {
         return Ok(None);
     }
     // Nothing accrues after the deadline, however late the expiry is recorded.
@@ -124,8 +126,14 @@ fn through(
     for (key, units) in step.reversal.iter().flat_map(|reversal| &reversal.costs) {
         items.entry(*key).or_default().spent -= units;
     }
-    let flags = step.flags(state);
-    let spends = add_spends(state, &mut items, step, &labels, admission.metering.spent_at.unwrap_or(time));
+    let (flags, spent_at) = (step.flags(state), admission.metering.spent_at.unwrap_or(time));
+    if !state.has(rules::LOTS) {
+        let used = step.changes.iter().map(|(scope, resource, change)| ((*scope, *resource), change.used));
+        for (key, units) in legacy::refunded_costs(state.tariff(), used, spent_at) {
+            items.entry(key).or_default().spent -= units;
+        }
+    }
+    let spends = add_spends(state, &mut items, step, &labels, spent_at);
     let mut invoice = itemize(state, &items, before, step.reversal, spends);
     let is_deferred =
         |line: &HoldLine| flags.defer_cost && state.resource(line.resource).kind == ResourceKind::Capacity;
@@ -142,7 +150,7 @@ fn through(
     // Narrow cluster versions never refuse a step that gives back, and cap its cost instead.
     let may_cap = admission.caps_cost || !admission.is_checked && state.width() == Width::Narrow;
     for (key, item) in items {
-        let zero = Amount::zero(state.resource(key.budget).decimals);
+        let zero = state.zero(key.budget);
         let ahead =
             if item.ahead > 0 { divide_up(item.ahead.saturating_add(item.remainder), HOUR) } else { 0 };
         let room = rooms.entry(key.budget).or_insert_with(|| Countable::of(state, key, step.after));
@@ -208,7 +216,7 @@ fn itemize(
     if !state.has(rules::LINE_ITEMS) {
         return Vec::new();
     }
-    let number = |resource, units| Amount::zero(state.resource(resource).decimals).signed(units);
+    let number = |resource, units| state.zero(resource).signed(units);
     lines.extend(items.iter().filter(|(_, item)| item.accrued > 0).filter_map(|(&key, item)| {
         let unit_price = state.tariff().price(key.scope, key.priced, key.budget, before?.since)?;
         let cost = number(key.budget, item.accrued);
@@ -259,7 +267,7 @@ impl Countable {
     }
 }
 
-/// The cost of budget that is spent. Without lots, budget is also taken back at the price of `time`.
+/// The cost of budget that is spent.
 fn add_spends(
     state: &State,
     items: &mut Items,
@@ -268,13 +276,13 @@ fn add_spends(
     time: LogTime,
 ) -> Vec<LineItem> {
     let mut lines = Vec::new();
-    let mut refundable = BTreeMap::new();
+
     for &(scope, resource, Change { used, .. }) in *changes {
         let counted = state.resource(resource);
-        if used == 0 || used < 0 && state.has(rules::LOTS) || counted.kind == ResourceKind::Capacity {
+        if used <= 0 || counted.kind == ResourceKind::Capacity {
             continue;
         }
-        let quantity = Amount::zero(counted.decimals).clamped(used.abs());
+        let quantity = Amount::zero(counted.decimals).clamped(used);
         let labels =
             fallback_labels.filter(|_| state.lacks_price(scope, resource, labels, time)).unwrap_or(labels);
         let flows = match before.filter(|hold| state.hold_flags(hold.id).lease) {
@@ -282,19 +290,11 @@ fn add_spends(
             None => state.tariff_for(labels).flows(scope, resource, quantity, time),
         };
         for flow in flows {
-            let mut units = flow.units;
-            if used < 0 {
-                let left = refundable.entry((scope, flow.budget)).or_insert_with(|| {
-                    let direct = changes.iter().filter(|line| (line.0, line.1) == (scope, flow.budget));
-                    own_spend(state, scope, flow.budget) + direct.map(|line| line.2.used.min(0)).sum::<i128>()
-                });
-                units = -units.min(*left).max(0);
-                *left += units;
-            }
+            let units = flow.units;
             item(items, scope, &flow).spent += units;
             let (key, cost) = (
                 CostKey { scope, priced: resource, budget: flow.budget },
-                Amount::zero(state.resource(flow.budget).decimals).signed(units),
+                state.zero(flow.budget).signed(units),
             );
             lines.push(LineItem { key, quantity: quantity.number(), unit_price: flow.price, cost });
         }
@@ -382,7 +382,7 @@ pub(crate) fn accrue(cx: Context<'_>, hold: &PackedHold, due: LogTime) -> Decide
 /// Says that a budget is dry.
 pub(crate) fn exhaust(cx: Context<'_>, scope: ScopeId, budget: ResourceId) -> Decision {
     let state = cx.state;
-    let &(mut at, due) = state.cost_deadlines.first().expect("it is due");
+    let &(mut at, due) = state.deadlines.first_of_cost().expect("it is due");
     assert_eq!(due, Due::Exhaustion(scope, budget), "deadlines are taken in order");
     let quota = state.scope(scope).quota(budget).expect("what runs dry has a quota");
     // Without any room, a command made it dry: the time of the accruals says nothing.

@@ -6,14 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Step;
 use super::explain::{coming_limits, returns};
 use crate::decide::{Context, Decided, quota_name};
-use crate::event::{Body, Decision, Overrun, OverrunReason, TransferSide};
+use crate::event::{Decision, Overrun, OverrunReason, TransferSide};
 use crate::hold::HoldLine;
-use crate::outcome::{Blocking, Rejection, precondition_failed};
-use crate::pool::{BookedLine, BookingId, Jump, Timeline, overlapping};
-use crate::state::State;
-use crate::tree::{Limit, Place, Quota, ResourceId, Rule, Scope, ScopeId};
-use crate::value::{Amount, Window, rules, time_text};
-use crate::{LogTime, Revision};
+use crate::outcome::{Blocking, precondition_failed};
+use crate::pool::{BookedLine, BookingId, Jump, Timeline, overlapping, unbooked_timeline};
+use crate::tree::{Place, Rule};
+use crate::value::{Window, rules, time_text};
+use crate::{Amount, Body, Limit, LogTime, Quota, Rejection, ResourceId, Revision, Scope, ScopeId, State};
 
 /// Most bookings or holds that a conflict names.
 pub(crate) const MOST_NAMED: usize = 16;
@@ -60,11 +59,11 @@ impl<'a> Outlook<'a> {
         quota: &Quota,
         returns: impl Iterator<Item = (LogTime, i128)>,
     ) -> Self {
-        let zero = Amount::zero(state.resource(place.1).decimals);
+        let zero = state.zero(place.1);
         let timeline = state
-            .timelines
-            .get(&place)
-            .map_or_else(|| Cow::Owned(state.unbooked_timeline(place)), Cow::Borrowed);
+            .bookings
+            .timeline(place)
+            .map_or_else(|| Cow::Owned(unbooked_timeline(&state.tree, &state.holds, place)), Cow::Borrowed);
         // A borrower can keep a loan from coming back, so nothing is promised on it.
         let returns = returns.filter(|(_, change)| *change < 0);
         let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
@@ -139,7 +138,7 @@ impl<'a> Outlook<'a> {
 
     /// Some of the bookings that are open at a time.
     pub(crate) fn bookings(&self, state: &State, time: LogTime) -> Vec<BookingId> {
-        let open = state.bookings_at(self.place.0, self.place.1).filter(|booking| {
+        let open = state.bookings.bookings_at(self.place.0, self.place.1).filter(|booking| {
             booking.windows.iter().any(|window| (window.start..window.end).contains(&time))
         });
         open.take(MOST_NAMED).map(|booking| booking.id).collect()
@@ -185,7 +184,7 @@ impl State {
         units: i128,
         now: LogTime,
     ) -> Option<(LogTime, Vec<BookingId>)> {
-        self.timelines.get(&(scope, resource))?;
+        self.bookings.timeline((scope, resource))?;
         let outlook = Outlook::of(self, (scope, resource), now)?;
         let excess = outlook.first_excess(Window { start: now, end: LogTime::MAX }, units, true)?;
         Some((excess.at, outlook.bookings(self, excess.at)))
@@ -195,7 +194,7 @@ impl State {
 /// The accounts at which a step would take the room of bookings.
 #[inline]
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
-    if cx.state.timelines.is_empty() || step.accrues_until.is_some() {
+    if cx.state.bookings.is_empty() || step.accrues_until.is_some() {
         return Vec::new();
     }
     let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));
@@ -222,8 +221,7 @@ pub(crate) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
 /// Where taking more over time would take the room of bookings.
 pub(crate) fn intrusions(cx: Context<'_>, jumps: Vec<Jump>) -> Vec<Overrun> {
     let mut by_place: BTreeMap<Place, BTreeMap<LogTime, i128>> = BTreeMap::new();
-    for (place, time, units) in jumps.into_iter().filter(|(place, ..)| cx.state.timelines.contains_key(place))
-    {
+    for (place, time, units) in jumps.into_iter().filter(|(place, ..)| cx.state.bookings.is_booked(*place)) {
         *by_place.entry(place).or_default().entry(time.max(cx.now)).or_default() += units;
     }
     let intrusion = |(place, jumps): (Place, BTreeMap<LogTime, i128>)| {
@@ -281,7 +279,7 @@ pub(crate) fn changed(state: &State, body: &Body, is_guarded: impl Fn(Place) -> 
 pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let state = cx.state;
     let Some(Changed { place, quota, returned }) =
-        changed(state, &decision.body, |place| state.timelines.contains_key(&place))
+        changed(state, &decision.body, |place| state.bookings.is_booked(place))
     else {
         return Ok(decision);
     };
@@ -300,7 +298,7 @@ pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     if after.first_excess(Window { start: cx.now, end: LogTime::MAX }, 0, true).is_none() {
         return Ok(decision);
     }
-    let broken = state.bookings_at(place.0, place.1).filter_map(|booking| {
+    let broken = state.bookings.bookings_at(place.0, place.1).filter_map(|booking| {
         Some((booking.id, booking.windows.iter().find_map(|window| after.first_excess(*window, 0, true))?))
     });
     if cx.force {
@@ -326,7 +324,7 @@ pub(crate) fn check_stays_governed(
     scope: &Scope,
     resource: ResourceId,
 ) -> Result<(), Rejection> {
-    if !state.has(rules::BOOKINGS_STAY_GOVERNED) || !state.timelines.contains_key(&(scope.id, resource)) {
+    if !state.has(rules::BOOKINGS_STAY_GOVERNED) || !state.bookings.is_booked((scope.id, resource)) {
         return Ok(());
     }
     let relies = |line: &BookedLine| {
@@ -334,7 +332,8 @@ pub(crate) fn check_stays_governed(
             state.path_up(line.scope).filter(|above| above.quota(resource).is_some_and(Quota::governs));
         line.resource == resource && governing.map(|above| above.id).eq([scope.id])
     };
-    let relying = state.bookings_at(scope.id, resource).filter(|booking| booking.lines.iter().any(relies));
+    let relying =
+        state.bookings.bookings_at(scope.id, resource).filter(|booking| booking.lines.iter().any(relies));
     let violations: Vec<_> = relying
         .take(MOST_NAMED)
         .map(|booking| format!("booking {} has no other quota: cancel it first", booking.id))

@@ -4,14 +4,13 @@ use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
 use super::explain;
-use crate::LogTime;
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason, Touched};
-use crate::hold::HoldId;
-use crate::outcome::{Blocking, Rejection};
-use crate::state::{Reversal, State};
-use crate::tree::{Account, Clocks, Enforcement, Metering, Quota, ResourceId, Rule, Scope, ScopeId};
-use crate::value::{Amount, CENTURY_HOURS, MAX_DEFICIT, Width, number_of};
+use crate::outcome::Blocking;
+use crate::state::Reversal;
+use crate::tree::{Account, Clocks, Enforcement, Metering, Rule};
+use crate::value::{CENTURY_HOURS, MAX_DEFICIT, Width, number_of};
+use crate::{Amount, HoldId, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
 /// By how much something changes, in units of its resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -75,7 +74,7 @@ impl<'a> Charge<'a> {
         match self.account {
             Some(account) => (account.used, account.held),
             None => {
-                let zero = Amount::zero(state.resource(self.resource).decimals);
+                let zero = state.zero(self.resource);
                 (zero, zero)
             }
         }
@@ -314,7 +313,7 @@ pub(super) fn over_limit(
     if let Some(ceiling) = quota.ceiling_in(cx.state, cx.now).filter(|ceiling| taken > ceiling.amount.units())
     {
         let is_promised = is_drawn
-            && cx.state.timelines.contains_key(&(charge.scope.id, charge.resource))
+            && cx.state.bookings.is_booked((charge.scope.id, charge.resource))
             && quota.effective().is_none_or(|limit| taken <= limit.units());
         if !is_promised {
             return Some(enforced(charge, quota, admission, blocking(ceiling.rule, ceiling.amount)?));

@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::charge::{Admission, Charge};
 use crate::decide::{Context, quota_name};
-use crate::hold::{HoldId, HoldLine};
+use crate::hold::HoldLine;
 use crate::money::Credit;
 use crate::outcome::Blocking;
-use crate::state::State;
-use crate::tree::{Limit, Metering, Planned, Quota, ResourceId, ResourceKind, Rule, Scheduled, ScopeId};
-use crate::value::{Amount, Width};
-use crate::{LogTime, Revision};
+use crate::tree::{Metering, Planned, Rule, Scheduled};
+use crate::value::Width;
+use crate::{Amount, HoldId, Limit, LogTime, Quota, ResourceId, ResourceKind, Revision, ScopeId, State};
 
 /// How many of the holds that expire next are looked at to tell when there will be room. A denial
 /// must not cost more the more holds there are.
@@ -262,7 +261,7 @@ impl Expiries {
         // All lines of a command are in one tree, and so are those of a hold.
         let tree_of = |scope: ScopeId| cx.state.path_up(scope).last().map(|root| root.id);
         let tree = denied.first().and_then(|(charge, _)| tree_of(charge.scope.id));
-        let deadlines = cx.state.hold_deadlines.iter().map(|(deadline, ())| deadline);
+        let deadlines = cx.state.holds.deadlines();
         let mut lines_left = LINES;
         for (time, id) in deadlines.take(DEADLINES).filter(|(_, id)| Some(*id) != hold) {
             let expiring = cx.state.live_hold(id).expect("a deadline is that of a live hold");

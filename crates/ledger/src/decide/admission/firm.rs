@@ -8,13 +8,11 @@ use super::explain::{coming_limits, returns};
 use super::shared::overrun;
 use crate::decide::Context;
 use crate::event::Overrun;
-use crate::hold::{HoldLine, PackedHold};
-use crate::outcome::{Rejection, refusal};
+use crate::hold::HoldLine;
+use crate::outcome::refusal;
 use crate::pool::{Booking, Demand, Jump, Loads, View, Waiter};
-use crate::state::State;
-use crate::tree::{Place, Planned, Quota, Rule};
-use crate::value::Amount;
-use crate::{LogTime, Revision};
+use crate::tree::{Place, Planned, Rule};
+use crate::{LogTime, PackedHold, Quota, Rejection, Revision, State};
 
 /// Holds beyond so many deadlines count as lasting.
 const MAX_EXPIRIES: usize = 16_384;
@@ -40,8 +38,7 @@ pub(crate) fn lowest_ceiling(
     if quota.schedule().is_empty() && loans.peek().is_none() {
         return quota.assured();
     }
-    let limits =
-        coming_limits(state, state.time(), quota, Amount::zero(state.resource(place.1).decimals), loans);
+    let limits = coming_limits(state, state.time(), quota, state.zero(place.1), loans);
     // A change may also bring a soft limit, or lie under a raising override.
     let lasting = quota.schedule().iter().scan(Quota::new(quota.policy.clone()), |later, item| {
         if let Planned::Change { policy, fields } = &item.plan {
@@ -54,17 +51,13 @@ pub(crate) fn lowest_ceiling(
 
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overrun> {
     let state = cx.state;
-    let mut loads = Loads::new(state, View::Firm);
+    let mut loads = state.loads(View::Firm);
     if step.waiter.is_some_and(Waiter::is_claimant) {
         loads.add_all(demand, -1);
     }
 
     // Without bookings the firm load only falls.
-    if !step
-        .after
-        .iter()
-        .any(|line| state.timelines.contains_key(&(state.root_of(line.scope), line.resource)))
-    {
+    if !step.after.iter().any(|line| state.bookings.is_booked((state.root_of(line.scope), line.resource))) {
         return overruns(cx, &loads.clone().with(demand, 1), &loads, demand);
     }
     intrusions(cx, &loads, jumps_of(cx, step), step.before, |_, _| true)
@@ -91,10 +84,10 @@ pub(crate) fn unlent(
     let state = cx.state;
     jumps.retain(|((scope, resource), ..)| {
         let top = (state.root_of(*scope), *resource);
-        state.load_at(top, View::Kept) > 0 && (is_booking || state.timelines.contains_key(&top))
+        state.load_at(top, View::Kept) > 0 && (is_booking || state.bookings.is_booked(top))
     });
-    intrusions(cx, &Loads::new(state, View::Current), jumps, hold, |place, time| {
-        is_booking || state.timelines.get(&place).is_some_and(|timeline| timeline.booked.at(time) > 0)
+    intrusions(cx, &state.loads(View::Current), jumps, hold, |place, time| {
+        is_booking || state.bookings.timeline(place).is_some_and(|timeline| timeline.booked.at(time) > 0)
     })
 }
 
@@ -105,7 +98,7 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
         *added.entry((state.root_of(*scope), *resource)).or_default() += windows;
     }
     let booked = |top: &Place| -> usize {
-        let lines = state.timelines.get(top).into_iter().flat_map(|timeline| &timeline.lines);
+        let lines = state.bookings.timeline(*top).into_iter().flat_map(|timeline| &timeline.lines);
         lines.map(|(id, lines)| state.bookings[id].windows.len() * lines.unsigned_abs()).sum()
     };
     if added.iter().all(|(top, added)| booked(top) + added <= MAX_BOOKED_WINDOWS) {
@@ -117,7 +110,7 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
 }
 
 pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
-    let mut found = intrusions(cx, &Loads::new(cx.state, View::Firm), jumps.clone(), None, |_, _| true);
+    let mut found = intrusions(cx, &cx.state.loads(View::Firm), jumps.clone(), None, |_, _| true);
     found.extend(unlent(cx, jumps, None, true));
     let Some(Overrun { blocking, .. }) = found.first() else { return Ok(()) };
     let problem = format!(
@@ -135,7 +128,7 @@ fn span(
     booking: Option<&Booking>,
 ) -> impl Iterator<Item = Jump> {
     lines.iter().flat_map(move |line| {
-        let drawn = booking.filter(|booking| cx.state.line_drawn_on(booking, line).is_some());
+        let drawn = booking.filter(|booking| cx.state.tree.line_drawn_on(booking, line).is_some());
         let (place, start) =
             ((line.scope, line.resource), drawn.map_or(cx.now, |booking| booking.windows[0].end));
         let end = expires_at.map(|end| (place, end.get().max(start), -line.held.units()));
@@ -150,7 +143,9 @@ fn expiry(cx: Context<'_>, hold: &PackedHold) -> impl Iterator<Item = Jump> {
 /// The undrawn parts of the bookings at or below a place, which start before a time.
 fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Jump> {
     let mut jumps = Vec::new();
-    for booking in cx.state.bookings_at(scope, resource).filter(|booking| booking.windows[0].start < until) {
+    for booking in
+        cx.state.bookings.bookings_at(scope, resource).filter(|booking| booking.windows[0].start < until)
+    {
         for (line, drawn) in
             booking.lines.iter().zip(cx.state.drawn(booking)).filter(|(line, _)| line.resource == resource)
         {
@@ -178,8 +173,8 @@ fn expiries<'a>(
     let state = cx.state;
     let last =
         jumps.filter(|jump| jump.2 > 0).map(|jump| jump.1).max().filter(|last| *last > cx.now).unwrap_or(0);
-    let due = state.hold_deadlines.iter().take_while(|((time, _), ())| *time <= last).take(MAX_EXPIRIES);
-    let counted = due.map(|((_, id), ())| id).filter(|id| {
+    let due = state.holds.deadlines().take_while(|(time, _)| *time <= last).take(MAX_EXPIRIES);
+    let counted = due.map(|(_, id)| id).filter(|id| {
         (view != View::Firm || state.preemptible(*id).is_none()) && except.is_none_or(|hold| hold.id != *id)
     });
     counted
@@ -268,7 +263,7 @@ fn overruns(cx: Context<'_>, with: &Loads<'_>, without: &Loads<'_>, demand: &Dem
         };
         let shortfall = with.at(place) - bound.max(without.at(place));
         (shortfall > 0).then(|| {
-            let alone = Loads::new(state, empty).with(demand, 1);
+            let alone = state.loads(empty).with(demand, 1);
             let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
             overrun(state, place, rule, asked.max(shortfall), shortfall, can_fit)
         })

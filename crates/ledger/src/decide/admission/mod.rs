@@ -13,14 +13,13 @@ use std::sync::Arc;
 
 use self::charge::{Admission, Change, Charge, Over};
 use super::{Context, booking, quota_name};
-use crate::LogTime;
 use crate::event::{ItemizedCost, Overrun, Touched};
-use crate::hold::{HoldFlags, HoldLine, PackedHold, Tags};
-use crate::outcome::{Blocking, QuotaName, Rejection};
+use crate::hold::{HoldFlags, HoldLine, Tags};
+use crate::outcome::{Blocking, QuotaName};
 use crate::pool::{Booking, Waiter};
-use crate::state::{Reversal, State};
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::{Labels, Width};
+use crate::state::Reversal;
+use crate::value::Width;
+use crate::{Labels, LogTime, PackedHold, Rejection, ResourceId, ScopeId, State};
 
 /// What changes at the scope of a line, and so at all its ancestors.
 pub(super) type LineChange = (ScopeId, ResourceId, Change);
@@ -80,15 +79,6 @@ impl<'a> Step<'a> {
     }
 }
 
-impl State {
-    #[inline]
-    #[doc(hidden)]
-    pub fn has_prices_or_bookings(&self) -> bool {
-        // Every lease has a billing, priced or not.
-        !self.prices.is_empty() || self.billings.len() > self.pool.all_leases || !self.timelines.is_empty()
-    }
-}
-
 /// The accounts after a step, with the limits that it passed and its cost.
 pub(super) struct Admitted {
     pub(super) touched: Vec<Touched>,
@@ -98,7 +88,7 @@ pub(super) struct Admitted {
 
 /// Admits a step whole, or names all that blocks it. The locks of its own lines have been checked. Each check returns at
 /// once where the step's resources have no price, booking or guarantee.
-pub(crate) fn admit<'a>(
+pub(super) fn admit<'a>(
     cx: Context<'a>,
     step: &mut Step<'a>,
     admission: Admission,
@@ -139,7 +129,7 @@ pub(crate) fn admit<'a>(
 
     // Guarantees and earmarks: room that is kept for others.
     if admission.metering.takes_tokens && step.is_pooled(cx.state) {
-        if intrusions.is_empty() && !cx.state.timelines.is_empty() {
+        if intrusions.is_empty() && !cx.state.bookings.is_empty() {
             intrusions = firm::unlent(cx, firm::jumps_of(cx, step), step.before, false);
         }
         intrusions.extend(shared::intrusions(cx, step));

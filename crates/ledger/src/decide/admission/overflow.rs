@@ -8,14 +8,16 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use super::Step;
-use crate::LogTime;
 use crate::decide::{Context, quota_name};
-use crate::hold::{HoldLine, PackedHold};
+use crate::hold::HoldLine;
 use crate::money::{Billing, CostKey, Tariff};
-use crate::outcome::{Rejection, precondition_failed};
-use crate::state::State;
-use crate::tree::{Limit, Place, Planned, Policy, Quota, ResourceId, ResourceKind, Scope, ScopeId};
-use crate::value::{Amount, CENTURY_HOURS, HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
+use crate::outcome::precondition_failed;
+use crate::tree::{Place, Planned, Tree};
+use crate::value::{CENTURY_HOURS, HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
+use crate::{
+    Amount, Limit, LogTime, PackedHold, Policy, Quota, Rejection, ResourceId, ResourceKind, Scope, ScopeId,
+    State,
+};
 
 /// Most holds that a rejection names.
 const MOST_NAMED: usize = 16;
@@ -30,14 +32,14 @@ pub(crate) struct Exposure(BTreeMap<CostKey, (i128, i128)>);
 impl Exposure {
     pub(crate) fn of_hold(tariff: Tariff<'_>, hold: &PackedHold, now: LogTime) -> Self {
         Self::of(tariff, &hold.lines, hold.expires_at, now)
-            .at_least(tariff.state, tariff.state.billing(hold.id))
+            .at_least(tariff.tree, tariff.money.billing(hold.id))
     }
 
     /// An estimate at a price by label can exceed the plain price, to which it falls back when that price ends.
-    fn at_least(mut self, state: &State, billing: Option<&Billing>) -> Self {
+    fn at_least(mut self, tree: &Tree, billing: Option<&Billing>) -> Self {
         let lines = billing.into_iter().flat_map(|billing| &billing.lines);
         for line in lines.filter(|line| {
-            state.resource(line.key.priced).kind == ResourceKind::Budget && line.hourly.is_zero()
+            tree.resource(line.key.priced).kind == ResourceKind::Budget && line.hourly.is_zero()
         }) {
             let (units, _) = self.0.entry(line.key).or_default();
             *units = line.held.units().max(*units);
@@ -48,7 +50,7 @@ impl Exposure {
     fn of(tariff: Tariff<'_>, lines: &[HoldLine], expires_at: Option<NonZeroU64>, now: LogTime) -> Self {
         let mut exposure = BTreeMap::new();
         for line @ &HoldLine { scope, resource, .. } in lines {
-            let accrues = tariff.state.resource(resource).kind == ResourceKind::Capacity;
+            let accrues = tariff.tree.resource(resource).kind == ResourceKind::Capacity;
             let amount = if accrues { line.live() } else { line.held };
             // Committed capacity outlives the time to live.
             let end = expires_at.map(NonZeroU64::get).filter(|_| amount == line.held);
@@ -136,7 +138,7 @@ pub(super) fn check_step(
         |billing: &Billing| billing.lines.iter().all(|line| is_small(line.held) && is_small(line.hourly));
     // A price by label hides the plain one from the billing.
     let is_plainly_cheap = |line: &HoldLine| {
-        cx.state.price_lists.is_empty()
+        !cx.state.money.has_price_lists()
             || tariff
                 .flows(line.scope, line.resource, line.held, cx.now)
                 .iter()
@@ -155,7 +157,7 @@ pub(super) fn check_step(
         return Ok(());
     }
     let before = step.before.map(|hold| Exposure::of_hold(tariff, hold, cx.now));
-    let after = Exposure::of(tariff, step.after, step.expires_at, cx.now).at_least(cx.state, billing);
+    let after = Exposure::of(tariff, step.after, step.expires_at, cx.now).at_least(&cx.state.tree, billing);
     let mut growth = Growth::default();
     if grows {
         growth.add(tariff, before.as_ref(), &after);

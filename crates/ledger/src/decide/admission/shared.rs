@@ -5,16 +5,15 @@ use std::num::NonZeroU64;
 use super::booked::Outlook;
 use super::charge::Change;
 use super::{Step, firm};
-use crate::LogTime;
 use crate::decide::quota::transfer::most;
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason};
 use crate::hold::HoldLine;
-use crate::outcome::{Blocking, Rejection, refusal};
+use crate::outcome::{Blocking, refusal};
 use crate::pool::{Demand, Earmark, Loads, View, Waiter};
-use crate::state::State;
-use crate::tree::{Place, Quota, ResourceKind, Rule, ScopeId};
-use crate::value::{Amount, Window};
+use crate::tree::{Place, Rule};
+use crate::value::Window;
+use crate::{Amount, LogTime, Quota, Rejection, ResourceKind, ScopeId, State};
 
 /// Most claims that are searched for those behind a claimant.
 const MAX_CLAIMANTS: usize = 256;
@@ -40,12 +39,11 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     }
     let claimant = step.waiter.filter(|waiter| waiter.is_claimant());
     let ignored = claimant.map(|claimant| yielding(state, claimant)).unwrap_or_default();
-    let current = Loads::new(state, View::Current).with(&demand, 1);
+    let current = state.loads(View::Current).with(&demand, 1);
     for (place, asked) in state.spread(&demand).into_iter().filter(|(_, asked)| *asked > 0) {
         let Some(ceiling) = state.enforced_ceiling(place, cx.now) else { continue };
         if current.at(place) > ceiling {
-            let can_fit =
-                asked > ceiling || Loads::new(state, View::Kept).with(&demand, 1).at(place) <= ceiling;
+            let can_fit = asked > ceiling || state.loads(View::Kept).with(&demand, 1).at(place) <= ceiling;
             // Otherwise the limit itself says it all.
             if state.taken_at(place) + asked <= ceiling || !can_fit {
                 found.push(overrun(
@@ -59,9 +57,9 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
             }
             continue;
         }
-        let earmarked = Loads::new(state, View::Earmarked).with(&ignored, -1).at(place);
+        let earmarked = state.loads(View::Earmarked).with(&ignored, -1).at(place);
         if earmarked > 0 && !claimant.is_some_and(|waiter| state.is_ready(waiter)) {
-            let others = Loads::new(state, View::Claimed).with(&ignored, -1);
+            let others = state.loads(View::Claimed).with(&ignored, -1);
             let booked = booked_shortfall(cx, place, asked + earmarked, LogTime::MAX);
             found.extend(earmark(state, &others, &demand, (place, asked), ceiling, booked));
         }
@@ -126,7 +124,7 @@ fn earmark(
 
 fn booked_shortfall(cx: Context<'_>, place: Place, more: i128, end: LogTime) -> i128 {
     let more = more + cx.state.load_at(place, View::Current) - cx.state.taken_at(place);
-    let outlook = cx.state.timelines.get(&place).and_then(|_| Outlook::of(cx.state, place, cx.now));
+    let outlook = cx.state.bookings.timeline(place).and_then(|_| Outlook::of(cx.state, place, cx.now));
     let excess = outlook.and_then(|outlook| outlook.first_excess(Window { start: cx.now, end }, more, true));
     excess.map_or(0, |excess| excess.booked + excess.holds + more - excess.limit)
 }
@@ -140,7 +138,7 @@ fn other_head<'a>(state: &'a State, demand: &Demand, waiter: Option<&Waiter>) ->
 
 /// The deepest scope whose ceiling a demand would pass.
 fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Option<ScopeId> {
-    let (state, loads) = (cx.state, Loads::new(cx.state, view).with(demand, 1));
+    let (state, loads) = (cx.state, cx.state.loads(view).with(demand, 1));
     let short = state.spread(demand).into_keys().filter(|place| {
         state.enforced_ceiling(*place, cx.now).is_some_and(|ceiling| loads.at(*place) > ceiling)
     });
@@ -165,12 +163,12 @@ fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_fir
     let common = || {
         asked.iter().map(|(place, units)| (*place, *units)).filter(|(place, _)| places.contains_key(place))
     };
-    let claimed = Loads::new(state, View::Claimed).with(&wanted, 1);
+    let claimed = state.loads(View::Claimed).with(&wanted, 1);
     if bottleneck(cx, head).is_some_and(|scope| common().all(|(place, _)| place.0 != scope)) {
         return None;
     }
     if !head.terms.scheduling.preemptible {
-        let loads = Loads::new(state, View::Firm).with(&wanted, 1);
+        let loads = state.loads(View::Firm).with(&wanted, 1);
         let found = common()
             .filter(|_| is_firm)
             .find_map(|line| earmark(state, &loads, demand, line, firm::ceiling(state, line.0)?, 0));
@@ -206,8 +204,8 @@ pub(crate) fn anchors(
 ) -> Option<Vec<(Place, ScopeId)>> {
     let shared: Demand = demand.iter().copied().filter(|(place, _)| state.is_shared(*place)).collect();
     shared.first()?;
-    let loads = Loads::new(state, View::Projected)
-        .with(&shared, i128::from(!waiter.is_some_and(Waiter::is_claimant)));
+    let loads =
+        state.loads(View::Projected).with(&shared, i128::from(!waiter.is_some_and(Waiter::is_claimant)));
     let of_head = other_head(state, demand, waiter)
         .map(|head| state.spread(&state.demand(&head.lines)))
         .unwrap_or_default();
@@ -242,7 +240,7 @@ pub(super) fn overrun(
     shortfall: i128,
     waiting_can_help: bool,
 ) -> Overrun {
-    let number = |units: i128| Amount::zero(state.resource(resource).decimals).total(units).number();
+    let number = |units: i128| state.zero(resource).total(units).number();
     let (used, held) =
         state.account(scope, resource).map_or((0, 0), |account| (account.used.units(), account.held.units()));
     let shortfall = shortfall.min(used + held + asked);
@@ -266,7 +264,7 @@ pub(crate) fn room(
     preemptible: bool,
     is_visible: &dyn Fn(ScopeId) -> bool,
 ) -> Option<Amount> {
-    let (state, zero) = (cx.state, Amount::zero(cx.state.resource(resource).decimals));
+    let (state, zero) = (cx.state, cx.state.zero(resource));
     let places = state.path_up(scope).filter(|above| is_visible(above.id)).map(|above| (above.id, resource));
     let free = places
         .filter_map(|place| Some(state.enforced_ceiling(place, cx.now)? - state.taken_at(place)))

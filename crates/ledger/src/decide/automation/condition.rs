@@ -1,17 +1,16 @@
-//! The state of one alert on one quota: what is firing, and when that changes.
+//! Whether one alert fires on one quota, and when that changes.
 
 use quorate_base::planted::{Bug, planted};
 
 use super::notice::Occasion;
-use crate::LogTime;
 use crate::automation::{
     AlertKind, Condition, ConditionKey, DenialWindow, Monitor, Notice, Placed, Severity,
 };
 use crate::event::AutomationEvent;
 use crate::pool::View;
-use crate::state::State;
-use crate::tree::{Account, ClockKind, Quota, Standing};
-use crate::value::{Amount, DAY_MS, span_text, time_text};
+use crate::tree::{Account, ClockKind, Standing};
+use crate::value::{DAY_MS, span_text, time_text};
+use crate::{Amount, LogTime, Quota, State};
 
 /// How far ahead a crossing by accrual is looked for.
 const HORIZON_MS: u64 = 3660 * DAY_MS;
@@ -113,7 +112,7 @@ impl Gauge<'_> {
 
     /// Cost accrues without events, and only grows within a period.
     fn flip_by_accrual(&self, now: LogTime, turn: Option<LogTime>) -> Option<LogTime> {
-        self.state.burns.get(&(self.key.scope, self.key.resource))?;
+        self.state.money.burns().get(&(self.key.scope, self.key.resource))?;
         let (mut before, mut after) =
             (now, now.saturating_add(HORIZON_MS).min(turn.map_or(LogTime::MAX, |end| end - 1)));
         self.flip(after)?;

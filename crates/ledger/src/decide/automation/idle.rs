@@ -1,13 +1,12 @@
 //! Idle scopes: auto-create would make each again with the same room, so deleting one resets no limit.
 
-use crate::LogTime;
 use crate::automation::{Candidate, Source};
 use crate::command::DeleteScope;
 use crate::decide::{self, Context, Decided, tree};
 use crate::outcome::refusal;
-use crate::state::State;
-use crate::tree::{Account, Scope};
-use crate::value::{Labels, Path, rules};
+use crate::tree::Account;
+use crate::value::rules;
+use crate::{Labels, LogTime, Path, Scope, State};
 
 pub(crate) fn delete_idle(cx: Context<'_>, path: &Path) -> Decided {
     if let Some(reason) = cx.state.scope_at(path).and_then(|scope| cx.state.reason_to_keep(scope, cx.now)) {
@@ -38,17 +37,17 @@ impl State {
             Some("a quota that differs from its rule")
         } else if self.wallets_at(id).next().is_some() {
             Some("had credits")
-        } else if self.prices_at(id).next().is_some()
+        } else if self.money.prices_at(id).next().is_some()
             || self.rules_at(id).next().is_some()
-            || self.has_alerts_at(id)
+            || self.automation.has_alerts_at(id)
             || self.directory.refers_to(id)
         {
             Some("a price, a rule, an alert, a grant or an API key")
         } else {
             let mut accounts = scope.accounts().iter();
-            accounts
-                .find_map(|account| self.reason_to_keep_quota(scope, account, now))
-                .or_else(|| self.unsettled.is_awaited_at(id, now).then_some("an expired hold to settle"))
+            accounts.find_map(|account| self.reason_to_keep_quota(scope, account, now)).or_else(|| {
+                self.holds.unsettled.is_awaited_at(id, now).then_some("an expired hold to settle")
+            })
         }
     }
 

@@ -1,11 +1,8 @@
-//! The report of a crossing, and its message template.
+//! Builds the report of a crossing.
 
-use crate::LogTime;
 use crate::automation::{ConditionKey, MAX_MESSAGE, Monitor, Notice, Placed, Severity, percent_text, render};
 use crate::command::Named;
-use crate::state::State;
-use crate::tree::{ResourceId, Scope};
-use crate::value::Name;
+use crate::{LogTime, Name, ResourceId, Scope, State};
 
 /// The facts that a notice is made from.
 pub(super) struct Occasion<'a> {

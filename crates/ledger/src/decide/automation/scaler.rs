@@ -5,15 +5,14 @@
 
 use quorate_base::planted::{Bug, planted};
 
-use crate::LogTime;
 use crate::automation::{Direction, Scaler, percent_text};
 use crate::decide::Context;
 use crate::decide::quota::automatic;
 use crate::decide::quota::transfer::most;
 use crate::pool::View;
-use crate::state::State;
-use crate::tree::{Autoscale, Limit, Place, Policy, Quota, Scope, Step};
-use crate::value::{Amount, DAY_MS, span_text};
+use crate::tree::{Autoscale, Place, Step};
+use crate::value::{DAY_MS, span_text};
+use crate::{Amount, Limit, LogTime, Policy, Quota, Scope, State};
 
 /// A longer lull is a change of the load, not a cycle.
 pub(crate) const LONGEST_LULL_MS: u64 = 31 * DAY_MS;
@@ -156,8 +155,7 @@ impl State {
             || quota.active_override().is_some()
             || self.loans(id, resource).next().is_some();
         let taken = self.standing(id, account, now).load().units();
-        let has_waiters =
-            self.queue_depth(id) > 0 && self.pool.awaited.contains_key(&(self.root_of(id), resource));
+        let has_waiters = self.queue_depth(id) > 0 && self.pool.has_waiters_for((self.root_of(id), resource));
         let has_guarantees =
             quota.policy.sharing().guaranteed() > 0 || self.load_at((id, resource), View::Promised) > 0;
         Some(Reading {

@@ -4,8 +4,8 @@ use super::{Allowed, Permit};
 use crate::access::{ANONYMOUS, Permission, Permissions, Principal, PrincipalName, lacks, permission_denied};
 use crate::command::{AccessChange, Assignment};
 use crate::decide::access::{MAX_GRANTS, unknown_key};
-use crate::outcome::{Rejection, refusal};
-use crate::value::Path;
+use crate::outcome::refusal;
+use crate::{Path, Rejection};
 
 impl Permit<'_> {
     pub(crate) fn access(self, change: &AccessChange) -> Allowed {
@@ -23,11 +23,13 @@ impl Permit<'_> {
             AccessChange::RevokeKeyCascading(name) => {
                 self.take_over(name)?;
                 // The descendant stays unnamed: it may be outside the caller's subtrees.
-                self.state.key_family(name).iter().try_for_each(|key| self.take_over(key)).map_err(|_| {
-                    permission_denied(format!(
-                        "a key that descends from {name} has grants that the caller could not give"
-                    ))
-                })
+                self.state.directory.key_family(name).iter().try_for_each(|key| self.take_over(key)).map_err(
+                    |_| {
+                        permission_denied(format!(
+                            "a key that descends from {name} has grants that the caller could not give"
+                        ))
+                    },
+                )
             }
             AccessChange::Grant(grant) => self.assign(grant),
             AccessChange::Revoke(grant) if self.is_own_external(grant) => Ok(()),

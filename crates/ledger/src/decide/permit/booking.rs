@@ -6,16 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use ethnum::I256;
 
 use super::{Allowed, Permit};
-use crate::LogTime;
 use crate::access::Permission;
 use crate::decide::quota_name;
 use crate::event::EventLine;
 use crate::money::{Flow, HOUR};
-use crate::outcome::{Rejection, refusal};
+use crate::outcome::refusal;
 use crate::pool::{BookedLine, Booking, overlapping};
-use crate::state::State;
-use crate::tree::{Place, Planned, Quota, ResourceId, Scope, ScopeId};
-use crate::value::{Amount, Setting, Window};
+use crate::tree::{Place, Planned};
+use crate::value::{Setting, Window};
+use crate::{Amount, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
 impl<'a> Permit<'a> {
     pub(super) fn new_booking(self, lines: &[EventLine], windows: &[Window]) -> Allowed {
@@ -113,8 +112,8 @@ impl<'a> Permit<'a> {
         };
         let (Some(first), Some(last)) = (windows.first(), windows.last()) else { return Ok(()) };
         let (from, until) = (period(first.start).0, period(last.end - 1).1);
-        let timelines = state.timelines.range((scope, ResourceId(0))..=(scope, ResourceId(u32::MAX)));
-        let ids: BTreeSet<_> = timelines.flat_map(|(_, timeline)| timeline.lines.keys()).collect();
+        let timelines = state.bookings.timelines_at(scope);
+        let ids: BTreeSet<_> = timelines.flat_map(|timeline| timeline.lines.keys()).collect();
         let others = ids.into_iter().flat_map(|id| undrawn(state, &state.bookings[id]));
         let all = others
             .chain(lines.iter().map(|line| (*line, windows)))
@@ -135,7 +134,7 @@ impl<'a> Permit<'a> {
             .map_or(0, |it| it.taken().units() - it.period.map_or(0, |period| period.rolled_over.units()));
         let is_over = |(start, end): (LogTime, LogTime)| {
             let Some(window) = overlapping(windows, start, end).last() else { return false };
-            let taken = taken - state.raise_until((scope, budget), quota, now, window.end.min(end));
+            let taken = taken - state.money.raise_until((scope, budget), quota, now, window.end.min(end));
             // A later period may get no rollover, and find the credits spent.
             let room = limit_at(quota, window.end.min(end) - 1)
                 .map(|limit| limit.units() - if start == now { taken } else { 0 });

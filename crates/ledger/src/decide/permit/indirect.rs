@@ -3,11 +3,10 @@
 use super::{Allowed, Permit};
 use crate::access::{Permission, permission_denied};
 use crate::command::HoldAmount;
-use crate::event::{AutomationEvent, Body, QueueChange};
-use crate::hold::HoldId;
+use crate::event::{AutomationEvent, QueueChange};
 use crate::money::COST;
-use crate::tree::{Limit, Planned, Policy, ResourceId, ResourceKind, Scope, ScopeId};
-use crate::value::Path;
+use crate::tree::Planned;
+use crate::{Body, HoldId, Limit, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId};
 
 fn governs(scope: &Scope, resource: ResourceId) -> bool {
     scope.quota(resource).is_some_and(|quota| quota.policy.limit != Limit::Inherit)
@@ -17,7 +16,7 @@ impl Permit<'_> {
     /// Correcting budget that another principal committed is a refund.
     pub(crate) fn resize(self, id: HoldId, lines: &[HoldAmount]) -> Allowed {
         let state = self.state;
-        let foreign = state.live_hold(id).filter(|hold| state.has_other_payer(hold.id, self.principal));
+        let foreign = state.live_hold(id).filter(|hold| state.money.has_other_payer(hold.id, self.principal));
         for (line, path) in foreign.into_iter().flat_map(|hold| state.lines_of(hold)) {
             let resource = state.resource(line.resource);
             let mut named =
@@ -157,7 +156,7 @@ impl Permit<'_> {
             self.also(Permission::Quotas, path, "shedding a lock")?;
             self.quota(&scope.path)?;
         }
-        if self.state.has_alerts_at(scope.id) {
+        if self.state.automation.has_alerts_at(scope.id) {
             self.also(Permission::Alerts, path, "shedding an alert")?;
         }
         Ok(())
@@ -185,7 +184,7 @@ impl Permit<'_> {
     }
 
     fn reprice(self, scope: &Scope) -> Allowed {
-        if self.state.prices_at(scope.id).all(|key| self.state.has_ended(key, self.now)) {
+        if self.state.money.prices_at(scope.id).all(|key| self.state.money.has_ended(key, self.now)) {
             return Ok(());
         }
         self.also(Permission::Resources, None, "changing the prices that apply to a scope")

@@ -10,18 +10,15 @@ mod tenant_limits;
 
 use quorate_base::planted::{Bug, planted};
 
-use crate::LogTime;
 use crate::access::{Asker, Permission, Permissions, Rights, lacks, permission_denied};
 use crate::command::{
-    Action, Command, CommitActual, Consume, Document, HoldAmount, HoldRef, Mode, MoveScope, Operation, Plan,
+    Action, CommitActual, Consume, Document, HoldAmount, HoldRef, Mode, MoveScope, Operation, Plan,
     Reservation, Settlement, Subject,
 };
-use crate::event::{Body, Decision, OverrunReason};
-use crate::hold::HoldId;
-use crate::outcome::Rejection;
+use crate::event::{Decision, OverrunReason};
 use crate::pool::{self, BookingId};
-use crate::state::State;
-use crate::value::{Path, rules};
+use crate::value::rules;
+use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State};
 
 pub(crate) type Allowed = Result<(), Rejection>;
 
@@ -242,7 +239,7 @@ impl<'a> Permit<'a> {
 
     /// The lines lie at the scopes of the hold, which may have expired.
     pub(crate) fn actual(self, id: HoldId, command: &CommitActual) -> Allowed {
-        let expired = self.state.unsettled.get(id).filter(|_| self.state.live_hold(id).is_none());
+        let expired = self.state.holds.unsettled.get(id).filter(|_| self.state.live_hold(id).is_none());
         let paths =
             || expired.iter().flat_map(|hold| &hold.scopes).filter_map(|scope| self.state.path_of(*scope));
         if paths().any(|path| self.rights.sees(path.as_str())) {

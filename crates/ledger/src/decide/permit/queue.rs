@@ -1,15 +1,13 @@
 //! Permissions in a shared pool.
 
 use super::{Allowed, Permit};
-use crate::LogTime;
 use crate::access::{Identity, Permission, credential_of, lacks, permission_denied};
 use crate::decide::Context;
 use crate::decide::quota::guarantee;
-use crate::event::Body;
 use crate::outcome::refusal;
 use crate::pool::{Scheduling, Waiter};
-use crate::state::State;
-use crate::value::{Path, Setting};
+use crate::value::Setting;
+use crate::{Body, LogTime, Path, State};
 
 impl Permit<'_> {
     /// A hold that outlasts its notice can keep any team of the tree from its guarantee.

@@ -6,10 +6,9 @@ use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
 use crate::command::{Action, Document};
 use crate::event::AutomationEvent;
-use crate::outcome::{Rejection, refusal};
-use crate::state::State;
-use crate::tree::Scope;
-use crate::value::{Path, Setting};
+use crate::outcome::refusal;
+use crate::value::Setting;
+use crate::{Path, Rejection, Scope, State};
 
 impl<'a> Permit<'a> {
     /// The subtree whose bounds apply at a path; `None` with a grant at the top.
@@ -25,7 +24,8 @@ impl<'a> Permit<'a> {
         let limit = self.state.settings().get(Setting::HoldLimit);
         let fits = |count: usize| (count + more) as u64 <= limit;
         if limit == 0
-            || self.state.bookings.is_empty() && fits(self.state.holds.len() + self.state.pool.waiters.len())
+            || self.state.bookings.is_empty()
+                && fits(self.state.holds.len() + self.state.pool.waiters().len())
         {
             return Ok(());
         }

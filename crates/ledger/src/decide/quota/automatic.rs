@@ -6,10 +6,9 @@ use super::{change_policy, guarantee, policy};
 use crate::access::Permission;
 use crate::decide::admission::booked;
 use crate::decide::{Context, Decided};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{ChildPolicy, Limit, Policy, ResourceId, Scope, Terms};
-use crate::value::{Amount, rules};
+use crate::tree::{ChildPolicy, Terms};
+use crate::value::rules;
+use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
 
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;

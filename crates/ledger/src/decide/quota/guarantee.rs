@@ -3,15 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::Revision;
 use crate::decide::Context;
 use crate::decide::admission::{booked, firm};
-use crate::event::Body;
-use crate::outcome::{Rejection, refusal};
+use crate::outcome::refusal;
 use crate::pool::{Loads, View};
-use crate::state::State;
-use crate::tree::{Place, Planned, Policy, Quota, Scheduled, ScopeId};
-use crate::value::Amount;
+use crate::tree::{Place, Planned, Scheduled};
+use crate::{Amount, Body, Policy, Quota, Rejection, Revision, ScopeId, State};
 
 /// The needs of a place with their bounds, in units.
 #[derive(Clone, Copy)]
@@ -40,7 +37,7 @@ impl Balance {
         let worsened = |figures: fn(Self) -> (i128, Option<i128>)| {
             let excess = |(need, bound): (i128, Option<i128>)| bound.map_or(0, |bound| (need - bound).max(0));
             let (need, bound) = figures(self);
-            let zero = Amount::zero(state.resource(resource).decimals);
+            let zero = state.zero(resource);
             bound
                 .filter(|_| excess((need, bound)) > excess(figures(before)))
                 .map(|bound| (zero.total(need), zero.total(bound)))
@@ -93,7 +90,7 @@ impl<'a> Scenario<'a> {
     fn present(cx: Context<'a>) -> Self {
         Self {
             cx,
-            loads: [View::Promised, View::Firm].map(|view| Loads::new(cx.state, view)),
+            loads: [View::Promised, View::Firm].map(|view| cx.state.loads(view)),
             quota: None,
             returned: None,
             changed: Vec::new(),
@@ -174,7 +171,7 @@ impl<'a> Scenario<'a> {
         let guarantee = quota
             .and_then(|quota| quota.policy.sharing().guarantee)
             .map(Amount::units)
-            .or_else(|| state.limit_above(place).map(|_| 0));
+            .or_else(|| state.tree.limit_above(place).map(|_| 0));
         let promised = self.loads[0].at(place);
         let firm = if promised > 0 && ceiling.is_some() {
             firm::peak(self.cx, self.loads[1].clone(), place)

@@ -5,9 +5,9 @@
 use std::borrow::Cow;
 
 use super::transfer::{Side, most};
-use crate::state::State;
-use crate::tree::{Limit, Policy, ResourceId, Scope, Transfer};
-use crate::value::{Path, rules};
+use crate::tree::Transfer;
+use crate::value::rules;
+use crate::{Limit, Path, Policy, ResourceId, Scope, State};
 
 impl State {
     /// What a policy of a quota becomes when its loans return, as far as its other settings allow; `None` when it stays.
@@ -60,7 +60,7 @@ impl State {
 
     /// Whether a scope has lent something that a plan may have to call back.
     pub(crate) fn lends_under_plans(&self, path: &Path) -> bool {
-        let lends = |scope: &Scope| self.loans_at(scope.id).any(|loan| loan.from == scope.id);
+        let lends = |scope: &Scope| self.tree.loans_at(scope.id).any(|loan| loan.from == scope.id);
         self.has(rules::LASTING_LIMITS) && self.scope_at(path).is_some_and(lends)
     }
 

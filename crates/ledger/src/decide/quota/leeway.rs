@@ -3,12 +3,11 @@
 use rust_decimal::Decimal;
 
 use super::place::Limits;
-use crate::LogTime;
 use crate::money::COST;
 use crate::pool::View;
-use crate::state::State;
-use crate::tree::{ChildPolicy, ResourceId, Scope, ScopeId};
-use crate::value::{Amount, number_of};
+use crate::tree::ChildPolicy;
+use crate::value::number_of;
+use crate::{Amount, LogTime, ResourceId, Scope, ScopeId, State};
 
 impl State {
     /// The least effective limit that the limits below allow. With bookings it is the present one.
@@ -20,7 +19,7 @@ impl State {
                 .max(self.sharing_at((scope.id, resource)).guaranteed())
                 .max(self.load_at((scope.id, resource), View::Firm));
         }
-        if self.timelines.contains_key(&(scope.id, resource)) {
+        if self.bookings.is_booked((scope.id, resource)) {
             let limit = scope.quota(resource).and_then(|quota| quota.policy.effective());
             units = units.max(limit.map_or(i128::MAX, Amount::units));
         }
@@ -42,7 +41,7 @@ impl State {
             ChildPolicy::Unchecked => return None,
             ChildPolicy::EachWithinParent => 0,
             ChildPolicy::SumWithinParent => {
-                self.share(&self.promised_below(above.id, resource), period)
+                self.share(&self.tree.promised_below(above.id, resource), period)
                     - self.share(&self.promise(scope, resource), period)
             }
         };

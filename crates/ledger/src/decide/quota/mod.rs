@@ -16,15 +16,14 @@ use self::place::Limits;
 use super::admission::charge::touched_by_policy;
 use super::admission::{booked, overflow};
 use super::{Context, Decided, find, quota_name, unchanged};
-use crate::Revision;
 use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
-use crate::event::{Body, Decision};
-use crate::outcome::{BelowUse, Mismatch, Rejection, Taken};
-use crate::state::State;
-use crate::tree::{
-    Account, Limit, Lock, OnReduce, PeriodUse, Planned, Policy, PolicyField, Quota, ResourceId, Scope,
+use crate::event::Decision;
+use crate::outcome::{BelowUse, Mismatch, Taken};
+use crate::tree::{Account, OnReduce, PeriodUse, Planned, PolicyField};
+use crate::value::{MAX_AMOUNT, rules};
+use crate::{
+    Amount, Body, Limit, Lock, Malformed, Policy, Quota, Rejection, ResourceId, Revision, Scope, State,
 };
-use crate::value::{Amount, MAX_AMOUNT, Malformed, rules};
 
 pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     let SetQuota { policy: new, fields, .. } = command;
@@ -215,12 +214,7 @@ pub(super) fn check_keeps(
 /// The quota with another policy: an override that is active stays.
 pub(super) fn under(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: &Policy) -> Quota {
     let mut quota = scope.quota(resource).cloned().unwrap_or_else(Quota::inheriting);
-    quota.set_policy(
-        new.clone(),
-        cx.now,
-        Amount::zero(cx.state.resource(resource).decimals),
-        cx.state.version(),
-    );
+    quota.set_policy(new.clone(), cx.now, cx.state.zero(resource), cx.state.version());
     quota
 }
 

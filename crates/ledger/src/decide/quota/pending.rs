@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 
 use super::place::Limits;
 use super::{automatic, check_combination, guarantee, policy};
-use crate::LogTime;
 use crate::decide::admission::booked::Outlook;
 use crate::decide::admission::overflow;
-use crate::outcome::{MAX_NOTES, Note, Rejection};
-use crate::state::State;
-use crate::tree::{
-    ChildPolicy, Limit, Planned, Policy, PolicyField, Quota, ResourceId, Scheduled, Scope, ScopeId,
-};
-use crate::value::{Amount, Window, rules, time_text};
+use crate::outcome::{MAX_NOTES, Note};
+use crate::tree::{ChildPolicy, Planned, PolicyField, Scheduled};
+use crate::value::{Window, rules, time_text};
+use crate::{Amount, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
 /// Most quotas with a deadline that are searched for conflicts, besides ancestors.
 const MAX_SEARCHED: usize = 256;
@@ -63,8 +60,7 @@ fn is_binding(state: &State, scope: &Scope, resource: ResourceId, item: &Schedul
     let fits_above =
         || Limits { state, resource, replaced: &[(scope.id, Some(new))] }.check_above(scope).is_ok();
     new.effective().is_some_and(|new| quota.policy.effective().map_or_else(fits_above, |old| new < old))
-        || state.timelines.contains_key(&(scope.id, resource))
-            && is_booked(state, scope, resource, quota, item)
+        || state.bookings.is_booked((scope.id, resource)) && is_booked(state, scope, resource, quota, item)
 }
 
 /// Whether a booking would lack room without a change.
@@ -77,7 +73,7 @@ fn is_booked(state: &State, scope: &Scope, resource: ResourceId, quota: &Quota, 
 
 /// Notes on the scheduled changes that the limit of a scope is in the way of.
 pub(crate) fn conflicts(state: &State, changed: ScopeId, resource: ResourceId) -> Vec<Note> {
-    let timed = state.quota_deadlines.range((resource, ScopeId(0))..=(resource, ScopeId(u32::MAX)));
+    let timed = state.deadlines.quotas().range((resource, ScopeId(0))..=(resource, ScopeId(u32::MAX)));
     if timed.clone().next().is_none() {
         return Vec::new();
     }

@@ -4,10 +4,9 @@
 //! holds meanwhile anyway.
 
 use crate::decide::{Context, quota_name};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{ChildPolicy, Limit, PeriodLength, Policy, ResourceId, Scope, ScopeId};
-use crate::value::{Amount, rules};
+use crate::tree::{ChildPolicy, PeriodLength};
+use crate::value::rules;
+use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, ScopeId, State};
 
 /// Limits as they would be: those of the state, with some replaced.
 #[derive(Clone, Copy)]
@@ -68,7 +67,7 @@ impl<'a> Limits<'a> {
     /// On every way down from a scope the first that says something, but the scope itself.
     fn nearest_below(&self, scope: ScopeId) -> impl Iterator<Item = (&'a Scope, Says)> {
         let limits = *self;
-        let below = self.state.subtree_pruned(scope, move |below| {
+        let below = self.state.tree.subtree_pruned(scope, move |below| {
             below.id == scope || matches!(limits.says(below), Says::Nothing)
         });
         below
@@ -84,11 +83,12 @@ impl<'a> Limits<'a> {
         let share = |promise| state.share(&promise, self.period(state.scope(scope)));
         let changes =
             self.replaced.iter().filter(|(id, _)| self.counts_for(*id, scope)).map(|(id, policy)| {
-                let after =
-                    policy.and_then(Policy::promise).unwrap_or_else(|| state.promised_below(*id, resource));
+                let after = policy
+                    .and_then(Policy::promise)
+                    .unwrap_or_else(|| state.tree.promised_below(*id, resource));
                 share(after) - share(state.promise(*id, resource))
             });
-        share(state.promised_below(scope, resource)) + changes.sum::<i128>()
+        share(state.tree.promised_below(scope, resource)) + changes.sum::<i128>()
     }
 
     /// Whether what a scope promises is promised by another one: there is no limit in between.

@@ -4,9 +4,8 @@
 use rust_decimal::Decimal;
 
 use crate::command::{NewLimit, NewPolicy};
-use crate::state::State;
-use crate::tree::{Limit, Policy, ResourceId, ResourceKind, Terms};
-use crate::value::{Amount, Malformed};
+use crate::tree::Terms;
+use crate::{Amount, Limit, Malformed, Policy, ResourceId, ResourceKind, State};
 
 /// The numbers of a policy at the scale of a resource; their combination is not looked at.
 pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {

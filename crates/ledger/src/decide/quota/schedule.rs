@@ -5,18 +5,13 @@ use std::sync::Arc;
 use super::place::Limits;
 use super::policy::limit_at_scale;
 use super::{check_version, drained, existing, next_version, pending, policy_set, reduced, transfer, under};
-use crate::LogTime;
 use crate::command::{CancelSchedule, OverrideQuota};
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::admission::overflow;
 use crate::decide::{Context, Decided, find, quota_name};
-use crate::event::{Body, Decision};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{
-    ClockKind, Clocks, Limit, MAX_SCHEDULED, Planned, Policy, Quota, ResourceId, Scheduled, Scope, ScopeId,
-};
-use crate::value::Malformed;
+use crate::event::Decision;
+use crate::tree::{ClockKind, Clocks, MAX_SCHEDULED, Planned, Scheduled};
+use crate::{Body, Limit, LogTime, Malformed, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
 /// Schedules a change of the policy, which would make it `after` if it came now: what would not fit
 /// now is refused now.

@@ -5,16 +5,14 @@ use super::{
     below_use, check_combination, check_keeps, check_version, conflict, drained, existing, next_version,
     policy, under,
 };
-use crate::Revision;
 use crate::command::TransferQuota;
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::admission::overflow;
 use crate::decide::{Context, Decided, quota_name};
-use crate::event::{Body, Decision, Touched, TransferSide};
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{Limit, MAX_LOANS, Policy, ResourceId, Scope, ScopeId};
-use crate::value::{Amount, MAX_AMOUNT, Malformed};
+use crate::event::{Decision, Touched, TransferSide};
+use crate::tree::MAX_LOANS;
+use crate::value::MAX_AMOUNT;
+use crate::{Amount, Body, Limit, Malformed, Policy, Rejection, ResourceId, Revision, Scope, ScopeId, State};
 
 pub(crate) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
     let state = cx.state;
@@ -149,7 +147,7 @@ fn both_policies(
 /// alone. Who ends it may be refused, time is not.
 pub(crate) fn back(cx: Context<'_>, id: Revision, asked: Option<ScopeId>) -> Decided {
     let state = cx.state;
-    let transfer = state.transfers.get(&id).expect("a transfer that goes back is there");
+    let transfer = state.tree.transfers().get(&id).expect("a transfer that goes back is there");
     let resource = transfer.resource;
     let side_of = |scope: ScopeId| Side::of(state.scope(scope), resource);
     let (from, to) = (side_of(transfer.from), side_of(transfer.to));

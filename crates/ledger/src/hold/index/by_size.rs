@@ -10,8 +10,7 @@ use std::ops::Bound;
 
 use super::{Index, Scopes};
 use crate::hold::{HoldId, HoldLine, PackedHold};
-use crate::tree::{ResourceId, ScopeId};
-use crate::value::Amount;
+use crate::{Amount, ResourceId, ScopeId};
 
 /// A rank keeps so many leading digits of an amount, to fit 64 bits.
 const DIGITS: u32 = 17;

@@ -11,9 +11,9 @@ use std::collections::BTreeSet;
 
 use self::by_size::{BySize, are_equal};
 use self::by_tag::ByTag;
-use super::{HoldId, HoldLine, PackedHold};
-use crate::state::State;
-use crate::tree::{ResourceId, Scope, ScopeId};
+use super::{HoldId, HoldLine, Holds, PackedHold};
+use crate::tree::Tree;
+use crate::{ResourceId, Scope, ScopeId};
 
 pub use self::by_tag::Tag;
 
@@ -100,29 +100,26 @@ impl HoldIndex {
     }
 }
 
-impl State {
-    /// How many holds wait for [`State::index_holds`].
-    pub fn unindexed_holds(&self) -> usize {
-        let HoldIndex { by_tag, by_size } = &self.hold_index;
-        self.holds.len() - by_tag.holds.min(by_size.holds)
+impl Holds {
+    pub(crate) fn unindexed_holds(&self) -> usize {
+        let HoldIndex { by_tag, by_size } = &self.index;
+        self.table.len() - by_tag.holds.min(by_size.holds)
     }
 
-    /// Indexes up to `most` more holds. That makes lookups by job, consumer and size faster, and changes no answer.
-    pub fn index_holds(&mut self, most: usize) {
-        let (holds, HoldIndex { by_tag, by_size }) = (&self.holds, &mut self.hold_index);
+    pub(crate) fn index_holds(&mut self, tree: &Tree, most: usize) {
+        let (holds, HoldIndex { by_tag, by_size }) = (&self.table, &mut self.index);
         let next = |end| holds.iter_from(end).take(most);
-        by_tag.extend(&self.scopes, next(by_tag.end));
-        by_size.extend(&self.scopes, next(by_size.end));
+        by_tag.extend(tree.slots(), next(by_tag.end));
+        by_size.extend(tree.slots(), next(by_size.end));
     }
 
     /// The live holds from an id on that may have a tag, oldest first. The caller checks each.
-    #[doc(hidden)]
-    pub fn holds_maybe_tagged<'a>(
+    pub(crate) fn holds_maybe_tagged<'a>(
         &'a self,
         tag: Tag<'_>,
         from: HoldId,
     ) -> impl Iterator<Item = &'a PackedHold> + use<'a> {
-        let Partial { index, end, .. } = &self.hold_index.by_tag;
+        let Partial { index, end, .. } = &self.index.by_tag;
         index.find(tag, from).map(|id| self.indexed(id)).chain(self.live_holds_from(from.max(*end)))
     }
 
@@ -133,36 +130,37 @@ impl State {
         resource: ResourceId,
         count: usize,
     ) -> impl Iterator<Item = &PackedHold> {
-        let Partial { index, end, .. } = &self.hold_index.by_size;
+        let Partial { index, end, .. } = &self.index.by_size;
         let largest = index.largest(scope, resource, count);
         largest.into_iter().map(|id| self.indexed(id)).chain(self.live_holds_from(*end))
     }
 
     /// The resources of the live holds at or below a scope.
-    pub(crate) fn resources_held_within(&self, scope: ScopeId) -> BTreeSet<ResourceId> {
-        let Partial { index, end, .. } = &self.hold_index.by_size;
+    pub(crate) fn resources_held_within(&self, tree: &Tree, scope: ScopeId) -> BTreeSet<ResourceId> {
+        let Partial { index, end, .. } = &self.index.by_size;
         let later = self
             .live_holds_from(*end)
             .flat_map(|hold| &hold.lines)
-            .filter(|line| self.is_within(line.scope, scope));
+            .filter(|line| tree.is_within(line.scope, scope));
         later.map(|line| line.resource).chain(index.resources_within(scope)).collect()
     }
 
     /// The live holds with a line at or below a scope, oldest first.
-    pub(crate) fn holds_within(&self, scope: ScopeId) -> impl Iterator<Item = &PackedHold> {
-        self.holds_with(Some(scope), |_| true, |_| true)
+    pub(crate) fn holds_within(&self, tree: &Tree, scope: ScopeId) -> impl Iterator<Item = &PackedHold> {
+        self.holds_with(tree, Some(scope), |_| true, |_| true)
     }
 
     /// The live holds with a matching line at or below a scope, or anywhere; oldest first. Only lines of resources that
     /// are `wanted` are looked at.
     pub(crate) fn holds_with(
         &self,
+        tree: &Tree,
         within: Option<ScopeId>,
         wanted: impl Fn(ResourceId) -> bool,
         matches: impl Fn(&HoldLine) -> bool,
     ) -> impl Iterator<Item = &PackedHold> {
-        let Partial { index, end, .. } = &self.hold_index.by_size;
-        let roots = self.trees.values().copied().take_while(|_| within.is_none());
+        let Partial { index, end, .. } = &self.index.by_size;
+        let roots = tree.trees().map(|root| root.id).take_while(|_| within.is_none());
         let places = within
             .into_iter()
             .chain(roots)
@@ -174,7 +172,7 @@ impl State {
         indexed.into_iter().map(|id| self.indexed(id)).chain(self.live_holds_from(*end)).filter(move |hold| {
             hold.lines.iter().any(|line| {
                 wanted(line.resource)
-                    && self.path_up(line.scope).any(|above| within.is_none_or(|top| top == above.id))
+                    && tree.path_up(line.scope).any(|above| within.is_none_or(|top| top == above.id))
                     && matches(line)
             })
         })

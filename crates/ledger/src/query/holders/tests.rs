@@ -1,10 +1,10 @@
 use std::sync::Arc;
 
 use crate::hold::index::*;
-use crate::hold::{Hold, HoldLine, PackedHold, Tags};
+use crate::hold::{HoldLine, Tags};
 use crate::state::Row;
 use crate::tree::TreeRules;
-use crate::value::{Amount, Name};
+use crate::{Amount, Hold, Name, PackedHold};
 
 const RESOURCE: ResourceId = ResourceId(0);
 

@@ -14,15 +14,12 @@ mod pack;
 use std::sync::Arc;
 
 use self::order::Removal;
-use crate::LogTime;
 use crate::access::{Identity, SYSTEM};
+use crate::apply::Reactor;
 use crate::apply::bulk::{self, prune};
-use crate::apply::{Reactor, apply};
-use crate::command::{ApplyAndPrune, Command, MAX_BATCH, Plan, Request, Supplement};
+use crate::command::{ApplyAndPrune, MAX_BATCH, Plan, Supplement};
 use crate::decide::{self, Context};
-use crate::event::{Body, Cause, Event};
-use crate::outcome::Rejection;
-use crate::state::State;
+use crate::{Body, Cause, Command, Event, LogTime, Rejection, Request, State, apply};
 
 /// Most resources, templates, scopes and quotas of a plan that is rolled out.
 pub const MAX_ITEMS: usize = 1_000_000;

@@ -17,12 +17,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::apply::bulk::as_said;
 use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate};
-use crate::event::{Body, Event};
-use crate::state::State;
-use crate::tree::{ChildPolicy, Limit, Place, Policy, Resource, ResourceId, ScopeId, limit_of};
-use crate::value::{Amount, MAX_DEPTH, Name, Path};
+use crate::tree::{ChildPolicy, Place, limit_of};
+use crate::value::MAX_DEPTH;
+use crate::{Amount, Body, Event, Limit, Name, Path, Policy, Resource, ResourceId, ScopeId, State, as_said};
 
 /// Most quotas of one step, so that it fits into a part.
 const STEP_QUOTAS: usize = 1_024;

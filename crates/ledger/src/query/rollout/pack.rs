@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::order::{Step, Steps};
 use crate::automation::AssignmentRule;
 use crate::command::{
-    Assignment, Batch, Command, MAX_BATCH, Named, Plan, PlanWithGrants, PlannedQuota, PlannedScope, SetPrice,
+    Assignment, Batch, MAX_BATCH, Named, Plan, PlanWithGrants, PlannedQuota, PlannedScope, SetPrice,
     Supplement,
 };
 use crate::outcome::QuotaName;
-use crate::value::{Labels, Name, Path};
+use crate::{Command, Labels, Name, Path};
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
 const POLICY_BYTES: usize = 192;

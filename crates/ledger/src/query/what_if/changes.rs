@@ -5,16 +5,15 @@
 
 use super::Replay;
 use super::overlay::{putting, resolved};
-use crate::apply::bulk::as_said;
 use crate::automation::Source;
 use crate::command::{
-    AutomationChange, CancelSchedule, Command, CreateScope, DeleteQuota, DeleteScope, MoveScope, SetPrice,
+    AutomationChange, CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, SetPrice,
     UpdateResource,
 };
-use crate::event::{AutomationEvent, Body, Event, RuleApplied, Touched};
+use crate::event::{AutomationEvent, RuleApplied, Touched};
 use crate::money::PriceStep;
-use crate::tree::{Planned, Policy};
-use crate::value::{Labels, Name, Path};
+use crate::tree::Planned;
+use crate::{Body, Command, Event, Labels, Name, Path, Policy, as_said};
 
 impl Replay {
     /// `event` is one of those of `command`, which took effect.

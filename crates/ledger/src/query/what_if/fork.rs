@@ -1,16 +1,13 @@
 //! The hypothetical state of a replay.
 
-use crate::LogTime;
 use crate::apply::{Reactor, Scheduler, auto_create, carry_out, happened_as, settle_first, sweep};
 use crate::automation::Source;
-use crate::command::{Command, Request};
 use crate::decide::{self, Context};
-use crate::event::{AutomationEvent, Body, Cause, Decision, Event};
+use crate::event::{AutomationEvent, Decision};
 use crate::outcome::Verdict;
-use crate::retry::RequestId;
-use crate::state::State;
-use crate::tree::{Policy, ResourceId, ScopeId};
-use crate::value::{Name, Path};
+use crate::{
+    Body, Cause, Command, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId, ScopeId, State,
+};
 
 /// A ledger without permissions, request ids or keys: the recorded requests have passed those already.
 pub(super) struct Fork {

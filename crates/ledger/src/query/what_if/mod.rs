@@ -25,11 +25,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::fork::Fork;
 use self::queue::Wait;
-use crate::LogTime;
-use crate::command::{Command, Request};
-use crate::event::{Body, Event};
-use crate::hold::HoldId;
-use crate::state::State;
+use crate::{Body, Command, Event, HoldId, LogTime, Request, State};
 
 pub use self::overlay::Overlay;
 pub use self::report::Report;
@@ -172,7 +168,7 @@ impl Replay {
 
     fn forget(&mut self, event: &Event) {
         let closed = queue::ended(event).or(event.flat().actual_of);
-        if let Some(hold) = closed.filter(|hold| self.actual.unsettled.get(*hold).is_none()) {
+        if let Some(hold) = closed.filter(|hold| self.actual.holds.unsettled.get(*hold).is_none()) {
             if let Some(in_fork) = self.ids.remove(&hold).unwrap_or(Some(hold)) {
                 self.rescheduled.remove(&in_fork);
             }

@@ -3,17 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::fork::Fork;
-use crate::apply::bulk::as_said;
 use crate::automation::AssignmentRule;
 use crate::command::{
-    Action, AutomationChange, Command, Document, Named, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
+    Action, AutomationChange, Document, Named, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
 };
 use crate::decide::quota::policy::resolve;
-use crate::event::Body;
-use crate::outcome::Rejection;
-use crate::state::State;
-use crate::tree::{Planned, Policy, ResourceId, Scope, ScopeId, Template};
-use crate::value::{Malformed, Name, Path};
+use crate::tree::{Planned, Template};
+use crate::{
+    Body, Command, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said,
+};
 
 /// The plan of a replay.
 #[derive(Default)]
@@ -145,7 +143,7 @@ impl Overlay {
             self.impose_templates(actual, fork);
             self.unseen_resources.retain(|name| fork.state.resource_id(name).is_none());
             self.dirty.extend(self.scopes.keys().chain(self.rules.keys()).cloned());
-            for scope in actual.scopes.iter().flatten() {
+            for scope in actual.tree.slots().iter().flatten() {
                 if scope.template.as_ref().is_some_and(|applied| self.has_template(&applied.template)) {
                     self.dirty.insert(scope.path.clone());
                 }

@@ -6,12 +6,10 @@ use std::sync::Arc;
 use super::report::{Report, Shift};
 use super::requests::lines_of;
 use super::{Replay, TICK_SLACK_MS};
-use crate::command::{Command, Request, Subject};
-use crate::event::{Body, Event, QueueChange, WaitEnd};
-use crate::hold::HoldId;
-use crate::outcome::{QuotaName, Rejection};
-use crate::state::State;
-use crate::{LogTime, Revision};
+use crate::command::Subject;
+use crate::event::{QueueChange, WaitEnd};
+use crate::outcome::QuotaName;
+use crate::{Body, Command, Event, HoldId, LogTime, Rejection, Request, Revision, State};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Status {
@@ -122,7 +120,7 @@ impl Replay {
         let (state, Subject::Hold(id)) = (&self.fork.state, command.subject()) else { return false };
         let needs_no_hold = match command {
             Command::Release(release) => release.lines.is_empty() && state.waiter(id).is_some(),
-            Command::CommitActual(_) => state.unsettled.get(id).is_some(),
+            Command::CommitActual(_) => state.holds.unsettled.get(id).is_some(),
             _ => false,
         };
         self.rescheduled.contains(&id) && state.live_hold(id).is_none() && !needs_no_hold

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::Revision;
 use crate::access::Identity;
-use crate::outcome::{QuotaName, Rejection};
+use crate::outcome::QuotaName;
+use crate::{Rejection, Revision};
 
 const MAX_GROUPS: usize = 50_000;
 const MAX_SAMPLES: usize = 5;

@@ -4,13 +4,11 @@ use std::collections::BTreeSet;
 
 use super::report::Shift;
 use super::{Replay, queue};
-use crate::command::{Action, Batch, Command, Forced, Line, Release, Request, Reservation, Reserve, Subject};
+use crate::command::{Action, Batch, Line, Release, Reservation, Reserve, Subject, hold_mut};
 use crate::decide::quota_name;
-use crate::event::{Body, Event, QueueChange};
-use crate::hold::HoldId;
-use crate::outcome::{Grant, Granted, QuotaName, Rejection, Verdict};
-use crate::state::State;
-use crate::value::{Name, Path};
+use crate::event::QueueChange;
+use crate::outcome::{QuotaName, Verdict};
+use crate::{Body, Command, Event, Grant, Granted, HoldId, Name, Path, Rejection, Request, State};
 
 impl Replay {
     /// Replays commands that took effect together, each with its event.
@@ -166,7 +164,13 @@ impl Replay {
 
     /// The command with the ids of the fork; `None` if the fork never made its hold or booking, or not for now.
     fn translated(&self, command: &Command, event: &Event) -> Option<Command> {
+        if let Command::Conditional(conditional) = command {
+            return self.translated(&conditional.command, event);
+        }
         let mut command = command.clone();
+        if let Some(hold) = hold_mut(&mut command) {
+            *hold = self.id_in_fork(*hold)?;
+        }
         match &mut command {
             Command::ByHoldKey(by_key) => {
                 let hold =
@@ -174,31 +178,19 @@ impl Replay {
                 return self.translated(&by_key.on(hold), event);
             }
             // The condition was met, and the fork has other revisions.
-            Command::Conditional(conditional) => return self.translated(&conditional.command, event),
-            Command::Forced(forced) => {
-                **forced =
-                    Forced::new(self.translated(forced.command(), event)?).expect("it was forced before");
-            }
             Command::Reserve(reserve) => drop_sequences(reserve),
             Command::ReserveShared(shared) => drop_sequences(&mut shared.reserve),
             Command::ReserveBooked(booked) => {
                 drop_sequences(&mut booked.reserve);
                 booked.booking = self.id_in_fork(booked.booking)?;
             }
-            Command::Commit(commit) | Command::CommitAndClose(commit) => {
-                commit.hold = self.id_in_fork(commit.hold)?;
-            }
-            Command::CommitActual(commit) => commit.hold = self.id_in_fork(commit.hold)?,
-            Command::Release(release) => release.hold = self.id_in_fork(release.hold)?,
-            Command::Renew(renew) => renew.hold = self.id_in_fork(renew.hold)?,
-            Command::Resize(resize) => resize.hold = self.id_in_fork(resize.hold)?,
+
             Command::ReportLease(report) => {
-                report.hold = self.id_in_fork(report.hold)?;
                 // Its client would have spent no more than the lease that the plan gives it.
                 let line = self.fork.state.live_hold(report.hold).and_then(|lease| lease.lines.first());
                 report.used = line.map_or(report.used, |line| report.used.min(line.live().number()));
             }
-            Command::CancelBooking(id) | Command::StartCost(id) => *id = self.id_in_fork(*id)?,
+            Command::CancelBooking(id) => *id = self.id_in_fork(*id)?,
             Command::ExtendBooking(extend) => extend.booking = self.id_in_fork(extend.booking)?,
             _ => {}
         }

@@ -1,5 +1,5 @@
 //! Of two reasons against one command, the one that stands first in the table of
-//! `src/rejection.rs` is told.
+//! `src/outcome/rejection.rs` is told.
 //!
 //! Each *ladder* is a command against which there are many reasons at once. Rung by rung one of
 //! them is taken away, always the one that was told, by a change of the state or of the command;
@@ -109,7 +109,7 @@ fn every_reason_stands_on_a_ladder() {
 
 /// The rows of the table in the documentation: what stands in backticks in their second column.
 fn documented() -> Vec<String> {
-    let source = std::fs::read_to_string("src/rejection.rs").expect("the source of the ledger");
+    let source = std::fs::read_to_string("src/outcome/rejection.rs").expect("the source of the ledger");
     let rows = source.lines().filter_map(|line| line.strip_prefix("//! | "));
     let rows = rows.filter(|row| row.starts_with(|c: char| c.is_ascii_digit()));
     let cells = rows.map(|row| row.split(" | ").nth(1).expect("a row has three columns").to_owned());

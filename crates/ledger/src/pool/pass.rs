@@ -2,23 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use crate::LogTime;
-use crate::decide::Context;
-use crate::decide::admission::shared;
-use crate::hold::HoldId;
-use crate::pool::{Item, QueueNode};
-use crate::state::State;
-use crate::tree::ScopeId;
+use super::{Item, Pool, QueueNode, Waiter};
+use crate::tree::{Place, Tree};
+use crate::{HoldId, ScopeId};
 use Stage::{Ageing, Backfill, Claimants, Entitled, Head, Outranking};
 
 /// The blocked waiters and subtrees that one stage examines.
-pub(super) const LOOKAHEAD: usize = 256;
+pub(crate) const LOOKAHEAD: usize = 256;
 
 /// The claimants that are tried before their victims have ended.
 const EARLY_CLAIMANTS: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     Claimants,
     Entitled,
     /// The waiter with the earmark of the head.
@@ -40,46 +36,46 @@ struct Visits {
 }
 
 #[derive(Default)]
-pub(super) struct Pass([Visits; STAGES.len()]);
+pub(crate) struct Pass([Visits; STAGES.len()]);
 
 impl Pass {
-    pub(super) fn next(&mut self, cx: Context<'_>, root: ScopeId) -> Option<(Stage, HoldId)> {
-        let Context { state, now, .. } = cx;
-        let head = state.pool.head(root);
+    pub(crate) fn next(
+        &mut self,
+        (pool, tree): (&Pool, &Tree),
+        root: ScopeId,
+        ceiling: &dyn Fn(Place) -> Option<i128>,
+        bottleneck: impl Fn(&Waiter) -> Option<ScopeId>,
+    ) -> Option<(Stage, HoldId)> {
+        let head = pool.head(root);
         STAGES.into_iter().zip(&mut self.0).filter(|(_, visits)| visits.cost < LOOKAHEAD).find_map(
             |(stage, visits)| {
                 let is_new = |id: &HoldId| !visits.blocked.contains(&Item::Waiter(*id));
                 let id = match stage {
                     Claimants => {
                         let mut early = 0..EARLY_CLAIMANTS;
-                        let tried = state
-                            .pool
+                        let tried = pool
                             .claimants(root)
-                            .take_while(|waiter| state.is_ready(waiter) || early.next().is_some());
+                            .take_while(|waiter| pool.is_ready(tree, waiter) || early.next().is_some());
                         tried.map(|waiter| waiter.id).find(is_new)
                     }
                     Head => head.map(|head| head.id).filter(is_new),
-                    Ageing
-                        if head.is_some_and(|head| {
-                            shared::bottleneck(cx, head).is_none_or(|scope| scope == root)
-                        }) =>
-                    {
+                    Ageing if head.is_some_and(|head| bottleneck(head).is_none_or(|scope| scope == root)) => {
                         None
                     }
-                    _ => Walk { state, now, stage, visits }.first(Item::Child(root), false),
+                    _ => Walk { pool, tree, ceiling, stage, visits }.first(Item::Child(root), false),
                 };
                 Some((stage, id?))
             },
         )
     }
 
-    pub(super) fn block(&mut self, stage: Stage, id: HoldId, cost: usize) {
+    pub(crate) fn block(&mut self, stage: Stage, id: HoldId, cost: usize) {
         let visits = &mut self.0[stage as usize];
         visits.blocked.insert(Item::Waiter(id));
         visits.cost += cost;
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         STAGES
             .into_iter()
             .zip(&self.0)
@@ -88,8 +84,9 @@ impl Pass {
 }
 
 struct Walk<'a> {
-    state: &'a State,
-    now: LogTime,
+    pool: &'a Pool,
+    tree: &'a Tree,
+    ceiling: &'a dyn Fn(Place) -> Option<i128>,
     stage: Stage,
     visits: &'a mut Visits,
 }
@@ -102,21 +99,21 @@ impl Walk<'_> {
             Item::Waiter(id) => return Some(id),
             Item::Child(scope) => scope,
         };
-        let (state, stage) = (self.state, self.stage);
-        let node = state.pool.queues.get(&scope)?;
+        let Self { pool, tree, stage, .. } = *self;
+        let node = pool.queues.get(&scope)?;
         if self.is_full(scope, node) {
             self.visits.cost += 1;
         } else {
             let is_covered = is_covered
                 || stage == Entitled
-                    && state.scope(scope).parent.is_some()
-                    && state.has_idle_guarantee(scope, node);
+                    && tree.scope(scope).parent.is_some()
+                    && pool.has_idle_guarantee(tree, scope, node);
             let ranking = match stage {
                 Entitled if !is_covered => &node.entitled,
                 Outranking => &node.outranking,
                 _ => &node.all,
             };
-            let own = (stage == Outranking).then(|| state.outranking(scope, node));
+            let own = (stage == Outranking).then(|| pool.outranking(scope, node));
             for item in own.into_iter().flatten().chain(ranking.iter().map(|rank| rank.2)) {
                 let found = self.first(item, is_covered);
                 if found.is_some() || self.visits.cost >= LOOKAHEAD {
@@ -130,15 +127,13 @@ impl Walk<'_> {
 
     /// Whether a ceiling leaves no waiter of a subtree room to take, or to earmark.
     fn is_full(&self, scope: ScopeId, node: &QueueNode) -> bool {
-        let Self { state, now, stage, .. } = *self;
+        let Self { tree, ceiling, stage, .. } = *self;
         matches!(stage, Ageing | Backfill)
             && node.needs().filter(|(_, least)| *least > 0).any(|(resource, least)| {
                 let least = if stage == Ageing { 1 } else { least };
-                state.path_up(scope).map(|above| (above.id, resource)).any(|place| {
-                    state
-                        .enforced_ceiling(place, now)
-                        .is_some_and(|ceiling| state.taken_at(place) + least > ceiling)
-                })
+                tree.path_up(scope)
+                    .map(|above| (above.id, resource))
+                    .any(|place| ceiling(place).is_some_and(|ceiling| tree.taken_at(place) + least > ceiling))
             })
     }
 }
