@@ -61,6 +61,12 @@ pub use state::State;
 pub use tree::{Limit, Lock, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, ScopeId};
 pub use value::{Amount, Labels, Malformed, Name, Path};
 
+use event::{Decision, FlatEvent};
+use hold::HoldLine;
+use outcome::{QuotaName, malformed, refusal};
+use tree::{Place, Tree};
+use value::rules;
+
 /// Position of an event in the ledger: 1, 2, 3, … with no gap. 0 is "before the first".
 pub type Revision = u64;
 

@@ -7,14 +7,9 @@ mod origin;
 mod permission;
 mod rights;
 
-use crate::Rejection;
-use crate::outcome::refusal;
+use crate::{Rejection, refusal};
 
-pub use self::directory::*;
-pub use self::identity::*;
-pub use self::origin::*;
-pub use self::permission::*;
-pub use self::rights::*;
+pub use self::{directory::*, identity::*, origin::*, permission::*, rights::*};
 
 /// The reason of a rejection: there is no valid identity.
 pub const UNAUTHENTICATED: &str = "UNAUTHENTICATED";

@@ -6,12 +6,10 @@ use super::Recorder;
 use crate::automation::{Assignment, Source};
 use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Named, Reservation};
 use crate::decide::quota::automatic;
-use crate::event::{AutomationEvent, Decision, RuleApplied};
-use crate::outcome::refusal;
-use crate::value::rules;
+use crate::event::{AutomationEvent, RuleApplied};
 use crate::{
-    Body, Command, Event, Labels, LogTime, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State,
-    decide,
+    Body, Decision, Labels, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, decide,
+    refusal, rules,
 };
 
 impl State {
@@ -139,84 +137,75 @@ impl Recorder<'_> {
         };
         decide::tree::create(self.context(), &command).ok()
     }
-}
 
-/// Makes the missing scopes of a batch of spends and refunds, unless one spend could not name as many.
-pub(crate) fn auto_create_for_batch(
-    state: &mut State,
-    now: LogTime,
-    batch: &[Command],
-    events: &mut Vec<Event>,
-) -> Result<bool, Rejection> {
-    if !state.has(rules::BATCH_AUTO_CREATE) || state.automation.rules().is_empty() {
-        return Ok(false);
-    }
-    let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
-    for command in batch {
-        let lines = match command.operation().action {
-            Action::Consume(consume) => &consume.lines,
-            Action::Refund(_) => continue,
-            _ => return Ok(false),
-        };
-        for line in lines.iter().filter(|line| state.scope_at(&line.scope).is_none()) {
-            missing.insert(&line.scope);
-            resources.insert(&line.resource);
-        }
-    }
-    Ok((1..=MAX_LINES).contains(&missing.len())
-        && create_all(Recorder::new(state, now, events), missing, resources)?)
-}
-
-/// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
-#[cold]
-pub(crate) fn auto_create(
-    state: &mut State,
-    now: LogTime,
-    action: &Action<'_>,
-    missing: &[Path],
-    events: &mut Vec<Event>,
-) -> Result<bool, Rejection> {
-    let resources: BTreeSet<&Name> = match action {
-        _ if state.automation.rules().is_empty() => return Ok(false),
-        Action::Reserve(Reservation { booking: Some(_), .. }) if !state.has(rules::BOOKED_AUTO_CREATE) => {
+    /// Makes the missing scopes of a batch of spends and refunds, unless one spend could not name as many.
+    pub(crate) fn auto_create_for_batch(&mut self, action: &Action<'_>) -> Result<bool, Rejection> {
+        let Action::Batch(batch) = *action else { return Ok(false) };
+        if !self.state.has(rules::BATCH_AUTO_CREATE) || self.state.automation.rules().is_empty() {
             return Ok(false);
         }
-        Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
-        Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
-        _ => return Ok(false),
-    };
-    create_all(Recorder::new(state, now, events), missing.iter().collect(), resources)
-}
-
-fn create_all(
-    mut recorder: Recorder<'_>,
-    missing: BTreeSet<&Path>,
-    resources: BTreeSet<&Name>,
-) -> Result<bool, Rejection> {
-    let state = &*recorder.state;
-    let cap_on = |path: &&Path| state.auto_create_cap(path).filter(|_| state.scope_at(path).is_none());
-    let Some(caps) = missing.iter().map(cap_on).collect::<Option<Vec<_>>>() else {
-        return Ok(false);
-    };
-    let unknown: Vec<Name> =
-        resources.into_iter().filter(|name| recorder.state.resource_id(name).is_none()).cloned().collect();
-    if !unknown.is_empty() {
-        return Err(Rejection::UnknownResources(unknown));
-    }
-    for (parent, cap) in &caps {
-        if parent.children.len() + caps.iter().filter(|(other, _)| other.id == parent.id).count()
-            > *cap as usize
-        {
-            let violation = format!(
-                "{} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule",
-                parent.path
-            );
-            return Err(refusal("AUTO_CREATE_LIMIT", violation));
+        let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
+        for command in batch {
+            let lines = match command.operation().action {
+                Action::Consume(consume) => &consume.lines,
+                Action::Refund(_) => continue,
+                _ => return Ok(false),
+            };
+            for line in lines.iter().filter(|line| self.state.scope_at(&line.scope).is_none()) {
+                missing.insert(&line.scope);
+                resources.insert(&line.resource);
+            }
         }
+        Ok((1..=MAX_LINES).contains(&missing.len()) && self.create_all(missing, resources)?)
     }
-    for path in missing {
-        recorder.record(recorder.creation(path).expect("it was decided just now"));
-        recorder.assign(recorder.state.id_of(path));
+
+    /// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
+    #[cold]
+    pub(crate) fn auto_create(&mut self, action: &Action<'_>, missing: &[Path]) -> Result<bool, Rejection> {
+        let resources: BTreeSet<&Name> = match action {
+            _ if self.state.automation.rules().is_empty() => return Ok(false),
+            Action::Reserve(Reservation { booking: Some(_), .. })
+                if !self.state.has(rules::BOOKED_AUTO_CREATE) =>
+            {
+                return Ok(false);
+            }
+            Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
+            Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
+            _ => return Ok(false),
+        };
+        self.create_all(missing.iter().collect(), resources)
     }
-    Ok(true)
+
+    fn create_all(
+        &mut self,
+        missing: BTreeSet<&Path>,
+        resources: BTreeSet<&Name>,
+    ) -> Result<bool, Rejection> {
+        let state = &*self.state;
+        let cap_on = |path: &&Path| state.auto_create_cap(path).filter(|_| state.scope_at(path).is_none());
+        let Some(caps) = missing.iter().map(cap_on).collect::<Option<Vec<_>>>() else {
+            return Ok(false);
+        };
+        let unknown: Vec<Name> =
+            resources.into_iter().filter(|name| self.state.resource_id(name).is_none()).cloned().collect();
+        if !unknown.is_empty() {
+            return Err(Rejection::UnknownResources(unknown));
+        }
+        for (parent, cap) in &caps {
+            if parent.children.len() + caps.iter().filter(|(other, _)| other.id == parent.id).count()
+                > *cap as usize
+            {
+                let violation = format!(
+                    "{} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule",
+                    parent.path
+                );
+                return Err(refusal("AUTO_CREATE_LIMIT", violation));
+            }
+        }
+        for path in missing {
+            self.record(self.creation(path).expect("it was decided just self.now"));
+            self.assign(self.state.id_of(path));
+        }
+        Ok(true)
+    }
 }

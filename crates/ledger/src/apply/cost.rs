@@ -142,7 +142,7 @@ impl State {
             Cost::Ledger => scan,
         };
 
-        let may_assign = self.automation.has_rules()
+        let may_assign = !self.automation.rules().is_empty()
             && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)
     }

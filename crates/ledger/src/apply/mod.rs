@@ -7,30 +7,20 @@ mod non_growing;
 mod notes;
 
 mod react;
+mod recorder;
 mod retry;
-mod scan;
 mod scheduler;
-mod sweep;
+pub(crate) mod sweep;
 #[cfg(test)]
 mod visits;
 mod warm;
 
 use self::retry::{admit, answer_without_event};
-use crate::access::Asker;
-use crate::command::{Action, MAX_BATCH, Operation};
-use crate::decide::{self, Context, Decided};
-use crate::event::{Decision, KeyedCause, Part};
-use crate::evolve::combined;
-use crate::outcome::Verdict;
 use crate::retry::IdSpaces;
-use crate::{Cause, Event, Grant, Granted, LogTime, Outcome, Rejection, Request, State};
+use crate::{Event, Grant, Granted, LogTime, Outcome, Request, State};
 
-pub(crate) use self::assign::*;
-pub(crate) use self::cost::*;
+pub(crate) use self::{cost::*, react::*, recorder::*, scheduler::*};
 
-pub(crate) use self::react::*;
-pub(crate) use self::scheduler::*;
-pub(crate) use self::sweep::*;
 pub use self::warm::*;
 
 /// How many holds one entry lets expire. The others follow with the next entry, so that no entry
@@ -115,20 +105,11 @@ impl<'a> Applying<'a> {
             take(events);
             events.clear();
         };
-        let mut scheduler = Scheduler::new(state);
-        sweep(state, now, stamp.refused, &mut events, &mut hand_over);
-        let reactor = Reactor::begin(state, now, &mut events);
-        scheduler.begin(state, now, &mut events);
+        let (reactor, scheduler) =
+            Recorder::new(state, now, &mut events).begin(stamp.refused, &mut hand_over);
         hand_over(&mut events);
-        Self {
-            state,
-            now,
-            outcomes: Vec::with_capacity(requests),
-            events,
-            ids: IdSpaces::default(),
-            reactor,
-            scheduler,
-        }
+        let (outcomes, ids) = (Vec::with_capacity(requests), IdSpaces::default());
+        Self { state, now, outcomes, events, ids, reactor, scheduler }
     }
 
     /// Decides the next requests, best [`TOGETHER`] of them, and returns all of their events.
@@ -139,17 +120,16 @@ impl<'a> Applying<'a> {
         for request in requests {
             let own = request.with_own_keys();
             let request = own.as_ref().unwrap_or(request);
-            let operation = &request.command.operation();
+
             let remembered = ids.own(request.id, request.fingerprint, &request.actor);
             let asker = state.asker(&request.actor, *now);
-            if let Some(outcome) =
-                answer_without_event(state, *now, remembered, request, operation, asker.as_deref())
-            {
+            let asked = &Asked::new(request, asker.as_deref());
+            if let Some(outcome) = answer_without_event(state, *now, remembered, asked) {
                 outcomes.push(outcome);
                 continue;
             }
             let (before, first) = (state.revision(), events.len());
-            let mut verdict = carry_out(state, *now, request, operation, asker.as_deref(), events);
+            let mut verdict = Recorder::new(state, *now, events).carry_out(asked);
             if let Err(denial) = &verdict
                 && state.revision() == before
             {
@@ -162,7 +142,7 @@ impl<'a> Applying<'a> {
                 Ok(grant) if !grant.is_plain() => Ok(grant.without_notes()),
                 verdict => verdict.clone(),
             };
-            if let Some(keyed) = operation.key {
+            if let Some(keyed) = asked.operation.key {
                 state.remember_key(&keyed.key, keyed.fingerprint, kept.clone());
             }
             state.remember(remembered, kept);
@@ -194,19 +174,18 @@ pub fn preview_with<T>(
     request: &Request,
     look: impl FnOnce(&State, &Applied) -> T,
 ) -> T {
-    let changed = state.changed.mark();
-    state.undo = Some(Vec::new());
+    let savepoint = state.savepoint();
     let now = time.max(state.time());
-    let mut scheduler = advance(state, now);
+    let (_, mut scheduler) = Recorder::new(state, now, &mut Vec::new()).begin(None, &mut Vec::clear);
     let mut applied = Applied::default();
     let own = request.with_own_keys();
     let request = own.as_ref().unwrap_or(request);
-    let operation = &request.command.operation();
+
     let asker = state.asker(&request.actor, now).map(|asker| asker.for_dry_run());
-    let outcome = operation.key.and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
-        let admitted = admit(state, now, request, operation, asker.as_ref()).map_err(Box::new);
-        let verdict = admitted
-            .and_then(|()| carry_out(state, now, request, operation, asker.as_ref(), &mut applied.events));
+    let asked = &Asked::new(request, asker.as_ref());
+    let outcome = asked.operation.key.and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
+        let admitted = admit(state, now, asked).map_err(Box::new);
+        let verdict = admitted.and_then(|()| Recorder::new(state, now, &mut applied.events).carry_out(asked));
         Outcome { revision: state.revision(), replayed: false, verdict }
     });
     if let Ok(Grant { what: Granted::Waiting { hold, .. }, .. }) = outcome.verdict {
@@ -217,130 +196,8 @@ pub fn preview_with<T>(
     state.note_clamps(&mut applied.outcomes[0].verdict, &applied.events);
     scheduler.follow(state, now, &mut applied.events);
     let seen = look(state, &applied);
-    state.roll_back();
-    state.changed.truncate(changed);
+    state.roll_back(savepoint);
     seen
-}
-
-/// Does what is due before a dry run.
-pub(super) fn advance(state: &mut State, now: LogTime) -> Scheduler {
-    let mut scheduler = Scheduler::new(state);
-    sweep(state, now, None, &mut Vec::new(), &mut Vec::clear);
-    Reactor::begin(state, now, &mut Vec::new());
-    scheduler.begin(state, now, &mut Vec::new());
-    scheduler
-}
-
-/// Decides a request and folds what happened into the state. What is done in several parts is done
-/// in all of them or not at all.
-pub(super) fn carry_out(
-    state: &mut State,
-    now: LogTime,
-    request: &Request,
-    operation: &Operation<'_>,
-    asker: Option<&Asker>,
-    events: &mut Vec<Event>,
-) -> Verdict {
-    let (id, fingerprint, actor) = (request.id, request.fingerprint, request.actor.clone());
-    let cause = match operation.key {
-        Some(keyed) => {
-            let (key, key_fingerprint) = (keyed.key.clone(), keyed.fingerprint);
-            Cause::Keyed(KeyedCause { id, fingerprint, actor, key, key_fingerprint }.into())
-        }
-        None => Cause::Request { id, fingerprint, actor },
-    };
-    state.notes.clear();
-    let before = state.revision();
-    settle_first(state, now, &operation.action, events);
-    let rejected = |rejection| decide::rejected(request.command.verb(), rejection);
-    if let Action::Batch(batch) = operation.action
-        && let Err(rejection) = auto_create_for_batch(state, now, batch, events)
-    {
-        return happened(state, now, cause, rejected(rejection), events).verdict();
-    }
-    let decision = match bulk::parts(state, now, request, operation, &cause, MAX_BATCH) {
-        Some(Ok(parts)) => {
-            let grants =
-                parts.iter().map(|event| answer(state, operation, event).expect("a part was carried out"));
-            let grant = combined(grants.collect());
-            events.extend(parts);
-            return Ok(grant);
-        }
-        Some(Err(decision)) => *decision,
-        None => {
-            let actor = asker.map_or(&request.actor, |asker| &asker.actor);
-            let decide = |cx: Context<'_>| decide::operation(Context { actor, ..cx }, operation);
-            match decide_permitted(state, now, &operation.action, asker, events, decide) {
-                Ok(decision) => decision,
-                // A request that has made a scope is recorded, or nothing would explain that scope.
-                Err(denial) if state.revision() == before && state.counting_quotas(&denial).is_some() => {
-                    return Err(Box::new(denial));
-                }
-                Err(rejection) => rejected(rejection),
-            }
-        }
-    };
-    // From here on nothing can fail.
-    let event = happened(state, now, cause, decision, events);
-    answer(state, operation, event)
-}
-
-/// Decides, again after auto-creating missing scopes, and checks the permissions of the result.
-#[inline]
-pub(super) fn decide_permitted(
-    state: &mut State,
-    now: LogTime,
-    action: &Action<'_>,
-    asker: Option<&Asker>,
-    events: &mut Vec<Event>,
-    decide: impl Fn(Context<'_>) -> Decided,
-) -> Decided {
-    let mut decided = decide(Context::new(state, now));
-    if let Err(Rejection::UnknownScopes(missing)) = &decided
-        && auto_create(state, now, action, missing, events)?
-    {
-        decided = decide(Context::new(state, now));
-    }
-    if let (Some(asker), Ok(decision)) = (asker, &decided) {
-        let may = asker.permit(state, now)?;
-        may.decision(decision)?;
-        may.undercut(Context::new(state, now), &decision.body)?;
-    }
-    decided
-}
-
-#[inline]
-fn answer(state: &mut State, operation: &Operation<'_>, event: &Event) -> Verdict {
-    let event = &event.flat();
-    event.verdict().map(|grant| state.with_notes(grant, &operation.action, event))
-}
-
-/// Makes a decision the next event, and folds it into the state.
-#[inline]
-pub(super) fn happened<'a>(
-    state: &mut State,
-    now: LogTime,
-    cause: Cause,
-    decision: Decision,
-    events: &'a mut Vec<Event>,
-) -> &'a Event {
-    happened_as(state, now, cause, None, decision, events)
-}
-
-/// The same for an event that may be one of several.
-pub(super) fn happened_as<'a>(
-    state: &mut State,
-    now: LogTime,
-    cause: Cause,
-    part: Option<Part>,
-    decision: Decision,
-    events: &'a mut Vec<Event>,
-) -> &'a Event {
-    // Events are large: each is made where it stays.
-    events.push(decision.into_event(state.revision() + 1, now, cause, part));
-    let event = events.last_mut().expect("an event was pushed");
-    event.add_payments(state.fold(&event.flat()));
-    event
 }
 
 #[cfg(test)]
@@ -382,7 +239,7 @@ mod tests {
                 heard.listen(&mut state);
             }
         }
-        assert_eq!(state.retries.requests.iter().count(), CAPACITY);
+        assert_eq!(state.decided_from(RequestId::default()).count(), CAPACITY);
         assert_eq!(state.revision(), (CAPACITY + extra) as u64);
         for number in 0..extra as u64 {
             let refused = run(&mut state, id(NOW, number), Command::Commit(Commit::all(0)));

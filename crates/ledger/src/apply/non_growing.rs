@@ -6,8 +6,7 @@
 use rust_decimal::Decimal;
 
 use crate::command::{AccessChange, Action, AutomationChange, HoldAmount, Settlement};
-use crate::hold::HoldLine;
-use crate::{Amount, Command, HoldId, State};
+use crate::{Amount, Command, HoldId, HoldLine, State};
 
 impl State {
     /// Whether a command gives back, ends or removes something, or leaves as much taken as there is. The

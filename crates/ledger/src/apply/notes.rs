@@ -6,20 +6,22 @@ use crate::automation::Source;
 use crate::command::{Action, SetQuota, Settlement};
 use crate::decide::quota::pending;
 use crate::decide::renewals;
-use crate::event::{AutomationEvent, FlatEvent, RuleApplied, Spend};
+use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::BookingId;
 use crate::tree::{Planned, PolicyField};
 use crate::value::Window;
-use crate::{Body, Event, Grant, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Event, FlatEvent, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
 
 impl State {
-    /// The grant of an event with its notes, once the whole request is folded.
+    /// The verdict of an event with its notes, once the whole request is folded.
     #[inline]
-    pub(crate) fn with_notes(&mut self, grant: Grant, action: &Action<'_>, event: &FlatEvent<'_>) -> Grant {
+    pub(crate) fn answer(&mut self, action: &Action<'_>, event: &Event) -> Verdict {
+        let event = &event.flat();
+        let grant = event.verdict()?;
         let grant = match event.body {
             Body::Consumed(spend) => {
                 self.note_actual(action, event, spend);
@@ -72,11 +74,11 @@ impl State {
             Body::BookingExtended { id, window, previous_end, .. } => {
                 self.note_renewals(event, *id, &[Window { start: *previous_end, ..*window }]);
             }
-            _ if self.notes.is_empty() => return grant,
+            _ if self.notes.is_empty() => return Ok(grant),
             _ => {}
         }
         let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
-        grant.with_notes(own.map(|(_, note)| note.clone()).collect())
+        Ok(grant.with_notes(own.map(|(_, note)| note.clone()).collect()))
     }
 
     /// Actual use is recorded even at another path, or without a required price.

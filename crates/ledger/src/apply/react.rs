@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use quorate_base::planted::{Bug, planted};
 
-use super::happened_as;
-use crate::automation::EntryKey;
+use super::Recorder;
+use crate::automation::{EntryKey, advance};
 use crate::decide::quota::automatic;
-use crate::decide::{Context, quota_name};
-use crate::event::{AutomationEvent, Decision, LimitScaled};
+use crate::decide::quota_name;
+use crate::event::{AutomationEvent, LimitScaled, ScanAdvanced};
 use crate::state::MAX_BACKLOG_MS;
-use crate::tree::Place;
-use crate::{Body, Cause, Event, LogTime, ScopeId, State};
+use crate::{Body, Event, LogTime, Place, Revision, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
 const SCAN_BUDGET: usize = 2048;
@@ -20,26 +19,7 @@ const PREVIEW_BUDGET: usize = 65_536;
 /// Decisions of alerts and autoscaling in one entry. The rest follow with the next.
 const DUE_BUDGET: usize = 8192;
 
-/// Makes events that have no request.
-pub(super) struct Recorder<'a> {
-    pub(super) state: &'a mut State,
-    pub(super) now: LogTime,
-    pub(super) events: &'a mut Vec<Event>,
-}
-
-impl<'a> Recorder<'a> {
-    pub(super) fn new(state: &'a mut State, now: LogTime, events: &'a mut Vec<Event>) -> Self {
-        Self { state, now, events }
-    }
-
-    pub(super) fn context(&self) -> Context<'_> {
-        Context::new(self.state, self.now)
-    }
-
-    pub(super) fn record(&mut self, decision: Decision) {
-        happened_as(self.state, self.now, Cause::Time, None, decision, self.events);
-    }
-
+impl Recorder<'_> {
     /// Assigns the scopes that the events from `first` on made, moved or relabelled, parents first.
     fn assign_reshaped(&mut self, first: usize) {
         let reshaped = self.events[first..].iter().filter_map(|event| match event.flat().body {
@@ -70,73 +50,7 @@ impl<'a> Recorder<'a> {
             }
         }
     }
-}
 
-/// The budgets that one log entry has left.
-pub(crate) struct Reactor {
-    scan: usize,
-    due: usize,
-    /// Alerts and autoscaling wait for a backlog of accruals, which overstates the use of a new period.
-    lag_ms: u64,
-}
-
-impl Reactor {
-    /// Does what is due at the start of an entry.
-    pub(crate) fn begin(state: &mut State, now: LogTime, events: &mut Vec<Event>) -> Self {
-        let mut reactor = Self {
-            scan: SCAN_BUDGET,
-            due: DUE_BUDGET,
-            lag_ms: if state.has_backlog(now) { MAX_BACKLOG_MS } else { 0 },
-        };
-        if state.automation.is_active() {
-            let mut recorder = Recorder::new(state, now, events);
-            recorder.scan(0, &mut { SCAN_BUDGET });
-            recorder.decide_due(&mut reactor.due, reactor.lag_ms);
-        }
-        reactor
-    }
-
-    /// Shows what rules would do, and no alerts.
-    pub(crate) fn for_preview() -> Self {
-        Self { scan: PREVIEW_BUDGET, due: 0, lag_ms: 0 }
-    }
-
-    /// Follows up a request, whose events are those from `first` on. One without events has no consequences, since
-    /// `verify` never sees it.
-    #[inline]
-    pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>, first: usize) {
-        let has_none = || match &events[first..] {
-            [only] => is_of_hold(only.flat().body) && state.automation.due_by(now).is_none(),
-            events => events.is_empty(),
-        };
-        if state.automation.is_active() && !has_none() {
-            let since = events[first].revision;
-            let mut recorder = Recorder::new(state, now, events);
-            recorder.assign_reshaped(first);
-            recorder.scan(since, &mut self.scan);
-            recorder.decide_due(&mut self.due, self.lag_ms);
-        }
-    }
-}
-
-#[inline]
-fn is_of_hold(body: &Body) -> bool {
-    matches!(body, Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_))
-}
-
-impl Body {
-    /// The scope that it makes, moves or relabels.
-    pub(crate) fn reshaped(&self) -> Option<ScopeId> {
-        match self.plain() {
-            Self::ScopeCreated { scope, .. }
-            | Self::ScopeUpdated { scope, .. }
-            | Self::ScopeMoved { scope, .. } => Some(*scope),
-            _ => None,
-        }
-    }
-}
-
-impl Recorder<'_> {
     /// Decides a controller that is due.
     pub(super) fn scale(&mut self, quota: Place) {
         let (cx, scaler) = (self.context(), *self.state.scaler(quota).expect("it autoscales"));
@@ -160,4 +74,84 @@ impl Recorder<'_> {
         }
         self.record(AutomationEvent::LimitScaled(scaled).into());
     }
+
+    /// Advances the scans whose turn is from `since` on. A scope, an account and an event each cost a unit of `budget`.
+    pub(super) fn scan(&mut self, since: Revision, budget: &mut usize) {
+        while *budget > 0
+            && let Some(&(_, root)) = self.state.automation.next_turn(since)
+        {
+            self.step(root, budget);
+        }
+    }
+
+    fn step(&mut self, root: ScopeId, budget: &mut usize) {
+        let mut scan = self.state.automation.scans()[&root].clone();
+        let (mut visited, mut changed, mut hindered) = (0, false, false);
+        while *budget > 0
+            && let Some(scope) = advance(&self.state.tree, root, &mut scan.cursor)
+        {
+            let looks =
+                1 + scope.accounts().len() + self.state.rules_over(scope.parent).count() / RULES_PER_UNIT;
+            let (scope, recorded) = (scope.id, self.events.len());
+            // The root is governed from above, but may wait for the limits below it to be lowered.
+            if scan.assigns && (scope != root || self.state.automation.is_hindered(root)) {
+                changed |= self.assign(scope);
+                hindered |= self.state.automation.is_hindered(scope);
+            }
+            visited += 1;
+            *budget = budget.saturating_sub(looks + self.events.len() - recorded);
+        }
+        let done =
+            advance(&self.state.tree, root, &mut scan.cursor).is_none() && !scan.repeats(changed, hindered);
+        let scope = self.state.scope(root).path.clone();
+        self.record(
+            AutomationEvent::ScanAdvanced(ScanAdvanced { scope, visited, changed, hindered, done }).into(),
+        );
+    }
 }
+
+/// The budgets that one log entry has left.
+pub(crate) struct Reactor {
+    scan: usize,
+    due: usize,
+    /// Alerts and autoscaling wait for a backlog of accruals, which overstates the use of a new period.
+    lag_ms: u64,
+}
+
+impl Reactor {
+    /// Does what is due at the start of an entry.
+    pub(super) fn begin(recorder: &mut Recorder<'_>) -> Self {
+        let lag_ms = if recorder.state.has_backlog(recorder.now) { MAX_BACKLOG_MS } else { 0 };
+        let mut reactor = Self { scan: SCAN_BUDGET, due: DUE_BUDGET, lag_ms };
+        if recorder.state.automation.is_active() {
+            recorder.scan(0, &mut { SCAN_BUDGET });
+            recorder.decide_due(&mut reactor.due, lag_ms);
+        }
+        reactor
+    }
+
+    /// Shows what rules would do, and no alerts.
+    pub(crate) fn for_preview() -> Self {
+        Self { scan: PREVIEW_BUDGET, due: 0, lag_ms: 0 }
+    }
+
+    /// Follows up a request, whose events are those from `first` on. One without events has no consequences, since
+    /// `verify` never sees it.
+    #[inline]
+    pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>, first: usize) {
+        let has_none = || match &events[first..] {
+            [only] => only.flat().body.is_routine() && state.automation.due_by(now).is_none(),
+            events => events.is_empty(),
+        };
+        if state.automation.is_active() && !has_none() {
+            let since = events[first].revision;
+            let mut recorder = Recorder::new(state, now, events);
+            recorder.assign_reshaped(first);
+            recorder.scan(since, &mut self.scan);
+            recorder.decide_due(&mut self.due, self.lag_ms);
+        }
+    }
+}
+
+/// Matching this many rules costs about as much as an event.
+const RULES_PER_UNIT: usize = 64;

@@ -1,11 +1,11 @@
 //! Answers without an event: repeats, and requests that cannot be taken.
 
+use super::Asked;
 use crate::access::Asker;
 use crate::command::{Action, Keyed, Operation};
-use crate::outcome::refusal;
 use crate::retry::{AHEAD_MS, KEY_REUSED, KEY_TABLE_FULL, KeyOutcome, Remembered};
 use crate::value::Setting;
-use crate::{Command, LogTime, Malformed, Outcome, Rejection, Request, State};
+use crate::{Command, LogTime, Outcome, Rejection, State, malformed, refusal};
 
 impl State {
     /// Whether a command has a key that is remembered, so that it changes nothing.
@@ -32,7 +32,7 @@ impl State {
     }
 
     /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
-    pub(crate) fn check_room_for_key(
+    fn check_room_for_key(
         &self,
         operation: &Operation<'_>,
         is_tenant: bool,
@@ -80,11 +80,10 @@ pub(super) fn answer_without_event(
     state: &State,
     now: LogTime,
     remembered: Remembered,
-    request: &Request,
-    operation: &Operation<'_>,
-    asker: Option<&Asker>,
+    asked: &Asked<'_>,
 ) -> Option<Outcome> {
-    if let Some(decided) = state.retries.requests.get(remembered.id) {
+    let Asked { request, operation, .. } = asked;
+    if let Some(decided) = state.decided(remembered.id) {
         let replayed = decided.fingerprint == remembered.fingerprint;
         let verdict = if replayed {
             decided.verdict.clone()
@@ -101,28 +100,23 @@ pub(super) fn answer_without_event(
     let rejection = if remembered.id <= floor {
         Rejection::RequestIdExpired { oldest_accepted_ms: floor.time_ms() + 1 }
     } else if request.id.time_ms() > now.saturating_add(AHEAD_MS) {
-        Rejection::Malformed(Malformed::new(
+        malformed(
             "request_id",
             format!(
                 "was made at {} ms since 1970, over {AHEAD_MS} ms ahead of the ledger; check the clock of the client",
                 request.id.time_ms()
             ),
-        ))
+        )
     } else {
-        admit(state, now, request, operation, asker).err()?
+        admit(state, now, asked).err()?
     };
     Some(Outcome { revision: state.revision(), replayed: false, verdict: Err(Box::new(rejection)) })
 }
 
 /// Refuses, unrecorded, what this ledger cannot take for now, or not from this principal.
 #[inline]
-pub(super) fn admit(
-    state: &State,
-    now: LogTime,
-    request: &Request,
-    operation: &Operation<'_>,
-    asker: Option<&Asker>,
-) -> Result<(), Rejection> {
+pub(super) fn admit(state: &State, now: LogTime, asked: &Asked<'_>) -> Result<(), Rejection> {
+    let Asked { request, operation, asker } = asked;
     request.check_version(state.version())?;
     if let Some(asker) = asker {
         asker.permit(state, now)?.request(operation)?;

@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use super::{evict, happened};
+use super::Recorder;
 use crate::decide::admission::shared;
 use crate::decide::{Context, queue, reclaim};
-use crate::event::{Decision, QueueChange, QueueScanned, WaitEnd};
+use crate::event::{QueueChange, QueueScanned, WaitEnd};
 use crate::outcome::Blocking;
 use crate::pool::{Cursor, Earmark, LOOKAHEAD, Pass, PoolKey, Progress, Stage, Waiter};
 use crate::tree::Rule;
 use crate::value::Setting;
-use crate::{Body, Cause, Event, HoldId, LogTime, Rejection, ScopeId, State};
+use crate::{Body, Decision, Event, HoldId, LogTime, Rejection, ScopeId, State};
 
 /// Events and examined waiters after which a log entry starts no further work.
 const ENTRY_BUDGET: usize = 16_384;
@@ -36,7 +36,7 @@ impl Scheduler {
     /// Ends the waits and notices that are due, and resumes unfinished work.
     pub(crate) fn begin(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
         let due: Vec<PoolKey> = state.pool.due(now).take(ENTRY_BUDGET / 2).collect();
-        let mut run = Run::new(state, now, events, self);
+        let mut run = Run { state, now, events, scheduler: self, retry_at: None };
         let mut roots = Vec::new();
         for key in due {
             match key {
@@ -59,7 +59,7 @@ impl Scheduler {
     #[inline]
     pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
         while let Some(&root) = state.woken.first() {
-            Run::new(state, now, events, self).serve(root);
+            Run { state, now, events, scheduler: self, retry_at: None }.serve(root);
         }
     }
 }
@@ -83,16 +83,7 @@ struct Run<'a> {
     retry_at: Option<LogTime>,
 }
 
-impl<'a> Run<'a> {
-    fn new(
-        state: &'a mut State,
-        now: LogTime,
-        events: &'a mut Vec<Event>,
-        scheduler: &'a mut Scheduler,
-    ) -> Self {
-        Self { state, now, events, scheduler, retry_at: None }
-    }
-
+impl Run<'_> {
     fn context(&self) -> Context<'_> {
         Context::new(self.state, self.now)
     }
@@ -103,7 +94,7 @@ impl<'a> Run<'a> {
 
     fn record(&mut self, decision: Decision) {
         self.spend(1);
-        happened(self.state, self.now, Cause::Time, decision, self.events);
+        Recorder::new(self.state, self.now, self.events).record(decision);
     }
 
     fn change(&mut self, id: HoldId, change: QueueChange) {
@@ -137,7 +128,7 @@ impl<'a> Run<'a> {
             self.change(id, QueueChange::Overdue);
         } else {
             self.spend(1);
-            evict(self.state, self.now, id, self.events);
+            Recorder::new(self.state, self.now, self.events).evict(id);
         }
     }
 

@@ -4,74 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_base::planted::{Bug, planted};
 
-use super::{RefusedClock, SWEEP, TOGETHER, happened, warm_due};
+use super::{Reactor, Recorder, RefusedClock, SWEEP, Scheduler, TOGETHER, warm_due};
 use crate::command::Action;
 use crate::decide::{self, Context};
-use crate::event::Decision;
 use crate::state::Due;
-use crate::value::rules;
-use crate::{Body, Cause, Event, HoldId, LogTime, PackedHold, State};
-
-/// What time does by itself: first to quotas and transfers, then to holds.
-pub(crate) fn sweep(
-    state: &mut State,
-    now: LogTime,
-    refused: Option<RefusedClock>,
-    events: &mut Vec<Event>,
-    hand_over: &mut dyn FnMut(&mut Vec<Event>),
-) {
-    if let Some(RefusedClock { clock, node }) = refused {
-        let decision = Decision::plain(Body::TimeRefused { clock, node });
-        happened(state, now, Cause::Time, decision, events);
-    }
-
-    // Only cost has a backlog: commands must not be decided under limits that have ended. Each was scheduled by a
-    // command of its own.
-    let mut charged = 0;
-    while let Some(due) = state.next_due(now, charged) {
-        charged += u64::from(matches!(due, Due::Billing(_) | Due::Exhaustion(..)));
-        by_time(state, now, events, |cx| decide::due(cx, due));
-    }
-    for expired in 0..SWEEP {
-        let Some(hold) = next_due(state, now) else {
-            break;
-        };
-        if expired % TOGETHER == 0 {
-            hand_over(events);
-            warm_due(state, now);
-        }
-        if state.is_in_backlog(hold, now) {
-            catch_up(state, now, hold, events);
-        } else {
-            by_time(state, now, events, |cx| decide::settle::expire(cx, hold));
-        }
-    }
-}
-
-/// Ends a hold whose notice is over.
-pub(crate) fn evict(state: &mut State, now: LogTime, hold: HoldId, events: &mut Vec<Event>) {
-    catch_up(state, now, hold, events);
-    if state.live_hold(hold).is_some() {
-        by_time(state, now, events, |cx| decide::settle::evict(cx, hold));
-    }
-}
-
-/// Time cannot be refused. If a cost is uncountable, as one that cluster version 13 admitted can be, a rejection goes
-/// on record and the countable part is charged.
-fn by_time(
-    state: &mut State,
-    now: LogTime,
-
-    events: &mut Vec<Event>,
-    decide: impl Fn(Context<'_>) -> decide::Decided,
-) {
-    let decide = |state: &State, force| decide(Context { force, ..Context::new(state, now) });
-    let decision = decide(state, false).unwrap_or_else(|rejection| {
-        happened(state, now, Cause::Time, decide::rejected("Accrue", rejection), events);
-        decide(state, true).expect("a capped cost is countable")
-    });
-    happened(state, now, Cause::Time, decision, events);
-}
+use crate::{Body, Decision, Event, HoldId, LogTime, PackedHold, State, rules};
 
 /// The hold that expires next, if its time is up.
 fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
@@ -84,64 +21,127 @@ fn next_due(state: &State, now: LogTime) -> Option<HoldId> {
     Some(hold)
 }
 
-/// Charges the accruals that a command must not overtake.
-#[inline]
-pub(crate) fn settle_first(state: &mut State, now: LogTime, action: &Action<'_>, events: &mut Vec<Event>) {
-    if state.has_backlog(now) {
-        catch_up_on(state, now, action, events);
-    }
-    settle_moving(state, now, action, events);
-}
+impl Recorder<'_> {
+    /// Does all that is due at the start of an entry: for quotas and transfers, holds, automation, and queues.
+    pub(crate) fn begin(
+        &mut self,
+        refused: Option<RefusedClock>,
+        hand_over: &mut dyn FnMut(&mut Vec<Event>),
+    ) -> (Reactor, Scheduler) {
+        let mut scheduler = Scheduler::new(self.state);
+        if let Some(RefusedClock { clock, node }) = refused {
+            self.record(Decision::plain(Body::TimeRefused { clock, node }));
+        }
 
-fn catch_up_on(state: &mut State, now: LogTime, action: &Action<'_>, events: &mut Vec<Event>) {
-    match *action {
-        Action::Settle(hold, _) => {
-            if let Ok(hold) = state.hold_named(hold, now) {
-                catch_up(state, now, hold, events);
+        // Only cost has a backlog: commands must not be decided under limits that have ended. Each was scheduled by a
+        // command of its own.
+        let mut charged = 0;
+        while let Some(due) = self.state.next_due(self.now, charged) {
+            charged += u64::from(matches!(due, Due::Billing(_) | Due::Exhaustion(..)));
+            self.by_time(|cx| decide::due(cx, due));
+        }
+        for expired in 0..SWEEP {
+            let Some(hold) = next_due(self.state, self.now) else {
+                break;
+            };
+            if expired % TOGETHER == 0 {
+                hand_over(self.events);
+                warm_due(self.state, self.now);
+            }
+            if self.state.is_in_backlog(hold, self.now) {
+                self.catch_up(hold);
+            } else {
+                self.by_time(|cx| decide::settle::expire(cx, hold));
             }
         }
-        Action::ExtendBooking(extend) => {
-            let holds = state.bookings.get(extend.booking).map(|booking| booking.holds.clone());
-            holds.into_iter().flatten().for_each(|hold| catch_up(state, now, hold, events));
-        }
-        Action::Batch(commands) => {
-            commands.iter().for_each(|part| catch_up_on(state, now, &part.operation().action, events))
-        }
-        _ => {}
+        hand_over(self.events);
+        let reactor = Reactor::begin(self);
+        scheduler.begin(self.state, self.now, self.events);
+        (reactor, scheduler)
     }
-}
 
-/// Takes a hold out of the backlog of accruals. That may expire it.
-fn catch_up(state: &mut State, now: LogTime, hold: HoldId, events: &mut Vec<Event>) {
-    while state.is_in_backlog(hold, now) {
-        by_time(state, now, events, |cx| decide::due(cx, Due::Billing(hold)));
-    }
-}
-
-/// Charges the accruals below the scopes that a command moves, while their periods are still the old ones.
-#[inline]
-fn settle_moving(state: &mut State, now: LogTime, action: &Action<'_>, events: &mut Vec<Event>) {
-    let moved =
-        |action| if let Action::MoveScope(it) = action { Some(state.scope_at(&it.from)?.id) } else { None };
-    let scopes: BTreeSet<_> = match *action {
-        _ if state.money.billings().is_empty() || !state.has(rules::EXACT_PERIODS) => return,
-        // With its renames, since a later part can move a scope by its new name.
-        Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
-        Action::MoveScope(it) if it.from.parent() != it.to.parent() => moved(*action).into_iter().collect(),
-        _ => return,
-    };
-    for scope in scopes {
-        for hold in state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {
-            catch_up(state, now, hold, events);
+    /// Ends a hold whose notice is over.
+    pub(crate) fn evict(&mut self, hold: HoldId) {
+        self.catch_up(hold);
+        if self.state.live_hold(hold).is_some() {
+            self.by_time(|cx| decide::settle::evict(cx, hold));
         }
-        let is_unsettled = |hold: &&PackedHold| {
-            !hold.is_expired(now)
-                && state.billing(hold.id).is_some_and(|billing| {
-                    billing.since < now && billing.lines.iter().any(|line| !line.hourly.is_zero())
-                })
+    }
+
+    /// Time cannot be refused. If a cost is uncountable, as one that cluster version 13 admitted can be, a rejection goes
+    /// on record and the countable part is charged.
+    fn by_time(&mut self, decide: impl Fn(Context<'_>) -> decide::Decided) {
+        let now = self.now;
+        let decide = |state: &State, force| decide(Context { force, ..Context::new(state, now) });
+        let decision = decide(self.state, false).unwrap_or_else(|rejection| {
+            self.record(decide::rejected("Accrue", rejection));
+            decide(self.state, true).expect("a capped cost is countable")
+        });
+        self.record(decision);
+    }
+
+    /// Charges the accruals that a command must not overtake.
+    #[inline]
+    pub(crate) fn settle_first(&mut self, action: &Action<'_>) {
+        if self.state.has_backlog(self.now) {
+            self.catch_up_on(action);
+        }
+        self.settle_moving(action);
+    }
+
+    fn catch_up_on(&mut self, action: &Action<'_>) {
+        match *action {
+            Action::Settle(hold, _) => {
+                if let Ok(hold) = self.state.hold_named(hold, self.now) {
+                    self.catch_up(hold);
+                }
+            }
+            Action::ExtendBooking(extend) => {
+                let holds = self.state.bookings.get(extend.booking).map(|booking| booking.holds.clone());
+                holds.into_iter().flatten().for_each(|hold| self.catch_up(hold));
+            }
+            Action::Batch(commands) => {
+                commands.iter().for_each(|part| self.catch_up_on(&part.operation().action))
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes a hold out of the backlog of accruals. That may expire it.
+    fn catch_up(&mut self, hold: HoldId) {
+        while self.state.is_in_backlog(hold, self.now) {
+            self.by_time(|cx| decide::due(cx, Due::Billing(hold)));
+        }
+    }
+
+    /// Charges the accruals below the scopes that a command moves, while their periods are still the old ones.
+    #[inline]
+    fn settle_moving(&mut self, action: &Action<'_>) {
+        let moved = |action| {
+            if let Action::MoveScope(it) = action { Some(self.state.scope_at(&it.from)?.id) } else { None }
         };
-        for hold in state.holds_within(scope).filter(is_unsettled).cloned().collect::<Vec<_>>() {
-            by_time(state, now, events, |cx| decide::admission::bill::accrue(cx, &hold, now));
+        let scopes: BTreeSet<_> = match *action {
+            _ if self.state.money.billings().is_empty() || !self.state.has(rules::EXACT_PERIODS) => return,
+            // With its renames, since a later part can move a scope by its new name.
+            Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
+            Action::MoveScope(it) if it.from.parent() != it.to.parent() => {
+                moved(*action).into_iter().collect()
+            }
+            _ => return,
+        };
+        for scope in scopes {
+            for hold in self.state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {
+                self.catch_up(hold);
+            }
+            let is_unsettled = |hold: &&PackedHold| {
+                !hold.is_expired(self.now)
+                    && self.state.billing(hold.id).is_some_and(|billing| {
+                        billing.since < self.now && billing.lines.iter().any(|line| !line.hourly.is_zero())
+                    })
+            };
+            for hold in self.state.holds_within(scope).filter(is_unsettled).cloned().collect::<Vec<_>>() {
+                self.by_time(|cx| decide::admission::bill::accrue(cx, &hold, cx.now));
+            }
         }
     }
 }

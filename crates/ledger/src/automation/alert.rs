@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use super::{Automation, Notice, Placed, check_template};
 use crate::decide::automation::condition::QUIET;
-use crate::tree::Tree;
 use crate::value::{DAY_MS, HOUR_MS, MINUTE_MS};
-use crate::{LogTime, Malformed, Name, Resource, ResourceId, ResourceKind, Revision, ScopeId};
+use crate::{LogTime, Malformed, Name, Resource, ResourceId, ResourceKind, Revision, ScopeId, Tree};
 
 const MAX_CHANNELS: usize = 8;
 const MAX_PERCENT: u32 = 1000;

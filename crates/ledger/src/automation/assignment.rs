@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Automation;
-use crate::tree::Tree;
-use crate::{Name, ResourceId, Revision, Scope, ScopeId};
+use crate::{Name, ResourceId, Revision, Scope, ScopeId, Tree};
 
 /// Who decides a quota of a scope that a rule has matched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

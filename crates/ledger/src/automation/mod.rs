@@ -8,20 +8,15 @@ mod assignment;
 mod notice;
 mod outbox;
 mod rule;
-mod scaler;
 mod scan;
 mod selector;
 mod store;
 
-pub use self::alert::*;
-pub use self::assignment::*;
-pub use self::notice::*;
-pub use self::outbox::*;
-pub use self::rule::*;
-pub use self::scaler::*;
-pub use self::scan::*;
-pub use self::selector::*;
-pub use self::store::*;
+use rust_decimal::Decimal;
+
+use crate::{LogTime, Place};
+
+pub use self::{alert::*, assignment::*, notice::*, outbox::*, rule::*, scan::*, selector::*, store::*};
 
 pub const UNKNOWN_RULE: &str = "UNKNOWN_RULE";
 pub const UNKNOWN_ALERT: &str = "UNKNOWN_ALERT";
@@ -31,5 +26,43 @@ pub(crate) fn percent_text(part: i128, whole: i128) -> String {
     match part * 1000 / whole {
         tenths if tenths % 10 == 0 => (tenths / 10).to_string(),
         tenths => format!("{}.{}", tenths / 10, tenths % 10),
+    }
+}
+
+/// Where utilization pushes a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    /// It is at the upper threshold or above.
+    Up,
+    /// It is under the lower threshold.
+    Down,
+}
+
+/// Every autoscaled quota has one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Scaler {
+    /// With the time since which it has lasted.
+    pub pressure: Option<(Direction, LogTime)>,
+    /// When it last decided.
+    pub decided_at: Option<LogTime>,
+    /// The backoff while changes are blocked.
+    pub backoff_ms: u64,
+    /// The start of the lull of the last change, if that was a cut.
+    pub lull_since: Option<LogTime>,
+    /// The stabilization window: how long a lull must last before a cut.
+    pub stabilization_ms: u64,
+    /// The limit that it would have set, in shadow.
+    pub shadow_limit: Option<Decimal>,
+    /// When it decides next.
+    pub due: Option<LogTime>,
+}
+
+impl Automation {
+    pub(crate) fn scaler(&self, quota: Place) -> Option<&Scaler> {
+        self.scalers.get(&quota)
+    }
+
+    pub(crate) fn scalers(&self) -> impl Iterator<Item = &Scaler> {
+        self.scalers.values()
     }
 }

@@ -3,8 +3,7 @@
 use std::cmp::Reverse;
 
 use super::{Automation, Pattern, Placed, Selector};
-use crate::tree::Tree;
-use crate::{Labels, Name, Path, Revision, Scope, ScopeId};
+use crate::{Labels, Name, Path, Revision, Scope, ScopeId, Tree};
 
 /// The rule of `scope update --default-template`, which gives way to the others at its scope.
 const DEFAULT: &str = "default";

@@ -3,9 +3,8 @@
 use std::ops::Bound;
 
 use super::{Automation, relative};
-use crate::tree::Tree;
 use crate::value::MAX_DEPTH;
-use crate::{Revision, Scope, ScopeId};
+use crate::{Revision, Scope, ScopeId, Tree};
 
 /// Every scan looks at alerts. One for alerts alone changes no limit, which takes another permission.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use super::{
     Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Notice, Notification, Scaler, Scan,
 };
 use crate::command::Named;
-use crate::tree::{Place, Tree, places_at};
-use crate::{LogTime, Name, Path, ResourceId, Revision, ScopeId};
+use crate::tree::places_at;
+use crate::{LogTime, Name, Path, Place, ResourceId, Revision, ScopeId, Tree};
 
 /// A rule or an alert at its scope, which it follows through moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,10 +142,6 @@ impl Automation {
     #[inline]
     pub(crate) fn is_active(&self) -> bool {
         self.is_active
-    }
-
-    pub(crate) fn has_rules(&self) -> bool {
-        !self.rules.is_empty()
     }
 
     #[inline]

@@ -1,8 +1,7 @@
 //! Commands on rules, alerts and channels.
 
 use crate::automation::{Alert, AssignmentRule};
-use crate::outcome::QuotaName;
-use crate::{Name, Path, Revision};
+use crate::{Name, Path, QuotaName, Revision};
 
 /// Identifies a rule or an alert.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -25,27 +25,12 @@ mod version;
 
 use crate::Malformed;
 
-pub use self::access::*;
-pub use self::audit::*;
-pub use self::automation::*;
-pub use self::booking::*;
-pub use self::conditional::*;
-pub use self::credit::*;
-pub use self::declaration::*;
-pub use self::hold::*;
-pub use self::keyed::*;
-pub use self::lease::*;
 pub(crate) use self::operation::*;
-pub use self::plan::*;
-pub use self::policy::*;
-pub use self::queue::*;
-pub use self::request::*;
-pub use self::resource::*;
-pub use self::spend::*;
-pub use self::supplement::*;
-pub use self::template::*;
-pub use self::tree::*;
-pub use self::version::*;
+pub use self::{
+    access::*, audit::*, automation::*, booking::*, conditional::*, credit::*, declaration::*, hold::*,
+    keyed::*, lease::*, plan::*, policy::*, queue::*, request::*, resource::*, spend::*, supplement::*,
+    template::*, tree::*, version::*,
+};
 
 /// Most characters of a reason.
 pub const MAX_REASON: usize = 256;
@@ -85,13 +70,8 @@ impl Batch {
                 "cannot wait in an atomic batch; put all lines into one reservation",
             ));
         }
-        let composed = |command: &Command| {
-            matches!(
-                command.operation().action,
-                Action::Batch(_) | Action::ApplyPlan(_) | Action::ApplyTemplate(_) | Action::ExtendBooking(_)
-            )
-        };
-        if let Some(position) = commands.iter().position(composed) {
+
+        if let Some(position) = commands.iter().position(|command| command.operation().action.has_parts()) {
             return Err(Malformed::new(
                 format!("commands[{position}]"),
                 format!(

@@ -188,6 +188,10 @@ impl<'a> Operation<'a> {
 }
 
 impl<'a> Action<'a> {
+    pub(crate) fn has_parts(&self) -> bool {
+        matches!(self, Self::Batch(_) | Self::ApplyPlan(_) | Self::ApplyTemplate(_) | Self::ExtendBooking(_))
+    }
+
     pub(crate) fn subject(self) -> Subject<'a> {
         match self {
             Self::Reserve(reservation) => Subject::Lines(reservation.terms.lines()),

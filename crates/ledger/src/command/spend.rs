@@ -7,8 +7,7 @@ use rust_decimal::Decimal;
 use super::{HoldAmount, check_limit, check_lines_of_tree};
 use crate::hold::Tags;
 use crate::money::COST;
-use crate::outcome::QuotaName;
-use crate::{Labels, LogTime, Malformed, Name, Path, Resource, ResourceKind};
+use crate::{Labels, LogTime, Malformed, Name, Path, QuotaName, Resource, ResourceKind};
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Plan, SetPrice};
-use crate::Malformed;
-use crate::outcome::QuotaName;
+use crate::{Malformed, QuotaName};
 
 /// The prices of a plan, and its exceptions from rules and from limit nesting.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

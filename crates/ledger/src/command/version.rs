@@ -277,7 +277,7 @@ const MAX_BASIC_ACTOR: usize = 128;
 impl Request {
     /// The first name or text that cluster version 12 does not have, in words.
     #[inline]
-    pub(crate) fn extended_text(&self) -> Option<String> {
+    fn extended_text(&self) -> Option<String> {
         // Whoever upgrades leaves version 12 by that.
         if !matches!(self.command, Command::UpgradeCluster(_)) {
             if !self.actor.is_ascii() || self.actor.len() > MAX_BASIC_ACTOR {

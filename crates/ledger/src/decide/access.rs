@@ -8,9 +8,7 @@ use crate::access::{
     ADMIN, API_KEY_EXISTS, Principal, PrincipalName, UNKNOWN_API_KEY, UNKNOWN_GRANT, UNKNOWN_ROLE, shipped,
 };
 use crate::command::{AccessChange, Assignment, NewKey};
-use crate::event::Decision;
-use crate::outcome::refusal;
-use crate::{Body, Malformed, Name, Path, Rejection, ScopeId, State, decide};
+use crate::{Body, Decision, Name, Path, Rejection, ScopeId, State, decide, malformed, refusal};
 
 /// Each is looked at for every line of a command.
 pub(super) const MAX_GRANTS: usize = 1_024;
@@ -119,7 +117,7 @@ fn check_token(cx: Context<'_>, key: &NewKey) -> Allowed {
         return Err(refusal(API_KEY_EXISTS, "an API key has this token already"));
     }
     match key.expires_at.filter(|end| *end <= cx.now) {
-        Some(_) => Err(Rejection::Malformed(Malformed::new("expires_at_ms", "is in the past"))),
+        Some(_) => Err(malformed("expires_at_ms", "is in the past")),
         None => Ok(()),
     }
 }

@@ -10,10 +10,8 @@ use super::settle::closed;
 use super::spend::{changes, spend};
 use super::{Context, Decided, lease};
 use crate::command::{CommitActual, HoldAmount};
-use crate::event::Decision;
-use crate::hold::{HoldLine, Tags};
-use crate::outcome::refusal;
-use crate::{Body, HoldId, HoldState, Rejection, ResourceKind, State};
+use crate::hold::Tags;
+use crate::{Body, Decision, HoldId, HoldLine, HoldState, Rejection, ResourceKind, State, refusal};
 
 pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
     let state = cx.state;
@@ -59,18 +57,12 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         ..Step::new(state, &all)
     };
     let hold = live.map(|_| id);
-    let admitted = admission::admit(
-        Context { force: true, ..cx },
-        step,
-        Admission { hold, ..Admission::new(cx.now, true) },
-    )?;
+    let admission = Admission { hold, ..Admission::new(cx.now, true) };
+    let admitted = admission::admit(Context { force: true, ..cx }, step, admission)?;
     let mut spend = spend(Context { actor: &call.actor, ..cx }, &lines, Some(&tags), admitted.overruns);
     spend.hold = hold;
-    Ok(Decision {
-        cost: admitted.cost,
-        actual_of: Some(id),
-        ..Decision::new(Body::Consumed(spend), admitted.touched)
-    })
+    let body = Body::Consumed(spend);
+    Ok(Decision { cost: admitted.cost, actual_of: Some(id), ..Decision::new(body, admitted.touched) })
 }
 
 /// A hold with one scope is charged there whichever path a line names, since the scope may have moved during the call.

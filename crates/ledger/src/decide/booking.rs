@@ -8,12 +8,11 @@ use super::admission::{Step, firm, shared};
 use super::lines::{self, check_governed, find_lines_of_kind};
 use super::{Context, Decided, quota_name};
 use crate::command::CreateBooking;
-use crate::event::{Decision, EventLine};
-use crate::hold::HoldLine;
-use crate::outcome::{BookingConflict, precondition_failed, refusal};
+use crate::event::EventLine;
+use crate::outcome::{BookingConflict, precondition_failed};
 use crate::pool::{BookedLine, Booking, BookingEnd, BookingId, Jump, MAX_DRAWS, during};
 use crate::value::{Window, time_text};
-use crate::{Body, LogTime, Malformed, Rejection, ResourceKind, State};
+use crate::{Body, Decision, HoldLine, LogTime, Malformed, Rejection, ResourceKind, State, refusal};
 
 /// How many conflicts a refusal looks beyond for a window that fits.
 const ROUNDS: usize = 10_000;

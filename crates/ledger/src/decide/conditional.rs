@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Context;
 use crate::command::{Action, Conditional, Subject};
-use crate::outcome::refusal;
-use crate::value::rules;
-use crate::{HoldId, Malformed, Rejection, Revision, ScopeId, State};
+use crate::{HoldId, Rejection, Revision, ScopeId, State, malformed, refusal, rules};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
@@ -17,7 +15,7 @@ pub(crate) fn check(cx: Context<'_>, conditional: &Conditional, action: Action<'
     let revision = fence(cx, conditional, own.iter().chain(holds).copied().max())?;
     if revision > state.revision() {
         let problem = format!("is {revision}, which the ledger has not reached");
-        return Err(Rejection::Malformed(Malformed::new("if_unchanged.revision", problem)));
+        return Err(malformed("if_unchanged.revision", problem));
     }
     for &id in own.iter().chain(holds) {
         let changed =

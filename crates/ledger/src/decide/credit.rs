@@ -5,16 +5,14 @@ use super::admission::overflow;
 use super::quota::existing;
 use super::{Context, Decided, find, unchanged};
 use crate::command::{AddCredit, CreditName};
-use crate::event::{CreditChange, CreditEvent, Decision};
+use crate::event::{CreditChange, CreditEvent};
 use crate::money::{CREDIT_EXISTS, Credit, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT};
-use crate::outcome::refusal;
 use crate::value::{MAX_UNITS, time_text};
-use crate::{Amount, Body, Malformed, Rejection, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::{Amount, Body, Decision, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal};
 
 pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let CreditName { scope: path, resource: budget, name } = &command.credit;
     let (scope, resource) = find(cx.state, path, budget)?;
-    let malformed = |field, problem: String| Rejection::Malformed(Malformed::new(field, problem));
 
     let counted = cx.state.resource(resource);
     if counted.kind == ResourceKind::Capacity {

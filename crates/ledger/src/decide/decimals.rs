@@ -6,11 +6,12 @@
 use super::admission::overflow::{Exposure, peak_limit};
 use super::{Context, Decided, unchanged};
 use crate::command::UpdateResource;
-use crate::event::Decision;
-use crate::hold::HoldLine;
 use crate::tree::{Account, ChildPolicy, NEW_LEDGER_DECIMALS, Planned, Raised};
 use crate::value::{MAX_DEFICIT, MAX_HOURLY, MAX_UNITS, Width};
-use crate::{Amount, Body, Limit, Malformed, Name, PackedHold, Policy, Rejection, ResourceId, Scope, State};
+use crate::{
+    Amount, Body, Decision, HoldLine, Limit, Name, PackedHold, Policy, Rejection, ResourceId, Scope, State,
+    malformed,
+};
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;
@@ -21,7 +22,7 @@ pub(crate) fn update_resource(cx: Context<'_>, command: &UpdateResource) -> Deci
     let previous = state.resource(id).decimals;
     if decimals < previous {
         let problem = format!("is {decimals}, but {name} has {previous}, and decimals are never lowered");
-        return Err(Rejection::Malformed(Malformed::new("decimals", problem)));
+        return Err(malformed("decimals", problem));
     }
     if decimals == previous {
         return Ok(unchanged("UpdateResource", 0));

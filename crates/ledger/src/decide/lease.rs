@@ -16,14 +16,15 @@ use super::reserve::{expiry, rooms};
 use super::settle::{closed, expired};
 use super::{Context, Decided, price, quota_name};
 use crate::command::ReportLease;
-use crate::event::{Decision, HoldAfter, Spend};
-use crate::hold::{HoldLine, Tags};
+use crate::event::{HoldAfter, Spend};
+use crate::hold::Tags;
 use crate::money::{BillingLine, COST, CostKey, Costing, Flow};
-use crate::outcome::{TooSmall, refusal};
+use crate::outcome::TooSmall;
 use crate::tree::Metering;
 use crate::value::MAX_UNITS;
 use crate::{
-    Amount, Body, HoldId, Labels, Malformed, PackedHold, Rejection, ResourceId, ResourceKind, ScopeId, State,
+    Amount, Body, Decision, HoldId, HoldLine, Labels, PackedHold, Rejection, ResourceId, ResourceKind,
+    ScopeId, State, malformed, refusal,
 };
 
 /// A new lease lives this long, or half of its time to live.
@@ -48,7 +49,7 @@ impl<'a> Budget<'a> {
         let counted = state.resource(resource);
         if counted.kind != ResourceKind::Budget {
             let problem = format!("is {}, a capacity: only budgets are leased", counted.name);
-            return Err(Rejection::Malformed(Malformed::new("lines[0].resource", problem)));
+            return Err(malformed("lines[0].resource", problem));
         }
         let price = state.tree.last_resource(COST).and_then(|cost| {
             let price = state.tariff_for(&labels).price(scope, resource, cost, cx.now)?;
@@ -133,8 +134,7 @@ pub(crate) fn report(cx: Context<'_>, id: HoldId, command: &ReportLease) -> Deci
     }
     let line = hold.lines[0];
     let amount = |field, number| {
-        Amount::new(number, state.resource(line.resource).decimals)
-            .map_err(|error| Rejection::Malformed(Malformed::new(field, error)))
+        Amount::new(number, state.resource(line.resource).decimals).map_err(|error| malformed(field, error))
     };
     let (used, top_up) = (amount("used", command.used)?.max(line.used), amount("top_up", command.top_up)?);
     if used > line.live() {
@@ -197,7 +197,8 @@ fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) 
         labels: hold.labels(),
         overruns: admitted.overruns,
     };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(Body::Consumed(Box::new(spend)), admitted.touched) })
+    let body = Body::Consumed(Box::new(spend));
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 /// The cost of a spend, at the price at which the lease was last admitted. After a move that price is no longer on the

@@ -5,8 +5,9 @@ use rust_decimal::Decimal;
 use super::quota_name;
 use crate::command::{HoldAmount, Line};
 use crate::event::EventLine;
-use crate::hold::HoldLine;
-use crate::{Amount, Malformed, Name, Path, Quota, Rejection, ResourceId, ResourceKind, Scope, State};
+use crate::{
+    Amount, HoldLine, Name, Path, Quota, Rejection, ResourceId, ResourceKind, Scope, State, malformed,
+};
 
 /// A line whose names were found.
 #[derive(Clone, Copy)]
@@ -43,9 +44,8 @@ fn find<'a, 'l>(
         };
         // Malformed comes before unknown, whatever the line.
         let at_scale = |field: &str, number| {
-            Amount::new(number, state.resource(resource).decimals).map_err(|error| {
-                Rejection::Malformed(Malformed::new(format!("lines[{position}].{field}"), error))
-            })
+            Amount::new(number, state.resource(resource).decimals)
+                .map_err(|error| malformed(format!("lines[{position}].{field}"), error))
         };
         let amount = at_scale("amount", amount)?;
         let minimum = minimum.map_or(Ok(amount), |minimum| at_scale("minimum", minimum))?;
@@ -71,12 +71,12 @@ pub(super) fn find_lines_of_kind<'a>(
         ResourceKind::Capacity => "a budget: only capacities are booked",
     };
     let problem = format!("is {}, {problem}", lines[position].resource);
-    Err(Rejection::Malformed(Malformed::new(format!("lines[{position}].resource"), problem)))
+    Err(malformed(format!("lines[{position}].resource"), problem))
 }
 
 /// Most scopes count one resource: then it need not be looked for.
 #[inline]
-pub(super) fn resource_at(state: &State, scope: Option<&Scope>, name: &Name) -> Option<ResourceId> {
+fn resource_at(state: &State, scope: Option<&Scope>, name: &Name) -> Option<ResourceId> {
     let counted = scope.and_then(|scope| scope.accounts().first()).map(|account| account.resource);
     counted.filter(|id| state.resource(*id).name == *name).or_else(|| state.resource_id(name))
 }
@@ -93,7 +93,7 @@ pub(super) fn check_known(scopes: Vec<Path>, resources: Vec<Name>) -> Result<(),
 }
 
 /// Names may come back in other lines, not only in the next one; there are few.
-pub(super) fn push_once<T: Clone + PartialEq>(names: &mut Vec<T>, name: &T) {
+fn push_once<T: Clone + PartialEq>(names: &mut Vec<T>, name: &T) {
     if !names.contains(name) {
         names.push(name.clone());
     }

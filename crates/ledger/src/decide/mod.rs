@@ -33,10 +33,8 @@ use self::automation::idle;
 use self::quota::{guarantee, schedule, transfer};
 use self::settings::{compact, record_operation, upgrade};
 use crate::command::{Action, Operation};
-use crate::event::Decision;
-use crate::outcome::QuotaName;
 use crate::state::Due;
-use crate::{Body, LogTime, Name, Path, Rejection, ResourceId, Scope, State};
+use crate::{Body, Decision, LogTime, Name, Path, QuotaName, Rejection, ResourceId, Scope, State};
 
 /// What a decision is made from.
 #[derive(Clone, Copy)]

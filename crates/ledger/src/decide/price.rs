@@ -4,13 +4,13 @@ use super::admission::{Step, overflow};
 use super::lines::check_known;
 use super::{Context, Decided, quota_name};
 use crate::command::SetPrice;
-use crate::event::{Decision, PriceListed};
+use crate::event::PriceListed;
 use crate::money::{
     COST, Costing, MAX_ENTRIES, MAX_SHAPES, MAX_STEPS, PriceKey, PriceStep, Tariff, have_ended, with_step,
 };
-use crate::outcome::{precondition_failed, refusal};
+use crate::outcome::precondition_failed;
 use crate::value::time_text;
-use crate::{Amount, Body, Malformed, Rejection, ResourceKind, Scope};
+use crate::{Amount, Body, Decision, Malformed, Rejection, ResourceKind, Scope, refusal};
 
 /// Most quotas with a limit of 0 that are named.
 const MOST_NAMED: usize = 16;

@@ -5,12 +5,14 @@ use super::lines::event_lines;
 use super::reserve::{self, held_lines};
 use super::{Context, Decided};
 use crate::command::{Line, Mode, Reservation, Reserve};
-use crate::event::{Decision, QueueChange, QueueEvent};
-use crate::hold::{HoldLine, Origin};
-use crate::outcome::{Blocking, refusal};
+use crate::event::{QueueChange, QueueEvent};
+use crate::hold::Origin;
+use crate::outcome::Blocking;
 use crate::pool::{WaitTerms, Waiter};
 use crate::tree::Rule;
-use crate::{Body, HoldId, LogTime, Malformed, Rejection, ResourceId, ResourceKind, State};
+use crate::{
+    Body, Decision, HoldId, HoldLine, LogTime, Rejection, ResourceId, ResourceKind, State, malformed, refusal,
+};
 
 pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> Decided {
     let Reservation { terms: reserve, scheduling, wait_ms, .. } = reservation;
@@ -20,10 +22,7 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
             .is_some_and(|id| cx.state.resource(id).kind == ResourceKind::Budget)
     };
     if scheduling.preemptible && reserve.lines().iter().all(is_budget) {
-        return Err(Rejection::Malformed(Malformed::new(
-            "preemptible",
-            "is for capacities, and all lines are of budgets",
-        )));
+        return Err(malformed("preemptible", "is for capacities, and all lines are of budgets"));
     }
     let Some(wait_ms) = wait_ms else { return reserve::reserve(cx, reservation, None, true) };
     let rejection = match reserve::reserve(cx, reservation, None, true) {

@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 
 use super::admission::{Step, booked, firm, shared};
 use super::{Context, reserve};
-use crate::hold::HoldLine;
 use crate::pool::{Demand, Earmark, Loads, VictimOrder, View, Waiter};
-use crate::tree::Place;
-use crate::{HoldId, LogTime, PackedHold, ScopeId, State};
+use crate::{HoldId, HoldLine, LogTime, PackedHold, Place, ScopeId, State};
 
 /// Most holds that one search removes.
 const MAX_CANDIDATES: usize = 1024;

@@ -7,9 +7,8 @@ use super::admission::booked::{MOST_NAMED, Outlook};
 use super::admission::firm;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::pool::{Booking, BookingId, Jump, View, during};
-use crate::tree::Place;
 use crate::value::{Window, time_text};
-use crate::{HoldId, LogTime, State};
+use crate::{HoldId, LogTime, Place, State};
 
 /// A line of a hold, as the load that it adds from its expiry on if it is renewed for ever.
 type Renewal = (HoldId, Jump);

@@ -11,12 +11,11 @@ use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::quota::transfer::most;
 use super::{Context, Decided, booking, lease, quota_name};
 use crate::command::{Line, Mode, Reservation, Reserve};
-use crate::event::{Decision, Reserved};
-use crate::hold::HoldLine;
+use crate::event::Reserved;
 use crate::outcome::Mismatch;
 use crate::pool::Waiter;
-use crate::value::{MAX_AMOUNT, rules};
-use crate::{Body, Quota, Rejection, ResourceId, Scope, ScopeId, State, legacy};
+use crate::value::MAX_AMOUNT;
+use crate::{Body, Decision, HoldLine, Quota, Rejection, ResourceId, Scope, ScopeId, State, legacy, rules};
 
 /// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
 pub(crate) fn reserve(

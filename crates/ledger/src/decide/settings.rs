@@ -2,9 +2,8 @@
 
 use super::{Context, Decided, decimals, unchanged};
 use crate::command::{AuditedOperation, OperationKind, UpgradeCluster};
-use crate::event::Decision;
 use crate::value::Settings;
-use crate::{Body, Malformed, Rejection, Revision, State};
+use crate::{Body, Decision, Malformed, Rejection, Revision, State, malformed};
 
 pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     let present = cx.state.settings();
@@ -18,7 +17,7 @@ pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
 }
 
 impl State {
-    pub(crate) fn check_operation(&self, operation: &AuditedOperation) -> Result<(), Malformed> {
+    fn check_operation(&self, operation: &AuditedOperation) -> Result<(), Malformed> {
         let (last, verb) = match operation.kind {
             OperationKind::Archive => (self.revision, "decided"),
             OperationKind::ExpireArchive => (self.compacted_at(), "compacted"),
@@ -38,7 +37,7 @@ pub(crate) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
     let (last, previous) = (cx.state.revision(), cx.state.compacted_at());
     if through > last {
         let problem = format!("is {through}; the last event is {last}");
-        return Err(Rejection::Malformed(Malformed::new("through_revision", problem)));
+        return Err(malformed("through_revision", problem));
     }
     if through <= previous {
         return Ok(unchanged("CompactEvents", 0));

@@ -13,13 +13,15 @@ use super::lines::{Found, check_governed, event_line, find_lines};
 use super::reserve::expiry;
 use super::{Context, Decided, actual, lease, queue, quota_name, unchanged};
 use crate::command::{Commit, HoldAmount, HoldRef, Settlement};
-use crate::event::{Decision, EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
-use crate::hold::{HoldFlags, HoldLine};
-use crate::outcome::{TooSmall, refusal};
+use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
+use crate::hold::HoldFlags;
+use crate::outcome::TooSmall;
 use crate::state::{Reversal, Selection};
 use crate::tree::Metering;
-use crate::value::rules;
-use crate::{Body, HoldId, HoldState, LogTime, PackedHold, Rejection, ResourceKind, State, legacy};
+use crate::{
+    Body, Decision, HoldId, HoldLine, HoldState, LogTime, PackedHold, Rejection, ResourceKind, State, legacy,
+    refusal, rules,
+};
 
 /// What becomes of committed budget that a hold gives up.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -115,7 +117,8 @@ fn commit_and_close(cx: Context<'_>, hold: &PackedHold, mut parts: Vec<Part>) ->
         labels: hold.labels(),
         overruns: admitted.overruns,
     };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(Body::Consumed(Box::new(spend)), admitted.touched) })
+    let body = Body::Consumed(Box::new(spend));
+    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
 fn commit(cx: Context<'_>, id: HoldId, command: &Commit, close: bool) -> Decided {
@@ -169,19 +172,10 @@ pub(crate) fn renew(cx: Context<'_>, id: HoldId, ttl_ms: u64) -> Decided {
     let expires_at = notice
         .and_then(|notice| std::num::NonZeroU64::new(notice.until.max(cx.now + 1)))
         .map_or(expires_at, |until| until.min(expires_at));
-    let step = &mut Step {
-        before: Some(hold),
-        after: &hold.lines,
-        expires_at: Some(expires_at),
-        booking: cx.state.booking_of(hold.id),
-        ..Step::default()
-    };
+    let step = &mut Step { expires_at: Some(expires_at), ..Step::keeping(cx.state, hold) };
     let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
-    let admitted = admission::admit(
-        cx,
-        step,
-        Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) },
-    )?;
+    let admission = Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) };
+    let admitted = admission::admit(cx, step, admission)?;
     let body = Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
@@ -192,14 +186,8 @@ fn start_cost(cx: Context<'_>, id: HoldId) -> Decided {
     if !flags.defer_cost {
         return Ok(unchanged("StartCost", 0));
     }
-    let step = &mut Step {
-        before: Some(hold),
-        after: &hold.lines,
-        expires_at: hold.expires_at,
-        booking: cx.state.booking_of(id),
-        new_flags: Some(HoldFlags { defer_cost: false, ..flags }),
-        ..Step::default()
-    };
+    let new_flags = Some(HoldFlags { defer_cost: false, ..flags });
+    let step = &mut Step { new_flags, ..Step::keeping(cx.state, hold) };
     let admitted = admission::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
     let body = Body::CostStarted { hold: id, origin: hold.origin() };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
@@ -402,21 +390,18 @@ fn check_growth(
         reversal: reversal.as_ref(),
         ..Step::new(cx.state, &changes)
     };
-    let admitted = admission::admit(
-        cx,
-        step,
-        Admission {
-            hold: Some(hold.id),
-            is_checked,
-            caps_cost: spent == Spent::Expired && cx.force,
-            metering: match spent {
-                Spent::Expired => Metering::expired(cx.state, cx.now, hold),
-                Spent::Released => Metering::passive(cx.now).of_hold(cx.state, hold),
-                _ => Metering::taking(cx.now).of_hold(cx.state, hold),
-            },
-            ..Admission::new(cx.now, cx.force)
+    let admission = Admission {
+        hold: Some(hold.id),
+        is_checked,
+        caps_cost: spent == Spent::Expired && cx.force,
+        metering: match spent {
+            Spent::Expired => Metering::expired(cx.state, cx.now, hold),
+            Spent::Released => Metering::passive(cx.now).of_hold(cx.state, hold),
+            _ => Metering::taking(cx.now).of_hold(cx.state, hold),
         },
-    )?;
+        ..Admission::new(cx.now, cx.force)
+    };
+    let admitted = admission::admit(cx, step, admission)?;
     // After refunds a line can be more than its account.
     match lines().find(|line| !is_countable(line)) {
         Some((line, _)) => Err(uncountable(cx.state, (line.scope, line.resource))),

@@ -11,14 +11,13 @@ use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
 use super::{Context, Decided, find, unchanged};
 use crate::command::{Consume, CountDenials, Refund, ResetQuota};
-use crate::event::{Decision, Overrun, Spend};
-use crate::hold::{HoldLine, Origin, Tags};
+use crate::event::{Overrun, Spend};
+use crate::hold::{Origin, Tags};
 use crate::money::Costing;
 use crate::outcome::precondition_failed;
 use crate::state::Selection;
 use crate::tree::Metering;
-use crate::value::rules;
-use crate::{Body, Malformed, Rejection, ResourceKind};
+use crate::{Body, Decision, HoldLine, ResourceKind, malformed, rules};
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
@@ -89,7 +88,7 @@ pub(crate) fn reset(cx: Context<'_>, command: &ResetQuota) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     if cx.state.resource(resource).kind == ResourceKind::Capacity {
         let problem = format!("is {}, a capacity: only budgets are reset", command.resource);
-        return Err(Rejection::Malformed(Malformed::new("resource", problem)));
+        return Err(malformed("resource", problem));
     }
     let mut quota = existing(cx.state, scope, resource)?.clone();
     check_version(cx.state, scope, resource, command.if_version)?;

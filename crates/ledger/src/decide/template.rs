@@ -5,9 +5,8 @@ use std::sync::Arc;
 use super::quota::policy;
 use super::{Context, Decided, unchanged};
 use crate::command::PutTemplate;
-use crate::event::Decision;
 use crate::tree::Template;
-use crate::{Body, Malformed, Name, Rejection, ResourceId, Scope};
+use crate::{Body, Decision, Name, Rejection, ResourceId, Scope, malformed};
 
 pub(crate) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
     let state = cx.state;
@@ -18,9 +17,8 @@ pub(crate) fn put(cx: Context<'_>, command: &PutTemplate) -> Decided {
             unknown.push(quota.resource.clone());
             continue;
         };
-        let policy = policy::resolve(state, resource, &quota.policy).map_err(|error| {
-            Rejection::Malformed(Malformed::new(format!("quotas[{position}].{}", error.field), error.problem))
-        })?;
+        let policy = policy::resolve(state, resource, &quota.policy)
+            .map_err(|error| malformed(format!("quotas[{position}].{}", error.field), error.problem))?;
         quotas.push((resource, policy));
     }
     if !unknown.is_empty() {

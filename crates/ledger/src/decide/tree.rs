@@ -7,15 +7,14 @@ use super::admission::{self, Step, overflow};
 use super::quota::place::{check_below_another, check_tree};
 use super::{Context, Decided, quota_name, unchanged};
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
-use crate::event::Decision;
 use crate::money::Tariff;
-use crate::outcome::{Taken, precondition_failed, refusal};
+use crate::outcome::{Taken, precondition_failed};
 use crate::pool::Booking;
 use crate::tree::{Account, Level, MAX_LOANS, Metering, Schema, TreeRules};
-use crate::value::{MAX_DEPTH, rules};
+use crate::value::MAX_DEPTH;
 use crate::{
-    Body, Name, Path, Quota, Rejection, Resource, ResourceId, ResourceKind, Revision, Scope, ScopeId, State,
-    legacy,
+    Body, Decision, Name, Path, Quota, Rejection, Resource, ResourceId, ResourceKind, Revision, Scope,
+    ScopeId, State, legacy, refusal, rules,
 };
 
 /// The kind of a scope when neither the client nor the schema names one.

@@ -5,8 +5,7 @@ use rust_decimal::Decimal;
 use super::{Body, Decision};
 use crate::automation::{Alert, AssignmentRule, ConditionKey, Notice, Source};
 use crate::command::Named;
-use crate::outcome::QuotaName;
-use crate::{LogTime, Name, Path, Revision};
+use crate::{LogTime, Name, Path, QuotaName, Revision};
 
 /// None of them touches an account: limits change by ordinary events before them.
 #[derive(Debug, Clone, PartialEq, Eq)]

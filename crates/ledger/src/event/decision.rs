@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Annotated, Body, Cause, Event, Itemization, Part, Scheduled, Touched};
+use super::{Annotated, Body, Cause, Event, Part, Scheduled, Touched};
 use crate::hold::HoldFlags;
 use crate::money::{Costing, CreditPayment, LineItem};
 use crate::pool::{BookingId, Scheduling};
@@ -62,29 +62,21 @@ impl Decision {
         cause: Cause,
         part: Option<Part>,
     ) -> Event {
-        let Self { mut body, touched, cost, booking, flags, scheduling, queued, broken, actual_of, spent_at } =
-            self;
+        let Self { mut body, cost, booking, flags, queued, broken, actual_of, spent_at, .. } = self;
         // The priority of a firm hold matters only in the queue.
-        let scheduling = Some(scheduling).filter(|it| it.preemptible || queued.is_some());
-        let scheduled = (flags.any() || scheduling.is_some()).then(|| Scheduled {
-            scheduling: scheduling.unwrap_or_default(),
-            flags,
-            queued,
-        });
-        if cost.is_some()
-            || booking.is_some()
-            || !broken.is_empty()
-            || scheduled.is_some()
-            || actual_of.is_some()
-        {
+        let is_scheduled = self.scheduling.preemptible || queued.is_some();
+        let scheduling = if is_scheduled { self.scheduling } else { Scheduling::default() };
+        let scheduled = (is_scheduled || flags.any()).then_some(Scheduled { scheduling, flags, queued });
+        let is_itemized = scheduled.is_some() || actual_of.is_some();
+        if cost.is_some() || booking.is_some() || !broken.is_empty() || is_itemized {
             let (cost, items) = cost.map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
-            if !items.is_empty() || scheduled.is_some() || actual_of.is_some() {
+            if !items.is_empty() || is_itemized {
                 let itemization = Itemization { items, payments: Vec::new(), actual_of, scheduled, spent_at };
                 body = Body::Itemized(Box::new((body, itemization)));
             }
             body = Body::Annotated(Box::new(Annotated { body, cost, booking, broken }));
         }
-        Event { revision, time, cause, part, body, touched }
+        Event { revision, time, cause, part, body, touched: self.touched }
     }
 }
 
@@ -158,5 +150,49 @@ impl FlatEvent<'_> {
             | Body::Accrued { hold, .. } => Some(*hold),
             _ => None,
         }
+    }
+}
+
+/// The invoice and queue data of an event.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Itemization {
+    pub items: Vec<LineItem>,
+    pub payments: Vec<CreditPayment>,
+    /// The hold whose actual use the event records. It may have expired.
+    pub actual_of: Option<HoldId>,
+    pub scheduled: Option<Scheduled>,
+    /// Of a forfeited lease, whose event may come after the day or the period in which it counts.
+    pub spent_at: Option<LogTime>,
+}
+
+impl Body {
+    #[inline]
+    #[doc(hidden)]
+    pub fn itemization(&self) -> Option<&Itemization> {
+        match self {
+            Self::Annotated(annotated) => annotated.body.itemization(),
+            Self::Itemized(itemized) => Some(&itemized.1),
+            _ => None,
+        }
+    }
+
+    /// Adds the wrappers that are missing.
+    #[doc(hidden)]
+    pub fn itemization_mut(&mut self) -> &mut Itemization {
+        if !matches!(self, Self::Annotated(_)) {
+            self.wrap(|body| {
+                Self::Annotated(Box::new(Annotated { body, cost: None, booking: None, broken: Vec::new() }))
+            });
+        }
+        let Self::Annotated(annotated) = self else { unreachable!("it was just wrapped") };
+        if annotated.body.itemization().is_none() {
+            annotated.body.wrap(|body| Self::Itemized(Box::new((body, Itemization::default()))));
+        }
+        let Self::Itemized(itemized) = &mut annotated.body else { unreachable!("it was just wrapped") };
+        &mut itemized.1
+    }
+
+    fn wrap(&mut self, wrapper: impl FnOnce(Self) -> Self) {
+        *self = wrapper(std::mem::replace(self, Self::DenialsCounted { counts: Vec::new() }));
     }
 }

@@ -3,7 +3,6 @@
 
 mod automation;
 mod decision;
-mod itemization;
 mod queue;
 mod verdict;
 
@@ -15,21 +14,19 @@ use rust_decimal::Decimal;
 use crate::command::{AccessChange, AuditedOperation};
 use crate::hold::{Origin, Tags};
 use crate::money::{Costing, CreditTerms, PriceKey, PriceStep};
-use crate::outcome::{Blocking, QuotaName};
+use crate::outcome::Blocking;
 use crate::pool::{BookingEnd, BookingId};
 use crate::retry::{Key, KeyFingerprint};
 use crate::tree::{ClockKind, Clocks, Raised, Template, TreeRules};
 use crate::value::version::Version;
 use crate::value::{Settings, Window};
 use crate::{
-    Amount, Fingerprint, HoldId, Labels, Limit, Lock, LogTime, Name, Path, Policy, Rejection, RequestId,
-    Resource, ResourceId, Revision, ScopeId,
+    Amount, Fingerprint, HoldId, Labels, Limit, Lock, LogTime, Name, Path, Policy, QuotaName, Rejection,
+    RequestId, Resource, ResourceId, Revision, ScopeId,
 };
 
-pub use self::automation::*;
-pub(crate) use self::decision::*;
-pub use self::itemization::*;
-pub use self::queue::*;
+pub use self::decision::*;
+pub use self::{automation::*, queue::*};
 
 /// One decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -599,6 +596,22 @@ impl Body {
                 body => body,
             },
             body => body,
+        }
+    }
+
+    /// Whether it is one of the frequent events, which change only counters and a hold.
+    #[inline]
+    pub(crate) fn is_routine(&self) -> bool {
+        matches!(self, Self::Reserved(_) | Self::Committed { .. } | Self::Released { .. } | Self::Consumed(_))
+    }
+
+    /// The scope that it makes, moves or relabels.
+    pub(crate) fn reshaped(&self) -> Option<ScopeId> {
+        match self {
+            Self::ScopeCreated { scope, .. }
+            | Self::ScopeUpdated { scope, .. }
+            | Self::ScopeMoved { scope, .. } => Some(*scope),
+            _ => None,
         }
     }
 }

@@ -9,8 +9,7 @@ use crate::command::{AccessChange, Assignment, NewKey};
 use crate::decide::access::grant_of;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::state::RowKey;
-use crate::value::rules;
-use crate::{Name, Path, ScopeId, State};
+use crate::{Name, Path, ScopeId, State, rules};
 
 impl State {
     pub(crate) fn fold_access(&mut self, change: &AccessChange, signed: &str) {
@@ -86,7 +85,7 @@ impl State {
     }
 
     /// One without a key or a grant has no row.
-    pub(super) fn change_principal(&mut self, name: &PrincipalName, change: impl FnOnce(&mut Principal)) {
+    fn change_principal(&mut self, name: &PrincipalName, change: impl FnOnce(&mut Principal)) {
         let id = if name.as_str() == ANONYMOUS { 0 } else { self.revision };
         let new = || Principal { id, name: name.clone(), key: None, grants: BTreeSet::new() };
         let mut principal = self.principal(name.as_str()).cloned().unwrap_or_else(new);
@@ -108,7 +107,7 @@ impl State {
     }
 
     /// Its children go to its parent, or revoking a key in between would hide them from a cascade.
-    pub(super) fn revoke_key(&mut self, name: &PrincipalName) {
+    fn revoke_key(&mut self, name: &PrincipalName) {
         let key = self.principal(name.as_str()).expect("a revoked key was there");
         let (parent, children) = (key.parent(), self.directory.children(key.id));
         for child in children.map(|child| child.name.clone()).collect::<Vec<_>>() {
@@ -131,7 +130,7 @@ impl State {
     }
 
     /// The caller administers all of them.
-    pub(crate) fn note_revoked(&mut self, keys: &[PrincipalName]) {
+    fn note_revoked(&mut self, keys: &[PrincipalName]) {
         let names: Vec<&str> = keys.iter().take(MAX_NOTES).map(PrincipalName::as_str).collect();
         let more = if keys.len() > names.len() {
             format!(", and {} more", keys.len() - names.len())

@@ -11,8 +11,7 @@ use crate::automation::{
 use crate::decide::automation::condition::{QUIET, reaches};
 use crate::event::Touched;
 use crate::pool::View;
-use crate::tree::Place;
-use crate::{Name, Rejection, Revision, State};
+use crate::{Name, Place, Rejection, Revision, State};
 
 impl State {
     /// The fast path: a quota under the lowest threshold of all alerts needs no look at any of them.

@@ -8,11 +8,11 @@ use crate::automation::{
 };
 use crate::command::Named;
 use crate::decide::automation::scaler::LONGEST_LULL_MS;
-use crate::event::{AutomationEvent, FlatEvent, LimitScaled, QueueChange, RuleApplied, ScanAdvanced};
+use crate::event::{AutomationEvent, LimitScaled, QueueChange, RuleApplied, ScanAdvanced};
 use crate::state::RowKey;
-use crate::tree::{Autoscale, Place};
+use crate::tree::Autoscale;
 use crate::value::{DAY_MS, HOUR_MS};
-use crate::{Body, Cause, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Cause, FlatEvent, Path, Place, Policy, ResourceId, ScopeId, State};
 
 impl State {
     /// Folds one of their own events.
@@ -214,7 +214,7 @@ impl State {
             .for_each(|key| self.reschedule(key));
     }
 
-    pub(super) fn fold_rule_applied(&mut self, applied: &RuleApplied) {
+    fn fold_rule_applied(&mut self, applied: &RuleApplied) {
         let scope = self.id_of(&applied.scope);
         let by_hand = self.scope(scope).template.as_deref();
         // A template that was applied to give quotas back says nothing once the rule has moved on.
@@ -235,7 +235,7 @@ impl State {
         self.put_entry(Entry::Assignment(scope, Assignment { rule, quotas: quotas.collect() }));
     }
 
-    pub(super) fn set_source(&mut self, scope: ScopeId, resource: ResourceId, source: Source) {
+    fn set_source(&mut self, scope: ScopeId, resource: ResourceId, source: Source) {
         let differs =
             |assignment: &&Assignment| assignment.quotas.get(&resource).is_some_and(|was| *was != source);
         if let Some(mut assignment) = self.assignment(scope).filter(differs).cloned() {
@@ -244,13 +244,13 @@ impl State {
         }
     }
 
-    pub(super) fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {
+    fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {
         let assigns =
             purpose == Purpose::Rules || self.automation.scans().get(&root).is_some_and(|scan| scan.assigns);
         self.put_entry(Entry::Scan(root, Scan { turn: self.revision, assigns, ..Scan::default() }));
     }
 
-    pub(super) fn fold_scan(&mut self, step: &ScanAdvanced) {
+    fn fold_scan(&mut self, step: &ScanAdvanced) {
         let root = self.id_of(&step.scope);
         let mut scan = self.automation.scans()[&root].clone();
         for _ in 0..step.visited {
@@ -274,7 +274,7 @@ impl State {
     }
 
     /// Stores a controller with the pressure of this moment, or removes it if the quota is not autoscaled.
-    pub(super) fn assess(&mut self, quota: Place, mut scaler: Scaler) {
+    fn assess(&mut self, quota: Place, mut scaler: Scaler) {
         let Some(reading) = self.reading(quota, &scaler, self.time) else {
             return self.remove_entry(EntryKey::Scaler(quota.0, quota.1));
         };
@@ -295,7 +295,7 @@ impl State {
         }
     }
 
-    pub(super) fn fold_scaled(&mut self, scaled: &LimitScaled) {
+    fn fold_scaled(&mut self, scaled: &LimitScaled) {
         let quota = (
             self.id_of(&scaled.quota.scope),
             self.resource_id(&scaled.quota.resource).expect("it is registered"),

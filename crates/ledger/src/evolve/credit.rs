@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::time::Settled;
-use crate::event::{CreditChange, CreditEvent, FlatEvent, Overrun};
+use crate::event::{CreditChange, CreditEvent, Overrun};
 use crate::money::{Credit, CreditPayment, Ending, NOT_REFILLED, Phase};
 use crate::state::{Due, RowKey};
-use crate::tree::{CreditMeter, Place, Rule};
-use crate::value::{MAX_TOTAL, rules};
-use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceId, ResourceKind, ScopeId, State};
+use crate::tree::{CreditMeter, Rule};
+use crate::value::MAX_TOTAL;
+use crate::{
+    Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, ScopeId, State, rules,
+};
 
 /// A refund looks for spent credits among so many of the newest.
 const REFILLABLE: u32 = 256;
@@ -43,7 +45,7 @@ impl Position {
         self.meter.arrears = (self.meter.arrears + uncounted).min(MAX_TOTAL);
     }
 
-    pub(super) fn held_above_allowance(&self) -> i128 {
+    fn held_above_allowance(&self) -> i128 {
         (self.held + self.overage().min(0)).max(0)
     }
 }

@@ -2,12 +2,11 @@
 
 use quorate_base::planted::{Bug, planted};
 
-use crate::event::{EventLine, FlatEvent, HoldAfter, Reserved};
-use crate::hold::{Closing, HoldLine, HoldLines, Unsettled};
+use crate::event::{EventLine, HoldAfter, Reserved};
+use crate::hold::{Closing, HoldLines, Unsettled};
 use crate::pool::PoolKey;
 use crate::state::RowKey;
-use crate::value::rules;
-use crate::{Hold, HoldId, HoldState, PackedHold, ResourceKind, ScopeId, State};
+use crate::{FlatEvent, Hold, HoldId, HoldLine, HoldState, PackedHold, ResourceKind, ScopeId, State, rules};
 
 impl State {
     pub(super) fn reserve(&mut self, event: &FlatEvent<'_>, reserved: &Reserved) {
@@ -153,7 +152,7 @@ impl State {
     }
 
     #[inline]
-    pub(crate) fn forget_unsettled(&mut self, id: HoldId) {
+    fn forget_unsettled(&mut self, id: HoldId) {
         if self.holds.unsettled.get(id).is_some() {
             self.mark(RowKey::Unsettled(id));
             self.holds.unsettled.remove(id);

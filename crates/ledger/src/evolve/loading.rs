@@ -221,7 +221,7 @@ impl State {
     }
 
     /// Templates, scopes and accounts are loaded before it.
-    pub(crate) fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
+    fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
         let exists = |scope| self.find_scope(scope).is_some();
         let (rules, alerts) = (self.automation.rules(), self.automation.alerts());
         let fits = match &entry {
@@ -250,11 +250,7 @@ impl State {
     }
 
     /// An empty row would vanish, and the state would then differ from the rows that are stored.
-    pub(crate) fn load_path_history(
-        &mut self,
-        at: Option<ScopeId>,
-        history: PathHistory,
-    ) -> Result<(), BadRows> {
+    fn load_path_history(&mut self, at: Option<ScopeId>, history: PathHistory) -> Result<(), BadRows> {
         if history == PathHistory::default() {
             return Err(BadRows(format!("{:?} is empty", RowKey::PathHistory(at))));
         }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use crate::access::Identity;
-use crate::event::FlatEvent;
 use crate::money::{COST, Claim, CostKey, Lot, Paid, Receipt, spanning};
 use crate::state::{Reversal, RowKey, Selection};
-use crate::tree::Place;
-use crate::value::{MAX_TOTAL, rules};
-use crate::{Amount, Body, HoldId, LogTime, Quota, ResourceKind, Scope, ScopeId, State};
+use crate::value::MAX_TOTAL;
+use crate::{
+    Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceKind, Scope, ScopeId, State, rules,
+};
 
 /// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
 const MAX_LOTS: usize = 32;

@@ -25,15 +25,17 @@ mod tree;
 
 use self::time::Settled;
 use crate::command::{AuditedOperation, OperationKind};
-use crate::event::{Decision, EpochCause, FlatEvent, Touched};
+use crate::event::{EpochCause, Touched};
 use crate::hold::HoldFlags;
 use crate::money::CreditPayment;
 use crate::outcome::Details;
 use crate::retry::IdSpaces;
 use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, RowKey};
 use crate::tree::{Account, Applied, Floors, Metering};
-use crate::value::rules;
-use crate::{Body, Cause, Event, Grant, Granted, HoldState, LogTime, Quota, ResourceId, ScopeId, State};
+use crate::{
+    Body, Cause, Decision, Event, FlatEvent, Grant, Granted, HoldState, LogTime, Quota, ResourceId, ScopeId,
+    State, rules,
+};
 
 impl State {
     /// Folds the next event into the state, and remembers the request it answers.
@@ -333,7 +335,7 @@ impl State {
         }
     }
 
-    pub(super) fn fold_operation(&mut self, operation: &AuditedOperation) {
+    fn fold_operation(&mut self, operation: &AuditedOperation) {
         if operation.is_of_archive() {
             self.mark(RowKey::Globals);
             let Archived { through, expired_through } = &mut self.globals.archived;

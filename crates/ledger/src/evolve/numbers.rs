@@ -2,8 +2,7 @@
 
 use crate::state::RowKey;
 use crate::tree::{Floors, PathHistory};
-use crate::value::rules;
-use crate::{ResourceId, ScopeId, State};
+use crate::{ResourceId, ScopeId, State, rules};
 
 impl State {
     /// At the upgrade to version 13, before which deletions and moves left no record. An event raises a number by at

@@ -1,9 +1,9 @@
 //! Folding what happens to quotas and transfers.
 
-use crate::event::{FlatEvent, Overrun, OverrunReason, TransferSide};
+use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::state::{Due, RowKey};
 use crate::tree::{Account, Planned, Promise, Scheduled, Transfer};
-use crate::{Body, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
+use crate::{Body, FlatEvent, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
 
 impl State {
     /// The change takes effect `at` a time, which is before the event's if it was overdue.

@@ -1,12 +1,12 @@
 //! Folding events into pools and bookings.
 
 use super::hold;
-use crate::event::{FlatEvent, QueueChange, QueueEvent, QueueScanned, WaitEnd};
+use crate::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
 use crate::hold::HoldFlags;
 use crate::pool::{Booking, BookingId, Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
 use crate::state::{Due, RowKey};
 use crate::value::BadRows;
-use crate::{Body, HoldId, HoldState, ResourceKind, State};
+use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -156,14 +156,12 @@ impl State {
 
     /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
     fn is_outside_pools(&self, event: &FlatEvent<'_>) -> bool {
-        matches!(
-            event.body,
-            Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_)
-        ) & event
-            .touched
-            .first()
-            .map(|touched| self.root_of(touched.scope))
-            .is_some_and(|root| !self.pool.is_active_in(root))
+        event.body.is_routine()
+            & event
+                .touched
+                .first()
+                .map(|touched| self.root_of(touched.scope))
+                .is_some_and(|root| !self.pool.is_active_in(root))
     }
 
     /// Notes the trees in which an event may let a waiter proceed.

@@ -88,7 +88,7 @@ impl State {
     }
 
     /// Multiplies the units of a resource that has got more decimals.
-    pub(crate) fn rescale_lots(&mut self, resource: ResourceId, factor: i128) {
+    fn rescale_lots(&mut self, resource: ResourceId, factor: i128) {
         // Only cost that was refunded directly can reach the cap, and its lot returns none of that.
         let scale = |of: ResourceId, units: &mut i128| {
             *units = units.saturating_mul(if of == resource { factor } else { 1 }).min(MAX_TOTAL);

@@ -1,11 +1,10 @@
 //! Remembering outcomes under request ids and idempotency keys.
 
-use crate::event::FlatEvent;
 use crate::outcome::Verdict;
 use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, WINDOW_MS};
 use crate::state::RowKey;
-use crate::value::{MINUTE_MS, Setting, rules};
-use crate::{Cause, HoldId, RequestId, Revision, State};
+use crate::value::{MINUTE_MS, Setting};
+use crate::{Cause, FlatEvent, HoldId, RequestId, Revision, State, rules};
 
 /// How many expired keys each decided request removes. More than one, so that the table shrinks under any load.
 const FORGOTTEN_PER_REQUEST: usize = 8;
@@ -51,7 +50,7 @@ impl State {
 
     /// Removes a few keys whose window has ended. Lookups ignore them already.
     #[inline]
-    pub(crate) fn forget_expired_keys(&mut self) {
+    fn forget_expired_keys(&mut self) {
         for _ in 0..FORGOTTEN_PER_REQUEST {
             let Some(slot) = self.retries.keys.pop_expired(self.time) else { return };
             self.changed.note(RowKey::Key(slot));

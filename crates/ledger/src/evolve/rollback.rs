@@ -2,10 +2,15 @@
 
 use super::deadline_of;
 use super::loading::{Loading, scope_of};
-use crate::state::{Due, Globals, Row, RowKey};
+use crate::state::{Due, Globals, Mark, Row, RowKey};
 use crate::tree::PathHistory;
 use crate::value::BadRows;
 use crate::{ResourceId, Scope, ScopeId, State};
+
+pub(crate) struct Savepoint {
+    changed: Mark,
+    outer: Option<Vec<(RowKey, Option<Row>)>>,
+}
 
 impl State {
     /// The state that has these rows, which must come in the order of their keys.
@@ -16,13 +21,25 @@ impl State {
         Ok(state.expect("there are not so many scopes"))
     }
 
-    /// Takes back everything since rows began to be kept, last change first.
-    pub(crate) fn roll_back(&mut self) {
-        let undo = self.undo.take().expect("what is taken back was kept");
-        for (key, row) in undo.into_iter().rev() {
+    /// Savepoints nest, and each is rolled back or released.
+    pub(crate) fn savepoint(&mut self) -> Savepoint {
+        Savepoint { changed: self.changed.mark(), outer: self.undo.replace(Vec::new()) }
+    }
+
+    pub(crate) fn roll_back(&mut self, savepoint: Savepoint) {
+        for (key, row) in self.undo.take().expect("a savepoint is open").into_iter().rev() {
             self.put_back(key, row);
         }
         self.pool.refresh_pool(&self.tree);
+        self.changed.truncate(savepoint.changed);
+        self.undo = savepoint.outer;
+    }
+
+    pub(crate) fn release(&mut self, savepoint: Savepoint) {
+        let inner = std::mem::replace(&mut self.undo, savepoint.outer);
+        if let Some(outer) = &mut self.undo {
+            outer.extend(inner.into_iter().flatten());
+        }
     }
 
     /// Makes a row what it was. Rows come back in the reverse order of their changes, so that what

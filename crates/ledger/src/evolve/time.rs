@@ -5,16 +5,15 @@ use std::sync::Arc;
 
 use crate::command::{CountDenials, MAX_COUNTED};
 use crate::decide::quota_name;
-use crate::event::{EventLine, FlatEvent, PriceListed};
-use crate::hold::HoldLine;
+use crate::event::{EventLine, PriceListed};
 use crate::money::{Billing, COST, PriceEntry, PriceKey, row_number, with_step};
 use crate::pool::{BookedLine, Booking};
 use crate::state::RowKey;
-use crate::tree::{Metering, Place, Template, Timing};
-use crate::value::{Every, rules};
+use crate::tree::{Metering, Template, Timing};
+use crate::value::Every;
 use crate::{
-    Body, Cause, HoldId, HoldState, LogTime, Policy, Quota, Rejection, ResourceId, ResourceKind, ScopeId,
-    State,
+    Body, Cause, FlatEvent, HoldId, HoldLine, HoldState, LogTime, Place, Policy, Quota, Rejection,
+    ResourceId, ResourceKind, ScopeId, State, rules,
 };
 
 /// By account, the units that an event charges after they had been accruing.
@@ -384,7 +383,7 @@ impl State {
     }
 
     /// Last first, so that a rollback appends them in order.
-    pub(crate) fn mark_price_list(&mut self, key: PriceKey) {
+    fn mark_price_list(&mut self, key: PriceKey) {
         (0..row_number(self.price_entries(key).len()))
             .rev()
             .for_each(|number| self.mark(RowKey::PriceEntry(key, number)));

@@ -13,10 +13,8 @@ use std::sync::Arc;
 use crate::value::Rising;
 use crate::{Amount, Labels, LogTime, ResourceId, Revision, ScopeId};
 
-pub use self::index::*;
-pub use self::packed::*;
 pub(crate) use self::table::*;
-pub use self::unsettled::*;
+pub use self::{index::*, packed::*, unsettled::*};
 
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;

@@ -5,63 +5,15 @@ use std::num::NonZeroU64;
 use std::sync::OnceLock;
 
 use super::{ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, PackedHold, UnsettledHolds};
-use crate::tree::{Place, Tree};
 use crate::value::{MAX_DEPTH, Rising, set_entry};
-use crate::{LogTime, Revision, Scope, ScopeId};
-
-#[derive(Debug, Clone, Default)]
-pub(crate) struct HoldTable {
-    /// Boxed: a hold that is closed moves those after it in its chunk.
-    packed: Rising<HoldId, Box<PackedHold>>,
-    /// For the released methods that lend out a [`Hold`]. A node never fills it.
-    unpacked: OnceLock<BTreeMap<HoldId, Hold>>,
-}
-
-impl HoldTable {
-    pub(crate) fn len(&self) -> usize {
-        self.packed.len()
-    }
-
-    #[inline]
-    pub(crate) fn get(&self, id: HoldId) -> Option<&PackedHold> {
-        self.packed.get(id).map(Box::as_ref)
-    }
-
-    pub(crate) fn iter_from(&self, id: HoldId) -> impl Iterator<Item = &PackedHold> {
-        self.packed.iter_from(id).map(|(_, hold)| &**hold)
-    }
-
-    pub(crate) fn unpacked(&self) -> &BTreeMap<HoldId, Hold> {
-        self.unpacked.get_or_init(|| self.iter_from(0).map(|hold| (hold.id, hold.unpack())).collect())
-    }
-
-    pub(crate) fn insert(&mut self, hold: PackedHold) {
-        if let Some(unpacked) = self.unpacked.get_mut() {
-            unpacked.insert(hold.id, hold.unpack());
-        }
-        self.packed.insert(hold.id, Box::new(hold));
-    }
-
-    pub(crate) fn update<T>(&mut self, id: HoldId, change: impl FnOnce(&mut PackedHold) -> T) -> T {
-        let hold = self.packed.get_mut(id).expect("a changed hold is live");
-        let result = change(hold);
-        if let Some(unpacked) = self.unpacked.get_mut() {
-            unpacked.insert(id, hold.unpack());
-        }
-        result
-    }
-
-    pub(crate) fn remove(&mut self, id: HoldId) -> Option<Box<PackedHold>> {
-        if let Some(unpacked) = self.unpacked.get_mut() {
-            unpacked.remove(&id);
-        }
-        self.packed.remove(id)
-    }
-}
+use crate::{LogTime, Place, Revision, Scope, ScopeId, Tree};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Holds {
-    pub(super) table: HoldTable,
+    /// Boxed: a hold that is closed moves those after it in its chunk.
+    pub(super) packed: Rising<HoldId, Box<PackedHold>>,
+    /// For the released methods that lend out a [`Hold`]. A node never fills it.
+    unpacked: OnceLock<BTreeMap<HoldId, Hold>>,
     /// Follows from the holds, lazily.
     pub(super) index: HoldIndex,
     /// By scope number: the live holds and booked windows whose first line is at or below it.
@@ -78,22 +30,22 @@ pub(crate) struct Holds {
 
 impl Holds {
     pub(crate) fn hold(&self, id: HoldId) -> Option<&Hold> {
-        self.table.unpacked().get(&id)
+        self.unpacked().get(&id)
     }
 
     pub(crate) fn holds_from(&self, id: HoldId) -> impl Iterator<Item = &Hold> {
-        self.table.unpacked().range(id..).map(|(_, hold)| hold)
+        self.unpacked().range(id..).map(|(_, hold)| hold)
     }
 
     /// As [`Self::hold`], without the copy.
     #[inline]
     pub(crate) fn live_hold(&self, id: HoldId) -> Option<&PackedHold> {
-        self.table.get(id)
+        self.packed.get(id).map(Box::as_ref)
     }
 
     /// As [`Self::holds_from`], without the copy.
     pub(crate) fn live_holds_from(&self, id: HoldId) -> impl Iterator<Item = &PackedHold> {
-        self.table.iter_from(id)
+        self.packed.iter_from(id).map(|(_, hold)| &**hold)
     }
 
     pub(crate) fn hold_count(&self, scope: ScopeId) -> isize {
@@ -122,7 +74,7 @@ impl Holds {
 
     /// Of a live hold.
     #[inline]
-    pub(crate) fn count_lease(&mut self, id: HoldId, more: isize) {
+    fn count_lease(&mut self, id: HoldId, more: isize) {
         let lease = self.hold_flags(id).lease.then(|| self.live_hold(id)).flatten();
         let Some(place) = lease.and_then(|hold| hold.lines.first()).map(|line| (line.scope, line.resource))
         else {
@@ -141,7 +93,7 @@ impl Holds {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.table.len()
+        self.packed.len()
     }
 
     /// The expiries, earliest first.
@@ -168,13 +120,15 @@ impl Holds {
         self.move_deadline(id, None, hold.expires_at);
         self.index.set(tree.slots(), &hold, true);
         self.count_holds(tree, home_of(&hold), 1);
-        self.table.insert(hold);
+        self.packed.insert(id, Box::new(hold));
+        self.copy(id);
         self.count_lease(id, 1);
     }
 
     pub(crate) fn remove(&mut self, tree: &Tree, id: HoldId) {
         self.count_lease(id, -1);
-        let hold = self.table.remove(id).expect("a closed hold was live");
+        let hold = self.packed.remove(id).expect("a closed hold was live");
+        self.copy(id);
         self.index.set(tree.slots(), &hold, false);
         self.count_holds(tree, home_of(&hold), -1);
         self.move_deadline(id, hold.expires_at, None);
@@ -187,16 +141,16 @@ impl Holds {
         revision: Revision,
         change: impl FnOnce(&mut PackedHold),
     ) {
-        let [(before, home), (after, new_home)] = self.table.update(id, |hold| {
-            let before = (hold.expires_at, home_of(hold));
-            let indexed = self.index.before_change(hold);
-            change(hold);
-            hold.revision = revision;
-            if let Some(indexed) = indexed {
-                self.index.changed(tree.slots(), &indexed, hold);
-            }
-            [before, (hold.expires_at, home_of(hold))]
-        });
+        let hold = self.packed.get_mut(id).expect("a changed hold is live");
+        let (before, home) = (hold.expires_at, home_of(hold));
+        let indexed = self.index.before_change(hold);
+        change(hold);
+        hold.revision = revision;
+        if let Some(indexed) = indexed {
+            self.index.changed(tree.slots(), &indexed, hold);
+        }
+        let (after, new_home) = (hold.expires_at, home_of(hold));
+        self.copy(id);
         if new_home != home {
             self.count_holds(tree, home, -1);
             self.count_holds(tree, new_home, 1);
@@ -206,7 +160,8 @@ impl Holds {
 
     /// For a change that no index sees, such as more decimals.
     pub(crate) fn restate(&mut self, id: HoldId, change: impl FnOnce(&mut PackedHold)) {
-        self.table.update(id, change);
+        change(self.packed.get_mut(id).expect("a changed hold is live"));
+        self.copy(id);
     }
 
     pub(crate) fn scope_moved(&mut self, tree: &Tree, id: ScopeId, from: ScopeId, to: ScopeId) {
@@ -221,12 +176,18 @@ impl Holds {
         self.count_holds(tree, tree.scope(id).parent, -self.hold_count(id));
     }
 
-    pub(crate) fn move_deadline(
-        &mut self,
-        id: HoldId,
-        before: Option<NonZeroU64>,
-        after: Option<NonZeroU64>,
-    ) {
+    fn unpacked(&self) -> &BTreeMap<HoldId, Hold> {
+        self.unpacked.get_or_init(|| self.live_holds_from(0).map(|hold| (hold.id, hold.unpack())).collect())
+    }
+
+    /// Updates the unpacked copy, if there is one.
+    fn copy(&mut self, id: HoldId) {
+        if let Some(unpacked) = self.unpacked.get_mut() {
+            set_entry(unpacked, id, self.packed.get(id).map(|hold| hold.unpack()));
+        }
+    }
+
+    fn move_deadline(&mut self, id: HoldId, before: Option<NonZeroU64>, after: Option<NonZeroU64>) {
         if let Some(before) = before.filter(|_| before != after) {
             self.deadlines.remove((before.get(), id));
         }

@@ -5,9 +5,8 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::{HoldId, Holds, PackedHold, Tags};
-use crate::tree::Tree;
 use crate::value::HOUR_MS;
-use crate::{LogTime, Path, ScopeId};
+use crate::{LogTime, Path, ScopeId, Tree};
 
 /// Beyond so many the hold that expired first is forgotten.
 const MAX_UNSETTLED: usize = 100_000;

@@ -10,8 +10,7 @@ use crate::money::Money;
 use crate::retry::before_window;
 use crate::{LogTime, Quota, RequestId, ResourceId, Scope};
 
-pub(crate) use self::partial::*;
-pub(crate) use self::reversal::*;
+pub(crate) use self::{partial::*, reversal::*};
 
 /// Before `ENDED_PRICES`.
 pub(crate) fn was_ever_priced(money: &Money, id: ResourceId) -> bool {

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use crate::hold::Holds;
 use crate::money::Money;
 use crate::pool::Bookings;
-use crate::tree::{Place, Tree};
-use crate::{Amount, ResourceId, ScopeId};
+use crate::{Amount, Place, ResourceId, ScopeId, Tree};
 
 pub(crate) fn is_plain_ledger(money: &Money, holds: &Holds, bookings: &Bookings) -> bool {
     // Every lease has a billing, priced or not.

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::hold::HoldLine;
 use crate::money::{CostKey, Flow, Tariff};
-use crate::tree::{Place, Tree};
-use crate::{LogTime, ResourceKind};
+use crate::{HoldLine, LogTime, Place, ResourceKind, Tree};
 
 /// The cost of budget that is taken back, at the price of `time`.
 pub(crate) fn refunded_costs(

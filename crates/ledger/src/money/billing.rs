@@ -11,9 +11,8 @@ use rust_decimal::Decimal;
 
 use super::Money;
 use crate::hold::Tags;
-use crate::tree::Place;
 use crate::value::{CENTURY_HOURS, HOUR_MS, MAX_TOTAL, Width, set_entry};
-use crate::{Amount, HoldId, Labels, LogTime, ResourceId, ScopeId};
+use crate::{Amount, HoldId, Labels, LogTime, Place, ResourceId, ScopeId};
 
 /// Accruals are counted in units × milliseconds; so many make a unit.
 pub const HOUR: i128 = HOUR_MS as i128;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::{Money, row_number};
-use crate::tree::{CreditMeter, Place, places_at};
-use crate::{Amount, HoldId, LogTime, Quota, ResourceId, ScopeId};
+use crate::tree::{CreditMeter, places_at};
+use crate::{Amount, HoldId, LogTime, Place, Quota, ResourceId, ScopeId};
 
 /// Most credits of one quota that have something unspent.
 pub const MAX_OPEN: usize = 64;

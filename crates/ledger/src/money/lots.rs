@@ -11,9 +11,8 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::Money;
-use crate::tree::{Place, Tree};
 use crate::value::{MAX_TOTAL, set_entry};
-use crate::{HoldId, LogTime, ResourceId, Revision, ScopeId};
+use crate::{HoldId, LogTime, Place, ResourceId, Revision, ScopeId, Tree};
 
 /// The range of every count of units here.
 pub const UNITS: RangeInclusive<i128> = 0..=MAX_TOTAL;

@@ -8,14 +8,9 @@ mod price_list;
 
 use std::collections::BTreeMap;
 
-use crate::HoldId;
-use crate::tree::Place;
+use crate::{HoldId, Place};
 
-pub use self::billing::*;
-pub use self::credit::*;
-pub use self::lots::*;
-pub use self::price::*;
-pub use self::price_list::*;
+pub use self::{billing::*, credit::*, lots::*, price::*, price_list::*};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Money {

@@ -6,9 +6,8 @@ use ethnum::I256;
 use rust_decimal::Decimal;
 
 use super::Money;
-use crate::tree::Tree;
 use crate::value::{MAX_UNITS, Width, set_entry};
-use crate::{Amount, Labels, LogTime, ResourceId, ResourceKind, ScopeId};
+use crate::{Amount, Labels, LogTime, ResourceId, ResourceKind, ScopeId, Tree};
 
 /// The budget that prices charge unless they name another.
 pub const COST: &str = "cost_usd";
@@ -67,7 +66,7 @@ pub(crate) fn with_step(steps: &[PriceStep], new: PriceStep) -> Vec<PriceStep> {
 }
 
 /// amount × price in units of the budget, rounded up.
-pub(crate) fn product(units: i128, scale: u8, price: Decimal, decimals: u8, width: Width) -> i128 {
+fn product(units: i128, scale: u8, price: Decimal, decimals: u8, width: Width) -> i128 {
     // A price per million can have more decimals than its budget.
     let finer = price.scale().saturating_sub(decimals.into());
     let price =

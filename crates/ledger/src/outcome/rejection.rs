@@ -354,6 +354,10 @@ pub(crate) fn refusal(reason: &str, violation: impl Into<String>) -> Rejection {
     precondition_failed(reason, vec![violation.into()])
 }
 
+pub(crate) fn malformed(field: impl Into<String>, problem: impl ToString) -> Rejection {
+    Rejection::Malformed(Malformed::new(field, problem))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

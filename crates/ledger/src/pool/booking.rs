@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Timeline;
-use crate::hold::HoldLine;
-use crate::tree::{Place, Tree};
 use crate::value::Window;
-use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId};
+use crate::{Amount, HoldId, HoldLine, LogTime, Place, Rejection, ResourceId, ScopeId, Tree};
 
 /// A booking is named as a hold is: by its revision, plus the offset of its epoch.
 pub type BookingId = u64;

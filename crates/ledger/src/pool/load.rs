@@ -7,9 +7,8 @@ use std::collections::BTreeMap;
 use smallvec::SmallVec;
 
 use super::{Pool, toggle};
-use crate::hold::HoldLine;
-use crate::tree::{Place, Sharing, Tree};
-use crate::{Amount, ResourceKind, ScopeId};
+use crate::tree::Sharing;
+use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree};
 use View::{Claimed, Current, Earmarked, Firm, Kept, Overdue, Preemptible, Projected, Promised};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,16 +11,11 @@ mod timeline;
 use std::sync::Arc;
 
 use crate::access::Identity;
-use crate::hold::{HoldFlags, HoldLine, Origin, Tags};
-use crate::{HoldId, LogTime, Revision, ScopeId};
+use crate::hold::{HoldFlags, Origin, Tags};
+use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId};
 
 pub use self::booking::*;
-pub(crate) use self::load::*;
-pub(crate) use self::order::*;
-pub(crate) use self::pass::*;
-pub(crate) use self::steps::*;
-pub(crate) use self::store::*;
-pub(crate) use self::timeline::*;
+pub(crate) use self::{load::*, order::*, pass::*, steps::*, store::*, timeline::*};
 
 /// The standing of a request in the queue, and of its hold in a reclaim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -11,8 +11,7 @@ use smallvec::SmallVec;
 
 use super::{Earmark, Pool, View, Waiter, toggle};
 use crate::hold::HoldFlags;
-use crate::tree::{Place, Tree};
-use crate::{HoldId, ResourceId, ResourceKind, ScopeId};
+use crate::{HoldId, Place, ResourceId, ResourceKind, ScopeId, Tree};
 
 /// The fractional bits of a share.
 pub(crate) const SHARE_BITS: u32 = 120;

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Item, Pool, QueueNode, Waiter};
-use crate::tree::{Place, Tree};
-use crate::{HoldId, ScopeId};
+use crate::{HoldId, Place, ScopeId, Tree};
 use Stage::{Ageing, Backfill, Claimants, Entitled, Head, Outranking};
 
 /// The blocked waiters and subtrees that one stage examines.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::{Earmark, LoadNode, PoolKey, PoolRow, Preemptible, Progress, QueueNode, Shape, View, Waiter};
 use crate::hold::Holds;
-use crate::tree::{Place, Tree, places_at};
-use crate::{HoldId, LogTime, ResourceKind, Revision, ScopeId};
+use crate::tree::places_at;
+use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree};
 
 /// Lowest priority first, then the newest.
 pub(crate) type VictimOrder = (i32, Reverse<LogTime>, Reverse<HoldId>);

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use super::{Booking, BookingId, Bookings, Steps};
-use crate::hold::{HoldLine, Holds};
-use crate::tree::{Place, Tree, places_at};
+use crate::hold::Holds;
+use crate::tree::places_at;
 use crate::value::Window;
-use crate::{HoldId, LogTime, ResourceId, ScopeId};
+use crate::{HoldId, HoldLine, LogTime, Place, ResourceId, ScopeId, Tree};
 
 /// From a time on, so many units more are taken at a place.
 pub(crate) type Jump = (Place, LogTime, i128);

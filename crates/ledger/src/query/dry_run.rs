@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use crate::apply::{advance, decide_permitted};
+use crate::apply::Recorder;
 use crate::command::{Action, Reservation, Reserve};
 use crate::decide::{self, Context, Decided};
 use crate::outcome::Verdict;
@@ -51,27 +51,24 @@ pub fn dry_run_each(
     reservations: &[Reserve],
     visit: DryRunVisitor<'_>,
 ) {
-    let changed = state.changed.mark();
-    state.undo = Some(Vec::new());
+    let before_all = state.savepoint();
     let now = time.max(state.time());
-    advance(state, now);
+    Recorder::new(state, now, &mut Vec::new()).begin(None, &mut Vec::clear);
     let asker = state.asker(actor, now).map(|asker| asker.for_dry_run());
-    let swept = state.undo.take();
+
     for reserve in reservations {
         // A rule may create the scope, which the next reservation must not see.
-        state.undo = Some(Vec::new());
+        let savepoint = state.savepoint();
         let action = Action::Reserve(Reservation::of(reserve));
         let decide = |cx: Context<'_>| DryRun { state: cx.state, now }.decide(reserve, false);
         let verdict = asker
             .as_ref()
             .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&action.into()))
-            .and_then(|()| decide_permitted(state, now, &action, asker.as_ref(), &mut Vec::new(), decide))
+            .and_then(|()| Recorder::new(state, now, &mut Vec::new()).decide(&action, asker.as_ref(), decide))
             .map_err(Box::new)
             .and_then(|decision| decision.into_event(state.revision() + 1, now, Cause::Time, None).verdict());
         visit(DryRun { state, now }, reserve, verdict);
-        state.roll_back();
+        state.roll_back(savepoint);
     }
-    state.undo = swept;
-    state.roll_back();
-    state.changed.truncate(changed);
+    state.roll_back(before_all);
 }

@@ -6,11 +6,11 @@
 use crate::automation::Source;
 use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, Supplement, TemplateQuota};
 use crate::money::{PriceKey, step_at};
-use crate::outcome::QuotaName;
 use crate::pool::View;
 use crate::tree::{ChildPolicy, Template};
-use crate::value::rules;
-use crate::{Amount, Limit, LogTime, Name, Quota, ResourceId, Scope, ScopeId, State, as_said};
+use crate::{
+    Amount, Limit, LogTime, Name, Quota, QuotaName, ResourceId, Scope, ScopeId, State, as_said, rules,
+};
 
 /// All resources and templates, and the scopes at and below one; all scopes without one.
 pub fn export(state: &State, within: Option<ScopeId>) -> Plan {

@@ -8,8 +8,4 @@ mod pool;
 pub mod rollout;
 pub mod what_if;
 
-pub use self::drift::*;
-pub use self::dry_run::*;
-pub use self::export::*;
-pub use self::holders::*;
-pub use self::pool::*;
+pub use self::{drift::*, dry_run::*, export::*, holders::*, pool::*};

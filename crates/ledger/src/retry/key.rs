@@ -7,9 +7,8 @@ use std::sync::Arc;
 
 use super::{KeyOutcome, KeySlot, KeyUsage, Retries};
 use crate::access::Identity;
-use crate::outcome::refusal;
 use crate::value::check_printable;
-use crate::{Granted, HoldId, LogTime, Malformed, Rejection};
+use crate::{Granted, HoldId, LogTime, Malformed, Rejection, refusal};
 
 /// Most bytes of a key.
 pub const MAX_KEY_BYTES: usize = 255;

@@ -8,12 +8,9 @@ mod own_ids;
 mod request;
 mod request_shares;
 
-pub use self::hold_keys::*;
-pub use self::key::*;
+pub use self::{hold_keys::*, key::*, key_table::*, request::*};
 
-pub use self::key_table::*;
 pub(crate) use self::own_ids::*;
-pub use self::request::*;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Retries {

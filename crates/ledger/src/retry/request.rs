@@ -178,19 +178,6 @@ pub(crate) struct RequestTable {
 }
 
 impl RequestTable {
-    #[inline]
-    pub(crate) fn get(&self, id: RequestId) -> Option<&Decided> {
-        self.decided.get(id)
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (RequestId, &Decided)> {
-        self.decided.iter()
-    }
-
-    pub(crate) fn iter_from(&self, id: RequestId) -> impl Iterator<Item = (RequestId, &Decided)> {
-        self.decided.iter_from(id)
-    }
-
     pub(crate) fn floor(&self) -> RequestId {
         self.floor
     }
@@ -275,11 +262,11 @@ impl Retries {
     }
 
     pub(crate) fn decided(&self, id: RequestId) -> Option<&Decided> {
-        self.requests.get(id)
+        self.requests.decided.get(id)
     }
 
     pub(crate) fn decided_from(&self, id: RequestId) -> impl Iterator<Item = (RequestId, &Decided)> {
-        self.requests.iter_from(id)
+        self.requests.decided.iter_from(id)
     }
 }
 

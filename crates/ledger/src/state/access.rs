@@ -7,8 +7,7 @@ use crate::access::{
     ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, Rights,
     SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
 };
-use crate::value::rules;
-use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, legacy};
+use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, legacy, rules};
 
 impl Rights {
     /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.

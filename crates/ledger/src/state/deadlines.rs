@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::State;
 use crate::pool::BookingId;
 use crate::tree::Planned;
-use crate::value::{Setting, rules};
-use crate::{HoldId, LogTime, Policy, ResourceId, Revision, ScopeId};
+use crate::value::Setting;
+use crate::{HoldId, LogTime, Policy, ResourceId, Revision, ScopeId, rules};
 
 /// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
 pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;

@@ -4,9 +4,8 @@
 //! own, and a position is judged together with the epoch in which it was handed out.
 
 use super::State;
-use crate::value::rules;
 use crate::value::version::Version;
-use crate::{HoldId, LogTime, Revision};
+use crate::{HoldId, LogTime, Revision, rules};
 
 /// The first cluster version with epochs.
 pub const EPOCHS_SINCE: Version = 13;

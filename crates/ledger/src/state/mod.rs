@@ -8,9 +8,7 @@ mod changed;
 mod deadlines;
 mod epoch;
 mod money;
-mod pool;
 mod reads;
-mod retry;
 mod reversal;
 mod rows;
 mod tree;
@@ -21,25 +19,23 @@ use std::sync::Arc;
 
 use crate::access::{Asker, Directory, Permissions};
 use crate::automation::Automation;
-use crate::hold::{Closing, HoldLine, Holds};
+use crate::hold::{Closing, Holds};
 use crate::money::Money;
 use crate::outcome::Note;
 use crate::pool::{Bookings, Pool};
-use crate::retry::Retries;
-use crate::tree::{Floors, Place, Tree, catalogue};
-use crate::value::rules::{self, Since};
+use crate::retry::{Owner, Retries, owner_of};
+use crate::tree::{Floors, catalogue};
+use crate::value::rules::Since;
 use crate::value::version::{self, Version};
-use crate::value::{Settings, Width};
+use crate::value::{Setting, Settings, Width};
 use crate::{
-    Grant, HoldId, LogTime, Name, PackedHold, Path, RequestId, Resource, ResourceId, Revision, ScopeId,
+    Grant, HoldId, HoldLine, LogTime, Name, PackedHold, Path, Place, RequestId, Resource, ResourceId,
+    Revision, ScopeId, Tree, legacy, rules,
 };
 
-pub use self::changed::*;
-pub use self::deadlines::*;
-pub use self::epoch::*;
+pub use self::{changed::*, deadlines::*, epoch::*, rows::*};
 
 pub(crate) use self::reversal::*;
-pub use self::rows::*;
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]
@@ -250,6 +246,44 @@ impl State {
     #[doc(hidden)]
     pub fn archived(&self) -> Archived {
         self.globals.archived
+    }
+
+    /// Milliseconds until the table is full at its recent rate; `None` if it holds that rate.
+    #[doc(hidden)]
+    pub fn key_table_full_in(&self, now: LogTime) -> Option<u64> {
+        let settings = self.settings();
+        self.retries.keys.full_in(settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow), now)
+    }
+
+    /// The greatest id that is refused as expired at a log time.
+    #[inline]
+    pub(crate) fn request_floor_at(&self, now: LogTime) -> RequestId {
+        let floor = self.retries.requests.floor();
+        if self.has(rules::REQUEST_FLOOR) { floor } else { legacy::request_floor(floor, now) }
+    }
+
+    /// The same for the requests of a principal, or of none.
+    #[inline]
+    pub(crate) fn request_floor_of(&self, owner: Option<Owner>, now: LogTime) -> RequestId {
+        let own = owner.and_then(|owner| self.globals.request_floors.get(&owner));
+        self.request_floor_at(now).max(own.copied().unwrap_or_default())
+    }
+
+    /// The first millisecond of which a principal's ids are accepted; "" is none.
+    #[doc(hidden)]
+    pub fn first_request_ms_of(&self, principal: &str, now: LogTime) -> u64 {
+        self.request_floor_of((!principal.is_empty()).then(|| owner_of(principal)), now).time_ms() + 1
+    }
+
+    /// The time of the highest floor that any principal has.
+    #[doc(hidden)]
+    pub fn highest_request_floor_ms(&self) -> u64 {
+        self.globals
+            .request_floors
+            .values()
+            .copied()
+            .fold(self.retries.requests.floor(), RequestId::max)
+            .time_ms()
     }
 }
 

@@ -1,11 +1,10 @@
 //! Prices and accruals, at the arithmetic of the cluster version.
 
 use super::State;
-use crate::hold::HoldLine;
 use crate::money::{Billing, COST, CostKey, PriceKey, Tariff, step_at};
 use crate::tree::Enforcement;
 use crate::value::{MAX_TOTAL, SMALL_GROWTH};
-use crate::{Labels, LogTime, PackedHold, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::{HoldLine, Labels, LogTime, PackedHold, ResourceId, ResourceKind, Scope, ScopeId};
 
 impl State {
     /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no

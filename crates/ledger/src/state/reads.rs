@@ -13,16 +13,14 @@ use crate::automation::{
     Placed, Scaler,
 };
 use crate::command::Named;
-use crate::hold::{HoldFlags, HoldLine, Tag};
+use crate::hold::{HoldFlags, Tag};
 use crate::money::{Billing, Credit, Lot, PriceEntry, PriceKey, PriceStep};
 use crate::pool::{Booking, BookingId, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
-use crate::tree::{
-    Account, PathHistory, PeriodLength, Place, Promise, Sharing, Template, Transfer, TreeRules,
-};
+use crate::tree::{Account, PathHistory, PeriodLength, Promise, Sharing, Template, Transfer, TreeRules};
 use crate::{
-    Amount, Hold, HoldId, Labels, LogTime, Name, PackedHold, Path, Quota, Rejection, RequestId, Resource,
-    ResourceId, Revision, Scope, ScopeId,
+    Amount, Hold, HoldId, HoldLine, Labels, LogTime, Name, PackedHold, Path, Place, Quota, Rejection,
+    RequestId, Resource, ResourceId, Revision, Scope, ScopeId,
 };
 
 /// `fn f(a: A) -> R = part(other);` is `self.part.f(&self.other, a)`.

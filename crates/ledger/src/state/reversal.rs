@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use super::State;
 use crate::money::{COST, Claim, CostKey, Lot, NOT_REFILLED, Paid, Receipt, spanning};
-use crate::tree::Place;
 use crate::value::MAX_TOTAL;
-use crate::{Labels, LogTime, PackedHold, ResourceId};
+use crate::{Labels, LogTime, PackedHold, Place, ResourceId};
 
 const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
 const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";

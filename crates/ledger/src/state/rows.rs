@@ -266,9 +266,7 @@ impl State {
             RowKey::Closed(revision) => {
                 self.holds.closed.at(revision).map(|closing| self.closed_row(closing))
             }
-            RowKey::Request(id) => {
-                self.retries.requests.get(id).cloned().map(|decided| Row::Request(id, decided))
-            }
+            RowKey::Request(id) => self.decided(id).cloned().map(|decided| Row::Request(id, decided)),
         }
     }
 
@@ -308,7 +306,10 @@ impl State {
             .chain(self.live_holds_from(0).map(|hold| Row::Hold(hold.unpack())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.holds.closed.iter().map(|closing| self.closed_row(closing)))
-            .chain(self.retries.requests.iter().map(|(id, decided)| Row::Request(id, decided.clone())))
+            .chain(
+                self.decided_from(RequestId::default())
+                    .map(|(id, decided)| Row::Request(id, decided.clone())),
+            )
             .chain(self.keys_from(KeySlot(0)).map(|(slot, outcome)| Row::Key(slot, outcome)))
     }
 

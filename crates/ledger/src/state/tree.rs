@@ -1,9 +1,9 @@
-//! The standing and the numbers of a quota, by the rules of the cluster version.
+//! Reads of quotas and holds that need several parts, or the cluster version.
 
 use super::State;
+use crate::pool::{Booking, Loads, View};
 use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
-use crate::value::rules;
-use crate::{Amount, LogTime, PackedHold, Quota, ScopeId, legacy};
+use crate::{Amount, HoldId, HoldLine, LogTime, PackedHold, Place, Quota, ScopeId, legacy, rules};
 
 impl Metering {
     /// Without lots, a correction frees only a period in which its hold was made.
@@ -109,6 +109,40 @@ impl State {
     #[inline]
     pub(crate) fn next_sequence(&self, scope: ScopeId, sequence: u64) -> u64 {
         if sequence == 0 { self.floors_at(scope) } else { self.floors() }.next_sequence(sequence)
+    }
+
+    /// What live holds take of each line of a booking.
+    pub fn drawn(&self, booking: &Booking) -> Vec<Amount> {
+        let lines = booking.holds.iter().filter_map(|id| self.live_hold(*id)).flat_map(|hold| &hold.lines);
+        self.drawn_by(booking, lines)
+    }
+
+    pub(crate) fn drawn_by<'a>(
+        &self,
+        booking: &Booking,
+        lines: impl Iterator<Item = &'a HoldLine>,
+    ) -> Vec<Amount> {
+        let mut drawn: Vec<Amount> = booking.lines.iter().map(|line| line.amount.clamped(0)).collect();
+        for line in lines {
+            if let Some(position) = self.tree.line_drawn_on(booking, line) {
+                drawn[position] = self.width().sum(drawn[position], line.live());
+            }
+        }
+        drawn
+    }
+
+    pub(crate) fn enforced_ceiling(&self, place: Place, now: LogTime) -> Option<i128> {
+        Some(self.quota_at(place).filter(|quota| quota.is_enforced())?.ceiling_in(self, now)?.amount.units())
+    }
+
+    /// The lines of a live hold or of a waiter.
+    #[doc(hidden)]
+    pub fn lines_named(&self, id: HoldId) -> Option<&[HoldLine]> {
+        self.live_hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
+    }
+
+    pub(crate) fn loads(&self, view: View) -> Loads<'_> {
+        Loads::new(&self.pool, &self.tree, view)
     }
 }
 

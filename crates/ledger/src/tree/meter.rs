@@ -5,8 +5,8 @@
 
 use super::{Clocks, Policy, Quota, Rate};
 use crate::value::version::Version;
-use crate::value::{MAX_DEFICIT, MAX_TOTAL, Width, rules};
-use crate::{Amount, LogTime, Revision};
+use crate::value::{MAX_DEFICIT, MAX_TOTAL, Width};
+use crate::{Amount, LogTime, Revision, rules};
 
 /// What a quota counts over time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

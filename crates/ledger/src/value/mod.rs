@@ -14,15 +14,8 @@ pub mod version;
 
 use std::collections::BTreeMap;
 
-pub use self::amount::*;
-pub use self::bounds::*;
-pub use self::calendar::*;
-pub use self::labels::*;
-pub use self::malformed::*;
-pub use self::name::*;
 pub(crate) use self::rising::*;
-pub use self::settings::*;
-pub use self::text::*;
+pub use self::{amount::*, bounds::*, calendar::*, labels::*, malformed::*, name::*, settings::*, text::*};
 
 /// Inserts or removes an entry, and returns the old value.
 pub(crate) fn set_entry<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {

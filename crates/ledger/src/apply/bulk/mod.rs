@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use quorate_base::planted::{Bug, planted};
 
-use super::{Cost, happened_as};
+use super::{Asked, Cost, Recorder};
 use crate::command::{
     AccessChange, Action, ApplyAndPrune, ApplyTemplate, AutomationChange, CancelSchedule, CreateScope,
     Document, MAX_BATCH, NewLimit, NewPolicy, Operation, Plan, PlannedScope, SetQuota, UpdateResource,
@@ -22,13 +22,13 @@ use crate::decide::quota::guarantee::Baseline;
 use crate::decide::quota::place::check_tree;
 use crate::decide::quota::policy::resolve;
 use crate::decide::{self, Context};
-use crate::event::{AutomationEvent, Decision, Part};
+use crate::event::{AutomationEvent, Part};
 use crate::outcome::{MAX_NOTES, Note};
 use crate::tree::{ChildPolicy, Transfer};
-use crate::value::{Setting, rules};
+use crate::value::Setting;
 use crate::{
-    Amount, Body, Cause, Command, Event, Limit, LogTime, Malformed, Name, Path, Policy, Rejection, Request,
-    Resource, ResourceId, Scope, ScopeId, State,
+    Amount, Body, Cause, Command, Decision, Event, Limit, LogTime, Malformed, Name, Path, Policy, Rejection,
+    Resource, ResourceId, Scope, ScopeId, State, malformed, rules,
 };
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
@@ -44,79 +44,52 @@ pub(crate) fn most_scans(state: &State) -> usize {
     (MOST_TOUCHED / (1 + (state.scope_count() + state.holds.len()) / VISITS_PER_TOUCH)).clamp(1, MAX_BATCH)
 }
 
-/// Carries out a request that has parts, with at most `most` changes; `None` for one that has none. When it is not
-/// carried out, the state is as before, and what happened instead is returned.
-///
-/// Only a dry run on a copy of the state may have more than a batch.
-#[inline]
-pub(crate) fn parts(
-    state: &mut State,
-    now: LogTime,
-    request: &Request,
-    operation: &Operation<'_>,
-    cause: &Cause,
-    most: usize,
-) -> Option<Result<Vec<Event>, Box<Decision>>> {
-    let is_document = match operation.action {
-        Action::ApplyTemplate(_) | Action::ApplyPlan(_) => true,
-        Action::Batch(_) | Action::ExtendBooking(_) => false,
-        _ => return None,
-    };
-    let (name, force) = (request.command.verb(), operation.force);
-    let changed = state.changed.mark();
-    // A preview keeps what was before anyway, and takes back everything at its end.
-    let outer = state.undo.replace(Vec::new());
-    let actor = state.plain_actor(&request.actor);
-    let mut parts = Parts {
-        state,
-        now,
-        signed: &request.actor,
-        actor: &actor,
-        cause,
-        is_document,
-        has_reshaped: false,
-        force,
-        places: Vec::new(),
-        guarantees: Baseline::default(),
-        oversubscribed: BTreeSet::new(),
-        events: Vec::new(),
-        touched: 0,
-        most,
-    };
-    let mut unchanged_version = 0;
-    let done = match operation.action {
-        Action::Batch(batch) => parts.batch(batch),
-        Action::ExtendBooking(command) => parts.extension(command),
-        Action::ApplyTemplate(command) => {
-            parts.template(command, &[]).map(|version| unchanged_version = version)
+/// The result of a request that has parts.
+pub(crate) enum Carried {
+    Parts(Vec<Event>),
+    Unchanged { version: u64 },
+}
+
+impl Recorder<'_> {
+    /// Folds at most `most` parts, or none. Only a dry run on a copy of the state may have more than a batch.
+    pub(crate) fn parts(&mut self, asked: &Asked<'_>, most: usize) -> Result<Carried, Rejection> {
+        let (savepoint, Operation { action, force, .. }) = (self.state.savepoint(), asked.operation);
+        let mut parts = Parts {
+            actor: &self.state.plain_actor(&asked.request.actor),
+            state: self.state,
+            now: self.now,
+            signed: &asked.request.actor,
+            cause: &asked.cause(),
+            is_document: matches!(action, Action::ApplyTemplate(_) | Action::ApplyPlan(_)),
+            has_reshaped: false,
+            force,
+            places: Vec::new(),
+            guarantees: Baseline::default(),
+            oversubscribed: BTreeSet::new(),
+            events: Vec::new(),
+            touched: 0,
+            most,
+        };
+        let mut version = 0;
+        let done = match action {
+            Action::Batch(batch) => parts.batch(batch),
+            Action::ExtendBooking(command) => parts.extension(command),
+            Action::ApplyTemplate(command) => parts.template(command, &[]).map(|present| version = present),
+            Action::ApplyPlan(document) => parts.document(document),
+            _ => unreachable!("the others have no parts"),
+        };
+        let done = done.and_then(|()| parts.check_places());
+        let done = if planted(Bug::BatchNotAtomic) && !parts.events.is_empty() { Ok(()) } else { done };
+        let mut events = parts.events;
+        if let Err(rejection) = done {
+            self.state.roll_back(savepoint);
+            return Err(rejection);
         }
-        Action::ApplyPlan(document) => parts.document(document),
-        _ => unreachable!("the others have no parts"),
-    };
-    let done = done.and_then(|()| parts.check_places());
-    let done = if planted(Bug::BatchNotAtomic) && !parts.events.is_empty() { Ok(()) } else { done };
-    let mut events = parts.events;
-    if let Err(rejection) = done {
-        state.roll_back();
-        state.changed.truncate(changed);
-        state.undo = outer;
-        return Some(Err(Box::new(decide::rejected(name, rejection))));
+        self.state.release(savepoint);
+        let of = u32::try_from(events.len()).expect("a request has fewer than 2^32 parts");
+        (0..).zip(&mut events).for_each(|(index, event)| event.part = Some(Part { index, of }));
+        Ok(if events.is_empty() { Carried::Unchanged { version } } else { Carried::Parts(events) })
     }
-    state.undo = match (outer, state.undo.take()) {
-        (Some(mut outer), Some(inner)) => {
-            outer.extend(inner);
-            Some(outer)
-        }
-        _ => None,
-    };
-    if events.is_empty() {
-        return Some(Err(Box::new(decide::unchanged(name, unchanged_version))));
-    }
-    let of = u32::try_from(events.len()).expect("a request has fewer than 2^32 parts");
-    for (index, event) in (0..).zip(&mut events) {
-        event.part = Some(Part { index, of });
-    }
-    Some(Ok(events))
 }
 
 /// The parts of one request, as far as they have been carried out.
@@ -154,13 +127,8 @@ type Done = Result<(), Rejection>;
 
 impl Parts<'_> {
     fn context(&self) -> Context<'_> {
-        Context {
-            state: self.state,
-            now: self.now,
-            actor: self.actor,
-            places_later: self.is_document && !self.force,
-            force: self.force,
-        }
+        let Self { now, actor, force, .. } = *self;
+        Context { state: self.state, now, actor, places_later: self.is_document && !force, force }
     }
 
     fn run<'o>(&mut self, operation: impl Into<Operation<'o>>) -> Done {
@@ -214,9 +182,7 @@ impl Parts<'_> {
 
     fn check_guarantees(&mut self, body: &Body) -> Done {
         if !self.context().places_later {
-            let asker = self.state.has_auth().then(|| self.state.asker(self.signed, self.now)).flatten();
-            return asker
-                .map_or(Ok(()), |asker| asker.permit(self.state, self.now)?.undercut(self.context(), body));
+            return self.permit(|may| may.undercut(body));
         }
         let mut baseline = std::mem::take(&mut self.guarantees);
         baseline.note(self.context(), body);
@@ -225,10 +191,7 @@ impl Parts<'_> {
     }
 
     fn permit(&mut self, check: impl FnOnce(Permit<'_>) -> Done) -> Done {
-        if !self.state.has_auth() {
-            return Ok(());
-        }
-        let asker = self.state.asker(self.signed, self.now);
+        let asker = self.state.has_auth().then(|| self.state.asker(self.signed, self.now)).flatten();
         asker.map_or(Ok(()), |asker| check(asker.permit(self.state, self.now)?))
     }
 
@@ -256,7 +219,7 @@ impl Parts<'_> {
         let problem = format!(
             "up to this one would change more than {MOST_TOUCHED} counters and paths, which is the most at once: split {whole}"
         );
-        Err(Rejection::Malformed(Malformed::new(field, problem)))
+        Err(malformed(field, problem))
     }
 
     /// Refuses one event more than the most.
@@ -266,7 +229,7 @@ impl Parts<'_> {
         }
         let problem =
             format!("leads to more than {} changes, which is the most at once: split it", self.most);
-        Err(Rejection::Malformed(Malformed::new("plan", problem)))
+        Err(malformed("plan", problem))
     }
 
     fn prune(&mut self, command: &ApplyAndPrune) -> Done {
@@ -298,7 +261,7 @@ impl Parts<'_> {
         }
         // That it is a part is known before it is folded; its place is filled in at the end.
         let part = Some(Part { index: 0, of: 0 });
-        happened_as(self.state, self.now, self.cause.clone(), part, decision, &mut self.events);
+        Recorder::new(self.state, self.now, &mut self.events).record_as(self.cause.clone(), part, decision);
     }
 
     fn check_places(&mut self) -> Done {

@@ -8,8 +8,7 @@ use crate::command::{Action, DeleteQuota, SetPrice, Supplement};
 use crate::decide::price::check_form;
 use crate::decide::quota::place::{check_where_it_is, exceeded_limits};
 use crate::money::{PriceKey, step_at};
-use crate::outcome::QuotaName;
-use crate::{Command, Name, Path, Rejection, ResourceId, ScopeId};
+use crate::{Command, Name, Path, QuotaName, Rejection, ResourceId, ScopeId};
 
 impl Parts<'_> {
     pub(super) fn supplement(&mut self, supplement: &Supplement) -> Done {

@@ -8,15 +8,14 @@ use super::overflow::uncountable;
 use super::{LineChange, Step};
 use crate::decide::price::check_priced;
 use crate::decide::{Context, Decided, admission, lease, settle};
-use crate::event::{Decision, ItemizedCost};
-use crate::hold::HoldLine;
+use crate::event::ItemizedCost;
 use crate::money::{Billing, BillingLine, Charged, CostKey, Costing, Flow, HOUR, LineItem};
 use crate::state::{Due, Reversal};
 use crate::tree::{Metering, divide_up};
-use crate::value::{HOUR_MS, MAX_HOURLY, MAX_UNITS, Width, rules};
+use crate::value::{HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
 use crate::{
-    Amount, Body, HoldId, Labels, LogTime, PackedHold, Quota, Rejection, ResourceId, ResourceKind, ScopeId,
-    State, legacy,
+    Amount, Body, Decision, HoldId, HoldLine, Labels, LogTime, PackedHold, Quota, Rejection, ResourceId,
+    ResourceKind, ScopeId, State, legacy, rules,
 };
 
 /// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.
@@ -66,9 +65,7 @@ pub(super) fn add_cost<'a>(
     if !is_billed && step.reversal.is_none() && !resources.any(|resource| state.money.is_priced(resource)) {
         return Ok(None);
     }
-    // Nothing accrues after the deadline, however late the expiry is recorded.
-    let end = step.before.and_then(|hold| hold.expires_at).map_or(cx.now, NonZeroU64::get);
-    let bill = through(cx, step, admission, step.accrues_until.unwrap_or(cx.now.min(end)))?;
+    let bill = bill(cx, step, admission)?;
     let (mut changes, cost) = bill.map_or((Vec::new(), None), |bill| (bill.changes, Some(bill.costing)));
     let is_refusable = admission.is_checked && !step.is_actual;
     if is_refusable && flags.defer_cost {
@@ -105,12 +102,10 @@ fn deferred(cx: Context<'_>, step: &Step<'_>) -> Vec<LineChange> {
     changes
 }
 
-fn through(
-    cx: Context<'_>,
-    step: &Step<'_>,
-    admission: Admission,
-    time: LogTime,
-) -> Result<Option<Bill>, Rejection> {
+fn bill(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option<Bill>, Rejection> {
+    // Nothing accrues after the deadline, however late the expiry is recorded.
+    let end = step.before.and_then(|hold| hold.expires_at).map_or(cx.now, NonZeroU64::get);
+    let time = step.accrues_until.unwrap_or(cx.now.min(end));
     let state = cx.state;
     let before = step.before.and_then(|hold| state.billing(hold.id));
     let time = before.map_or(time, |billing| time.max(billing.since));
@@ -367,13 +362,7 @@ pub(crate) fn due(cx: Context<'_>, id: HoldId) -> Decided {
 /// Charges the cost that a hold has accrued by a time.
 pub(crate) fn accrue(cx: Context<'_>, hold: &PackedHold, due: LogTime) -> Decided {
     let admission = Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::accrued(due)) };
-    let step = &mut Step {
-        before: Some(hold),
-        after: &hold.lines,
-        expires_at: hold.expires_at,
-        accrues_until: Some(due),
-        ..Step::default()
-    };
+    let step = &mut Step { accrues_until: Some(due), ..Step::keeping(cx.state, hold) };
     let admitted = admission::admit(cx, step, admission)?;
     let body = Body::Accrued { hold: hold.id, origin: hold.origin(), through: due };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })

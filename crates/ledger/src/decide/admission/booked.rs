@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Step;
 use super::explain::{coming_limits, returns};
 use crate::decide::{Context, Decided, quota_name};
-use crate::event::{Decision, Overrun, OverrunReason, TransferSide};
-use crate::hold::HoldLine;
+use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::outcome::{Blocking, precondition_failed};
 use crate::pool::{BookedLine, BookingId, Jump, Timeline, overlapping, unbooked_timeline};
-use crate::tree::{Place, Rule};
-use crate::value::{Window, rules, time_text};
-use crate::{Amount, Body, Limit, LogTime, Quota, Rejection, ResourceId, Revision, Scope, ScopeId, State};
+use crate::tree::Rule;
+use crate::value::{Window, time_text};
+use crate::{
+    Amount, Body, Decision, HoldLine, Limit, LogTime, Place, Quota, Rejection, ResourceId, Revision, Scope,
+    ScopeId, State, rules,
+};
 
 /// Most bookings or holds that a conflict names.
 pub(crate) const MOST_NAMED: usize = 16;

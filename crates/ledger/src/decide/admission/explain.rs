@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::charge::{Admission, Charge};
 use crate::decide::{Context, quota_name};
-use crate::hold::HoldLine;
 use crate::money::Credit;
 use crate::outcome::Blocking;
 use crate::tree::{Metering, Planned, Rule, Scheduled};
 use crate::value::Width;
-use crate::{Amount, HoldId, Limit, LogTime, Quota, ResourceId, ResourceKind, Revision, ScopeId, State};
+use crate::{
+    Amount, HoldId, HoldLine, Limit, LogTime, Quota, ResourceId, ResourceKind, Revision, ScopeId, State,
+};
 
 /// How many of the holds that expire next are looked at to tell when there will be room. A denial
 /// must not cost more the more holds there are.

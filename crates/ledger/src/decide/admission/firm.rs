@@ -8,11 +8,9 @@ use super::explain::{coming_limits, returns};
 use super::shared::overrun;
 use crate::decide::Context;
 use crate::event::Overrun;
-use crate::hold::HoldLine;
-use crate::outcome::refusal;
 use crate::pool::{Booking, Demand, Jump, Loads, View, Waiter};
-use crate::tree::{Place, Planned, Rule};
-use crate::{LogTime, PackedHold, Quota, Rejection, Revision, State};
+use crate::tree::{Planned, Rule};
+use crate::{HoldLine, LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal};
 
 /// Holds beyond so many deadlines count as lasting.
 const MAX_EXPIRIES: usize = 16_384;

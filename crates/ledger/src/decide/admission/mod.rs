@@ -14,12 +14,12 @@ use std::sync::Arc;
 use self::charge::{Admission, Change, Charge, Over};
 use super::{Context, booking, quota_name};
 use crate::event::{ItemizedCost, Overrun, Touched};
-use crate::hold::{HoldFlags, HoldLine, Tags};
-use crate::outcome::{Blocking, QuotaName};
+use crate::hold::{HoldFlags, Tags};
+use crate::outcome::Blocking;
 use crate::pool::{Booking, Waiter};
 use crate::state::Reversal;
 use crate::value::Width;
-use crate::{Labels, LogTime, PackedHold, Rejection, ResourceId, ScopeId, State};
+use crate::{HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ScopeId, State};
 
 /// What changes at the scope of a line, and so at all its ancestors.
 pub(super) type LineChange = (ScopeId, ResourceId, Change);
@@ -59,6 +59,12 @@ impl<'a> Step<'a> {
     #[inline]
     pub(super) fn new(state: &'a State, changes: &'a [LineChange]) -> Self {
         Self { changes, charges: charge::charges(state, changes.iter().copied()), ..Self::default() }
+    }
+
+    /// A step that keeps the lines of a hold.
+    pub(super) fn keeping(state: &'a State, hold: &'a PackedHold) -> Self {
+        let (expires_at, booking) = (hold.expires_at, state.booking_of(hold.id));
+        Self { before: Some(hold), after: &hold.lines, expires_at, booking, ..Self::default() }
     }
 
     pub(super) fn is_pooled(&self, state: &State) -> bool {

@@ -9,14 +9,13 @@ use std::num::NonZeroU64;
 
 use super::Step;
 use crate::decide::{Context, quota_name};
-use crate::hold::HoldLine;
 use crate::money::{Billing, CostKey, Tariff};
 use crate::outcome::precondition_failed;
-use crate::tree::{Place, Planned, Tree};
+use crate::tree::Planned;
 use crate::value::{CENTURY_HOURS, HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
 use crate::{
-    Amount, Limit, LogTime, PackedHold, Policy, Quota, Rejection, ResourceId, ResourceKind, Scope, ScopeId,
-    State,
+    Amount, HoldLine, Limit, LogTime, PackedHold, Place, Policy, Quota, Rejection, ResourceId, ResourceKind,
+    Scope, ScopeId, State, Tree,
 };
 
 /// Most holds that a rejection names.

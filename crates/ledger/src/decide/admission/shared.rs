@@ -8,12 +8,11 @@ use super::{Step, firm};
 use crate::decide::quota::transfer::most;
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason};
-use crate::hold::HoldLine;
-use crate::outcome::{Blocking, refusal};
+use crate::outcome::Blocking;
 use crate::pool::{Demand, Earmark, Loads, View, Waiter};
-use crate::tree::{Place, Rule};
+use crate::tree::Rule;
 use crate::value::Window;
-use crate::{Amount, LogTime, Quota, Rejection, ResourceKind, ScopeId, State};
+use crate::{Amount, HoldLine, LogTime, Place, Quota, Rejection, ResourceKind, ScopeId, State, refusal};
 
 /// Most claims that are searched for those behind a claimant.
 const MAX_CLAIMANTS: usize = 256;

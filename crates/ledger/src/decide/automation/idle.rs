@@ -3,10 +3,8 @@
 use crate::automation::{Candidate, Source};
 use crate::command::DeleteScope;
 use crate::decide::{self, Context, Decided, tree};
-use crate::outcome::refusal;
 use crate::tree::Account;
-use crate::value::rules;
-use crate::{Labels, LogTime, Path, Scope, State};
+use crate::{Labels, LogTime, Path, Scope, State, refusal, rules};
 
 pub(crate) fn delete_idle(cx: Context<'_>, path: &Path) -> Decided {
     if let Some(reason) = cx.state.scope_at(path).and_then(|scope| cx.state.reason_to_keep(scope, cx.now)) {

@@ -14,8 +14,7 @@ use crate::automation::{
 };
 use crate::command::{AutomationChange, Named};
 use crate::event::AutomationEvent;
-use crate::outcome::refusal;
-use crate::{Malformed, Rejection, ScopeId, State};
+use crate::{Rejection, ScopeId, State, malformed, refusal};
 
 /// At one scope. They bound the work for a new scope, and for a quota that is touched.
 const MAX_RULES: usize = 1024;
@@ -128,7 +127,7 @@ fn put_alert(state: &State, named: &Named, alert: &Alert) -> Result<Option<Autom
             state.resource_id(name).ok_or_else(|| Rejection::UnknownResources(vec![name.clone()]))?;
         if !alert.covers(state.resource(resource)) {
             let problem = format!("is {name}, which is no budget; watch its utilization");
-            return Err(Rejection::Malformed(Malformed::new("alert.resource", problem)));
+            return Err(malformed("alert.resource", problem));
         }
     }
     match state.automation.alerts().named(scope, &named.name) {

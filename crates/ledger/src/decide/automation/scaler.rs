@@ -10,9 +10,9 @@ use crate::decide::Context;
 use crate::decide::quota::automatic;
 use crate::decide::quota::transfer::most;
 use crate::pool::View;
-use crate::tree::{Autoscale, Place, Step};
+use crate::tree::{Autoscale, Step};
 use crate::value::{DAY_MS, span_text};
-use crate::{Amount, Limit, LogTime, Policy, Quota, Scope, State};
+use crate::{Amount, Limit, LogTime, Place, Policy, Quota, Scope, State};
 
 /// A longer lull is a change of the load, not a cycle.
 pub(crate) const LONGEST_LULL_MS: u64 = 31 * DAY_MS;

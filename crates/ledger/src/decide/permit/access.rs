@@ -4,8 +4,7 @@ use super::{Allowed, Permit};
 use crate::access::{ANONYMOUS, Permission, Permissions, Principal, PrincipalName, lacks, permission_denied};
 use crate::command::{AccessChange, Assignment};
 use crate::decide::access::{MAX_GRANTS, unknown_key};
-use crate::outcome::refusal;
-use crate::{Path, Rejection};
+use crate::{Path, Rejection, refusal};
 
 impl Permit<'_> {
     pub(crate) fn access(self, change: &AccessChange) -> Allowed {

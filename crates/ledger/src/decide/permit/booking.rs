@@ -10,11 +10,10 @@ use crate::access::Permission;
 use crate::decide::quota_name;
 use crate::event::EventLine;
 use crate::money::{Flow, HOUR};
-use crate::outcome::refusal;
 use crate::pool::{BookedLine, Booking, overlapping};
-use crate::tree::{Place, Planned};
+use crate::tree::Planned;
 use crate::value::{Setting, Window};
-use crate::{Amount, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::{Amount, LogTime, Place, Quota, Rejection, ResourceId, Scope, ScopeId, State, refusal};
 
 impl<'a> Permit<'a> {
     pub(super) fn new_booking(self, lines: &[EventLine], windows: &[Window]) -> Allowed {

@@ -15,10 +15,9 @@ use crate::command::{
     Action, CommitActual, Consume, Document, HoldAmount, HoldRef, Mode, MoveScope, Operation, Plan,
     Reservation, Settlement, Subject,
 };
-use crate::event::{Decision, OverrunReason};
+use crate::event::OverrunReason;
 use crate::pool::{self, BookingId};
-use crate::value::rules;
-use crate::{Body, Command, HoldId, LogTime, Path, Rejection, State};
+use crate::{Body, Command, Decision, HoldId, LogTime, Path, Rejection, State, rules};
 
 pub(crate) type Allowed = Result<(), Rejection>;
 
@@ -166,7 +165,7 @@ impl<'a> Permit<'a> {
         self.rights.require(permission, None)
     }
 
-    pub(crate) fn any_grant(self) -> Allowed {
+    fn any_grant(self) -> Allowed {
         match self.rights.anywhere().is_empty() {
             true => Err(permission_denied("this principal has no grant")),
             false => Ok(()),
@@ -287,7 +286,7 @@ impl<'a> Permit<'a> {
     }
 
     /// Not one above its subtree: that was made for somebody else, too.
-    pub(crate) fn sees_booking(self, id: BookingId) -> Allowed {
+    fn sees_booking(self, id: BookingId) -> Allowed {
         let sees = !self.rights.is_confined() || self.booked(id).any(|path| self.rights.sees(path.as_str()));
         if sees { Ok(()) } else { Err(pool::unknown(id)) }
     }

@@ -4,10 +4,9 @@ use super::{Allowed, Permit};
 use crate::access::{Identity, Permission, credential_of, lacks, permission_denied};
 use crate::decide::Context;
 use crate::decide::quota::guarantee;
-use crate::outcome::refusal;
 use crate::pool::{Scheduling, Waiter};
 use crate::value::Setting;
-use crate::{Body, LogTime, Path, State};
+use crate::{Body, LogTime, Path, State, refusal};
 
 impl Permit<'_> {
     /// A hold that outlasts its notice can keep any team of the tree from its guarantee.
@@ -39,7 +38,8 @@ impl Permit<'_> {
 
     /// A decision undercuts guarantees only by force, which ends where the grant does.
     #[inline]
-    pub(crate) fn undercut(self, cx: Context<'_>, body: &Body) -> Allowed {
+    pub(crate) fn undercut(self, body: &Body) -> Allowed {
+        let cx = Context::new(self.state, self.now);
         let mut paths =
             guarantee::conflicts(cx, body).into_iter().map(|conflict| &self.state.scope(conflict.scope).path);
         paths

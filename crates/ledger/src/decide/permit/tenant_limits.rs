@@ -6,9 +6,8 @@ use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
 use crate::command::{Action, Document};
 use crate::event::AutomationEvent;
-use crate::outcome::refusal;
 use crate::value::Setting;
-use crate::{Path, Rejection, Scope, State};
+use crate::{Path, Rejection, Scope, State, refusal};
 
 impl<'a> Permit<'a> {
     /// The subtree whose bounds apply at a path; `None` with a grant at the top.

@@ -7,8 +7,7 @@ use crate::access::Permission;
 use crate::decide::admission::booked;
 use crate::decide::{Context, Decided};
 use crate::tree::{ChildPolicy, Terms};
-use crate::value::rules;
-use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State};
+use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State, rules};
 
 pub(crate) fn set(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: Policy) -> Decided {
     policy::check(&new).map_err(Rejection::Malformed)?;

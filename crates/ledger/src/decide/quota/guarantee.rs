@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 
 use crate::decide::Context;
 use crate::decide::admission::{booked, firm};
-use crate::outcome::refusal;
 use crate::pool::{Loads, View};
-use crate::tree::{Place, Planned, Scheduled};
-use crate::{Amount, Body, Policy, Quota, Rejection, Revision, ScopeId, State};
+use crate::tree::{Planned, Scheduled};
+use crate::{Amount, Body, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal};
 
 /// The needs of a place with their bounds, in units.
 #[derive(Clone, Copy)]
@@ -192,10 +191,8 @@ impl<'a> Scenario<'a> {
 /// Most decisions are of holds, and pay only for this test.
 #[inline]
 pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
-    match body {
-        Body::Reserved(_) | Body::Committed { .. } | Body::Released { .. } | Body::Consumed(_) => Vec::new(),
-        body => Scenario::after(cx, body).map_or_else(Vec::new, Scenario::conflicts),
-    }
+    let scenario = if body.is_routine() { None } else { Scenario::after(cx, body) };
+    scenario.map_or_else(Vec::new, Scenario::conflicts)
 }
 
 #[inline]

@@ -6,8 +6,7 @@ use std::borrow::Cow;
 
 use super::transfer::{Side, most};
 use crate::tree::Transfer;
-use crate::value::rules;
-use crate::{Limit, Path, Policy, ResourceId, Scope, State};
+use crate::{Limit, Path, Policy, ResourceId, Scope, State, rules};
 
 impl State {
     /// What a policy of a quota becomes when its loans return, as far as its other settings allow; `None` when it stays.

@@ -17,12 +17,12 @@ use super::admission::charge::touched_by_policy;
 use super::admission::{booked, overflow};
 use super::{Context, Decided, find, quota_name, unchanged};
 use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
-use crate::event::Decision;
 use crate::outcome::{BelowUse, Mismatch, Taken};
 use crate::tree::{Account, OnReduce, PeriodUse, Planned, PolicyField};
-use crate::value::{MAX_AMOUNT, rules};
+use crate::value::MAX_AMOUNT;
 use crate::{
-    Amount, Body, Limit, Lock, Malformed, Policy, Quota, Rejection, ResourceId, Revision, Scope, State,
+    Amount, Body, Decision, Limit, Lock, Policy, Quota, Rejection, ResourceId, Revision, Scope, State,
+    malformed, rules,
 };
 
 pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
@@ -63,8 +63,7 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
 pub(crate) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {
     if let Some(resource) = cx.state.resource_id(&command.resource) {
         let decimals = cx.state.resource(resource).decimals;
-        Amount::new(command.delta.abs(), decimals)
-            .map_err(|error| Rejection::Malformed(Malformed::new("delta", error)))?;
+        Amount::new(command.delta.abs(), decimals).map_err(|error| malformed("delta", error))?;
     }
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
@@ -310,7 +309,7 @@ pub(super) fn existing<'a>(
 }
 
 /// The version of a policy, whether a quota is there or was.
-pub(super) fn version_of(scope: &Scope, resource: ResourceId) -> u64 {
+fn version_of(scope: &Scope, resource: ResourceId) -> u64 {
     scope.account(resource).map_or(0, |account| account.version)
 }
 

@@ -8,8 +8,8 @@ use crate::decide::admission::booked::Outlook;
 use crate::decide::admission::overflow;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::tree::{ChildPolicy, Planned, PolicyField, Scheduled};
-use crate::value::{Window, rules, time_text};
-use crate::{Amount, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::value::{Window, time_text};
+use crate::{Amount, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// Most quotas with a deadline that are searched for conflicts, besides ancestors.
 const MAX_SEARCHED: usize = 256;

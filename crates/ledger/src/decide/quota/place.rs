@@ -5,8 +5,7 @@
 
 use crate::decide::{Context, quota_name};
 use crate::tree::{ChildPolicy, PeriodLength};
-use crate::value::rules;
-use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// Limits as they would be: those of the state, with some replaced.
 #[derive(Clone, Copy)]
@@ -313,9 +312,7 @@ pub(crate) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
     resources.dedup();
     for resource in resources {
         let limits = Limits { state, resource, replaced: &[] };
-        let Some((above, ceiling)) = limits.nearest_from(Some(parent.id)) else {
-            continue;
-        };
+        let Some((above, ceiling)) = limits.nearest_from(Some(parent.id)) else { continue };
         // Under the same limit as before, nothing changes.
         let counted = limits.nearest_from(moved.parent).is_some_and(|(now, _)| now.id == above.id);
         if counted && state.has(rules::CHILD_LIMITS_YIELD) {
@@ -328,19 +325,11 @@ pub(crate) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
         };
         let mut sum = 0;
         for (scope, says) in first {
-            match says {
-                Says::Amount(_) if !limits.compares(scope, above) => {}
-                Says::Amount(limit) if limit > ceiling => {
-                    let problem = format!("of {limit} is over the {ceiling} of {}", above.path);
-                    return Err(limits.conflict(scope, above, problem));
-                }
-                Says::Amount(limit) => sum += limit.units(),
-                Says::Unlimited => {
-                    let problem =
-                        format!("may not be UNLIMITED below the {ceiling} of {}; use INHERIT", above.path);
-                    return Err(limits.conflict(scope, above, problem));
-                }
-                Says::Nothing => {}
+            limits.check_under(scope, above, ceiling)?;
+            if let Says::Amount(limit) = says
+                && limits.compares(scope, above)
+            {
+                sum += limit.units();
             }
         }
         let promised = if counted { 0 } else { limits.sum_below(above.id) + sum };

@@ -9,9 +9,10 @@ use crate::command::{CancelSchedule, OverrideQuota};
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::admission::overflow;
 use crate::decide::{Context, Decided, find, quota_name};
-use crate::event::Decision;
 use crate::tree::{ClockKind, Clocks, MAX_SCHEDULED, Planned, Scheduled};
-use crate::{Body, Limit, LogTime, Malformed, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::{
+    Body, Decision, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State, malformed,
+};
 
 /// Schedules a change of the policy, which would make it `after` if it came now: what would not fit
 /// now is refused now.
@@ -29,7 +30,7 @@ pub(super) fn change(
         Limits { state: cx.state, resource, replaced: &[(scope.id, Some(after))] }.check_change(cx, scope)?;
     }
     overflow::check_policy(cx.state, scope, resource, after)?;
-    let inherit = Quota::new(Policy::new(Limit::Inherit, Default::default()));
+    let inherit = Quota::inheriting();
     let item = Scheduled {
         id: cx.state.schedule_id(cx.state.revision() + 1),
         start,
@@ -50,18 +51,14 @@ pub(super) fn change(
 
 /// Replaces a limit for a while.
 pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
-    let malformed = Rejection::Malformed;
     let limit = match cx.state.resource_id(&command.resource) {
-        Some(resource) => {
-            limit_at_scale(cx.state, resource, "limit.amount", command.limit).map(Some).map_err(malformed)?
-        }
+        Some(resource) => limit_at_scale(cx.state, resource, "limit.amount", command.limit)
+            .map(Some)
+            .map_err(Rejection::Malformed)?,
         None => None,
     };
     if command.end <= cx.now {
-        return Err(malformed(Malformed::new(
-            "end_ms",
-            format!("is {}, and it is {} already", command.end, cx.now),
-        )));
+        return Err(malformed("end_ms", format!("is {}, and it is {} already", command.end, cx.now)));
     }
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let limit = limit.expect("the resource was found just now");
@@ -71,7 +68,8 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     check_count(cx.state, scope, resource)?;
     check_overlap(cx.state, scope, resource, start, command.end)?;
     let replaced = quota.policy.with_limit(limit);
-    check_above(cx, scope, resource, &replaced)?;
+    // The limits below fit the policy, and stay.
+    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&replaced))] }.check_above(scope)?;
     overflow::check_policy(cx.state, scope, resource, &replaced)?;
     let active = start <= cx.now;
     let item = Scheduled {
@@ -262,14 +260,4 @@ fn check_overlap(
         }),
         None => Ok(()),
     }
-}
-
-/// An override must fit what lies above it; what lies below fits the policy and stays.
-fn check_above(
-    cx: Context<'_>,
-    scope: &Scope,
-    resource: ResourceId,
-    replaced: &Policy,
-) -> Result<(), Rejection> {
-    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(replaced))] }.check_above(scope)
 }

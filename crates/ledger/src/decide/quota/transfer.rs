@@ -9,14 +9,15 @@ use crate::command::TransferQuota;
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::admission::overflow;
 use crate::decide::{Context, Decided, quota_name};
-use crate::event::{Decision, Touched, TransferSide};
+use crate::event::{Touched, TransferSide};
 use crate::tree::MAX_LOANS;
 use crate::value::MAX_AMOUNT;
-use crate::{Amount, Body, Limit, Malformed, Policy, Rejection, ResourceId, Revision, Scope, ScopeId, State};
+use crate::{
+    Amount, Body, Decision, Limit, Policy, Rejection, ResourceId, Revision, Scope, ScopeId, State, malformed,
+};
 
 pub(crate) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
     let state = cx.state;
-    let malformed = |field: &str, problem: String| Rejection::Malformed(Malformed::new(field, problem));
     let resource = state.resource_id(&command.resource);
     let amount = match resource {
         Some(resource) => Some(

@@ -12,8 +12,7 @@ use std::collections::BTreeSet;
 use self::by_size::{BySize, are_equal};
 use self::by_tag::ByTag;
 use super::{HoldId, HoldLine, Holds, PackedHold};
-use crate::tree::Tree;
-use crate::{ResourceId, Scope, ScopeId};
+use crate::{ResourceId, Scope, ScopeId, Tree};
 
 pub use self::by_tag::Tag;
 
@@ -103,12 +102,12 @@ impl HoldIndex {
 impl Holds {
     pub(crate) fn unindexed_holds(&self) -> usize {
         let HoldIndex { by_tag, by_size } = &self.index;
-        self.table.len() - by_tag.holds.min(by_size.holds)
+        self.len() - by_tag.holds.min(by_size.holds)
     }
 
     pub(crate) fn index_holds(&mut self, tree: &Tree, most: usize) {
-        let (holds, HoldIndex { by_tag, by_size }) = (&self.table, &mut self.index);
-        let next = |end| holds.iter_from(end).take(most);
+        let (holds, HoldIndex { by_tag, by_size }) = (&self.packed, &mut self.index);
+        let next = |end| holds.iter_from(end).map(|(_, hold)| &**hold).take(most);
         by_tag.extend(tree.slots(), next(by_tag.end));
         by_size.extend(tree.slots(), next(by_size.end));
     }

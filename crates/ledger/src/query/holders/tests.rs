@@ -1,10 +1,10 @@
 use std::sync::Arc;
 
+use crate::hold::Tags;
 use crate::hold::index::*;
-use crate::hold::{HoldLine, Tags};
 use crate::state::Row;
 use crate::tree::TreeRules;
-use crate::{Amount, Hold, Name, PackedHold};
+use crate::{Amount, Hold, HoldLine, Name, PackedHold};
 
 const RESOURCE: ResourceId = ResourceId(0);
 

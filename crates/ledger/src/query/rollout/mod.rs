@@ -15,11 +15,11 @@ use std::sync::Arc;
 
 use self::order::Removal;
 use crate::access::{Identity, SYSTEM};
-use crate::apply::Reactor;
-use crate::apply::bulk::{self, prune};
+use crate::apply::bulk::{self, Carried, prune};
+use crate::apply::{Asked, Reactor, Recorder};
 use crate::command::{ApplyAndPrune, MAX_BATCH, Plan, Supplement};
 use crate::decide::{self, Context};
-use crate::{Body, Cause, Command, Event, LogTime, Rejection, Request, State, apply};
+use crate::{Body, Command, Event, LogTime, Rejection, Request, State, apply};
 
 /// Most resources, templates, scopes and quotas of a plan that is rolled out.
 pub const MAX_ITEMS: usize = 1_000_000;
@@ -84,7 +84,7 @@ pub fn parts(
             .is_some_and(|(scope, id)| scope.quota(id).is_some())
     });
     let before = order::Before::of(&state, plan_of(&mut whole.command));
-    state.undo = Some(Vec::new());
+    let savepoint = state.savepoint();
     let events = run(&mut state, time, &whole, MAX_CHANGES)?;
     let plan = plan_of(&mut whole.command);
     let commands = |removal| {
@@ -126,12 +126,16 @@ pub fn parts(
     let (cautious, always_legal) =
         (removes_limits.then(|| commands(Removal::Last)), commands(Removal::First));
     drop(events);
-    state.roll_back();
+    state.roll_back(savepoint);
 
     let tried = cautious.and_then(|commands| {
-        state.undo = Some(Vec::new());
-        let parts = dry_run(&mut state, time, commands).inspect_err(|_| state.roll_back());
-        state.undo = None;
+        let savepoint = state.savepoint();
+        let parts = dry_run(&mut state, time, commands);
+        if parts.is_ok() {
+            state.release(savepoint)
+        } else {
+            state.roll_back(savepoint)
+        }
         parts.ok()
     });
     let parts = match tried {
@@ -224,15 +228,9 @@ fn plan_of(command: &mut Command) -> &mut Plan {
 }
 
 fn run(state: &mut State, time: LogTime, request: &Request, most: usize) -> Result<Vec<Event>, Rejection> {
-    let cause =
-        Cause::Request { id: request.id, fingerprint: request.fingerprint, actor: request.actor.clone() };
     let now = time.max(state.time());
-    let done = bulk::parts(state, now, request, &request.command.operation(), &cause, most)
-        .expect("plans and batches have parts");
+    let done = Recorder::new(state, now, &mut Vec::new()).parts(&Asked::new(request, None), most);
     // Nobody writes the rows of this state.
     state.changed.clear();
-    done.or_else(|decision| match decision.body {
-        Body::Rejected { rejection, .. } => Err(*rejection),
-        _ => Ok(Vec::new()),
-    })
+    Ok(if let Carried::Parts(events) = done? { events } else { Vec::new() })
 }

@@ -18,9 +18,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate};
-use crate::tree::{ChildPolicy, Place, limit_of};
+use crate::tree::{ChildPolicy, limit_of};
 use crate::value::MAX_DEPTH;
-use crate::{Amount, Body, Event, Limit, Name, Path, Policy, Resource, ResourceId, ScopeId, State, as_said};
+use crate::{
+    Amount, Body, Event, Limit, Name, Path, Place, Policy, Resource, ResourceId, ScopeId, State, as_said,
+};
 
 /// Most quotas of one step, so that it fits into a part.
 const STEP_QUOTAS: usize = 1_024;

@@ -8,8 +8,7 @@ use crate::command::{
     Assignment, Batch, MAX_BATCH, Named, Plan, PlanWithGrants, PlannedQuota, PlannedScope, SetPrice,
     Supplement,
 };
-use crate::outcome::QuotaName;
-use crate::{Command, Labels, Name, Path};
+use crate::{Command, Labels, Name, Path, QuotaName};
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
 const POLICY_BYTES: usize = 192;

@@ -1,12 +1,13 @@
 //! The hypothetical state of a replay.
 
-use crate::apply::{Reactor, Scheduler, auto_create, carry_out, happened_as, settle_first, sweep};
+use crate::apply::{Asked, Reactor, Recorder, Scheduler};
 use crate::automation::Source;
 use crate::decide::{self, Context};
-use crate::event::{AutomationEvent, Decision};
+use crate::event::AutomationEvent;
 use crate::outcome::Verdict;
 use crate::{
-    Body, Cause, Command, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId, ScopeId, State,
+    Body, Cause, Command, Decision, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId,
+    ScopeId, State,
 };
 
 /// A ledger without permissions, request ids or keys: the recorded requests have passed those already.
@@ -37,10 +38,10 @@ impl Fork {
     /// Does what is due at the start of a log entry.
     pub(super) fn advance(&mut self, time: LogTime) {
         self.now = time.max(self.now).max(self.state.time());
-        self.scheduler = Scheduler::new(&mut self.state);
-        sweep(&mut self.state, self.now, None, &mut Vec::new(), &mut Vec::clear);
-        self.reactor = Reactor::begin(&mut self.state, self.now, &mut self.events);
-        self.scheduler.begin(&mut self.state, self.now, &mut self.events);
+        let mut swept = Vec::new();
+        (self.reactor, self.scheduler) =
+            Recorder::new(&mut self.state, self.now, &mut swept).begin(None, &mut Vec::clear);
+        self.events.append(&mut swept);
         self.followed = self.events.len();
     }
 
@@ -77,7 +78,7 @@ impl Fork {
         if !is_open && (in_fact() != Some(&Source::Blocked) || wanted(actual).as_ref() != Some(&policy)) {
             let (scope, resource) = (self.state.scope_at(path)?.id, self.state.resource_id(name)?);
             let decision = self.setting(scope, resource, policy);
-            happened_as(&mut self.state, self.now, Cause::Time, None, decision, &mut self.events);
+            self.recorder().record_as(Cause::Time, None, decision);
         }
         Some(())
     }
@@ -86,18 +87,17 @@ impl Fork {
     pub(super) fn decide(&mut self, command: Command) -> Verdict {
         let request =
             Request { id: any_id(), fingerprint: [0; 16], actor: "".into(), reason: "".into(), command };
-        carry_out(&mut self.state, self.now, &request, &request.command.operation(), None, &mut self.events)
+        self.recorder().carry_out(&Asked::new(&request, None))
     }
 
     /// Makes the missing scopes of a request, if rules allow it. Deciding the request tells why they do not.
     pub(super) fn auto_create(&mut self, command: &Command, missing: &[Path]) -> bool {
-        auto_create(&mut self.state, self.now, &command.operation().action, missing, &mut self.events)
-            == Ok(true)
+        self.recorder().auto_create(&command.operation().action, missing) == Ok(true)
     }
 
     /// Carries out a change of configuration regardless of nesting and bookings. False if it is refused anyway.
     pub(super) fn force(&mut self, command: &Command) -> bool {
-        settle_first(&mut self.state, self.now, &command.operation().action, &mut self.events);
+        self.recorder().settle_first(&command.operation().action);
         decide::operation(self.context(), &command.operation()).map(|decision| self.record(decision)).is_ok()
     }
 
@@ -117,7 +117,11 @@ impl Fork {
 
     fn record(&mut self, decision: Decision) {
         let cause = Cause::Request { id: any_id(), fingerprint: [0; 16], actor: "".into() };
-        happened_as(&mut self.state, self.now, cause, None, decision, &mut self.events);
+        self.recorder().record_as(cause, None, decision);
+    }
+
+    fn recorder(&mut self) -> Recorder<'_> {
+        Recorder::new(&mut self.state, self.now, &mut self.events)
     }
 
     fn context(&self) -> Context<'_> {

@@ -11,6 +11,7 @@ use crate::decide::quota::policy::resolve;
 use crate::tree::{Planned, Template};
 use crate::{
     Body, Command, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said,
+    malformed,
 };
 
 /// The plan of a replay.
@@ -76,10 +77,7 @@ impl Overlay {
         for (at, (name, policy)) in quotas.enumerate() {
             if let Some(resource) = present.resource_id(name) {
                 resolve(present, resource, policy).map_err(|Malformed { field, problem }| {
-                    Rejection::Malformed(Malformed::new(
-                        format!("plan.{place}.quotas[{at}].{field}"),
-                        problem,
-                    ))
+                    malformed(format!("plan.{place}.quotas[{at}].{field}"), problem)
                 })?;
             } else if !planned.contains(name) {
                 return Err(Rejection::UnknownResources(vec![name.clone()]));

@@ -8,8 +8,7 @@ use super::requests::lines_of;
 use super::{Replay, TICK_SLACK_MS};
 use crate::command::Subject;
 use crate::event::{QueueChange, WaitEnd};
-use crate::outcome::QuotaName;
-use crate::{Body, Command, Event, HoldId, LogTime, Rejection, Request, Revision, State};
+use crate::{Body, Command, Event, HoldId, LogTime, QuotaName, Rejection, Request, Revision, State};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Status {

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::access::Identity;
-use crate::outcome::QuotaName;
-use crate::{Rejection, Revision};
+use crate::{QuotaName, Rejection, Revision};
 
 const MAX_GROUPS: usize = 50_000;
 const MAX_SAMPLES: usize = 5;

@@ -7,8 +7,8 @@ use super::{Replay, queue};
 use crate::command::{Action, Batch, Line, Release, Reservation, Reserve, Subject, hold_mut};
 use crate::decide::quota_name;
 use crate::event::QueueChange;
-use crate::outcome::{QuotaName, Verdict};
-use crate::{Body, Command, Event, Grant, Granted, HoldId, Name, Path, Rejection, Request, State};
+use crate::outcome::Verdict;
+use crate::{Body, Command, Event, Grant, Granted, HoldId, Name, Path, QuotaName, Rejection, Request, State};
 
 impl Replay {
     /// Replays commands that took effect together, each with its event.
@@ -124,7 +124,7 @@ impl Replay {
                 .fork
                 .decide(Command::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")));
         }
-        if self.fork.state.automation.has_rules() {
+        if !self.fork.state.automation.rules().is_empty() {
             // The plan must reach a scope between its making and the request that makes it.
             let scopes = lines_of(&self.fork.state, commands).into_iter().map(|line| line.scope);
             let missing: Vec<_> = scopes.filter(|path| self.fork.state.scope_at(path).is_none()).collect();
