@@ -70,6 +70,7 @@ else
     check "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
     # Only that they work: speed is measured by scripts/bench.sh.
     check "benches" cargo test --workspace --bench ledger --bench events --bench steps
+    check "the rules of released versions" scripts/compare-release.sh
     for commit in "${RELEASED[@]}"; do check "rolling upgrade from $commit" rolling_upgrade "$commit"; done
     check "installation, ten million extreme commands, and 192 more seeds" await_background
     # Last, because its build takes the program's place for a while.

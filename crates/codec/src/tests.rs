@@ -13,10 +13,11 @@ use quorate_ledger::command::*;
 use quorate_ledger::event::*;
 use quorate_ledger::hold::{Closing, HoldLine, Origin, Tags};
 use quorate_ledger::outcome::Details;
-use quorate_ledger::outcome::rejection::*;
+use quorate_ledger::outcome::*;
 use quorate_ledger::retry::Decided;
 use quorate_ledger::state::Row;
-use quorate_ledger::tree::quota::*;
+use quorate_ledger::tree::Scheduled;
+use quorate_ledger::tree::*;
 use quorate_ledger::tree::{
     Account, Applied, ChildPolicy, Schema, Template, TemplateId, Transfer, TreeRules,
 };

@@ -15,7 +15,7 @@ use crate::{
 impl State {
     /// Rules act after an atomic batch, so a later part of it could take more than they allow.
     pub(crate) fn check_rules_applied(&self, decision: &Decision) -> Result<(), Rejection> {
-        if self.automation.rules().is_empty() {
+        if self.automation.rules.is_empty() {
             return Ok(());
         }
         let grown = decision.touched.iter().filter(|touched| touched.used_change > -touched.held_change);
@@ -40,7 +40,7 @@ impl State {
 
     fn rule_applied(&self, scope: ScopeId, Assignment { rule, quotas }: Assignment) -> Decision {
         let rule = rule.and_then(|(id, template, version)| {
-            Some((Named::of(self, self.automation.rules().get(id)?), template, version))
+            Some((Named::of(self, self.automation.rules.get(id)?), template, version))
         });
         let quotas =
             quotas.into_iter().map(|(id, source)| (self.resource(id).name.clone(), source)).collect();
@@ -141,7 +141,7 @@ impl Recorder<'_> {
     /// Makes the missing scopes of a batch of spends and refunds, unless one spend could not name as many.
     pub(crate) fn auto_create_for_batch(&mut self, action: &Action<'_>) -> Result<bool, Rejection> {
         let Action::Batch(batch) = *action else { return Ok(false) };
-        if !self.state.has(rules::BATCH_AUTO_CREATE) || self.state.automation.rules().is_empty() {
+        if !self.state.has(rules::BATCH_AUTO_CREATE) || self.state.automation.rules.is_empty() {
             return Ok(false);
         }
         let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
@@ -163,7 +163,7 @@ impl Recorder<'_> {
     #[cold]
     pub(crate) fn auto_create(&mut self, action: &Action<'_>, missing: &[Path]) -> Result<bool, Rejection> {
         let resources: BTreeSet<&Name> = match action {
-            _ if self.state.automation.rules().is_empty() => return Ok(false),
+            _ if self.state.automation.rules.is_empty() => return Ok(false),
             Action::Reserve(Reservation { booking: Some(_), .. })
                 if !self.state.has(rules::BOOKED_AUTO_CREATE) =>
             {

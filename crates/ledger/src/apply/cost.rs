@@ -142,7 +142,7 @@ impl State {
             Cost::Ledger => scan,
         };
 
-        let may_assign = !self.automation.rules().is_empty()
+        let may_assign = !self.automation.rules.is_empty()
             && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)
     }
@@ -220,10 +220,9 @@ fn sum<T>(of: impl Iterator<Item = T>, most: usize, mut effort: impl FnMut(T) ->
 
 #[cfg(test)]
 mod tests {
-    use super::super::apply::apply;
-    use super::super::command::{AdjustQuota, Batch, CreateScope, DeleteScope, MoveScope};
-    use super::super::request::{Request, RequestId};
     use super::*;
+    use crate::command::{AdjustQuota, Batch, CreateScope, DeleteScope, MoveScope};
+    use crate::{Request, RequestId, apply};
 
     fn path(text: &str) -> Path {
         Path::parse(text).expect("a path")

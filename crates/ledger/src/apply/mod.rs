@@ -11,8 +11,6 @@ mod recorder;
 mod retry;
 mod scheduler;
 pub(crate) mod sweep;
-#[cfg(test)]
-mod visits;
 mod warm;
 
 use self::retry::{admit, answer_without_event};
@@ -204,19 +202,18 @@ pub fn preview_with<T>(
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
-    use super::super::hold::CLOSED_HOLDS_KEPT;
-    use super::super::name::{Name, Path};
-    use super::super::outcome::{Grant, Granted};
-    use super::super::request;
-    use super::super::request::RequestId;
-    use super::super::rows::RowKey;
     use super::*;
+    use crate::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+    use crate::hold::CLOSED_HOLDS_KEPT;
+    use crate::outcome::{Grant, Granted};
+    use crate::retry::CAPACITY;
+    use crate::state::RowKey;
+    use crate::{Name, Path, RequestId};
 
     const NOW: LogTime = 1_767_225_600_000;
 
     /// How many rejections that name nothing are remembered.
-    const CAPACITY: usize = request::CAPACITY / 2;
+    const CAPACITY: usize = CAPACITY / 2;
 
     fn id(time_ms: u64, number: u64) -> RequestId {
         let bits = u128::from(time_ms) << 80 | 7 << 76 | 0b10 << 62 | u128::from(number);

@@ -6,6 +6,7 @@
 use rust_decimal::Decimal;
 
 use crate::command::{AccessChange, Action, AutomationChange, HoldAmount, Settlement};
+use crate::decide::lines::hold_named;
 use crate::{Amount, Command, HoldId, HoldLine, State};
 
 impl State {
@@ -14,7 +15,7 @@ impl State {
     pub fn gives_back(&self, command: &Command) -> bool {
         match command.operation().action {
             Action::Settle(hold, settlement) => {
-                self.hold_named(hold, self.time()).ok().is_none_or(|id| match settlement {
+                hold_named(self, hold, self.time()).ok().is_none_or(|id| match settlement {
                     Settlement::Commit { commit, .. } => self.has_enough(id, &commit.lines, |line| line.held),
                     Settlement::Resize(lines) => self.has_enough(id, lines, HoldLine::live),
                     Settlement::Report(report) => report.top_up.is_zero(),

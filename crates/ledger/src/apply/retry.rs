@@ -3,6 +3,7 @@
 use super::Asked;
 use crate::access::Asker;
 use crate::command::{Action, Keyed, Operation};
+use crate::decide::lines::hold_named;
 use crate::retry::{AHEAD_MS, KEY_REUSED, KEY_TABLE_FULL, KeyOutcome, Remembered};
 use crate::value::Setting;
 use crate::{Command, LogTime, Outcome, Rejection, State, malformed, refusal};
@@ -41,7 +42,7 @@ impl State {
         let Operation { key: Some(keyed), action, .. } = *operation else { return Ok(()) };
         let capacity = self.settings().get(Setting::KeyCapacity);
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
-        let lacks_hold = || matches!(action, Action::Settle(hold, _) if self.hold_named(hold, now).is_err());
+        let lacks_hold = || matches!(action, Action::Settle(hold, _) if hold_named(self, hold, now).is_err());
         let takes = || !self.gives_back(keyed.command()) || lacks_hold();
         match self.retries.keys.full_until(capacity, now) {
             None if is_tenant

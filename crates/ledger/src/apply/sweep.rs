@@ -6,6 +6,7 @@ use quorate_base::planted::{Bug, planted};
 
 use super::{Reactor, Recorder, RefusedClock, SWEEP, Scheduler, TOGETHER, warm_due};
 use crate::command::Action;
+use crate::decide::lines::hold_named;
 use crate::decide::{self, Context};
 use crate::state::Due;
 use crate::{Body, Decision, Event, HoldId, LogTime, PackedHold, State, rules};
@@ -92,7 +93,7 @@ impl Recorder<'_> {
     fn catch_up_on(&mut self, action: &Action<'_>) {
         match *action {
             Action::Settle(hold, _) => {
-                if let Ok(hold) = self.state.hold_named(hold, self.now) {
+                if let Ok(hold) = hold_named(self.state, hold, self.now) {
                     self.catch_up(hold);
                 }
             }
@@ -101,7 +102,7 @@ impl Recorder<'_> {
                 holds.into_iter().flatten().for_each(|hold| self.catch_up(hold));
             }
             Action::Batch(commands) => {
-                commands.iter().for_each(|part| self.catch_up_on(&part.operation().action))
+                commands.iter().for_each(|part| self.catch_up_on(&part.operation().action));
             }
             _ => {}
         }

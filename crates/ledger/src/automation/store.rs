@@ -119,11 +119,11 @@ impl<T> Registry<T> {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Automation {
-    pub(super) rules: Registry<AssignmentRule>,
+    pub(crate) rules: Registry<AssignmentRule>,
     pub(super) assignments: BTreeMap<ScopeId, Assignment>,
     pub(super) scans: BTreeMap<ScopeId, Scan>,
     pub(super) scalers: BTreeMap<Place, Scaler>,
-    pub(super) alerts: Registry<Monitor>,
+    pub(crate) alerts: Registry<Monitor>,
     pub(super) conditions: BTreeMap<ConditionKey, Condition>,
     pub(super) notifications: BTreeMap<Revision, Notification>,
     pub(super) cursors: BTreeMap<Name, Cursor>,
@@ -274,14 +274,6 @@ impl Automation {
 
     pub(crate) fn has_alerts_at(&self, scope: ScopeId) -> bool {
         self.alerts.at(scope).next().is_some()
-    }
-
-    pub(crate) fn rules(&self) -> &Registry<AssignmentRule> {
-        &self.rules
-    }
-
-    pub(crate) fn alerts(&self) -> &Registry<Monitor> {
-        &self.alerts
     }
 
     pub(crate) fn scans(&self) -> &BTreeMap<ScopeId, Scan> {

@@ -5,10 +5,11 @@ use super::{AccessChange, PlanWithGrants, UpgradeCluster};
 use crate::pool::BookingId;
 use crate::retry::Key;
 use crate::value::Settings;
+use crate::value::version::Version;
 use crate::{HoldId, Name, Path, Resource, Revision};
 
 macro_rules! commands {
-    ($($(#[$doc:meta])* $name:ident($type:ty),)*) => {
+    ($($(#[$doc:meta])* $name:ident($type:ty) since $since:literal,)*) => {
         /// One thing to do. Large and rare commands are boxed: a log entry has thousands, mostly reservations.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum Command {
@@ -18,9 +19,12 @@ macro_rules! commands {
         impl Command {
             /// Its name, as in the protocol.
             pub fn name(&self) -> &'static str {
-                match self {
-                    $(Self::$name(_) => stringify!($name),)*
-                }
+                match self { $(Self::$name(_) => stringify!($name),)* }
+            }
+
+            /// Some of its fields may need a later one: see [`Self::since`].
+            pub(super) fn first_version(&self) -> Version {
+                match self { $(Self::$name(_) => $since,)* }
             }
         }
     };
@@ -28,113 +32,113 @@ macro_rules! commands {
 
 commands! {
     /// Makes a scope.
-    CreateScope(CreateScope),
+    CreateScope(CreateScope) since 12,
     /// Changes the labels of a scope, or what holds for a tree.
-    UpdateScope(UpdateScope),
+    UpdateScope(UpdateScope) since 12,
     /// Moves a scope with everything below it, or renames a root.
-    MoveScope(MoveScope),
+    MoveScope(MoveScope) since 12,
     /// Removes a scope on which nothing is taken.
-    DeleteScope(DeleteScope),
+    DeleteScope(DeleteScope) since 12,
     /// Removes a scope if auto-create would make it again with the same room.
-    DeleteIdleScope(Path),
+    DeleteIdleScope(Path) since 14,
     /// Adds to the catalogue.
-    RegisterResource(Resource),
+    RegisterResource(Resource) since 12,
     /// Raises the decimals of a resource.
-    UpdateResource(UpdateResource),
+    UpdateResource(UpdateResource) since 13,
     /// Removes a resource that nothing refers to.
-    DeleteResource(Name),
+    DeleteResource(Name) since 13,
     /// Makes a quota or changes its policy.
-    SetQuota(Box<SetQuota>),
+    SetQuota(Box<SetQuota>) since 12,
     /// Adds to or takes from a limit.
-    AdjustQuota(AdjustQuota),
+    AdjustQuota(AdjustQuota) since 12,
     /// Removes a quota; its counters go on.
-    DeleteQuota(DeleteQuota),
+    DeleteQuota(DeleteQuota) since 12,
     /// Admits nothing new until unlocked.
-    LockQuota(LockQuota),
+    LockQuota(LockQuota) since 12,
     /// Ends a lock.
-    UnlockQuota(UnlockQuota),
+    UnlockQuota(UnlockQuota) since 12,
     /// Replaces a limit for a while.
-    OverrideQuota(Box<OverrideQuota>),
+    OverrideQuota(Box<OverrideQuota>) since 12,
     /// Takes back what was scheduled.
-    CancelSchedule(CancelSchedule),
+    CancelSchedule(CancelSchedule) since 12,
     /// Passes a part of a limit to a sibling.
-    TransferQuota(Box<TransferQuota>),
+    TransferQuota(Box<TransferQuota>) since 12,
     /// Makes a template or its next version.
-    PutTemplate(PutTemplate),
+    PutTemplate(PutTemplate) since 12,
     /// Sets the quotas of a scope as a template says.
-    ApplyTemplate(ApplyTemplate),
+    ApplyTemplate(ApplyTemplate) since 12,
     /// Makes everything as a document says.
-    ApplyPlan(Plan),
+    ApplyPlan(Plan) since 12,
     /// Makes everything as a document says, and deletes what it does not name below its roots.
-    ApplyAndPrune(Box<ApplyAndPrune>),
+    ApplyAndPrune(Box<ApplyAndPrune>) since 13,
     /// Takes all lines or nothing.
-    Reserve(Reserve),
+    Reserve(Reserve) since 12,
     /// Makes a hold final.
-    Commit(Commit),
+    Commit(Commit) since 12,
     /// Gives back what is live of a hold.
-    Release(Release),
+    Release(Release) since 12,
     /// Moves the end of a hold.
-    Renew(Renew),
+    Renew(Renew) since 12,
     /// Changes how much a hold takes.
-    Resize(Resize),
+    Resize(Resize) since 12,
     /// Starts the deferred cost of a hold.
-    StartCost(HoldId),
+    StartCost(HoldId) since 14,
     /// Records the use of a lease, and tops it up and renews it, or closes it.
-    ReportLease(Box<ReportLease>),
+    ReportLease(Box<ReportLease>) since 14,
     /// A command on the condition that holds have not changed.
-    Conditional(Box<Conditional>),
+    Conditional(Box<Conditional>) since 14,
     /// Spends budgets and leaves no hold.
-    Consume(Consume),
+    Consume(Consume) since 13,
     /// Takes a spend back.
-    Refund(Refund),
+    Refund(Refund) since 13,
     /// Commits, and closes the hold.
-    CommitAndClose(Commit),
+    CommitAndClose(Commit) since 13,
     /// Records the actual use of a held call.
-    CommitActual(Box<CommitActual>),
+    CommitActual(Box<CommitActual>) since 14,
     /// Issues a credit.
-    AddCredit(Box<AddCredit>),
+    AddCredit(Box<AddCredit>) since 14,
     /// Takes back the unpinned rest of a credit.
-    VoidCredit(Box<CreditName>),
+    VoidCredit(Box<CreditName>) since 14,
     /// Makes a budget whole.
-    ResetQuota(ResetQuota),
+    ResetQuota(ResetQuota) since 13,
     /// Records denials that have no events of their own.
-    CountDenials(CountDenials),
+    CountDenials(CountDenials) since 13,
     /// Sets a price.
-    SetPrice(Box<SetPrice>),
+    SetPrice(Box<SetPrice>) since 13,
     /// Promises capacity.
-    CreateBooking(Box<CreateBooking>),
+    CreateBooking(Box<CreateBooking>) since 13,
     /// Ends a booking.
-    CancelBooking(BookingId),
+    CancelBooking(BookingId) since 13,
     /// Postpones the end of a booking, with its holds.
-    ExtendBooking(ExtendBooking),
+    ExtendBooking(ExtendBooking) since 14,
     /// Reserves from a booking.
-    ReserveBooked(Box<ReserveBooked>),
+    ReserveBooked(Box<ReserveBooked>) since 13,
     /// A reservation that may wait, or be preempted.
-    ReserveShared(Box<ReserveShared>),
+    ReserveShared(Box<ReserveShared>) since 14,
     /// A command that limits and bookings do not stop.
-    Forced(Box<Forced>),
+    Forced(Box<Forced>) since 13,
     /// Removes the oldest events: up to this one.
-    CompactEvents(Revision),
+    CompactEvents(Revision) since 12,
     /// Raises the cluster version.
-    UpgradeCluster(UpgradeCluster),
+    UpgradeCluster(UpgradeCluster) since 12,
     /// Changes cluster settings.
-    UpdateClusterSettings(Settings),
+    UpdateClusterSettings(Settings) since 13,
     /// Records a backup, a change of the archive or a membership change.
-    RecordOperation(Box<AuditedOperation>),
+    RecordOperation(Box<AuditedOperation>) since 14,
     /// Changes nothing: under a key, it binds the key to a digest.
-    ClaimKey(Box<str>),
+    ClaimKey(Box<str>) since 13,
     /// Changes an API key, a grant or a role.
-    Access(Box<AccessChange>),
+    Access(Box<AccessChange>) since 13,
     /// Changes a rule, an alert or the cursor of a channel.
-    Automation(Box<AutomationChange>),
+    Automation(Box<AutomationChange>) since 13,
     /// Applies a plan, and then makes grants.
-    ApplyWithGrants(Box<PlanWithGrants>),
+    ApplyWithGrants(Box<PlanWithGrants>) since 13,
     /// A command on the hold that was reserved under a key.
-    ByHoldKey(Box<ByHoldKey>),
+    ByHoldKey(Box<ByHoldKey>) since 13,
     /// A command under an idempotency key.
-    Keyed(Box<Keyed>),
+    Keyed(Box<Keyed>) since 13,
     /// All of these, or none.
-    Batch(Batch),
+    Batch(Batch) since 12,
 }
 
 /// What a command is about.

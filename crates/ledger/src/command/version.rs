@@ -91,7 +91,7 @@ impl Request {
 impl Command {
     /// The first cluster version that has it.
     pub fn since(&self) -> Version {
-        match self {
+        let by_fields = match self {
             Self::Reserve(reserve) if reserve.flags.any() => 14,
             Self::ReserveBooked(booked) if booked.reserve.flags.any() => 14,
             Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => 14,
@@ -103,73 +103,33 @@ impl Command {
             Self::SetQuota(set) => set.since(),
             Self::PutTemplate(template) => command::since(template.quotas.iter().map(|quota| &quota.policy)),
             Self::ApplyPlan(plan) => plan.since(),
-            Self::ApplyAndPrune(command) => command.plan.since().max(13),
+            Self::ApplyAndPrune(command) => command.plan.since(),
             Self::ApplyWithGrants(plan) if plan.supplement().size() > 0 || plan.names_issuer() => 14,
-            Self::ApplyWithGrants(plan) => plan.plan().since().max(13),
+            Self::ApplyWithGrants(plan) => plan.plan().since(),
             Self::Forced(forced) if matches!(forced.command(), Self::ApplyTemplate(_)) => 14,
-            Self::Forced(forced) => forced.command().since().max(13),
-            Self::ByHoldKey(by_key) => by_key.command().since().max(13),
-            Self::Keyed(keyed) => keyed.command().since().max(13),
-            Self::Batch(batch) => batch.commands().iter().map(Self::since).fold(12, Version::max),
+            Self::Forced(forced) => forced.command().since(),
+            Self::ByHoldKey(by_key) => by_key.command().since(),
+            Self::Keyed(keyed) => keyed.command().since(),
+            Self::Batch(batch) => batch.commands().iter().map(Self::since).fold(OLDEST, Version::max),
             Self::UpdateClusterSettings(settings) => {
-                settings.iter().map(|(setting, _)| setting.since()).fold(13, Version::max)
+                settings.iter().map(|(setting, _)| setting.since()).fold(OLDEST, Version::max)
             }
             Self::Access(change) => match **change {
                 AccessChange::RevokeKeyCascading(_) => 14,
                 AccessChange::PutRole(_, permissions) if permissions.has_any(Permissions::SINCE_14) => 14,
                 _ if change.names_issuer() => 14,
-                _ => 13,
+                _ => OLDEST,
             },
             Self::Automation(change) => match &**change {
                 AutomationChange::PutAlert(
                     _,
                     Alert { kind: AlertKind::Balance | AlertKind::Overdue, .. },
                 ) => 14,
-                _ => 13,
+                _ => OLDEST,
             },
-            Self::CreateScope(_)
-            | Self::UpdateScope(_)
-            | Self::MoveScope(_)
-            | Self::DeleteScope(_)
-            | Self::RegisterResource(_)
-            | Self::AdjustQuota(_)
-            | Self::DeleteQuota(_)
-            | Self::LockQuota(_)
-            | Self::UnlockQuota(_)
-            | Self::OverrideQuota(_)
-            | Self::CancelSchedule(_)
-            | Self::TransferQuota(_)
-            | Self::ApplyTemplate(_)
-            | Self::Reserve(_)
-            | Self::Commit(_)
-            | Self::Release(_)
-            | Self::Renew(_)
-            | Self::Resize(_)
-            | Self::CompactEvents(_)
-            | Self::UpgradeCluster(_) => 12,
-            Self::UpdateResource(_)
-            | Self::DeleteResource(_)
-            | Self::Consume(_)
-            | Self::Refund(_)
-            | Self::CommitAndClose(_)
-            | Self::ResetQuota(_)
-            | Self::CountDenials(_)
-            | Self::SetPrice(_)
-            | Self::CreateBooking(_)
-            | Self::CancelBooking(_)
-            | Self::ReserveBooked(_)
-            | Self::ClaimKey(_) => 13,
-            Self::DeleteIdleScope(_)
-            | Self::StartCost(_)
-            | Self::ReportLease(_)
-            | Self::Conditional(_)
-            | Self::CommitActual(_)
-            | Self::AddCredit(_)
-            | Self::VoidCredit(_)
-            | Self::ExtendBooking(_)
-            | Self::ReserveShared(_)
-            | Self::RecordOperation(_) => 14,
-        }
+            _ => OLDEST,
+        };
+        self.first_version().max(by_fields)
     }
 
     /// Refuses a command that a cluster version does not have yet. No event records that, since members that run an

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Context;
+use super::lines::hold_named;
 use crate::command::{Action, Conditional, Subject};
 use crate::{HoldId, Rejection, Revision, ScopeId, State, malformed, refusal, rules};
 
@@ -11,7 +12,8 @@ pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
 
 pub(crate) fn check(cx: Context<'_>, conditional: &Conditional, action: Action<'_>) -> Result<(), Rejection> {
     let (state, Conditional { holds, key, .. }) = (cx.state, conditional);
-    let own = if let Action::Settle(hold, _) = action { Some(state.hold_named(hold, cx.now)?) } else { None };
+    let own =
+        if let Action::Settle(hold, _) = action { Some(hold_named(state, hold, cx.now)?) } else { None };
     let revision = fence(cx, conditional, own.iter().chain(holds).copied().max())?;
     if revision > state.revision() {
         let problem = format!("is {revision}, which the ledger has not reached");

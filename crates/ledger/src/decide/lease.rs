@@ -12,7 +12,7 @@ use super::admission::charge::{Admission, Change, charges, check_locks};
 use super::admission::{self, LineChange, Step};
 use super::lines::{check_governed, event_line};
 use super::quota::transfer::most;
-use super::reserve::{expiry, rooms};
+use super::reserve::{expiry, quota_of, rooms};
 use super::settle::{closed, expired};
 use super::{Context, Decided, price, quota_name};
 use crate::command::ReportLease;
@@ -115,11 +115,8 @@ impl<'a> Budget<'a> {
     }
 
     fn expiry(&self, ttl_ms: u64) -> Result<Option<NonZeroU64>, Rejection> {
-        let mut quotas: Vec<_> = (self.cx.state.path_up(self.scope))
-            .filter_map(|scope| Some((scope, self.resource, scope.quota(self.resource)?)))
-            .collect();
-        quotas.reverse();
-        Ok(expiry(self.cx, quotas.into_iter(), Some(ttl_ms))?.map(|asked| self.end(asked)))
+        let path = charges(self.cx.state, [(self.scope, self.resource, Change::of(0, 1))].into_iter());
+        Ok(expiry(self.cx, path.iter().filter_map(quota_of), Some(ttl_ms))?.map(|asked| self.end(asked)))
     }
 }
 

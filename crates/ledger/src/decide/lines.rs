@@ -3,10 +3,11 @@
 use rust_decimal::Decimal;
 
 use super::quota_name;
-use crate::command::{HoldAmount, Line};
+use crate::command::{HoldAmount, HoldRef, Line};
 use crate::event::EventLine;
 use crate::{
-    Amount, HoldLine, Name, Path, Quota, Rejection, ResourceId, ResourceKind, Scope, State, malformed,
+    Amount, HoldId, HoldLine, LogTime, Name, Path, Quota, Rejection, ResourceId, ResourceKind, Scope, State,
+    malformed,
 };
 
 /// A line whose names were found.
@@ -121,4 +122,12 @@ pub(super) fn event_line(state: &State, &HoldLine { scope, resource, held, used 
 
 pub(super) fn event_lines(state: &State, lines: &[HoldLine]) -> Vec<EventLine> {
     lines.iter().map(|line| event_line(state, line)).collect()
+}
+
+#[inline]
+pub(crate) fn hold_named(state: &State, hold: HoldRef<'_>, now: LogTime) -> Result<HoldId, Rejection> {
+    match hold {
+        HoldRef::Id(id) => Ok(id),
+        HoldRef::Key(key) => state.hold_with_key(key, now),
+    }
 }

@@ -12,7 +12,7 @@ pub(crate) mod conditional;
 mod credit;
 mod decimals;
 mod lease;
-mod lines;
+pub(crate) mod lines;
 pub(crate) mod permit;
 pub(crate) mod price;
 pub(crate) mod queue;
@@ -30,6 +30,7 @@ use std::sync::{Arc, LazyLock};
 
 use self::admission::{bill, booked};
 use self::automation::idle;
+use self::lines::hold_named;
 use self::quota::{guarantee, schedule, transfer};
 use self::settings::{compact, record_operation, upgrade};
 use crate::command::{Action, Operation};
@@ -80,7 +81,7 @@ pub(super) fn operation(cx: Context<'_>, operation: &Operation<'_>) -> Decided {
 pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
     match *action {
         Action::Reserve(it) => queue::reserve_or_wait(cx, it),
-        Action::Settle(hold, it) => settle::settle(cx, cx.state.hold_named(hold, cx.now)?, it),
+        Action::Settle(hold, it) => settle::settle(cx, hold_named(cx.state, hold, cx.now)?, it),
         Action::CreateScope(it) => tree::create(cx, it),
         Action::UpdateScope(it) => tree::update(cx, it),
         Action::MoveScope(it) => tree::relocate(cx, it),

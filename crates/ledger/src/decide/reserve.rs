@@ -217,7 +217,7 @@ fn check_sequences(state: &State, asked: &[Line], lines: &[Found<'_>]) -> Result
 /// A quota with where it is.
 pub(super) type Placed<'a> = (&'a Scope, ResourceId, &'a Quota);
 
-fn quota_of<'a>(charge: &Charge<'a>) -> Option<Placed<'a>> {
+pub(super) fn quota_of<'a>(charge: &Charge<'a>) -> Option<Placed<'a>> {
     charge.quota().map(|quota| (charge.scope, charge.resource, quota))
 }
 

@@ -16,22 +16,6 @@ pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     Ok(Decision::plain(Body::ClusterSettingsUpdated { settings, previous }))
 }
 
-impl State {
-    fn check_operation(&self, operation: &AuditedOperation) -> Result<(), Malformed> {
-        let (last, verb) = match operation.kind {
-            OperationKind::Archive => (self.revision, "decided"),
-            OperationKind::ExpireArchive => (self.compacted_at(), "compacted"),
-            _ => return Ok(()),
-        };
-        let problem = match operation.backup_revision {
-            0 => "is missing".to_owned(),
-            through if through > last => format!("is {through}, and only {last} events were {verb}"),
-            _ => return Ok(()),
-        };
-        Err(Malformed::new("through_revision", problem))
-    }
-}
-
 /// Lets go of the oldest events. The state does not need them.
 pub(crate) fn compact(cx: Context<'_>, &through: &Revision) -> Decided {
     let (last, previous) = (cx.state.revision(), cx.state.compacted_at());
@@ -65,6 +49,20 @@ pub(crate) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
 }
 
 pub(crate) fn record_operation(cx: Context<'_>, operation: &AuditedOperation) -> Decided {
-    cx.state.check_operation(operation).map_err(Rejection::Malformed)?;
+    check_operation(cx.state, operation).map_err(Rejection::Malformed)?;
     Ok(Decision::plain(Body::OperationRecorded(Box::new(operation.clone()))))
+}
+
+fn check_operation(state: &State, operation: &AuditedOperation) -> Result<(), Malformed> {
+    let (last, verb) = match operation.kind {
+        OperationKind::Archive => (state.revision, "decided"),
+        OperationKind::ExpireArchive => (state.compacted_at(), "compacted"),
+        _ => return Ok(()),
+    };
+    let problem = match operation.backup_revision {
+        0 => "is missing".to_owned(),
+        through if through > last => format!("is {through}, and only {last} events were {verb}"),
+        _ => return Ok(()),
+    };
+    Err(Malformed::new("through_revision", problem))
 }

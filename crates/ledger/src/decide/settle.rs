@@ -10,17 +10,17 @@ use super::admission::charge::{Admission, Change, charges, check_locks};
 use super::admission::overflow::uncountable;
 use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
-use super::reserve::expiry;
+use super::reserve::{expiry, quota_of};
 use super::{Context, Decided, actual, lease, queue, quota_name, unchanged};
-use crate::command::{Commit, HoldAmount, HoldRef, Settlement};
+use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::HoldFlags;
 use crate::outcome::TooSmall;
 use crate::state::{Reversal, Selection};
 use crate::tree::Metering;
 use crate::{
-    Body, Decision, HoldId, HoldLine, HoldState, LogTime, PackedHold, Rejection, ResourceKind, State, legacy,
-    refusal, rules,
+    Body, Decision, HoldId, HoldLine, HoldState, PackedHold, Rejection, ResourceKind, State, legacy, refusal,
+    rules,
 };
 
 /// What becomes of committed budget that a hold gives up.
@@ -163,9 +163,7 @@ pub(crate) fn renew(cx: Context<'_>, id: HoldId, ttl_ms: u64) -> Decided {
     check_held(hold, &parts)?;
     let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change::of(0, 1)));
     let charges = charges(cx.state, all);
-    let quotas = charges
-        .iter()
-        .filter_map(|charge| charge.quota().map(|quota| (charge.scope, charge.resource, quota)));
+    let quotas = charges.iter().filter_map(quota_of);
     let expires_at = expiry(cx, quotas, Some(ttl_ms))?.expect("a time to live has an end");
     let notice =
         cx.state.preemptible(hold.id).filter(|terms| !terms.confirm_release).and_then(|terms| terms.notice);
@@ -437,14 +435,4 @@ fn hold_after(state: &State, hold: &PackedHold, parts: &[Part]) -> HoldAfter {
         .collect();
     let held = lines.iter().any(|line| !line.held.is_zero());
     HoldAfter { lines, expires_at: hold.expires_at.filter(|_| held) }
-}
-
-impl State {
-    #[inline]
-    pub(crate) fn hold_named(&self, hold: HoldRef<'_>, now: LogTime) -> Result<HoldId, Rejection> {
-        match hold {
-            HoldRef::Id(id) => Ok(id),
-            HoldRef::Key(key) => self.hold_with_key(key, now),
-        }
-    }
 }

@@ -8,7 +8,7 @@ use crate::access::{ADMIN, ANONYMOUS, ApiKey, Permissions, Principal, PrincipalN
 use crate::command::{AccessChange, Assignment, NewKey};
 use crate::decide::access::grant_of;
 use crate::outcome::{MAX_NOTES, Note};
-use crate::state::RowKey;
+use crate::state::{Row, RowKey};
 use crate::{Name, Path, ScopeId, State, rules};
 
 impl State {
@@ -101,8 +101,7 @@ impl State {
         let parent = self.scope(scope).parent;
         for mut principal in self.directory.keys_at(scope).cloned().collect::<Vec<_>>() {
             principal.key.as_mut().expect("only a key has a home").home = parent;
-            self.mark(RowKey::Principal(principal.id));
-            self.directory.set(principal.id, Some(principal));
+            self.write(Row::Principal(principal));
         }
     }
 

@@ -11,6 +11,7 @@ use crate::automation::{
 use crate::decide::automation::condition::{QUIET, reaches};
 use crate::event::Touched;
 use crate::pool::View;
+use crate::state::RowKey;
 use crate::{Name, Place, Rejection, Revision, State};
 
 impl State {
@@ -60,7 +61,7 @@ impl State {
         let mut condition = self.condition(key).clone();
         change(&mut condition);
         if condition == QUIET {
-            self.remove_entry(EntryKey::Condition(key));
+            self.erase(RowKey::Automation(EntryKey::Condition(key)));
         } else {
             self.put_entry(Entry::Condition(key, condition));
         }
@@ -131,7 +132,7 @@ impl State {
         };
         oldest.notice.channels.retain(|other| other != channel);
         if oldest.notice.channels.is_empty() {
-            self.remove_entry(EntryKey::Notification(oldest.revision));
+            self.erase(RowKey::Automation(EntryKey::Notification(oldest.revision)));
         } else {
             self.put_entry(Entry::Notification(oldest));
         }

@@ -20,15 +20,14 @@ impl State {
         match event {
             AutomationEvent::RulePut(Named { scope, name }, rule) => {
                 let scope = self.scanned(scope, Purpose::Rules);
-                let id =
-                    self.automation.rules().named(scope, name).map_or(self.revision, |present| present.id);
+                let id = self.automation.rules.named(scope, name).map_or(self.revision, |present| present.id);
                 self.put_entry(Entry::Rule(Placed { id, scope, name: name.clone(), value: rule.clone() }));
             }
             AutomationEvent::RuleDeleted(Named { scope, name }) => {
                 let scope = self.scanned(scope, Purpose::Rules);
-                self.remove_entry(EntryKey::Rule(
-                    self.automation.rules().named(scope, name).expect("a deleted rule existed").id,
-                ));
+                self.erase(RowKey::Automation(EntryKey::Rule(
+                    self.automation.rules.named(scope, name).expect("a deleted rule existed").id,
+                )));
             }
             AutomationEvent::RuleApplied(applied) => self.fold_rule_applied(applied),
             AutomationEvent::ScanAdvanced(step) => self.fold_scan(step),
@@ -69,8 +68,8 @@ impl State {
 
     fn take_alert(&mut self, named: &Named) -> Option<Placed<Monitor>> {
         let scope = self.scanned(&named.scope, Purpose::Alerts);
-        let monitor = self.automation.alerts().named(scope, &named.name)?.clone();
-        self.remove_entry(EntryKey::Alert(monitor.id));
+        let monitor = self.automation.alerts.named(scope, &named.name)?.clone();
+        self.erase(RowKey::Automation(EntryKey::Alert(monitor.id)));
         Some(monitor)
     }
 
@@ -102,7 +101,7 @@ impl State {
     }
 
     fn note_accounts(&mut self, event: &FlatEvent<'_>) {
-        let is_watched = !self.automation.alerts().is_empty() || self.automation.has_conditions();
+        let is_watched = !self.automation.alerts.is_empty() || self.automation.has_conditions();
         for touched in event.touched {
             let quota = (touched.scope, touched.resource);
             if let Some(&scaler) = self.scaler(quota) {
@@ -169,7 +168,7 @@ impl State {
                 let is_governed = above.any(|above| {
                     self.is_scanning(above.id)
                         || self.rules_at(above.id).next().is_some()
-                        || self.automation.alerts().at(above.id).next().is_some()
+                        || self.automation.alerts.at(above.id).next().is_some()
                 });
                 drop(above);
                 if is_governed {
@@ -179,7 +178,7 @@ impl State {
             Body::ScopeDeleted { scope, below, .. } => {
                 below.iter().chain([scope]).for_each(|gone| self.forget_scope(*gone));
             }
-            Body::Rejected { rejection, .. } if !self.automation.alerts().is_empty() => {
+            Body::Rejected { rejection, .. } if !self.automation.alerts.is_empty() => {
                 self.note_rejection(rejection);
             }
             Body::Queue(queue) if queue.change == QueueChange::Overdue => {
@@ -202,11 +201,11 @@ impl State {
         let (first, last) = (ResourceId(0), ResourceId(u32::MAX));
         let mut keys = vec![EntryKey::Assignment(scope), EntryKey::Scan(scope)];
         keys.extend(self.rules_at(scope).map(|rule| EntryKey::Rule(rule.id)));
-        keys.extend(self.automation.alerts().at(scope).map(|alert| EntryKey::Alert(alert.id)));
+        keys.extend(self.automation.alerts.at(scope).map(|alert| EntryKey::Alert(alert.id)));
         keys.extend(
             self.automation.scalers_at(scope).map(|((_, resource), _)| EntryKey::Scaler(scope, *resource)),
         );
-        keys.into_iter().for_each(|key| self.remove_entry(key));
+        keys.into_iter().for_each(|key| self.erase(RowKey::Automation(key)));
         self.automation
             .conditions_at(scope, first, last)
             .collect::<Vec<_>>()
@@ -225,7 +224,7 @@ impl State {
             self.tree.scope_mut(scope).template = None;
         }
         let rule = applied.rule.as_ref().map(|(rule, template, version)| {
-            let placed = self.automation.rules().named(self.id_of(&rule.scope), &rule.name);
+            let placed = self.automation.rules.named(self.id_of(&rule.scope), &rule.name);
             (placed.expect("a rule that is applied exists").id, template.clone(), *version)
         });
         let quotas = applied
@@ -260,7 +259,7 @@ impl State {
             quotas.into_iter().for_each(|quota| self.observe(quota));
         }
         if step.done {
-            return self.remove_entry(EntryKey::Scan(root));
+            return self.erase(RowKey::Automation(EntryKey::Scan(root)));
         }
         let next = match advance(&self.tree, root, &mut scan.cursor.clone()) {
             Some(_) => Scan {
@@ -276,7 +275,7 @@ impl State {
     /// Stores a controller with the pressure of this moment, or removes it if the quota is not autoscaled.
     fn assess(&mut self, quota: Place, mut scaler: Scaler) {
         let Some(reading) = self.reading(quota, &scaler, self.time) else {
-            return self.remove_entry(EntryKey::Scaler(quota.0, quota.1));
+            return self.erase(RowKey::Automation(EntryKey::Scaler(quota.0, quota.1)));
         };
         let direction = reading.direction();
         if direction != scaler.pressure.map(|(direction, _)| direction) {
@@ -319,12 +318,5 @@ impl State {
     pub(super) fn put_entry(&mut self, entry: Entry) {
         self.mark(RowKey::Automation(entry.key()));
         self.automation.set(entry.key(), Some(entry));
-    }
-
-    pub(super) fn remove_entry(&mut self, key: EntryKey) {
-        if self.automation.get(key).is_some() {
-            self.mark(RowKey::Automation(key));
-            self.automation.set(key, None);
-        }
     }
 }

@@ -5,7 +5,7 @@ use quorate_base::planted::{Bug, planted};
 use crate::event::{EventLine, HoldAfter, Reserved};
 use crate::hold::{Closing, HoldLines, Unsettled};
 use crate::pool::PoolKey;
-use crate::state::RowKey;
+use crate::state::{Row, RowKey};
 use crate::{FlatEvent, Hold, HoldId, HoldLine, HoldState, PackedHold, ResourceKind, ScopeId, State, rules};
 
 impl State {
@@ -54,7 +54,7 @@ impl State {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
         if closed != HoldState::Expired {
-            self.forget_unsettled(id);
+            self.erase(RowKey::Unsettled(id));
         }
         let within = self.has_auth().then(|| self.common_scope(id)).flatten();
         self.end_draw(id);
@@ -62,13 +62,13 @@ impl State {
         if closed != HoldState::Released || !planted(Bug::ReleaseTwice) {
             self.drop_hold(id);
         }
-        self.drop_pool_row(PoolKey::Preemptible(id));
-        self.drop_pool_row(PoolKey::Flags(id));
+        self.erase(RowKey::Pool(PoolKey::Preemptible(id)));
+        self.erase(RowKey::Pool(PoolKey::Flags(id)));
         self.remember_closed(id, closed, within);
     }
 
     pub(crate) fn remember_closed(&mut self, id: HoldId, closed: HoldState, within: Option<ScopeId>) {
-        self.drop_hold_key(id);
+        self.erase(RowKey::HoldKey(id));
         if let Some(forgotten) = self.holds.closed.next_forgotten() {
             self.mark(RowKey::Closed(forgotten));
             self.holds.closed.remove(forgotten);
@@ -145,23 +145,14 @@ impl State {
             unsettled.expired_at = self.time;
         }
         if let Some(oldest) = self.holds.unsettled.next_evicted() {
-            self.forget_unsettled(oldest);
+            self.erase(RowKey::Unsettled(oldest));
         }
-        self.mark(RowKey::Unsettled(id));
-        self.holds.unsettled.insert(id, unsettled);
-    }
-
-    #[inline]
-    fn forget_unsettled(&mut self, id: HoldId) {
-        if self.holds.unsettled.get(id).is_some() {
-            self.mark(RowKey::Unsettled(id));
-            self.holds.unsettled.remove(id);
-        }
+        self.write(Row::Unsettled(id, unsettled));
     }
 
     /// A repeat is then told that the hold is committed, and so that the call was charged.
     pub(crate) fn settle_late(&mut self, id: HoldId) {
-        self.forget_unsettled(id);
+        self.erase(RowKey::Unsettled(id));
         if let Some(&closing) = self.closing(id) {
             self.mark(RowKey::Closed(closing.revision));
             self.holds.closed.insert(Closing { state: HoldState::Committed, ..closing }, None);

@@ -6,7 +6,7 @@
 use quorate_base::planted::{Bug, planted};
 
 use super::deadline_of;
-use crate::automation::Entry;
+use crate::automation::{Automation, Entry};
 use crate::hold::Closing;
 use crate::pool::{PoolKey, PoolRow};
 use crate::state::{Due, Globals, Row, RowKey};
@@ -114,6 +114,7 @@ impl Loading {
                 Rest::Promises { .. } => {
                     if let Some(row) = self.pool.pop() {
                         state.load(Row::Pool(row))?;
+                        state.pool.refresh_pool(&state.tree);
                         continue;
                     }
                     state.load_timed(std::mem::take(&mut self.timed))?;
@@ -138,13 +139,13 @@ impl State {
                 scope.accounts.reserve_exact(1);
                 scope.accounts.push(account);
             }
-            Row::Pool(row) => self.load_pool_row(row)?,
+
             Row::Hold(hold @ Hold { id, expires_at, .. }) if planted(Bug::DeadlinesLostByRestart) => {
                 self.put_hold(Hold { expires_at: None, ..hold });
                 self.holds.restate(id, |hold| hold.expires_at = expires_at);
             }
             Row::PathHistory(at, history) => self.load_path_history(at, history)?,
-            Row::Automation(entry) => self.load_entry(*entry)?,
+
             Row::Request(id, decided) => self.retries.requests.load(id, decided),
             Row::Key(slot, outcome) => {
                 if !self.retries.keys.load(slot, outcome) {
@@ -159,7 +160,10 @@ impl State {
     /// Why a row cannot follow those before it.
     fn misfit(&self, row: &Row) -> Option<String> {
         let gap = || format!("a row is missing before {:?}", row.key());
+        let stray = || format!("{:?} does not fit the rows before it", row.key());
         match *row {
+            Row::Pool(ref row) => (!self.pool_row_fits(row)).then(stray),
+            Row::Automation(ref entry) => (!self.entry_fits(entry)).then(stray),
             Row::Globals(Globals { version, .. }) => (version <= OLDEST || version > NEWEST)
                 .then(|| format!("this release has no rules for cluster version {version}")),
             Row::Resource(id, _) => (id.0 as usize != self.resources().len())
@@ -221,10 +225,10 @@ impl State {
     }
 
     /// Templates, scopes and accounts are loaded before it.
-    fn load_entry(&mut self, entry: Entry) -> Result<(), BadRows> {
+    fn entry_fits(&self, entry: &Entry) -> bool {
         let exists = |scope| self.find_scope(scope).is_some();
-        let (rules, alerts) = (self.automation.rules(), self.automation.alerts());
-        let fits = match &entry {
+        let Automation { rules, alerts, .. } = &self.automation;
+        match entry {
             Entry::Rule(rule) => {
                 exists(rule.scope)
                     && rules.named(rule.scope, &rule.name).is_none()
@@ -241,12 +245,7 @@ impl State {
             Entry::Condition(key, condition) => condition.incidents.iter().all(|notice| notice.key == *key),
             Entry::Notification(_) => true,
             Entry::Cursors(cursors) => !cursors.is_empty(),
-        };
-        if !fits {
-            return Err(BadRows(format!("{:?} does not fit the rows before it", entry.key())));
         }
-        self.automation.set(entry.key(), Some(entry));
-        Ok(())
     }
 
     /// An empty row would vanish, and the state would then differ from the rows that are stored.

@@ -268,13 +268,6 @@ impl State {
         live
     }
 
-    pub(crate) fn drop_lots(&mut self, place: Place) {
-        if self.money.lots().contains_key(&place) {
-            self.mark(RowKey::Lots(place.0, place.1));
-            self.money.set_lots(place, None);
-        }
-    }
-
     pub(super) fn set_lots(&mut self, place: Place, lots: Vec<Lot>) {
         if self.lots_at(place) != lots {
             self.mark(RowKey::Lots(place.0, place.1));

@@ -30,7 +30,7 @@ use crate::hold::HoldFlags;
 use crate::money::CreditPayment;
 use crate::outcome::Details;
 use crate::retry::IdSpaces;
-use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, RowKey};
+use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, Row, RowKey};
 use crate::tree::{Account, Applied, Floors, Metering};
 use crate::{
     Body, Cause, Decision, Event, FlatEvent, Grant, Granted, HoldState, LogTime, Quota, ResourceId, ScopeId,
@@ -110,6 +110,19 @@ impl State {
         self.note_for_automation(event);
         self.note_minute();
         payments
+    }
+
+    fn write(&mut self, row: Row) {
+        self.mark(row.key());
+        self.put_row(row);
+    }
+
+    /// Removes a row if it exists.
+    fn erase(&mut self, key: RowKey) {
+        if self.row(key).is_some() {
+            self.mark(key);
+            self.remove_row(key);
+        }
     }
 
     /// Says that a row is about to change.

@@ -1,7 +1,7 @@
 //! Folding what happens to quotas and transfers.
 
 use crate::event::{Overrun, OverrunReason, TransferSide};
-use crate::state::{Due, RowKey};
+use crate::state::{Due, Row, RowKey};
 use crate::tree::{Account, Planned, Promise, Scheduled, Transfer};
 use crate::{Body, FlatEvent, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
 
@@ -67,23 +67,15 @@ impl State {
                 self.set_limit(*resource, at, to);
                 if let Some(until) = until {
                     let id = self.schedule_id(event.revision);
-                    self.mark(RowKey::Transfer(id));
-                    self.put_transfer(Transfer {
-                        id,
-                        from: from.scope,
-                        to: to.scope,
-                        resource: *resource,
-                        amount: *amount,
-                        until: *until,
-                    });
+                    let (from, to, resource, amount) = (from.scope, to.scope, *resource, *amount);
+                    self.write(Row::Transfer(Transfer { id, from, to, resource, amount, until: *until }));
                 }
             }
             Body::TransferReturned { id, from, to, resource, .. } => {
                 for side in [from, to].into_iter().flatten() {
                     self.set_limit(*resource, at, side);
                 }
-                self.mark(RowKey::Transfer(*id));
-                self.drop_transfer(*id);
+                self.erase(RowKey::Transfer(*id));
             }
             Body::Credit(credit) => self.fold_credit(credit, at),
             Body::PriceListed(listed) => self.fold_price_listed(listed),

@@ -4,35 +4,21 @@ use super::hold;
 use crate::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
 use crate::hold::HoldFlags;
 use crate::pool::{Booking, BookingId, Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
-use crate::state::{Due, RowKey};
-use crate::value::BadRows;
+use crate::state::{Due, Row, RowKey};
 use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
         if flags.any() {
-            self.put_pool_row(PoolRow::Flags(id, flags));
+            self.write(Row::Pool(PoolRow::Flags(id, flags)));
         } else {
-            self.drop_pool_row(PoolKey::Flags(id));
-        }
-    }
-
-    fn put_pool_row(&mut self, row: PoolRow) {
-        self.mark(RowKey::Pool(row.key()));
-        self.set_pool_row(row.key(), Some(row));
-    }
-
-    #[inline]
-    pub(crate) fn drop_pool_row(&mut self, key: PoolKey) {
-        if self.pool.row(&self.holds, key).is_some() {
-            self.mark(RowKey::Pool(key));
-            self.set_pool_row(key, None);
+            self.erase(RowKey::Pool(PoolKey::Flags(id)));
         }
     }
 
     /// After all other rows, once scopes have their places.
-    pub(crate) fn load_pool_row(&mut self, row: PoolRow) -> Result<(), BadRows> {
-        let fits = match &row {
+    pub(crate) fn pool_row_fits(&self, row: &PoolRow) -> bool {
+        match row {
             PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) => self.live_hold(*id).is_some(),
             PoolRow::Progress(root, _) => self.find_scope(*root).is_some(),
             PoolRow::Waiter(waiter) => {
@@ -44,13 +30,7 @@ impl State {
                             && (line.resource.0 as usize) < self.resources().len()
                     })
             }
-        };
-        if !fits {
-            return Err(BadRows(format!("{:?} does not fit the holds and scopes", row.key())));
         }
-        self.set_pool_row(row.key(), Some(row));
-        self.pool.refresh_pool(&self.tree);
-        Ok(())
     }
 
     pub(crate) fn fold_queue(
@@ -72,13 +52,13 @@ impl State {
                     earmark: None,
                     revision,
                 };
-                self.put_pool_row(PoolRow::Waiter(waiter.into()));
+                self.write(Row::Pool(PoolRow::Waiter(waiter.into())));
                 self.add_hold_key(id, event);
             }
             QueueChange::Earmarked(earmark) => {
                 let waiter =
                     Waiter { earmark: *earmark, revision, ..Waiter::clone(&self.pool.waiters()[&id]) };
-                self.put_pool_row(PoolRow::Waiter(waiter.into()));
+                self.write(Row::Pool(PoolRow::Waiter(waiter.into())));
             }
             QueueChange::Dequeued(end) => {
                 let within = self.has_auth().then(|| self.common_scope(id)).flatten();
@@ -88,31 +68,24 @@ impl State {
                 self.remember_closed(id, closed, within);
             }
             &QueueChange::Preempted { claimant, until } => {
-                let notice = Some(Notice {
-                    root: self.root_of(lines[0].scope),
-                    claimant,
-                    until,
-                    revision,
-                    is_overdue: false,
-                });
-                self.put_pool_row(PoolRow::Preemptible(
-                    id,
-                    Preemptible { notice, ..*self.preemptible(id).expect("a victim is preemptible") },
-                ));
+                let root = self.root_of(lines[0].scope);
+                let notice = Some(Notice { root, claimant, until, revision, is_overdue: false });
+                let terms = Preemptible { notice, ..*self.preemptible(id).expect("a victim is preemptible") };
+                self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
             }
             QueueChange::Overdue => {
                 let mut terms = *self.preemptible(id).expect("a victim is preemptible");
                 terms.notice.iter_mut().for_each(|notice| notice.is_overdue = true);
-                self.put_pool_row(PoolRow::Preemptible(id, terms));
+                self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
             }
         }
     }
 
     pub(crate) fn fold_scanned(&mut self, &QueueScanned { root, progress, .. }: &QueueScanned) {
         if progress == Progress::default() {
-            self.drop_pool_row(PoolKey::Progress(root));
+            self.erase(RowKey::Pool(PoolKey::Progress(root)));
         } else {
-            self.put_pool_row(PoolRow::Progress(root, progress));
+            self.write(Row::Pool(PoolRow::Progress(root, progress)));
         }
     }
 
@@ -124,19 +97,16 @@ impl State {
             self.set_hold_flags(id, event.flags);
         }
         if let Scheduling { preemptible: true, priority, confirm_release } = event.scheduling {
-            self.put_pool_row(PoolRow::Preemptible(
-                id,
-                Preemptible { priority, confirm_release, notice: None },
-            ));
+            let terms = Preemptible { priority, confirm_release, notice: None };
+            self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
         }
     }
 
     fn drop_waiter(&mut self, id: HoldId) {
         let root = self.root_of(self.pool.waiters()[&id].home());
-        self.mark(RowKey::Pool(PoolKey::Waiter(id)));
-        self.set_pool_row(PoolKey::Waiter(id), None);
+        self.erase(RowKey::Pool(PoolKey::Waiter(id)));
         if !self.pool.is_awaited(root) {
-            self.drop_pool_row(PoolKey::Progress(root));
+            self.erase(RowKey::Pool(PoolKey::Progress(root)));
         }
     }
 
@@ -145,7 +115,7 @@ impl State {
     pub(crate) fn note_for_pool(&mut self, event: &FlatEvent<'_>) {
         if self.pool.is_active() && !self.is_outside_pools(event) {
             event.touched.iter().for_each(|touched| {
-                self.pool.invalidate_account(&self.tree, (touched.scope, touched.resource))
+                self.pool.invalidate_account(&self.tree, (touched.scope, touched.resource));
             });
             if !self.pool.waiters().is_empty() {
                 self.wake(event);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::money::HOUR;
-use crate::state::RowKey;
+use crate::state::{Row, RowKey};
 use crate::tree::{Account, CapUse, CreditMeter, Planned, Raised, Template, Terms, Transfer};
 use crate::value::{MAX_DEFICIT, MAX_HOURLY, MAX_TOTAL};
 use crate::{Amount, Limit, Policy, ResourceId, State};
@@ -18,8 +18,7 @@ impl State {
             .filter(|booking| booking.lines.iter().any(|line| line.resource == resource));
         let bookings: Vec<_> = booked.cloned().collect();
         for booking in &bookings {
-            self.mark(RowKey::Booking(booking.id));
-            self.set_booking(booking.id, None);
+            self.erase(RowKey::Booking(booking.id));
         }
         self.rescale_lots(resource, factor);
         self.rescale_credits(resource, decimals, factor);
@@ -82,8 +81,7 @@ impl State {
                     .try_into()
                     .expect("it is less than an hour");
             }
-            self.mark(RowKey::Billing(hold));
-            self.set_billing(hold, Some(billing));
+            self.write(Row::Billing(hold, billing));
         }
     }
 

@@ -28,14 +28,6 @@ impl State {
         }
     }
 
-    #[inline]
-    pub(crate) fn drop_hold_key(&mut self, hold: HoldId) {
-        if !self.retries.hold_keys.by_hash.is_empty() && self.hold_key(hold).is_some() {
-            self.mark(RowKey::HoldKey(hold));
-            self.retries.hold_keys.remove(hold);
-        }
-    }
-
     /// Remembers the outcome under a key, for the window that holds now. Its last event was just folded.
     pub(crate) fn remember_key(&mut self, key: &Key, fingerprint: KeyFingerprint, verdict: Verdict) {
         let revision = self.revision;

@@ -90,7 +90,7 @@ impl State {
         }
     }
 
-    fn remove_row(&mut self, key: RowKey) {
+    pub(super) fn remove_row(&mut self, key: RowKey) {
         match key {
             RowKey::Globals => self.globals = Globals::default(),
             RowKey::Resource(_) => self.tree.pop_resource(&self.globals.deleted_resources),

@@ -8,7 +8,7 @@ use crate::decide::quota_name;
 use crate::event::{EventLine, PriceListed};
 use crate::money::{Billing, COST, PriceEntry, PriceKey, row_number, with_step};
 use crate::pool::{BookedLine, Booking};
-use crate::state::RowKey;
+use crate::state::{Row, RowKey};
 use crate::tree::{Metering, Template, Timing};
 use crate::value::Every;
 use crate::{
@@ -45,8 +45,7 @@ impl State {
                 self.unrecorded_denials = unrecorded;
             }
             Body::PriceSet { key, step, .. } => {
-                self.mark(RowKey::Price(*key));
-                self.money.set_price(*key, Some(with_step(self.money.price_steps(*key, None), *step)));
+                self.write(Row::Price(*key, with_step(self.money.price_steps(*key, None), *step)));
                 let affected = self.has(rules::SCOPED_REPRICING).then(|| self.priced_through(key.resource));
                 self.settle_by(
                     step.from,
@@ -75,8 +74,7 @@ impl State {
                     claimed: false,
                     holds: Default::default(),
                 };
-                self.mark(RowKey::Booking(*id));
-                self.set_booking(*id, Some(booking));
+                self.write(Row::Booking(booking));
             }
             Body::BookingExtended { id, window, .. } => {
                 self.mark(RowKey::Booking(*id));
@@ -232,8 +230,7 @@ impl State {
             let unpriced = || Billing { since: self.time, due: None, prepaid, lines: Vec::new() };
             let mut billing = self.billing(id).cloned().unwrap_or_else(unpriced);
             billing.due = Some(billing.due.map_or(time, |due| due.min(time)));
-            self.mark(RowKey::Billing(id));
-            self.set_billing(id, Some(billing));
+            self.write(Row::Billing(id, billing));
         }
     }
 
@@ -370,8 +367,7 @@ impl State {
 
     pub(crate) fn fold_price_listed(&mut self, PriceListed { key, labels, step, .. }: &PriceListed) {
         if !self.money.prices().contains_key(key) {
-            self.mark(RowKey::Price(*key));
-            self.money.set_price(*key, Some(Vec::new()));
+            self.write(Row::Price(*key, Vec::new()));
         }
         let position = self.money.entry_position(*key, labels);
         let entry = PriceEntry {

@@ -61,7 +61,7 @@ impl State {
             self.scope(id).accounts.iter().map(|account| account.resource).collect();
         for resource in resources {
             self.mark(RowKey::Account(id, resource));
-            self.drop_lots((id, resource));
+            self.erase(RowKey::Lots(id, resource));
             self.drop_wallet((id, resource));
         }
         self.drop_prices(self.money.prices_at(id).collect());
@@ -90,7 +90,7 @@ impl State {
         let counted = self.tree.slots().iter().flatten().filter(|scope| scope.account(resource).is_some());
         for scope in counted.map(|scope| scope.id).collect::<Vec<_>>() {
             self.retire_numbers(scope, resource);
-            self.drop_lots((scope, resource));
+            self.erase(RowKey::Lots(scope, resource));
             self.drop_wallet((scope, resource));
             self.mark(RowKey::Account(scope, resource));
             self.tree.scope_mut(scope).accounts.retain(|account| account.resource != resource);

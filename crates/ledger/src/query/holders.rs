@@ -1,8 +1,5 @@
 //! Who takes most: an answer to "why is there no room".
 
-#[cfg(test)]
-mod tests;
-
 use std::cmp::Reverse;
 
 use crate::{Amount, HoldId, PackedHold, ResourceId, ScopeId, State};

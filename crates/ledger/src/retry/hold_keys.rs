@@ -35,7 +35,7 @@ impl HoldKey {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HoldKeys {
     by_hold: Rising<HoldId, HoldKey, 32>,
-    pub(crate) by_hash: BTreeMap<KeyHash, HoldId>,
+    by_hash: BTreeMap<KeyHash, HoldId>,
 }
 
 impl HoldKeys {

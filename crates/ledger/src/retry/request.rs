@@ -272,9 +272,8 @@ impl Retries {
 
 #[cfg(test)]
 mod tests {
-    use super::super::name::Name;
-    use super::super::rejection::Rejection;
     use super::*;
+    use crate::{Name, Rejection};
 
     #[test]
     fn what_names_much_takes_the_room_of_many() {

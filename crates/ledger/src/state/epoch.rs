@@ -126,6 +126,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::EpochCause;
 
     const FIRST: u64 = 1_800_000_000_000;
     const SECOND: u64 = FIRST + 2 * QUARANTINE_MS;

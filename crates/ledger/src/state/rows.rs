@@ -346,8 +346,10 @@ fn scope_row(scope: &Scope) -> Row {
 
 #[cfg(test)]
 mod tests {
-    use super::super::hold::HoldState;
     use super::*;
+    use crate::Loading;
+    use crate::hold::HoldState;
+    use crate::value::BadRows;
 
     fn scope_row(id: u32, name: &str, parent: Option<u32>) -> Row {
         Row::Scope {

@@ -14,6 +14,8 @@ mod scope;
 mod scopes;
 mod sharing;
 mod template;
+#[cfg(test)]
+mod tests;
 mod timing;
 mod transfer;
 

@@ -53,7 +53,8 @@ impl Tree {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::Row;
+    use crate::State;
+    use crate::state::Row;
 
     #[test]
     fn an_empty_row_is_refused() {

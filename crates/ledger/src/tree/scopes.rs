@@ -27,7 +27,7 @@ impl Tree {
     #[inline]
     pub(crate) fn find_scope(&self, id: ScopeId) -> Option<&Scope> {
         #[cfg(test)]
-        count();
+        super::tests::count();
         self.scopes.get(id.0 as usize)?.as_deref()
     }
 

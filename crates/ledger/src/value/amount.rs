@@ -212,6 +212,7 @@ mod tests {
     use proptest::test_runner::Config;
 
     use super::*;
+    use crate::value::{MAX_AMOUNT, MAX_DECIMALS};
 
     fn number(text: &str) -> Decimal {
         Decimal::from_str_exact(text).expect("a number")

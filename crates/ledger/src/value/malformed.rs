@@ -38,3 +38,21 @@ fn cut(mut text: String, most: usize) -> String {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the rows do not make a state: {0}")]
 pub struct BadRows(pub(crate) String);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_client_said_is_repeated_in_part_when_it_is_long() {
+        let long = "ä".repeat(100_000);
+        let malformed = Malformed::new(format!("labels[{long}]"), format!("names {long}"));
+        assert_eq!(malformed.field.chars().count(), MOST_OF_FIELD);
+        assert_eq!(malformed.problem.chars().count(), MOST_OF_PROBLEM);
+        assert!(malformed.field.starts_with("labels[ä") && malformed.field.ends_with("ä…"));
+        let again = Malformed::new(malformed.field.clone(), malformed.problem.clone());
+        assert_eq!(again, malformed);
+        let short = Malformed::new("a".repeat(MOST_OF_FIELD), "is long");
+        assert_eq!(short.field.len(), MOST_OF_FIELD);
+    }
+}

@@ -162,6 +162,8 @@ macro_rules! scripts {
 
 scripts! {
     scopes_form_trees_and_resources_a_catalogue: "scopes_and_resources",
+    a_reserve_from_a_booking_auto_creates_its_scope: "booking_auto_create",
+    a_price_in_another_tree_changes_no_denial: "partial_denial",
     a_hold_is_reserved_committed_and_released_once_each: "hold_life",
     a_reservation_takes_all_its_lines_at_all_ancestors_or_nothing: "all_or_nothing",
     lines_that_meet_at_an_ancestor_add_up_there: "meeting_lines",

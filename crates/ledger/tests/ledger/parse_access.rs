@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use quorate_ledger::access::*;
+use quorate_ledger::command::{AccessChange, Assignment, NewKey};
 use quorate_ledger::*;
 use sha2::{Digest, Sha256};
 

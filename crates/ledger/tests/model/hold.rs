@@ -96,6 +96,20 @@ impl World {
                 let (used, held) = self.taken(place);
                 Some((limit - used - held - so_far.get(place).map_or(0, |more| more.0)).max(0))
             };
+            let is_denied = |amounts: &[i128]| self.judge(&growth_of(lines, amounts), false, None).is_err();
+            if self.version >= 15 {
+                let (mut least, mut most) = (*minimum, *amount);
+                while least < most {
+                    let middle = (least + most + 1) / 2;
+                    if is_denied(&[&granted[..], &[middle]].concat()) {
+                        most = middle - 1
+                    } else {
+                        least = middle
+                    }
+                }
+                granted.push(least);
+                continue;
+            }
             let fits = places_up(line).iter().filter_map(room).fold(*amount, i128::min);
             granted.push(fits.max(*minimum));
         }

@@ -23,8 +23,10 @@ pub fn apply(state: &mut State, stamp: impl Into<Stamp>, requests: &[Request]) -
     if let Some(version) = version() {
         let requests: Vec<_> = requests.iter().map(|request| lowered(request, version)).collect();
         let entry = batch::encode(&stamp, &requests);
-// Some tests send commands that would never reach the log.
-if batch::decode(&entry).is_ok() { record(state.revision() == 0, &entry); }
+        // Some tests send commands that would never reach the log.
+        if batch::decode(&entry).is_ok() {
+            record(state.revision() == 0, &entry);
+        }
     }
     quorate_ledger::apply(state, stamp, requests)
 }

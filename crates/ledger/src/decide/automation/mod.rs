@@ -33,7 +33,7 @@ impl Named {
     fn alert<'a>(&self, state: &'a State) -> Result<&'a Placed<Monitor>, Rejection> {
         state
             .automation
-            .alerts()
+            .alerts
             .named(self.scope_id(state)?, &self.name)
             .ok_or_else(|| self.unknown(UNKNOWN_ALERT, "alert"))
     }
@@ -69,7 +69,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AutomationChange) -> Decided {
         AutomationChange::DeleteRule(named) => {
             state
                 .automation
-                .rules()
+                .rules
                 .named(named.scope_id(state)?, &named.name)
                 .ok_or_else(|| named.unknown(UNKNOWN_RULE, "rule"))?;
             Some(AutomationEvent::RuleDeleted(named.clone()))
@@ -109,7 +109,7 @@ fn put_rule(
 ) -> Result<Option<AutomationEvent>, Rejection> {
     let scope = named.scope_id(cx.state)?;
     cx.state.template(&rule.template).ok_or_else(|| Rejection::UnknownTemplate(rule.template.clone()))?;
-    match cx.state.automation.rules().named(scope, &named.name) {
+    match cx.state.automation.rules.named(scope, &named.name) {
         // Outside a plan, putting it again retries what was clamped or blocked.
         Some(present) if present.value == *rule && cx.places_later => Ok(None),
         None if cx.state.rules_at(scope).count() >= MAX_RULES => Err(refusal(
@@ -130,9 +130,9 @@ fn put_alert(state: &State, named: &Named, alert: &Alert) -> Result<Option<Autom
             return Err(malformed("alert.resource", problem));
         }
     }
-    match state.automation.alerts().named(scope, &named.name) {
+    match state.automation.alerts.named(scope, &named.name) {
         Some(present) if present.value.alert == *alert => Ok(None),
-        None if state.automation.alerts().at(scope).count() >= MAX_ALERTS => Err(refusal(
+        None if state.automation.alerts.at(scope).count() >= MAX_ALERTS => Err(refusal(
             "TOO_MANY_ALERTS",
             format!("{} has {MAX_ALERTS} alerts, which is the most at one scope", named.scope),
         )),

@@ -10,6 +10,7 @@ mod tenant_limits;
 
 use quorate_base::planted::{Bug, planted};
 
+use super::lines::hold_named;
 use crate::access::{Asker, Permission, Permissions, Rights, lacks, permission_denied};
 use crate::command::{
     Action, CommitActual, Consume, Document, HoldAmount, HoldRef, Mode, MoveScope, Operation, Plan,
@@ -47,7 +48,7 @@ impl<'a> Permit<'a> {
         &Operation { mut action, condition, force, .. }: &Operation<'_>,
     ) -> Allowed {
         if let Action::Settle(hold, _) = &mut action {
-            let Ok(id) = self.state.hold_named(*hold, self.now) else { return self.action(action) };
+            let Ok(id) = hold_named(self.state, *hold, self.now) else { return self.action(action) };
             *hold = HoldRef::Id(id);
         }
         self.action(action)?;
@@ -55,7 +56,7 @@ impl<'a> Permit<'a> {
             None => {}
             Some(Subject::Hold(id)) => self.hold(Permission::Force, id, &[])?,
             Some(Subject::Quota(path, _) | Subject::Scope(path)) => {
-                self.rights.require(Permission::Force, Some(path))?
+                self.rights.require(Permission::Force, Some(path))?;
             }
             Some(_) => self.top(Permission::Force)?,
         }

@@ -113,7 +113,7 @@ fn new_scopes<'a>(state: &State, action: &Action<'a>, new: &mut Vec<&'a Path>) {
             plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none()),
         ),
         Action::Batch(parts) => {
-            parts.iter().for_each(|part| new_scopes(state, &part.operation().action, new))
+            parts.iter().for_each(|part| new_scopes(state, &part.operation().action, new));
         }
         _ => {}
     }

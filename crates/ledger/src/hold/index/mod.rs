@@ -6,6 +6,8 @@
 
 mod by_size;
 pub(crate) mod by_tag;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 

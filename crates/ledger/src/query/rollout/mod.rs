@@ -131,10 +131,9 @@ pub fn parts(
     let tried = cautious.and_then(|commands| {
         let savepoint = state.savepoint();
         let parts = dry_run(&mut state, time, commands);
-        if parts.is_ok() {
-            state.release(savepoint)
-        } else {
-            state.roll_back(savepoint)
+        match parts {
+            Ok(_) => state.release(savepoint),
+            Err(_) => state.roll_back(savepoint),
         }
         parts.ok()
     });

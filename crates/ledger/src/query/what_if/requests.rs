@@ -124,7 +124,7 @@ impl Replay {
                 .fork
                 .decide(Command::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")));
         }
-        if !self.fork.state.automation.rules().is_empty() {
+        if !self.fork.state.automation.rules.is_empty() {
             // The plan must reach a scope between its making and the request that makes it.
             let scopes = lines_of(&self.fork.state, commands).into_iter().map(|line| line.scope);
             let missing: Vec<_> = scopes.filter(|path| self.fork.state.scope_at(path).is_none()).collect();

@@ -326,7 +326,8 @@ fn check_trees(usual: u64) {
         let threads: [_; THREADS] = std::array::from_fn(|thread| {
             let bound = |thread: usize| first + trees * thread as u64 / THREADS as u64;
             let seeds = bound(thread)..bound(thread + 1);
-            let named = std::thread::Builder::new().name(format!("pool::random::{}", seeds.start)); named.spawn_scoped(scope, || search(seeds)).unwrap()
+            let named = std::thread::Builder::new().name(format!("pool::random::{}", seeds.start));
+            named.spawn_scoped(scope, || search(seeds)).unwrap()
         });
         threads.map(|thread| thread.join().unwrap())
     });

@@ -1,6 +1,8 @@
 //! The layering that the compiler cannot check: the purity of the ledger, and the direction of imports within a crate.
 //! Between crates, their manifests decide.
 
+mod ledger;
+
 use std::fs;
 use std::path::Path;
 

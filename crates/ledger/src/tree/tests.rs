@@ -2,12 +2,11 @@
 
 use std::cell::Cell;
 
-use crate::command::UpgradeCluster;
 use crate::command::*;
 use crate::tree::Timing;
 use crate::value::Every;
 use crate::value::version::NEWEST;
-use crate::{Name, Path, Request, RequestId, State};
+use crate::{Name, Path, Request, RequestId, State, apply};
 
 thread_local! { static VISITS: Cell<usize> = const { Cell::new(0) }; }
 

@@ -1,10 +1,10 @@
 use std::sync::Arc;
 
+use super::*;
 use crate::hold::Tags;
-use crate::hold::index::*;
 use crate::state::Row;
 use crate::tree::TreeRules;
-use crate::{Amount, Hold, HoldLine, Name, PackedHold};
+use crate::{Amount, Hold, HoldLine, Name, State};
 
 const RESOURCE: ResourceId = ResourceId(0);
 
@@ -84,7 +84,7 @@ fn a_lookup_visits_what_it_returns_and_no_other_hold() {
     state.index_holds(usize::MAX);
     assert_eq!(state.holds_maybe_tagged(Tag::Job("n7"), 0).count(), 10);
     assert_eq!(state.holds_maybe_tagged(Tag::Consumer("n7"), 0).count(), 8);
-    assert_eq!(state.holds_maybe_largest(ScopeId(0), RESOURCE, 10).count(), 10);
+    assert_eq!(state.holds.holds_maybe_largest(ScopeId(0), RESOURCE, 10).count(), 10);
 }
 
 #[test]

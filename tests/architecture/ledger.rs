@@ -1,0 +1,123 @@
+//! The layers within the ledger: a folder uses only those below it, and released shapes stay at the edge.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::{LEDGER, code, violations};
+
+/// From the bottom up.
+const LAYERS: [&str; 17] = [
+    "value",
+    "tree",
+    "hold",
+    "outcome",
+    "money",
+    "pool",
+    "access",
+    "automation",
+    "retry",
+    "legacy",
+    "state",
+    "command",
+    "event",
+    "decide",
+    "evolve",
+    "apply",
+    "query",
+];
+
+/// The files of a folder, each with its code.
+fn sources(path: &Path) -> Vec<(PathBuf, String)> {
+    if path.ends_with("tests.rs") {
+        return Vec::new();
+    }
+    if path.is_dir() {
+        let entries = fs::read_dir(path).expect("a folder");
+        return entries.flat_map(|entry| sources(&entry.expect("an entry").path())).collect();
+    }
+    let source = fs::read_to_string(path).expect("a source file");
+    vec![(path.to_owned(), code(&source).flat_map(|(_, line)| [line, "\n"]).collect())]
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty())
+}
+
+/// The name after each prefix, or all names of the group there.
+fn names_after<'a>(text: &'a str, prefix: &'a str) -> impl Iterator<Item = &'a str> {
+    text.split(prefix).skip(1).flat_map(|rest| match rest.strip_prefix('{') {
+        Some(group) => words(group.split(';').next().expect("a first part")).take(usize::MAX),
+        None => words(rest).take(1),
+    })
+}
+
+fn blocks_of_state(code: &str) -> impl Iterator<Item = &str> {
+    code.split("\nimpl State {").skip(1).map(|rest| rest.split("\n}").next().expect("a first part"))
+}
+
+/// Messages are data, although the state is below them.
+fn may_use(user: usize, used: usize) -> bool {
+    used <= user && !(matches!(LAYERS[user], "command" | "event") && LAYERS[used] == "state")
+}
+
+#[test]
+fn the_top_of_the_crate_has_only_its_layers() {
+    for entry in fs::read_dir(LEDGER).expect("the ledger") {
+        let name = entry.expect("an entry").file_name();
+        assert!(name == "lib.rs" || LAYERS.iter().any(|layer| name == *layer), "{name:?} is no layer");
+    }
+}
+
+#[test]
+fn a_folder_imports_only_from_those_below_it() {
+    let root = sources(&Path::new(LEDGER).join("lib.rs")).remove(0).1;
+    let prefixes = LAYERS.map(|folder| format!("use {folder}::"));
+    let mut layer_of: BTreeMap<&str, usize> = LAYERS.into_iter().zip(0..).collect();
+    for (layer, prefix) in prefixes.iter().enumerate() {
+        let imports = root.split(prefix).skip(1).flat_map(|rest| rest.split(';').next());
+        layer_of.extend(imports.flat_map(words).map(|name| (name, layer)));
+    }
+    let mut upward = Vec::new();
+    for (layer, folder) in LAYERS.iter().enumerate() {
+        let folder = Path::new(LEDGER).join(folder);
+        for (path, code) in sources(&folder) {
+            let depth = path.iter().count() - folder.iter().count() + usize::from(!path.ends_with("mod.rs"));
+            let to_root = "super::".repeat(depth);
+            assert!(!code.contains(&to_root) && !code.contains("crate::*"), "{path:?} hides its imports");
+            let is_upward = |name: &&str| layer_of.get(name).is_some_and(|used| !may_use(layer, *used));
+            upward
+                .extend(names_after(&code, "crate::").filter(is_upward).map(|it| format!("{path:?}: {it}")));
+        }
+    }
+    assert!(upward.is_empty(), "{upward:#?}");
+}
+
+/// A method needs no import.
+#[test]
+fn a_folder_calls_no_method_that_a_higher_one_gives_the_state() {
+    let layers = LAYERS.map(|folder| sources(&Path::new(LEDGER).join(folder)));
+    let mut upward = Vec::new();
+    for (layer, files) in layers.iter().enumerate() {
+        let higher = layers[layer + 1..].iter().flatten().flat_map(|(_, code)| blocks_of_state(code));
+        let methods: Vec<_> = higher.flat_map(|block| names_after(block, "fn ")).collect();
+        for (path, code) in files {
+            let own: String = blocks_of_state(code).map(|block| block.replace("self", "state")).collect();
+            let dense: String = code.split_whitespace().chain(own.split_whitespace()).collect();
+            let called = methods.iter().filter(|method| dense.contains(&format!("state.{method}(")));
+            upward.extend(called.map(|method| format!("{path:?}: {method}")));
+        }
+    }
+    assert!(upward.is_empty(), "{upward:#?}");
+}
+
+#[test]
+fn rules_see_no_wrapper_and_compare_no_version() {
+    let events = ["Annotated", "Body::Itemized", "itemization", ".plain()"];
+    let commands = ["unkeyed", "Command::Keyed", "Command::Forced", "Command::Conditional", "ByHoldKey"];
+    let banned = [&events[..], &commands, &["ReserveBooked", "ReserveShared", "version() <", "version() >"]];
+    for folder in ["state", "decide", "evolve", "apply"] {
+        let found = violations(&Path::new(LEDGER).join(folder), &banned.concat());
+        assert!(found.is_empty(), "use an Operation, a Decision, a FlatEvent or a named rule: {found:#?}");
+    }
+}
