@@ -27,10 +27,10 @@ pub mod apply {
 pub mod automation {
     pub use quorate_ledger::automation::{
         Alert, AlertKind, Assignment, AssignmentRule, Condition, ConditionKey, Cursor, DenialWindow,
-        Direction, Entry, EntryKey, MAX_BACKLOG, Monitor, Notice, Notification, Pattern, Placed, Scaler,
-        Scan, Selector, Severity, Source,
+        Direction, Entry, EntryKey, MAX_BACKLOG, Monitor, Named, Notice, Notification, Pattern, Placed,
+        Scaler, Scan, Selector, Severity, Source,
     };
-    pub use quorate_ledger::command::{AutomationChange, Named};
+    pub use quorate_ledger::command::AutomationChange;
     pub use quorate_ledger::event::{AutomationEvent, LimitScaled, RuleApplied, ScanAdvanced};
     pub use quorate_ledger::tree::{Autoscale, Step};
 }
@@ -38,8 +38,9 @@ pub mod billing {
     pub use quorate_ledger::money::{Billing, BillingLine, Charged, CostKey, Costing};
 }
 pub mod booking {
+    pub use quorate_ledger::hold::BookingId;
     pub use quorate_ledger::pool::{
-        BookedLine, Booking, BookingEnd, BookingId, MAX_DRAWS, MAX_WINDOWS, UNKNOWN_BOOKING,
+        BookedLine, Booking, BookingEnd, MAX_DRAWS, MAX_WINDOWS, UNKNOWN_BOOKING,
     };
 }
 pub mod calendar {
@@ -144,14 +145,16 @@ pub mod rejection {
 }
 pub mod request {
     pub use quorate_ledger::command::Request;
-    pub use quorate_ledger::retry::{AHEAD_MS, CAPACITY, Decided, Fingerprint, RequestId, WINDOW_MS};
+    pub use quorate_ledger::retry::{AHEAD_MS, Decided, Fingerprint, RequestId, WINDOW_MS};
+    pub use quorate_ledger::value::CAPACITY;
 }
 pub mod resource {
     pub use quorate_ledger::tree::{Raised, Resource, ResourceId, ResourceKind};
 }
 pub mod rows {
-    pub use quorate_ledger::state::{BadRows, Changes, Count, Row, RowKey};
+    pub use quorate_ledger::state::{Changes, Count, Row, RowKey};
     pub use quorate_ledger::tree::{PathHistory, TemplateId};
+    pub use quorate_ledger::value::BadRows;
 }
 pub mod scope {
     pub use quorate_ledger::tree::{Account, Scope, ScopeId};

@@ -16,7 +16,7 @@
 //! | `event`, `command` | the released shapes, and their flat forms `Decision` and `Operation` |
 //! | `state` | the parts together, and their rows |
 //! | `legacy` | superseded rules |
-//! | `retry`, `automation`, `access`, `pool`, `money` | parts, each with its tables |
+//! | `retry`, `automation`, `pool`, `money`, `access` | parts, each with its tables |
 //! | `outcome` | grants and rejections |
 //! | `hold`, `tree`, `value` | holds; scopes and quotas; amounts, names, calendars and versions |
 //!

@@ -1,7 +1,6 @@
 //! Alerts and their notices.
 
-use quorate_ledger::automation::{Alert, AlertKind, ConditionKey, Notice, Notification, Severity};
-use quorate_ledger::command::Named;
+use quorate_ledger::automation::{Alert, AlertKind, ConditionKey, Named, Notice, Notification, Severity};
 use quorate_ledger::{Malformed, Name, ResourceId, ScopeId};
 use quorate_proto::v1;
 

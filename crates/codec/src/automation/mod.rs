@@ -6,7 +6,7 @@ mod event;
 mod row;
 mod rule;
 
-use quorate_ledger::command::Named;
+use quorate_ledger::automation::Named;
 use quorate_ledger::{Malformed, Name};
 
 pub use self::alert::{encode_alert, encode_notice, encode_notification};

@@ -1,7 +1,6 @@
 //! Rules, and the autoscale policy.
 
-use quorate_ledger::automation::{AssignmentRule, Pattern, Selector, Source};
-use quorate_ledger::command::Named;
+use quorate_ledger::automation::{AssignmentRule, Named, Pattern, Selector, Source};
 use quorate_ledger::tree::{Autoscale, Step};
 use quorate_ledger::{Malformed, Name};
 use quorate_proto::v1;

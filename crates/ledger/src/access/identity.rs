@@ -1,6 +1,6 @@
 //! The principal of a request.
 //!
-//! [`Request::actor`] carries it: a *signed* actor is the actor, the principal, its credential and its groups, divided
+//! `Request::actor` carries it: a *signed* actor is the actor, the principal, its credential and its groups, divided
 //! by a control character that no caller can send. So it passes unchanged through every path that an actor takes, and
 //! an open cluster pays nothing for it. Events have the parts as fields of their own.
 

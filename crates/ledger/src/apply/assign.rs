@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Recorder;
-use crate::automation::{Assignment, Source};
-use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Named, Reservation};
+use crate::automation::{Assignment, Named, Source};
+use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reservation};
 use crate::decide::quota::automatic;
 use crate::event::{AutomationEvent, RuleApplied};
 use crate::{
@@ -203,7 +203,7 @@ impl Recorder<'_> {
             }
         }
         for path in missing {
-            self.record(self.creation(path).expect("it was decided just self.now"));
+            self.record(self.creation(path).expect("it was decided just now"));
             self.assign(self.state.id_of(path));
         }
         Ok(true)

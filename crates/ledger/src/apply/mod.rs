@@ -206,14 +206,14 @@ mod tests {
     use crate::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
     use crate::hold::CLOSED_HOLDS_KEPT;
     use crate::outcome::{Grant, Granted};
-    use crate::retry::CAPACITY;
     use crate::state::RowKey;
+    use crate::{Command, Rejection};
     use crate::{Name, Path, RequestId};
 
     const NOW: LogTime = 1_767_225_600_000;
 
     /// How many rejections that name nothing are remembered.
-    const CAPACITY: usize = CAPACITY / 2;
+    const CAPACITY: usize = crate::value::CAPACITY / 2;
 
     fn id(time_ms: u64, number: u64) -> RequestId {
         let bits = u128::from(time_ms) << 80 | 7 << 76 | 0b10 << 62 | u128::from(number);

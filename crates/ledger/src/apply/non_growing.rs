@@ -33,6 +33,7 @@ impl State {
                     | AccessChange::RotateKey(_)
                     | AccessChange::Revoke(_)
             ),
+            // Alerts can be delivered and stopped on a nearly full disk.
             Action::Automation(change) => matches!(
                 change,
                 AutomationChange::DeleteAlert(_)

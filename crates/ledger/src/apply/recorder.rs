@@ -51,12 +51,15 @@ impl<'a> Recorder<'a> {
     }
 
     /// Makes a decision the next event, and folds it into the state.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn record_as(&mut self, cause: Cause, part: Option<Part>, decision: Decision) {
         // Events are large: each is made where it stays.
         self.events.push(decision.into_event(self.state.revision() + 1, self.now, cause, part));
         let event = self.events.last_mut().expect("an event was pushed");
-        event.add_payments(self.state.fold(&event.flat()));
+        let payments = self.state.fold(&event.flat());
+        if !payments.is_empty() {
+            event.add_payments(payments);
+        }
     }
 
     /// Decides a request and records its events. One with several parts is done in all of them or not at all.
@@ -94,7 +97,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Asks a rule, again after auto-creating missing scopes, and checks the permissions of the result.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn decide(
         &mut self,
         action: &Action<'_>,

@@ -122,7 +122,7 @@ impl Recorder<'_> {
             if let Action::MoveScope(it) = action { Some(self.state.scope_at(&it.from)?.id) } else { None }
         };
         let scopes: BTreeSet<_> = match *action {
-            _ if self.state.money.billings().is_empty() || !self.state.has(rules::EXACT_PERIODS) => return,
+            _ if self.state.money.billings().is_empty() || !self.state.has(rules::CHARGED_MOVES) => return,
             // With its renames, since a later part can move a scope by its new name.
             Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
             Action::MoveScope(it) if it.from.parent() != it.to.parent() => {

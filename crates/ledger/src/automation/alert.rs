@@ -1,9 +1,8 @@
-//! The definition of an alert.
+//! The definition of an alert, and its condition on each quota.
 
 use std::sync::Arc;
 
 use super::{Automation, Notice, Placed, check_template};
-use crate::decide::automation::condition::QUIET;
 use crate::value::{DAY_MS, HOUR_MS, MINUTE_MS};
 use crate::{LogTime, Malformed, Name, Resource, ResourceId, ResourceKind, Revision, ScopeId, Tree};
 
@@ -237,3 +236,5 @@ impl Automation {
         self.conditions.range(key(first, 0)..=key(last, Revision::MAX)).map(|(key, _)| *key)
     }
 }
+
+pub(crate) static QUIET: Condition = Condition { incidents: Vec::new(), denials: None, due: None };

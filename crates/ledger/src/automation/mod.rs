@@ -14,6 +14,7 @@ mod store;
 
 use rust_decimal::Decimal;
 
+use crate::value::{Name, Path};
 use crate::{LogTime, Place};
 
 pub use self::{alert::*, assignment::*, notice::*, outbox::*, rule::*, scan::*, selector::*, store::*};
@@ -65,4 +66,13 @@ impl Automation {
     pub(crate) fn scalers(&self) -> impl Iterator<Item = &Scaler> {
         self.scalers.values()
     }
+}
+
+/// Identifies a rule or an alert.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Named {
+    /// Where it was put.
+    pub scope: Path,
+    /// Unique there.
+    pub name: Name,
 }

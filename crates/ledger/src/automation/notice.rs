@@ -1,7 +1,6 @@
 //! The report of a crossing, and its message template.
 
-use super::{AlertKind, ConditionKey, Severity};
-use crate::command::Named;
+use super::{AlertKind, ConditionKey, Named, Severity};
 use crate::{LogTime, Name, Path, Revision};
 
 const MAX_TEMPLATE: usize = 512;

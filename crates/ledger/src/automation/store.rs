@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{
-    Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Notice, Notification, Scaler, Scan,
+    Assignment, AssignmentRule, Condition, ConditionKey, Cursor, Monitor, Named, Notice, Notification,
+    Scaler, Scan,
 };
-use crate::command::Named;
 use crate::tree::places_at;
 use crate::{LogTime, Name, Path, Place, ResourceId, Revision, ScopeId, Tree};
 

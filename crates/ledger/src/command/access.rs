@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Command, MAX_BATCH, Named, Supplement};
+use super::{Command, MAX_BATCH, Supplement};
 use crate::access::{Permissions, PrincipalName, TokenHash};
-use crate::automation::AssignmentRule;
+use crate::automation::{AssignmentRule, Named};
 use crate::{LogTime, Malformed, Name, Path};
 
 /// A token for an API key.

@@ -1,16 +1,7 @@
 //! Commands on rules, alerts and channels.
 
-use crate::automation::{Alert, AssignmentRule};
+use crate::automation::{Alert, AssignmentRule, Named};
 use crate::{Name, Path, QuotaName, Revision};
-
-/// Identifies a rule or an alert.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Named {
-    /// Where it was put.
-    pub scope: Path,
-    /// Unique there.
-    pub name: Name,
-}
 
 /// A command on rules, alerts or channels.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::{Command, HoldAmount, Reserve, check_duration, check_lines_of_tree, check_reason};
-use crate::pool::{BookingId, MAX_WINDOWS};
+use crate::hold::BookingId;
+use crate::pool::MAX_WINDOWS;
 use crate::value::{Calendar, DAY_MS, END_OF_TIME, Every, Window, Zone};
 use crate::{LogTime, Malformed};
 

@@ -1,8 +1,8 @@
 //! The released shape of a command. Rules see it as an `Operation`.
 
 use super::*;
-use super::{AccessChange, PlanWithGrants, UpgradeCluster};
-use crate::pool::BookingId;
+
+use crate::hold::BookingId;
 use crate::retry::Key;
 use crate::value::Settings;
 use crate::value::version::Version;

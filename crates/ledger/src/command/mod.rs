@@ -70,7 +70,6 @@ impl Batch {
                 "cannot wait in an atomic batch; put all lines into one reservation",
             ));
         }
-
         if let Some(position) = commands.iter().position(|command| command.operation().action.has_parts()) {
             return Err(Malformed::new(
                 format!("commands[{position}]"),

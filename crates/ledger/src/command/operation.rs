@@ -1,9 +1,10 @@
 //! A command as the rules see it. Released commands wrap each other; here each modifier is a field.
 
 use super::*;
-use super::{AccessChange, Assignment, AutomationChange, Named, UpgradeCluster};
-use crate::automation::AssignmentRule;
-use crate::pool::{BookingId, Scheduling};
+use super::{AccessChange, Assignment, AutomationChange, UpgradeCluster};
+use crate::automation::{AssignmentRule, Named};
+use crate::hold::BookingId;
+use crate::pool::Scheduling;
 use crate::retry::Key;
 use crate::value::Settings;
 use crate::{HoldId, Name, Path, Resource, Revision};

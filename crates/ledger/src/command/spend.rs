@@ -81,7 +81,7 @@ pub struct SetPrice {
     /// Per million units of a budget.
     #[doc(hidden)]
     pub per_million: bool,
-    /// The labels of its [`PriceEntry`](crate::price_list::PriceEntry); `None` for a plain price.
+    /// The labels of its [`PriceEntry`](crate::money::PriceEntry); `None` for a plain price.
     #[doc(hidden)]
     pub entry: Option<Labels>,
 }

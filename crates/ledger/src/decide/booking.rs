@@ -9,8 +9,9 @@ use super::lines::{self, check_governed, find_lines_of_kind};
 use super::{Context, Decided, quota_name};
 use crate::command::CreateBooking;
 use crate::event::EventLine;
+use crate::hold::BookingId;
 use crate::outcome::{BookingConflict, precondition_failed};
-use crate::pool::{BookedLine, Booking, BookingEnd, BookingId, Jump, MAX_DRAWS, during};
+use crate::pool::{BookedLine, Booking, BookingEnd, Jump, MAX_DRAWS, during};
 use crate::value::{Window, time_text};
 use crate::{Body, Decision, HoldLine, LogTime, Malformed, Rejection, ResourceKind, State, refusal};
 

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Context;
 use super::admission::booked::{MOST_NAMED, Outlook};
 use super::admission::firm;
+use crate::hold::BookingId;
 use crate::outcome::{MAX_NOTES, Note};
-use crate::pool::{Booking, BookingId, Jump, View, during};
+use crate::pool::{Booking, Jump, View, during};
 use crate::value::{Window, time_text};
 use crate::{HoldId, LogTime, Place, State};
 

@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
-use smallvec::SmallVec;
-
 use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
 use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
@@ -121,13 +119,14 @@ fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit:
     if fits(lines) {
         return false;
     }
-    // Cost and bookings have no closed form for the room that they leave.
+    // Cost and bookings have no closed form for their room. That of limits bounds the search, except for a draw.
+    let is_bounded = state.has(rules::UNIFORM_PARTIALS) && step.booking.is_none();
     for position in 0..lines.len() {
-        let found @ Found { amount, minimum, .. } = lines[position];
+        let found @ Found { scope, resource, amount, minimum } = lines[position];
+        let rooms = rooms(cx, scope.id, resource).map(|(_, room)| room).filter(|_| is_bounded);
+        let spare = (rooms.fold(amount.units(), i128::min) - minimum.units()).max(0);
         let with = |more: i128| Found { amount: minimum.clamped(minimum.units() + more), ..found };
-        let more = most(amount.units() - minimum.units(), 1, |more| {
-            fits(&[&lines[..position], &[with(more)]].concat())
-        });
+        let more = most(spare, 1, |more| fits(&[&lines[..position], &[with(more)]].concat()));
         lines[position] = with(more);
     }
     true
@@ -140,20 +139,20 @@ pub(super) fn held_lines(state: &State, command: &Reserve) -> Result<Option<Vec<
     let fit = lines
         .iter()
         .all(|line| line.held.number() <= MAX_AMOUNT && places.insert((line.scope, line.resource)));
-    Ok(fit.then(|| lines.into_vec()))
+    Ok(fit.then_some(lines))
 }
 
 /// The lines of a reservation as its hold would have them, and as changes.
 struct NewHold {
-    lines: SmallVec<[HoldLine; 1]>,
-    changes: SmallVec<[LineChange; 1]>,
+    lines: Vec<HoldLine>,
+    changes: Vec<LineChange>,
 }
 
 impl NewHold {
     /// Merges the lines of one account. A sum that cannot be counted is refused with the charges.
     #[inline]
     fn of(lines: &[Found<'_>], commit: bool) -> Self {
-        let mut merged = SmallVec::<[HoldLine; 1]>::new();
+        let mut merged = Vec::<HoldLine>::with_capacity(lines.len());
         for found in lines {
             let zero = found.amount.clamped(0);
             let (held, used) = if commit { (zero, found.amount) } else { (found.amount, zero) };

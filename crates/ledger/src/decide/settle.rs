@@ -212,7 +212,7 @@ fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     if parts == before {
         return Ok(unchanged("Resize", 0));
     }
-    let spent = if !cx.state.has(rules::RESIZE_CORRECTS) { Spent::Stays } else { Spent::Corrected };
+    let spent = if cx.state.has(rules::RESIZE_CORRECTS) { Spent::Corrected } else { Spent::Stays };
     let admitted = check_growth(cx, hold, &parts, spent)?;
     let after = hold_after(cx.state, hold, &parts);
     let body = if after.lines.is_empty() {
@@ -374,7 +374,6 @@ fn check_growth(
     let is_countable =
         |(line, part): &(&HoldLine, &Part)| line.held.of_units(part.held + part.used).is_some();
     let lines = || hold.lines.iter().zip(parts);
-
     let after: SmallVec<[HoldLine; 2]> = lines()
         .filter(|line| spent != Spent::Closed && is_countable(line))
         .map(line_after)

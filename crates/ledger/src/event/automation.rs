@@ -3,8 +3,7 @@
 use rust_decimal::Decimal;
 
 use super::{Body, Decision};
-use crate::automation::{Alert, AssignmentRule, ConditionKey, Notice, Source};
-use crate::command::Named;
+use crate::automation::{Alert, AssignmentRule, ConditionKey, Named, Notice, Source};
 use crate::{LogTime, Name, Path, QuotaName, Revision};
 
 /// None of them touches an account: limits change by ordinary events before them.

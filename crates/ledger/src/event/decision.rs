@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use super::{Annotated, Body, Cause, Event, Part, Scheduled, Touched};
-use crate::hold::HoldFlags;
+use crate::hold::{BookingId, HoldFlags};
 use crate::money::{Costing, CreditPayment, LineItem};
-use crate::pool::{BookingId, Scheduling};
+use crate::pool::Scheduling;
 use crate::{HoldId, LogTime, Revision};
 
 /// The result of a rule.
@@ -54,7 +54,7 @@ impl Decision {
         Self::new(body, Vec::new())
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn into_event(
         self,
         revision: Revision,
@@ -101,7 +101,7 @@ pub(crate) struct FlatEvent<'a> {
 }
 
 impl Event {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn flat(&self) -> FlatEvent<'_> {
         let annotated = if let Body::Annotated(annotated) = &self.body { Some(annotated) } else { None };
         let itemization = annotated.and_then(|it| it.body.itemization());
@@ -127,9 +127,7 @@ impl Event {
 
     /// Payments are known only once the event is folded.
     pub(crate) fn add_payments(&mut self, payments: Vec<CreditPayment>) {
-        if !payments.is_empty() {
-            self.body.itemization_mut().payments = payments;
-        }
+        self.body.itemization_mut().payments = payments;
     }
 }
 
@@ -139,7 +137,6 @@ impl FlatEvent<'_> {
         match self.body {
             Body::Reserved(reserved) => Some(reserved.hold),
             Body::Consumed(spend) => spend.hold,
-
             Body::Committed { hold, .. }
             | Body::Released { hold, .. }
             | Body::Expired { hold, .. }

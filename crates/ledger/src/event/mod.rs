@@ -12,10 +12,10 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use crate::command::{AccessChange, AuditedOperation};
-use crate::hold::{Origin, Tags};
+use crate::hold::{BookingId, Origin, Tags};
 use crate::money::{Costing, CreditTerms, PriceKey, PriceStep};
 use crate::outcome::Blocking;
-use crate::pool::{BookingEnd, BookingId};
+use crate::pool::BookingEnd;
 use crate::retry::{Key, KeyFingerprint};
 use crate::tree::{ClockKind, Clocks, Raised, Template, TreeRules};
 use crate::value::version::Version;
@@ -742,7 +742,7 @@ pub enum CreditChange {
     Voided,
 }
 
-/// The event of a new step of a [`PriceEntry`].
+/// The event of a new step of a `PriceEntry`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PriceListed {
     pub key: PriceKey,

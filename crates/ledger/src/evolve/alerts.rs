@@ -6,9 +6,9 @@ use smallvec::SmallVec;
 
 use crate::automation::{
     AlertKind, Condition, ConditionKey, Cursor, DenialWindow, Entry, EntryKey, MAX_BACKLOG, Notice,
-    Notification,
+    Notification, QUIET,
 };
-use crate::decide::automation::condition::{QUIET, reaches};
+use crate::decide::automation::condition::reaches;
 use crate::event::Touched;
 use crate::pool::View;
 use crate::state::RowKey;

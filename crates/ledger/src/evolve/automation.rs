@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::automation::{
-    Alert, Assignment, Direction, Entry, EntryKey, Monitor, Placed, Purpose, Scaler, Scan, Source, advance,
+    Alert, Assignment, Direction, Entry, EntryKey, Monitor, Named, Placed, Purpose, Scaler, Scan, Source,
+    advance,
 };
-use crate::command::Named;
 use crate::decide::automation::scaler::LONGEST_LULL_MS;
 use crate::event::{AutomationEvent, LimitScaled, QueueChange, RuleApplied, ScanAdvanced};
-use crate::state::RowKey;
+use crate::state::{Row, RowKey};
 use crate::tree::Autoscale;
 use crate::value::{DAY_MS, HOUR_MS};
 use crate::{Body, Cause, FlatEvent, Path, Place, Policy, ResourceId, ScopeId, State};
@@ -316,7 +316,6 @@ impl State {
     }
 
     pub(super) fn put_entry(&mut self, entry: Entry) {
-        self.mark(RowKey::Automation(entry.key()));
-        self.automation.set(entry.key(), Some(entry));
+        self.write(Row::Automation(entry.into()));
     }
 }

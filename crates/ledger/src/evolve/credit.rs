@@ -321,10 +321,8 @@ impl Burn<'_> {
     /// Lets an old hold spend the pins of ended credits, and forfeits those that no hold needs. Returns the rest of the
     /// spend.
     fn settle_pins(&mut self, hold: Option<HoldId>, mut spent: i128, freed: i128) -> i128 {
-        let (ended, position) = (
-            self.state.money.open_numbers(self.place, |phase| matches!(phase, Phase::Ended(_))),
-            &mut self.position,
-        );
+        let ended = self.state.money.open_numbers(self.place, |phase| matches!(phase, Phase::Ended(_)));
+        let position = &mut self.position;
         for &number in &ended {
             self.state.change_credit(self.place, number, |credit| {
                 if let Phase::Ended(ending) = &mut credit.phase
@@ -352,10 +350,8 @@ impl Burn<'_> {
 
     /// A spend above the allowance is debt, which active credits pay after the arrears.
     fn pay_debt(&mut self, spent: i128) {
-        let (active, overage) = (
-            self.state.money.open_numbers(self.place, |phase| phase == Phase::Active),
-            self.position.overage(),
-        );
+        let active = self.state.money.open_numbers(self.place, |phase| phase == Phase::Active);
+        let overage = self.position.overage();
         let Position { meter, period, .. } = &mut self.position;
         // Use that is owed already takes nothing of a raised allowance.
         meter.debt += spent.min(overage - meter.debt).max(0);

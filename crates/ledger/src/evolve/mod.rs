@@ -112,12 +112,13 @@ impl State {
         payments
     }
 
+    /// [`Self::put_row`] as part of an event.
     fn write(&mut self, row: Row) {
         self.mark(row.key());
         self.put_row(row);
     }
 
-    /// Removes a row if it exists.
+    /// [`Self::remove_row`] as part of an event, if the row exists.
     fn erase(&mut self, key: RowKey) {
         if self.row(key).is_some() {
             self.mark(key);
@@ -328,7 +329,7 @@ impl State {
             }
             Body::EpochStarted { id, .. } => {
                 self.mark(RowKey::Globals);
-                if !self.has(rules::REQUEST_FLOOR) {
+                if !self.has(rules::EPOCHS) {
                     self.upgrade_request_floor(None);
                     self.globals.version = EPOCHS_SINCE;
                 }

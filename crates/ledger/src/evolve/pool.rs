@@ -1,9 +1,9 @@
 //! Folding events into pools and bookings.
 
 use super::hold;
-use crate::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
-use crate::hold::HoldFlags;
-use crate::pool::{Booking, BookingId, Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
+use crate::event::{QueueChange, QueueEvent, QueueScanned, Touched, WaitEnd};
+use crate::hold::{BookingId, HoldFlags};
+use crate::pool::{Booking, Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
 use crate::state::{Due, Row, RowKey};
 use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State};
 
@@ -126,12 +126,8 @@ impl State {
 
     /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
     fn is_outside_pools(&self, event: &FlatEvent<'_>) -> bool {
-        event.body.is_routine()
-            & event
-                .touched
-                .first()
-                .map(|touched| self.root_of(touched.scope))
-                .is_some_and(|root| !self.pool.is_active_in(root))
+        let is_outside = |touched: &Touched| !self.pool.is_active_in(self.root_of(touched.scope));
+        event.body.is_routine() && event.touched.first().is_some_and(is_outside)
     }
 
     /// Notes the trees in which an event may let a waiter proceed.

@@ -1,9 +1,9 @@
-//! Taking changes back, row by row.
+//! Storing and removing single rows, and rolling back to a savepoint by that.
 
 use super::deadline_of;
 use super::loading::{Loading, scope_of};
 use crate::state::{Due, Globals, Mark, Row, RowKey};
-use crate::tree::PathHistory;
+use crate::tree::{Account, PathHistory};
 use crate::value::BadRows;
 use crate::{ResourceId, Scope, ScopeId, State};
 
@@ -46,9 +46,8 @@ impl State {
     /// a row needs is there.
     fn put_back(&mut self, key: RowKey, row: Option<Row>) {
         match key {
-            RowKey::Account(id, resource) => return self.put_back_account(id, resource, row),
             RowKey::Globals | RowKey::Scope(_) => self.directory.invalidate(),
-            RowKey::Hold(id) if self.live_hold(id).is_some() => self.drop_hold(id),
+            RowKey::Hold(_) if row.is_some() => self.remove_row(key),
             _ => {}
         }
         match row {
@@ -57,7 +56,7 @@ impl State {
         }
     }
 
-    /// Stores a row that is known to fit, and updates its indexes.
+    /// Stores a row that is known to fit, and updates its indexes. A hold must be new, and a resource must not.
     pub(super) fn put_row(&mut self, row: Row) {
         match row {
             Row::Ledger { revision, time, next_scope, compacted_at, request_floor } => {
@@ -86,10 +85,12 @@ impl State {
             Row::Booking(booking) => self.set_booking(booking.id, Some(booking)),
             Row::Automation(entry) => self.automation.set(entry.key(), Some(*entry)),
             Row::Principal(principal) => self.directory.set(principal.id, Some(principal)),
-            Row::Account(..) | Row::Request(..) | Row::Key(..) => unreachable!("{row:?} has its own way"),
+            Row::Account(id, Account { resource, .. }) => self.put_back_account(id, resource, Some(row)),
+            Row::Request(..) | Row::Key(..) => unreachable!("{row:?} has its own way"),
         }
     }
 
+    /// Of numbered rows, such as credits, only the last can be removed.
     pub(super) fn remove_row(&mut self, key: RowKey) {
         match key {
             RowKey::Globals => self.globals = Globals::default(),
@@ -111,7 +112,9 @@ impl State {
             RowKey::Booking(id) => self.set_booking(id, None),
             RowKey::Automation(key) => self.automation.set(key, None),
             RowKey::Principal(id) => self.directory.set(id, None),
-            RowKey::Account(..) | RowKey::Hold(_) => {}
+            RowKey::Hold(id) if self.live_hold(id).is_some() => self.drop_hold(id),
+            RowKey::Hold(_) => {}
+            RowKey::Account(id, resource) => self.put_back_account(id, resource, None),
             RowKey::Ledger | RowKey::Request(_) | RowKey::Key(_) => unreachable!("{key:?} is never undone"),
         }
     }

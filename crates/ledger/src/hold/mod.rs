@@ -274,6 +274,9 @@ impl ClosedHolds {
     }
 }
 
+/// A booking is named as a hold is: by its revision, plus the offset of its epoch.
+pub type BookingId = u64;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -181,13 +181,8 @@ impl Tariff<'_> {
         price: Decimal,
         budget: ResourceId,
     ) -> i128 {
-        product(
-            units,
-            self.tree.resource(priced).decimals,
-            price,
-            self.tree.resource(budget).decimals,
-            self.width,
-        )
+        let decimals = |id| self.tree.resource(id).decimals;
+        product(units, decimals(priced), price, decimals(budget), self.width)
     }
 }
 
@@ -207,9 +202,11 @@ impl Money {
         accruing.map(|key| key.resource).chain([resource]).collect()
     }
 
+    #[inline(always)]
     pub(crate) fn is_priced(&self, resource: ResourceId) -> bool {
         let first = PriceKey { resource, scope: None, budget: ResourceId(0) };
-        self.prices.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
+        !self.prices.is_empty()
+            && self.prices.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
     }
 
     /// The keys of a scope's own prices.

@@ -171,7 +171,7 @@ pub(crate) fn row_number(position: usize) -> u32 {
 }
 
 impl Money {
-    /// In the order in which they were first set. [`State::prices_from`] has each key with entries, if need be
+    /// In the order in which they were first set. [`Self::prices_from`] has each key with entries, if need be
     /// without steps.
     pub(crate) fn price_entries(&self, key: PriceKey) -> &[PriceEntry] {
         self.price_lists.get(&key).map_or(&[], |list| &list.entries)

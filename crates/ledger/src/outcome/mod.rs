@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::pool::BookingId;
+use crate::hold::BookingId;
 use crate::{HoldId, LogTime, Path, Revision};
 
 pub use self::rejection::*;

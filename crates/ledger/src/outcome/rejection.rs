@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use crate::pool::BookingId;
+use crate::hold::BookingId;
 use crate::tree::Rule;
 use crate::value::Window;
 use crate::{HoldId, HoldState, Lock, LogTime, Malformed, Name, Path, Revision};

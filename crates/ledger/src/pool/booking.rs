@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Timeline;
+use crate::hold::BookingId;
 use crate::value::Window;
 use crate::{Amount, HoldId, HoldLine, LogTime, Place, Rejection, ResourceId, ScopeId, Tree};
-
-/// A booking is named as a hold is: by its revision, plus the offset of its epoch.
-pub type BookingId = u64;
 
 /// Most windows of one booking.
 pub const MAX_WINDOWS: u32 = 366;

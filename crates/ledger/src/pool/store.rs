@@ -234,8 +234,11 @@ impl Pool {
     }
 
     /// Children mostly have the higher numbers, so they go first.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn refresh_pool(&mut self, tree: &Tree) {
+        if self.stale_loads.is_empty() && self.stale_queues.is_empty() {
+            return;
+        }
         while let Some(place) = self.stale_loads.pop_last() {
             self.refresh_load(tree, place);
             if self.queues.contains_key(&place.0) {

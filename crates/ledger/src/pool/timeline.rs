@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
-use super::{Booking, BookingId, Bookings, Steps};
-use crate::hold::Holds;
+use super::{Booking, Bookings, Steps};
+use crate::hold::{BookingId, Holds};
 use crate::tree::places_at;
 use crate::value::Window;
 use crate::{HoldId, HoldLine, LogTime, Place, ResourceId, ScopeId, Tree};
@@ -95,6 +95,7 @@ impl Bookings {
     /// Adds a live hold to the timelines (1), or takes it out (-1).
     #[inline]
     pub(crate) fn add_to_timelines(&mut self, tree: &Tree, holds: &Holds, id: HoldId, sign: i128) {
+        // The rows of a hold and of its flags can come and go in any order.
         if !self.timelines.is_empty()
             && let Some(hold) = holds.live_hold(id)
         {

@@ -35,10 +35,6 @@ pub const WINDOW_MS: u64 = 60 * 60 * 1000;
 /// far ahead would push out those of everyone else.
 pub const AHEAD_MS: u64 = 60 * 1000;
 
-/// How much is remembered at most, unless a cluster setting says otherwise: a grant counts 1, a rejection 2, and each 1
-/// for every thing that it names. Some 128 bytes each.
-pub const CAPACITY: usize = 2_000_000;
-
 /// After the capacity was lowered, each request shrinks the table by so much: at once it would stall the log.
 const SHRINK_PER_REQUEST: usize = 64;
 
@@ -273,6 +269,7 @@ impl Retries {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::value::CAPACITY;
     use crate::{Name, Rejection};
 
     #[test]

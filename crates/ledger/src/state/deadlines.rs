@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::State;
-use crate::pool::BookingId;
+use crate::hold::BookingId;
 use crate::tree::Planned;
 use crate::value::Setting;
 use crate::{HoldId, LogTime, Policy, ResourceId, Revision, ScopeId, rules};

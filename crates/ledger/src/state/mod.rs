@@ -40,35 +40,35 @@ pub(crate) use self::reversal::*;
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]
 pub struct State {
-    pub(super) revision: Revision,
-    pub(super) time: LogTime,
+    pub(crate) revision: Revision,
+    pub(crate) time: LogTime,
     /// Events up to here were let go of.
-    pub(super) compacted_at: Revision,
-    pub(super) globals: Globals,
+    pub(crate) compacted_at: Revision,
+    pub(crate) globals: Globals,
     pub(crate) tree: Tree,
     pub(crate) holds: Holds,
     pub(crate) retries: Retries,
-    pub(super) directory: Directory,
+    pub(crate) directory: Directory,
     /// Of the last request, at a generation and a time.
     last_asker: Option<(u64, LogTime, Arc<Asker>)>,
     /// Rules, autoscaling and alerts.
-    pub(super) automation: Automation,
+    pub(crate) automation: Automation,
     pub(crate) money: Money,
-    pub(super) pool: Pool,
+    pub(crate) pool: Pool,
     /// The roots that need a pass. It lasts only for one log entry.
     pub(crate) woken: BTreeSet<ScopeId>,
     /// Of the last request, by event.
-    pub(super) notes: Vec<(Revision, Note)>,
+    pub(crate) notes: Vec<(Revision, Note)>,
     pub(crate) bookings: Bookings,
     /// Denials that no event has counted yet. It has no rows and decides nothing; a restart forgets it.
-    pub(super) unrecorded_denials: BTreeMap<Place, u64>,
+    pub(crate) unrecorded_denials: BTreeMap<Place, u64>,
     pub(crate) deadlines: Deadlines,
     /// What the parts of a request did whose last part has not been folded yet.
-    pub(super) parts: Vec<Grant>,
+    pub(crate) parts: Vec<Grant>,
     /// Rows changed since they were last taken.
-    pub(super) changed: Changed,
+    pub(crate) changed: Changed,
     /// While a change may have to be taken back: what rows were before, in the order of change.
-    pub(super) undo: Option<Vec<(RowKey, Option<Row>)>>,
+    pub(crate) undo: Option<Vec<(RowKey, Option<Row>)>>,
 }
 
 /// Values of the whole ledger that seldom change. At the oldest cluster version they are the default, and have no row.
@@ -234,7 +234,7 @@ impl State {
     }
 
     #[inline]
-    pub(super) fn width(&self) -> Width {
+    pub(crate) fn width(&self) -> Width {
         if self.has(rules::WIDE_ARITHMETIC) { Width::Wide } else { Width::Narrow }
     }
 
@@ -278,12 +278,8 @@ impl State {
     /// The time of the highest floor that any principal has.
     #[doc(hidden)]
     pub fn highest_request_floor_ms(&self) -> u64 {
-        self.globals
-            .request_floors
-            .values()
-            .copied()
-            .fold(self.retries.requests.floor(), RequestId::max)
-            .time_ms()
+        let floors = self.globals.request_floors.values().copied();
+        floors.fold(self.retries.requests.floor(), RequestId::max).time_ms()
     }
 }
 

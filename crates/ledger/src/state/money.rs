@@ -49,14 +49,8 @@ impl State {
 
     #[inline]
     pub(crate) fn tariff(&self) -> Tariff<'_> {
-        Tariff {
-            tree: &self.tree,
-            money: &self.money,
-            width: self.width(),
-            set: None,
-            moved: None,
-            labels: None,
-        }
+        let Self { tree, money, .. } = self;
+        Tariff { tree, money, width: self.width(), set: None, moved: None, labels: None }
     }
 
     /// With the prices for these labels. Only lines of a budget have such prices.

@@ -9,13 +9,12 @@ use ethnum::I256;
 use super::State;
 use crate::access::{Principal, TokenHash};
 use crate::automation::{
-    Assignment, AssignmentRule, Candidate, Condition, ConditionKey, Cursor, Monitor, Notice, Notification,
-    Placed, Scaler,
+    Assignment, AssignmentRule, Candidate, Condition, ConditionKey, Cursor, Monitor, Named, Notice,
+    Notification, Placed, Scaler,
 };
-use crate::command::Named;
-use crate::hold::{HoldFlags, Tag};
+use crate::hold::{BookingId, HoldFlags, Tag};
 use crate::money::{Billing, Credit, Lot, PriceEntry, PriceKey, PriceStep};
-use crate::pool::{Booking, BookingId, Demand, Jump, Preemptible, View, Waiter};
+use crate::pool::{Booking, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
 use crate::tree::{Account, PathHistory, PeriodLength, Promise, Sharing, Template, Transfer, TreeRules};
 use crate::{

@@ -11,9 +11,9 @@ use quorate_base::planted::{Bug, planted};
 use super::{Changes, Count, Globals, State};
 use crate::access::{Principal, PrincipalId};
 use crate::automation::{Entry, EntryKey};
-use crate::hold::{Closing, Unsettled};
+use crate::hold::{BookingId, Closing, Unsettled};
 use crate::money::{Billing, Credit, Lot, PriceEntry, PriceKey, PriceStep, Receipt};
-use crate::pool::{Booking, BookingId, PoolKey, PoolRow};
+use crate::pool::{Booking, PoolKey, PoolRow};
 use crate::retry::{Decided, HoldKey, KeyOutcome, KeySlot};
 use crate::tree::{Account, Applied, PathHistory, Template, TemplateId, Transfer, TreeRules};
 use crate::{Hold, HoldId, Labels, LogTime, Name, RequestId, Resource, ResourceId, Revision, Scope, ScopeId};
@@ -347,9 +347,9 @@ fn scope_row(scope: &Scope) -> Row {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Loading;
     use crate::hold::HoldState;
     use crate::value::BadRows;
+    use crate::{Loading, Path};
 
     fn scope_row(id: u32, name: &str, parent: Option<u32>) -> Row {
         Row::Scope {

@@ -31,7 +31,7 @@ impl Tree {
         self.loans.range(of_quota).map(|(.., id)| &self.transfers[id])
     }
 
-    /// As [`State::loans`], of all resources of a scope.
+    /// As [`Self::loans`], of all resources of a scope.
     pub(crate) fn loans_at(&self, scope: ScopeId) -> impl Iterator<Item = &Transfer> {
         let of_scope =
             (scope, ResourceId(u32::MIN), Revision::MIN)..=(scope, ResourceId(u32::MAX), Revision::MAX);

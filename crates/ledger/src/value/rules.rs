@@ -1,5 +1,5 @@
-//! The rules that came with a cluster version. A branch asks `State::has` for one by name. If the older versions do
-//! more than skip it, their rule is in `legacy`.
+//! The rules that came with a cluster version. A branch asks `State::has` for one by name. If the older versions compute
+//! something else in its place, that is in `legacy`; their arithmetic is `Width::Narrow`.
 
 use super::version::Version;
 
@@ -13,6 +13,8 @@ impl Since {
     }
 }
 
+/// A restore starts an epoch, and raises an older ledger to this version.
+pub(crate) const EPOCHS: Since = Since(13);
 /// Plans and templates declare a limit without its loans.
 pub(crate) const LASTING_LIMITS: Since = Since(13);
 /// Versions and sequences never repeat for one path.
@@ -35,6 +37,8 @@ pub(crate) const BATCH_AUTO_CREATE: Since = Since(14);
 pub(crate) const BINDING_SCHEDULES: Since = Since(14);
 /// A booked line keeps a quota, and its draws need none.
 pub(crate) const BOOKINGS_STAY_GOVERNED: Since = Since(14);
+/// Accruals are charged before their scope moves.
+pub(crate) const CHARGED_MOVES: Since = Since(14);
 /// Limits below yield to a forced or assigned cut; a change that worsens no excess passes.
 pub(crate) const CHILD_LIMITS_YIELD: Since = Since(14);
 /// A resource can be deleted once its prices have ended.

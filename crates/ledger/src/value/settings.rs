@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 
 use super::version::Version;
 use super::{DAY_MS, Malformed};
-use crate::retry::CAPACITY;
+
+/// How much is remembered at most, unless a cluster setting says otherwise: a grant counts 1, a rejection 2, and each 1
+/// for every thing that it names. Some 128 bytes each.
+pub const CAPACITY: usize = 2_000_000;
 
 /// One setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,9 @@
 //! Commands of scripts on rules, autoscaling and alerts.
 
 use quorate_ledger::automation::*;
+use quorate_ledger::command::AutomationChange;
 use quorate_ledger::outcome::QuotaName;
+use quorate_ledger::tree::{Autoscale, Step};
 use rust_decimal::Decimal;
 
 use super::Result;

@@ -1,7 +1,7 @@
 //! Rollouts and what-ifs where they meet periods, credits and actual use.
 
+use quorate_ledger::query::what_if::Overlay;
 use quorate_ledger::query::what_if::Replay;
-use quorate_ledger::query::what_if::overlay::Overlay;
 use quorate_ledger::*;
 
 use super::driver::{Ledger, MINUTE_MS};

@@ -1,9 +1,9 @@
 //! Rollouts, exports, what-ifs and the hold index where they meet guarantees and waiters.
 
 use quorate_ledger::command::ApplyAndPrune;
+use quorate_ledger::query::what_if::Overlay;
 use quorate_ledger::query::what_if::Replay;
-use quorate_ledger::query::what_if::overlay::Overlay;
-use quorate_ledger::query::what_if::report::Report;
+use quorate_ledger::query::what_if::Report;
 use quorate_ledger::*;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};

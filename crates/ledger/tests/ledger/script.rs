@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use quorate_ledger::access::Identity;
 use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::automation::AssignmentRule;
-use quorate_ledger::command::{Assignment, Named, PlanWithGrants};
+use quorate_ledger::automation::{AssignmentRule, Named};
+use quorate_ledger::command::{Assignment, PlanWithGrants};
 use quorate_ledger::event::EpochCause;
 use quorate_ledger::*;
 

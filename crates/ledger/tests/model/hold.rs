@@ -102,9 +102,9 @@ impl World {
                 while least < most {
                     let middle = (least + most + 1) / 2;
                     if is_denied(&[&granted[..], &[middle]].concat()) {
-                        most = middle - 1
+                        most = middle - 1;
                     } else {
-                        least = middle
+                        least = middle;
                     }
                 }
                 granted.push(least);

@@ -2,7 +2,8 @@
 
 use quorate_codec::automation::encode_rule;
 use quorate_codec::plan;
-use quorate_ledger::command::{MAX_BATCH, Named, Plan, Supplement};
+use quorate_ledger::automation::Named;
+use quorate_ledger::command::{MAX_BATCH, Plan, Supplement};
 use quorate_ledger::query::{
     global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template,
 };

@@ -165,7 +165,7 @@ impl Parts<'_> {
         if let Body::ScopeMoved { scope, .. } = &decision.body {
             // The accounts that go along may be renumbered.
             let renumbered = |scope: &Scope| {
-                if !self.state.has(rules::NUMBER_FLOORS) { 0 } else { scope.accounts().len() }
+                if self.state.has(rules::NUMBER_FLOORS) { scope.accounts().len() } else { 0 }
             };
             self.touched += self.state.subtree(*scope).map(|scope| 1 + renumbered(scope)).sum::<usize>() - 1;
         }

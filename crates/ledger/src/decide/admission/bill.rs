@@ -342,11 +342,8 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
         let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());
         let period = quota.period_at(since.max(oldest))?;
         // A command may have turned the period while this hold was in the backlog.
-        Some(if cx.state.has(rules::ACCRUAL_BACKLOG) && since.max(oldest) < period.start {
-            period.start
-        } else {
-            period.end
-        })
+        let has_turned = cx.state.has(rules::EXACT_PERIODS) && since.max(oldest) < period.start;
+        Some(if has_turned { period.start } else { period.end })
     };
     quotas.flat_map(|quota| [of_period(quota), of_caps(quota)]).flatten().min()
 }

@@ -7,8 +7,9 @@ use super::Step;
 use super::explain::{coming_limits, returns};
 use crate::decide::{Context, Decided, quota_name};
 use crate::event::{Overrun, OverrunReason, TransferSide};
+use crate::hold::BookingId;
 use crate::outcome::{Blocking, precondition_failed};
-use crate::pool::{BookedLine, BookingId, Jump, Timeline, overlapping, unbooked_timeline};
+use crate::pool::{BookedLine, Jump, Timeline, overlapping, unbooked_timeline};
 use crate::tree::Rule;
 use crate::value::{Window, time_text};
 use crate::{

@@ -56,7 +56,7 @@ pub(super) struct Step<'a> {
 }
 
 impl<'a> Step<'a> {
-    #[inline]
+    #[inline(always)]
     pub(super) fn new(state: &'a State, changes: &'a [LineChange]) -> Self {
         Self { changes, charges: charge::charges(state, changes.iter().copied()), ..Self::default() }
     }

@@ -143,15 +143,15 @@ pub(super) fn check_step(
                 .iter()
                 .all(|flow| u64::try_from(flow.units).is_ok())
     };
+    let is_tame = |line: &HoldLine| {
+        !cx.state.money.is_priced(line.resource) || is_steady(line) && is_plainly_cheap(line)
+    };
     // A deferred cost is in no billing, and its start must be countable.
     let is_deferred = step.flags(cx.state).defer_cost;
     if cx.state.width() == Width::Narrow
         || billing.is_none_or(is_cheap)
             && !is_deferred
-            && step
-                .after
-                .iter()
-                .all(|line| is_small(line.live()) && is_steady(line) && is_plainly_cheap(line))
+            && step.after.iter().all(|line| is_small(line.live()) && is_tame(line))
     {
         return Ok(());
     }

@@ -15,8 +15,6 @@ use crate::{Amount, LogTime, Quota, State};
 /// How far ahead a crossing by accrual is looked for.
 const HORIZON_MS: u64 = 3660 * DAY_MS;
 
-pub(crate) static QUIET: Condition = Condition { incidents: Vec::new(), denials: None, due: None };
-
 /// An alert with a quota that it covers.
 pub(crate) struct Gauge<'a> {
     state: &'a State,

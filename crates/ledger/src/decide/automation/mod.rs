@@ -10,9 +10,9 @@ use super::permit::{Allowed, Permit};
 use super::{Context, Decided, unchanged};
 use crate::access::Permission;
 use crate::automation::{
-    Alert, AssignmentRule, ConditionKey, Monitor, Placed, Severity, UNKNOWN_ALERT, UNKNOWN_RULE,
+    Alert, AssignmentRule, ConditionKey, Monitor, Named, Placed, Severity, UNKNOWN_ALERT, UNKNOWN_RULE,
 };
-use crate::command::{AutomationChange, Named};
+use crate::command::AutomationChange;
 use crate::event::AutomationEvent;
 use crate::{Rejection, ScopeId, State, malformed, refusal};
 

@@ -1,7 +1,8 @@
 //! Builds the report of a crossing.
 
-use crate::automation::{ConditionKey, MAX_MESSAGE, Monitor, Notice, Placed, Severity, percent_text, render};
-use crate::command::Named;
+use crate::automation::{
+    ConditionKey, MAX_MESSAGE, Monitor, Named, Notice, Placed, Severity, percent_text, render,
+};
 use crate::{LogTime, Name, ResourceId, Scope, State};
 
 /// The facts that a notice is made from.

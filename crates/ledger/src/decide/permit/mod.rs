@@ -17,8 +17,8 @@ use crate::command::{
     Reservation, Settlement, Subject,
 };
 use crate::event::OverrunReason;
-use crate::pool::{self, BookingId};
-use crate::{Body, Command, Decision, HoldId, LogTime, Path, Rejection, State, rules};
+use crate::hold::BookingId;
+use crate::{Body, Command, Decision, HoldId, LogTime, Path, Rejection, State, pool, rules};
 
 pub(crate) type Allowed = Result<(), Rejection>;
 

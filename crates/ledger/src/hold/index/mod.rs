@@ -86,7 +86,7 @@ impl HoldIndex {
         }
     }
 
-    /// A deletion that leaves orphans ([`State::lines_of`]) takes a rebuild.
+    /// A deletion that leaves orphans (`State::lines_of`) takes a rebuild.
     pub(crate) fn scope_deleted(&mut self, scope: ScopeId) {
         if !self.by_size.index.resources_within(scope).is_empty() {
             self.by_size = Partial::default();

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::order::{Step, Steps};
-use crate::automation::AssignmentRule;
+use crate::automation::{AssignmentRule, Named};
 use crate::command::{
-    Assignment, Batch, MAX_BATCH, Named, Plan, PlanWithGrants, PlannedQuota, PlannedScope, SetPrice,
-    Supplement,
+    Assignment, Batch, MAX_BATCH, Plan, PlanWithGrants, PlannedQuota, PlannedScope, SetPrice, Supplement,
 };
 use crate::{Command, Labels, Name, Path, QuotaName};
 

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::fork::Fork;
-use crate::automation::AssignmentRule;
+use crate::automation::{AssignmentRule, Named};
 use crate::command::{
-    Action, AutomationChange, Document, Named, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
+    Action, AutomationChange, Document, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
 };
 use crate::decide::quota::policy::resolve;
 use crate::tree::{Planned, Template};

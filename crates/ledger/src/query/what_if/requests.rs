@@ -164,6 +164,7 @@ impl Replay {
 
     /// The command with the ids of the fork; `None` if the fork never made its hold or booking, or not for now.
     fn translated(&self, command: &Command, event: &Event) -> Option<Command> {
+        // The condition was met, and the fork has other revisions.
         if let Command::Conditional(conditional) = command {
             return self.translated(&conditional.command, event);
         }
@@ -177,14 +178,12 @@ impl Replay {
                     hold_of(event).or_else(|| self.actual.hold_with_key(by_key.key(), event.time).ok())?;
                 return self.translated(&by_key.on(hold), event);
             }
-            // The condition was met, and the fork has other revisions.
             Command::Reserve(reserve) => drop_sequences(reserve),
             Command::ReserveShared(shared) => drop_sequences(&mut shared.reserve),
             Command::ReserveBooked(booked) => {
                 drop_sequences(&mut booked.reserve);
                 booked.booking = self.id_in_fork(booked.booking)?;
             }
-
             Command::ReportLease(report) => {
                 // Its client would have spent no more than the lease that the plan gives it.
                 let line = self.fork.state.live_hold(report.hold).and_then(|lease| lease.lines.first());

@@ -1,6 +1,8 @@
 //! Rules, autoscaling and alerts in words.
 
 use quorate_ledger::automation::*;
+use quorate_ledger::event::{AutomationEvent, LimitScaled, RuleApplied, ScanAdvanced};
+use quorate_ledger::tree::Autoscale;
 use quorate_ledger::{Amount, Scope, State};
 
 use super::super::arguments::duration_text;

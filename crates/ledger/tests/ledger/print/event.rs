@@ -155,10 +155,10 @@ fn body(state: &State, event: &Event) -> String {
             format!("cluster version {previous} → {version}{raised}{tiers}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),
-        Body::Automation(event) => event::automation(event),
+        Body::Automation(event) => automation::event(event),
         Body::Queue(queue) => sharing::event(queue),
         Body::QueueScanned(scanned) => sharing::scanned(scanned),
-        Body::AccessChanged(change) => decide::access(change),
+        Body::AccessChanged(change) => access::change(change),
         Body::Rejected { command, .. } => format!("{command} rejected"),
         Body::Unchanged { command, version } => format!("{command} changed nothing, version {version}"),
         Body::Reserved(_)

@@ -212,7 +212,7 @@ fn policy_text(policy: &Policy) -> String {
     said.extend(policy.pacing().caps.iter().map(|cap| format!("cap {}/{}", cap.amount, cap.every)));
     said.extend(policy.pacing().rate_refund.then(|| "refunds tokens".into()));
     said.extend(sharing::terms(policy.sharing()));
-    said.extend(policy.autoscale().map(tree::autoscale));
+    said.extend(policy.autoscale().map(automation::autoscale));
     match said.is_empty() {
         true => limit(policy.limit),
         false => format!("{} ({})", limit(policy.limit), said.join(", ")),

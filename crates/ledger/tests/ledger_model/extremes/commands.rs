@@ -2,9 +2,9 @@
 
 use quorate_codec::idempotency;
 use quorate_ledger::access::{Permissions, PrincipalName};
-use quorate_ledger::automation::{Alert, AlertKind, AssignmentRule, Pattern, Selector};
+use quorate_ledger::automation::{Alert, AlertKind, AssignmentRule, Named, Pattern, Selector};
 use quorate_ledger::command::{
-    self, AccessChange, Assignment, AutomationChange, HoldAmount, Mode, Named, NewKey, PlanWithGrants,
+    self, AccessChange, Assignment, AutomationChange, HoldAmount, Mode, NewKey, PlanWithGrants,
     UpgradeCluster,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_codec::automation::{encode_alert, encode_notice, encode_notification};
-use quorate_ledger::automation::Notice;
-use quorate_ledger::command::Named;
+use quorate_ledger::automation::{Named, Notice};
 use quorate_ledger::{Revision, State};
 use quorate_proto::v1;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::panics::{Isolated, isolate};
-use quorate_ledger::automation::{AlertKind, ConditionKey, Monitor, Placed};
-use quorate_ledger::command::{AutomationChange, Named};
+use quorate_ledger::automation::{AlertKind, ConditionKey, Monitor, Named, Placed};
+use quorate_ledger::command::AutomationChange;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::{Command, Path, Revision, Scope};
 use tokio::time::{Instant, sleep};

@@ -3,8 +3,7 @@
 use quorate_codec::automation::{encode_rule, encode_source};
 use quorate_codec::{command, policy};
 use quorate_ledger::State;
-use quorate_ledger::automation::{AssignmentRule, Placed};
-use quorate_ledger::command::Named;
+use quorate_ledger::automation::{AssignmentRule, Named, Placed};
 use quorate_proto::v1;
 
 use super::Listing;

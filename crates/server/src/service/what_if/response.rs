@@ -6,7 +6,7 @@ use prost::Message as _;
 use quorate_codec::rejection;
 use quorate_describe::sentence;
 use quorate_ledger::Revision;
-use quorate_ledger::query::what_if::report::Report;
+use quorate_ledger::query::what_if::Report;
 use quorate_proto::v1;
 
 use super::Coverage;
