@@ -50,7 +50,7 @@ if [[ $* == --recorded ]]; then
     compare
     exit
 fi
-for version in 12 13 14; do
+for version in 14 13 12; do
     generate "$version"
     joined "$work/$version" >"$work/entries"
     compare

@@ -46,16 +46,16 @@ impl<'a> Recorder<'a> {
     }
 
     /// Records an event that has no request.
-    pub(crate) fn record(&mut self, decision: Decision) {
-        self.record_as(Cause::Time, None, decision);
+    pub(crate) fn record(&mut self, mut decision: Decision) {
+        self.record_as(Cause::Time, None, &mut decision);
     }
 
     /// Makes a decision the next event, and folds it into the state.
-    #[inline(always)]
-    pub(crate) fn record_as(&mut self, cause: Cause, part: Option<Part>, decision: Decision) {
+    pub(crate) fn record_as(&mut self, cause: Cause, part: Option<Part>, decision: &mut Decision) {
         // Events are large: each is made where it stays.
-        self.events.push(decision.into_event(self.state.revision() + 1, self.now, cause, part));
+        self.events.push(decision.take_event(self.state.revision() + 1, self.now, cause));
         let event = self.events.last_mut().expect("an event was pushed");
+        event.part = part;
         let payments = self.state.fold(&event.flat());
         if !payments.is_empty() {
             event.add_payments(payments);
@@ -66,55 +66,55 @@ impl<'a> Recorder<'a> {
     pub(crate) fn carry_out(&mut self, asked: &Asked<'_>) -> Verdict {
         let (before, Asked { request, operation, asker }) = (self.state.revision(), asked);
         let (action, verb) = (&operation.action, || request.command.verb());
+        let actor = asker.map_or(&request.actor, |asker| &asker.actor);
+        let rule = |cx: Context<'_>| decide::operation(Context { actor, ..cx }, operation);
         self.state.notes.clear();
         self.settle_first(action);
-        let decision = if action.has_parts() {
-            match self.auto_create_for_batch(action).and_then(|_| self.parts(asked, MAX_BATCH)) {
+        let mut decided;
+        if action.has_parts() {
+            decided = match self.auto_create_for_batch(action).and_then(|_| self.parts(asked, MAX_BATCH)) {
                 Ok(Carried::Parts(parts)) => {
-                    let grants = parts.iter().map(|event| self.state.answer(action, event));
-                    let grants: Result<_, _> = grants.collect();
+                    let grants: Result<_, _> = parts.iter().map(|it| self.state.answer(action, it)).collect();
                     self.events.extend(parts);
                     return Ok(combined(grants.expect("each part was carried out")));
                 }
-                Ok(Carried::Unchanged { version }) => decide::unchanged(verb(), version),
-                Err(rejection) => decide::rejected(verb(), rejection),
-            }
+                Ok(Carried::Unchanged { version }) => Ok(decide::unchanged(verb(), version)),
+                Err(rejection) => Ok(decide::rejected(verb(), rejection)),
+            };
         } else {
-            let actor = asker.map_or(&request.actor, |asker| &asker.actor);
-            let is_counted = |state: &State, denial: &_| state.counting_quotas(denial).is_some();
-            match self.decide(action, *asker, |cx| decide::operation(Context { actor, ..cx }, operation)) {
-                Ok(decision) => decision,
-                // A request that has made a scope is recorded, or nothing would explain that scope.
-                Err(it) if self.state.revision() == before && is_counted(self.state, &it) => {
-                    return Err(it.into());
-                }
-                Err(rejection) => decide::rejected(verb(), rejection),
-            }
-        };
+            decided = rule(self.context());
+            self.review(&mut decided, action, *asker, rule).unwrap_or_else(|it| decided = Err(it));
+        }
         // From here on nothing can fail.
-        self.record_as(asked.cause(), None, decision);
+        match decided {
+            Ok(ref mut decision) => self.record_as(asked.cause(), None, decision),
+            // A request that has made a scope is recorded, or nothing would explain that scope.
+            Err(it) if self.state.revision() == before && self.state.counting_quotas(&it).is_some() => {
+                return Err(it.into());
+            }
+            Err(rejection) => self.record_as(asked.cause(), None, &mut decide::rejected(verb(), rejection)),
+        }
         self.state.answer(action, self.events.last().expect("it was just recorded"))
     }
 
-    /// Asks a rule, again after auto-creating missing scopes, and checks the permissions of the result.
-    #[inline(always)]
-    pub(crate) fn decide(
+    /// Asks the rule again after auto-creating missing scopes, and checks the permissions of its decision.
+    pub(crate) fn review(
         &mut self,
+        decided: &mut Decided,
         action: &Action<'_>,
         asker: Option<&Asker>,
         rule: impl Fn(Context<'_>) -> Decided,
-    ) -> Decided {
-        let mut decided = rule(self.context());
-        if let Err(Rejection::UnknownScopes(missing)) = &decided
+    ) -> Result<(), Rejection> {
+        if let Err(Rejection::UnknownScopes(missing)) = &*decided
             && self.auto_create(action, missing)?
         {
-            decided = rule(self.context());
+            *decided = rule(self.context());
         }
-        if let (Some(asker), Ok(decision)) = (asker, &decided) {
+        if let (Some(asker), Ok(decision)) = (asker, &*decided) {
             let may = asker.permit(self.state, self.now)?;
             may.decision(decision)?;
             may.undercut(&decision.body)?;
         }
-        decided
+        Ok(())
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
+use smallvec::SmallVec;
+
 use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
 use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
@@ -139,20 +141,21 @@ pub(super) fn held_lines(state: &State, command: &Reserve) -> Result<Option<Vec<
     let fit = lines
         .iter()
         .all(|line| line.held.number() <= MAX_AMOUNT && places.insert((line.scope, line.resource)));
-    Ok(fit.then_some(lines))
+    Ok(fit.then(|| lines.into_vec()))
 }
 
 /// The lines of a reservation as its hold would have them, and as changes.
+#[derive(Default)]
 struct NewHold {
-    lines: Vec<HoldLine>,
-    changes: Vec<LineChange>,
+    lines: SmallVec<[HoldLine; 1]>,
+    changes: SmallVec<[LineChange; 1]>,
 }
 
 impl NewHold {
     /// Merges the lines of one account. A sum that cannot be counted is refused with the charges.
-    #[inline]
+    #[inline(always)]
     fn of(lines: &[Found<'_>], commit: bool) -> Self {
-        let mut merged = Vec::<HoldLine>::with_capacity(lines.len());
+        let mut hold = Self::default();
         for found in lines {
             let zero = found.amount.clamped(0);
             let (held, used) = if commit { (zero, found.amount) } else { (found.amount, zero) };
@@ -161,16 +164,19 @@ impl NewHold {
                     && line.resource == found.resource
                     && line.live().checked_add(found.amount).is_some()
             };
-            match merged.iter_mut().find(is_same) {
+            match hold.lines.iter_mut().find(is_same) {
                 Some(line) => {
                     (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
                 }
-                None => merged.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used }),
+                None => {
+                    hold.lines.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used })
+                }
             }
         }
-        let changes =
-            merged.iter().map(|it| (it.scope, it.resource, Change::of(it.used.units(), it.held.units())));
-        Self { changes: changes.collect(), lines: merged }
+        for it in &hold.lines {
+            hold.changes.push((it.scope, it.resource, Change::of(it.used.units(), it.held.units())));
+        }
+        hold
     }
 
     fn in_place_of<'a>(&'a self, state: &'a State, step: &Step<'a>) -> Step<'a> {
@@ -229,7 +235,7 @@ pub(super) fn expiry<'a>(
 ) -> Result<Option<NonZeroU64>, Rejection> {
     let mut default: Option<u64> = None;
     let mut maximum: Option<(u64, &Scope, ResourceId)> = None;
-    for (scope, resource, quota) in quotas {
+    for (scope, resource, quota) in quotas.filter(|(.., quota)| quota.policy.has_terms()) {
         let terms = quota.policy.terms();
         let own = terms.default_ttl_ms.or(terms.max_ttl_ms);
         default = default.into_iter().chain(own).min();

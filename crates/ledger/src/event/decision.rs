@@ -1,6 +1,7 @@
 //! Events as the rules see them. A released event wraps its body, since its structs cannot gain fields. Only this
 //! file puts the wrappers on, and takes them off again for folding.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use super::{Annotated, Body, Cause, Event, Part, Scheduled, Touched};
@@ -54,29 +55,27 @@ impl Decision {
         Self::new(body, Vec::new())
     }
 
-    #[inline(always)]
-    pub(crate) fn into_event(
-        self,
-        revision: Revision,
-        time: LogTime,
-        cause: Cause,
-        part: Option<Part>,
-    ) -> Event {
-        let Self { mut body, cost, booking, flags, queued, broken, actual_of, spent_at, .. } = self;
+    /// Leaves the decision empty. It is not moved, since that would copy its large body several times.
+    #[inline]
+    pub(crate) fn take_event(&mut self, revision: Revision, time: LogTime, cause: Cause) -> Event {
+        let Self { booking, flags, actual_of, spent_at, .. } = *self;
         // The priority of a firm hold matters only in the queue.
-        let is_scheduled = self.scheduling.preemptible || queued.is_some();
-        let scheduling = if is_scheduled { self.scheduling } else { Scheduling::default() };
-        let scheduled = (is_scheduled || flags.any()).then_some(Scheduled { scheduling, flags, queued });
-        let is_itemized = scheduled.is_some() || actual_of.is_some();
-        if cost.is_some() || booking.is_some() || !broken.is_empty() || is_itemized {
-            let (cost, items) = cost.map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
-            if !items.is_empty() || is_itemized {
+        let is_scheduled = self.scheduling.preemptible || self.queued.is_some();
+        let is_itemized = is_scheduled || flags.any() || actual_of.is_some();
+        if is_itemized || self.cost.is_some() || booking.is_some() || !self.broken.is_empty() {
+            let (cost, items) = self.cost.take().map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
+            let (queued, broken) = (self.queued.take(), take(&mut self.broken));
+            if is_itemized || !items.is_empty() {
+                let scheduling = if is_scheduled { self.scheduling } else { Scheduling::default() };
+                let scheduled =
+                    (is_scheduled || flags.any()).then_some(Scheduled { scheduling, flags, queued });
                 let itemization = Itemization { items, payments: Vec::new(), actual_of, scheduled, spent_at };
-                body = Body::Itemized(Box::new((body, itemization)));
+                self.body = Body::Itemized(Box::new((self.body.take(), itemization)));
             }
-            body = Body::Annotated(Box::new(Annotated { body, cost, booking, broken }));
+            let body = self.body.take();
+            self.body = Body::Annotated(Box::new(Annotated { body, cost, booking, broken }));
         }
-        Event { revision, time, cause, part, body, touched: self.touched }
+        Event { revision, time, cause, part: None, body: self.body.take(), touched: take(&mut self.touched) }
     }
 }
 
@@ -177,19 +176,19 @@ impl Body {
     #[doc(hidden)]
     pub fn itemization_mut(&mut self) -> &mut Itemization {
         if !matches!(self, Self::Annotated(_)) {
-            self.wrap(|body| {
-                Self::Annotated(Box::new(Annotated { body, cost: None, booking: None, broken: Vec::new() }))
-            });
+            let body = self.take();
+            *self =
+                Self::Annotated(Box::new(Annotated { body, cost: None, booking: None, broken: Vec::new() }));
         }
         let Self::Annotated(annotated) = self else { unreachable!("it was just wrapped") };
         if annotated.body.itemization().is_none() {
-            annotated.body.wrap(|body| Self::Itemized(Box::new((body, Itemization::default()))));
+            annotated.body = Self::Itemized(Box::new((annotated.body.take(), Itemization::default())));
         }
         let Self::Itemized(itemized) = &mut annotated.body else { unreachable!("it was just wrapped") };
         &mut itemized.1
     }
 
-    fn wrap(&mut self, wrapper: impl FnOnce(Self) -> Self) {
-        *self = wrapper(std::mem::replace(self, Self::DenialsCounted { counts: Vec::new() }));
+    fn take(&mut self) -> Self {
+        std::mem::replace(self, Self::DenialsCounted { counts: Vec::new() })
     }
 }

@@ -365,7 +365,7 @@ impl State {
         // A clock behind the last id is mirrored at it, so that ids rise and still differ between restores.
         let id = last.saturating_add(last.abs_diff(clock_ms).max(1));
         let body = Body::EpochStarted { epoch: self.epoch_count() + 1, id, cause };
-        let event = Decision::plain(body).into_event(self.revision + 1, time, Cause::Time, None);
+        let event = Decision::plain(body).take_event(self.revision + 1, time, Cause::Time);
         self.fold(&event.flat());
         event
     }

@@ -64,9 +64,13 @@ pub fn dry_run_each(
         let verdict = asker
             .as_ref()
             .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&action.into()))
-            .and_then(|()| Recorder::new(state, now, &mut Vec::new()).decide(&action, asker.as_ref(), decide))
+            .and_then(|()| {
+                let (mut decided, events) = (decide(Context::new(state, now)), &mut Vec::new());
+                Recorder::new(state, now, events).review(&mut decided, &action, asker.as_ref(), decide)?;
+                decided
+            })
             .map_err(Box::new)
-            .and_then(|decision| decision.into_event(state.revision() + 1, now, Cause::Time, None).verdict());
+            .and_then(|mut it| it.take_event(state.revision() + 1, now, Cause::Time).verdict());
         visit(DryRun { state, now }, reserve, verdict);
         state.roll_back(savepoint);
     }

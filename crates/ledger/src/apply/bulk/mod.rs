@@ -238,7 +238,7 @@ impl Parts<'_> {
             .try_for_each(|deletion| self.run(deletion.operation()))
     }
 
-    fn fold(&mut self, decision: Decision) {
+    fn fold(&mut self, mut decision: Decision) {
         match &decision.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 let previous = previous.as_ref().filter(|old| old.period_length() == policy.period_length());
@@ -261,7 +261,8 @@ impl Parts<'_> {
         }
         // That it is a part is known before it is folded; its place is filled in at the end.
         let part = Some(Part { index: 0, of: 0 });
-        Recorder::new(self.state, self.now, &mut self.events).record_as(self.cause.clone(), part, decision);
+        let mut recorder = Recorder::new(self.state, self.now, &mut self.events);
+        recorder.record_as(self.cause.clone(), part, &mut decision);
     }
 
     fn check_places(&mut self) -> Done {

@@ -2,6 +2,7 @@
 
 use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
+use smallvec::SmallVec;
 
 use super::explain;
 use crate::decide::{Context, quota_name};
@@ -200,18 +201,14 @@ pub(crate) fn charges(
 ) -> Vec<Charge<'_>> {
     let single = lines.len() == 1;
     let mut charges: Vec<Charge<'_>> = Vec::with_capacity(8);
-    for (scope, resource, change) in lines {
-        let start = charges.len();
-        charges.extend(state.path_up(scope).map(|scope| Charge::new(scope, resource, change, 0)));
-        charges[start..].reverse();
-        for (depth, charge) in charges[start..].iter_mut().enumerate() {
-            charge.depth = depth;
-        }
+    for (scope, resource, change) in lines.filter(|line| !line.2.is_zero()) {
+        let path: SmallVec<[&Scope; 8]> = state.path_up(scope).collect();
+        let from_root = path.iter().rev().enumerate();
+        charges.extend(from_root.map(|(depth, scope)| Charge::new(scope, resource, change, depth)));
     }
     if !single {
-        merge(&mut charges);
+        add(&mut charges, Vec::new());
     }
-    charges.retain(|charge| !charge.change.is_zero());
     charges
 }
 

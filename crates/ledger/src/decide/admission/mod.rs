@@ -140,14 +140,18 @@ pub(super) fn admit<'a>(
         }
         intrusions.extend(shared::intrusions(cx, step));
     }
-    let overruns = findings.verdict(cx, intrusions, admission)?;
+    let is_blocked = !findings.denied.is_empty() || !findings.uncountable.is_empty();
+    if is_blocked || !intrusions.is_empty() && !admission.force {
+        return Err(findings.rejection(cx, intrusions, admission));
+    }
+    findings.overruns.append(&mut intrusions);
 
     // Time cannot be refused, so the hold's later cost must be countable now.
     if step.accrues_until.is_none() {
         let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());
         overflow::check_step(cx, step, billing, admission.is_checked)?;
     }
-    Ok(Admitted { touched, overruns, cost })
+    Ok(Admitted { touched, overruns: findings.overruns, cost })
 }
 
 /// The results of the checks at the accounts.
@@ -182,23 +186,13 @@ impl<'a> Findings<'a> {
         }
     }
 
-    #[inline]
-    fn verdict(
-        mut self,
-        cx: Context<'_>,
-        mut intrusions: Vec<Overrun>,
-        admission: Admission,
-    ) -> Result<Vec<Overrun>, Rejection> {
+    fn rejection(self, cx: Context<'_>, intrusions: Vec<Overrun>, admission: Admission) -> Rejection {
         if !self.uncountable.is_empty() {
-            return Err(Rejection::Uncountable(self.uncountable));
-        }
-        if self.denied.is_empty() && (intrusions.is_empty() || admission.force) {
-            self.overruns.append(&mut intrusions);
-            return Ok(self.overruns);
+            return Rejection::Uncountable(self.uncountable);
         }
         let mut denied = explain::with_times(cx, self.denied, admission);
         denied.extend(intrusions.into_iter().map(|overrun| overrun.blocking));
         denied.sort_by_key(|blocking| blocking.quota.scope.segments().count());
-        Err(Rejection::Denied(denied))
+        Rejection::Denied(denied)
     }
 }

@@ -78,7 +78,7 @@ impl Fork {
         if !is_open && (in_fact() != Some(&Source::Blocked) || wanted(actual).as_ref() != Some(&policy)) {
             let (scope, resource) = (self.state.scope_at(path)?.id, self.state.resource_id(name)?);
             let decision = self.setting(scope, resource, policy);
-            self.recorder().record_as(Cause::Time, None, decision);
+            self.recorder().record(decision);
         }
         Some(())
     }
@@ -115,9 +115,9 @@ impl Fork {
         decide::quota::policy_set(self.context(), self.state.scope(scope), resource, policy, None, None)
     }
 
-    fn record(&mut self, decision: Decision) {
+    fn record(&mut self, mut decision: Decision) {
         let cause = Cause::Request { id: any_id(), fingerprint: [0; 16], actor: "".into() };
-        self.recorder().record_as(cause, None, decision);
+        self.recorder().record_as(cause, None, &mut decision);
     }
 
     fn recorder(&mut self) -> Recorder<'_> {
