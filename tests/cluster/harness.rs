@@ -37,13 +37,17 @@ static CLUSTERS: Semaphore = Semaphore::const_new(2);
 static NUMBER: AtomicU32 = AtomicU32::new(0);
 
 /// Polls until there is something.
-pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+pub async fn eventually<T>(what: &str, look: impl AsyncFnMut() -> Option<T>) -> T {
+    within(PATIENCE, what, look).await
+}
+
+async fn within<T>(patience: Duration, what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + patience;
     loop {
         if let Some(found) = look().await {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited {PATIENCE:?} in vain: {what}");
+        assert!(Instant::now() < deadline, "waited {patience:?} in vain: {what}");
         tokio::time::sleep(POLL).await;
     }
 }
@@ -215,7 +219,8 @@ impl Process {
     }
 
     pub async fn end(mut self) -> ExitStatus {
-        eventually("the process ends", async || self.ended()).await
+        // A quick build takes minutes for the largest plans.
+        within(5 * PATIENCE, "the process ends", async || self.ended()).await
     }
 
     /// Memory that is resident, in kilobytes.

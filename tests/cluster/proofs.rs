@@ -151,7 +151,9 @@ async fn events_that_were_let_go_are_gone_from_every_disk_and_the_rest_is_proven
         shell.answer(&format!("projection rebuild {name}")).await;
     }
     for name in ["usage", "holders", "denials"] {
-        let said = format!("the events up to {through} were removed, and {name} would be wrong");
+        let said = format!(
+            "the events up to {through} were removed, there is no archive, and {name} would be wrong"
+        );
         shell.failure(&format!("projection rebuild {name}"), 4, &[&said, "replace this node"]).await;
     }
     shell.answer(&format!("history quota {} memory_gb", "acme")).await;

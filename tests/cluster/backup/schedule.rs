@@ -160,7 +160,9 @@ async fn an_archive_in_a_bucket_verifies() {
     archive::archived(&cluster).await;
     let verified =
         crate::harness::run_under(&shell.directory, &under, &["verify", "s3://vault/events"]).await;
-    assert!(verified.stdout.contains("1 to 3: none is missing"), "{verified:?}");
+    // Event 4 records the first segment, and may be archived too by now.
+    let is_whole = |last| verified.stdout.contains(&format!("1 to {last}: none is missing"));
+    assert!(is_whole(3) || is_whole(4), "{verified:?}");
 }
 
 /// Passes requests on to `target`, and notes whether each upload has a checksum: AWS demands one under Object Lock,
