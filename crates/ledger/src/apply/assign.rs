@@ -128,13 +128,7 @@ impl Recorder<'_> {
     }
 
     fn creation(&self, path: &Path) -> Option<Decision> {
-        let command = CreateScope {
-            path: path.clone(),
-            kind: None,
-            labels: Labels::default(),
-            schema: None,
-            child_policy: None,
-        };
+        let command = CreateScope::new(path.clone(), None, Labels::default(), None, None).ok()?;
         decide::tree::create(self.context(), &command).ok()
     }
 
@@ -164,15 +158,17 @@ impl Recorder<'_> {
     pub(crate) fn auto_create(&mut self, action: &Action<'_>, missing: &[Path]) -> Result<bool, Rejection> {
         let resources: BTreeSet<&Name> = match action {
             _ if self.state.automation.rules.is_empty() => return Ok(false),
-            Action::Reserve(Reservation { booking: Some(_), .. })
-                if !self.state.has(rules::BOOKED_AUTO_CREATE) =>
-            {
-                return Ok(false);
-            }
             Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
             Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
             _ => return Ok(false),
         };
+        if let Action::Reserve(Reservation { booking: Some(id), .. }) = action {
+            let has_rule = |path| self.state.auto_create_cap(path).is_some();
+            if !self.state.has(rules::BOOKED_AUTO_CREATE) || !missing.iter().all(has_rule) {
+                return Ok(false);
+            }
+            decide::booking::opened(self.context(), *id)?;
+        }
         self.create_all(missing.iter().collect(), resources)
     }
 

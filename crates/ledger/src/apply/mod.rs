@@ -5,7 +5,6 @@ pub(crate) mod bulk;
 mod cost;
 mod non_growing;
 mod notes;
-
 mod react;
 mod recorder;
 mod retry;
@@ -17,9 +16,8 @@ use self::retry::{admit, answer_without_event};
 use crate::retry::IdSpaces;
 use crate::{Event, Grant, Granted, LogTime, Outcome, Request, State};
 
-pub(crate) use self::{cost::*, react::*, recorder::*, scheduler::*};
-
 pub use self::warm::*;
+pub(crate) use self::{cost::*, react::*, recorder::*, scheduler::*};
 
 /// How many holds one entry lets expire. The others follow with the next entry, so that no entry
 /// takes for ever, however many are due at once; until then they count as held, so that nothing is

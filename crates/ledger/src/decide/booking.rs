@@ -176,19 +176,26 @@ fn event_line(state: &State, &BookedLine { scope, resource, amount }: &BookedLin
     lines::event_line(state, &HoldLine { scope, resource, held: amount, used: amount.clamped(0) })
 }
 
+pub(crate) fn opened(cx: Context<'_>, id: BookingId) -> Result<&Booking, Rejection> {
+    let booking = cx.state.booking(id)?;
+    let start = booking.windows[0].start;
+    if cx.now < start {
+        return Err(refusal("BOOKING_NOT_OPEN", format!("booking {id} opens at {}", time_text(start))));
+    }
+    Ok(booking)
+}
+
 /// A booking on which a new hold with these lines can draw now.
 pub(super) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Result<&'a Booking, Rejection> {
-    let booking = cx.state.booking(id)?;
-    let (reason, problem) = if cx.now < booking.windows[0].start {
-        ("BOOKING_NOT_OPEN", format!("opens at {}", time_text(booking.windows[0].start)))
-    } else if lines.iter().all(|line| cx.state.tree.line_drawn_on(booking, line).is_none()) {
-        (EXCEEDED, "has none of these resources at or above these scopes".to_owned())
+    let booking = opened(cx, id)?;
+    let problem = if lines.iter().all(|line| cx.state.tree.line_drawn_on(booking, line).is_none()) {
+        "has none of these resources at or above these scopes".to_owned()
     } else if booking.holds.len() >= MAX_DRAWS {
-        (EXCEEDED, format!("has {MAX_DRAWS} live holds, which is the most"))
+        format!("has {MAX_DRAWS} live holds, which is the most")
     } else {
         return Ok(booking);
     };
-    Err(refusal(reason, format!("booking {id} {problem}")))
+    Err(refusal(EXCEEDED, format!("booking {id} {problem}")))
 }
 
 /// The holds of a booking take no more than it has.

@@ -8,9 +8,8 @@ mod own_ids;
 mod request;
 mod request_shares;
 
-pub use self::{hold_keys::*, key::*, key_table::*, request::*};
-
 pub(crate) use self::own_ids::*;
+pub use self::{hold_keys::*, key::*, key_table::*, request::*};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Retries {

@@ -3,7 +3,6 @@
 //! Everything is ordered: no walk over it depends on addresses or hashes. Its rows change only in `evolve`.
 
 mod access;
-
 mod changed;
 mod deadlines;
 mod epoch;
@@ -33,9 +32,8 @@ use crate::{
     Revision, ScopeId, Tree, legacy, rules,
 };
 
-pub use self::{changed::*, deadlines::*, epoch::*, rows::*};
-
 pub(crate) use self::reversal::*;
+pub use self::{changed::*, deadlines::*, epoch::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]

@@ -42,10 +42,7 @@ impl Tree {
 
     #[inline]
     pub(crate) fn scope_mut(&mut self, id: ScopeId) -> &mut Scope {
-        self.scopes
-            .get_mut(id.0 as usize)
-            .and_then(Option::as_deref_mut)
-            .expect("a scope number names a scope")
+        self.scopes[id.0 as usize].as_deref_mut().expect("a scope number names a scope")
     }
 
     pub(crate) fn account(&self, scope: ScopeId, resource: ResourceId) -> Option<&Account> {

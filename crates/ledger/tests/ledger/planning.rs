@@ -35,7 +35,7 @@ fn a_rollout_orders_changes_of_periods() {
 fn a_what_if_without_changes_replays_credits_and_late_actual_use() {
     let mut ledger = Ledger::at(14);
     ledger.grant("template prepaid cost_usd=0 api_calls=100");
-    ledger.grant("rule acme all prepaid path=* auto_create=9");
+    ledger.grant("rule acme all prepaid path=* auto_create=2");
     let overlay = Overlay::new(&ledger.state, &Command::ApplyPlan(Default::default())).unwrap();
     let (mut replay, mut last) = (Replay::new(&ledger.state, overlay), 0);
     for (line, is_granted) in [
@@ -46,6 +46,9 @@ fn a_what_if_without_changes_replays_credits_and_late_actual_use() {
         ("commit LAST acme/u@api_calls=4 actual", true),
         ("consume acme/u@cost_usd=3", false),
         ("consume acme/u@cost_usd=2", true),
+        // The first is refused after it has made the last scope that the rule allows.
+        ("reserve acme/x@api_calls=1 if_sequence=99", false),
+        ("reserve acme/y@api_calls=1", false),
     ] {
         ledger.now += MINUTE_MS;
         let command = ledger.command(&line.replace("LAST", &last.to_string()));
@@ -58,5 +61,5 @@ fn a_what_if_without_changes_replays_credits_and_late_actual_use() {
         events.into_iter().for_each(|event| replay.push(event));
     }
     let report = replay.finish();
-    assert_eq!((report.requests, report.counts.sum(), report.diverged, report.orphaned), (4, 0, 0, 0));
+    assert_eq!((report.requests, report.counts.sum(), report.diverged, report.orphaned), (5, 0, 0, 0));
 }

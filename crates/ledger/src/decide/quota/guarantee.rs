@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::decide::Context;
 use crate::decide::admission::{booked, firm};
 use crate::pool::{Loads, View};
-use crate::tree::{Planned, Scheduled};
+use crate::tree::Planned;
 use crate::{Amount, Body, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal};
 
 /// The needs of a place with their bounds, in units.
@@ -122,14 +122,11 @@ impl<'a> Scenario<'a> {
             Body::QuotaSet { scope, resource, policy, .. } => {
                 Self::with_policy(cx, (*scope, *resource), policy, |_| policy.clone())
             }
-            Body::QuotaScheduled {
-                scope,
-                resource,
-                item: Scheduled { plan: Planned::Change { policy, fields }, .. },
-                ..
-            } => Self::with_policy(cx, (*scope, *resource), policy, |old| {
-                old.changed(policy, fields.as_deref())
-            }),
+            Body::QuotaScheduled { scope, resource, item, .. }
+                if let Planned::Change { policy, fields } = &item.plan =>
+            {
+                Self::with_policy(cx, (*scope, *resource), policy, |it| it.changed(policy, fields.as_deref()))
+            }
             &Body::QuotaDeleted { scope, resource, .. } => state
                 .is_pooled((scope, resource))
                 .then(|| Self::with_quota(cx, (scope, resource), Quota::inheriting())),

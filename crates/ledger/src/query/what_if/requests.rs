@@ -1,6 +1,7 @@
 //! Recorded requests that take or return quota, decided again in the fork.
 
 use std::collections::BTreeSet;
+use std::slice::from_ref;
 
 use super::report::Shift;
 use super::{Replay, queue};
@@ -75,7 +76,7 @@ impl Replay {
             }
             if matches!(event.flat().body, Body::Reserved(reserved) if reserved.granted != grant.details().granted)
             {
-                changed.extend(lines_of(&self.fork.state, std::slice::from_ref(command)));
+                changed.extend(lines_of(&self.fork.state, from_ref(command)));
             }
         }
         if !changed.is_empty() {
@@ -97,6 +98,12 @@ impl Replay {
             || !commands.iter().all(is_replayable)
             || !commands.iter().any(is_demand)
         {
+            // A refused request keeps the scope that it made.
+            let exists = |line: &QuotaName| self.actual.scope_at(&line.scope).is_some();
+            let made = !is_batch(request) && lines_of(&self.actual, commands).iter().all(exists);
+            if made && let Some(command) = self.translated(&commands[0], event) {
+                self.auto_create(&command);
+            }
             return;
         }
         let commands: Option<Vec<_>> =
@@ -124,16 +131,20 @@ impl Replay {
                 .fork
                 .decide(Command::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")));
         }
+        self.auto_create(&commands[0]);
+        self.fork.decide(commands[0].clone())
+    }
+
+    /// The plan must reach a scope between its making and the request that makes it.
+    fn auto_create(&mut self, command: &Command) {
         if !self.fork.state.automation.rules.is_empty() {
-            // The plan must reach a scope between its making and the request that makes it.
-            let scopes = lines_of(&self.fork.state, commands).into_iter().map(|line| line.scope);
+            let scopes = lines_of(&self.fork.state, from_ref(command)).into_iter().map(|line| line.scope);
             let missing: Vec<_> = scopes.filter(|path| self.fork.state.scope_at(path).is_none()).collect();
-            if !missing.is_empty() && self.fork.auto_create(&commands[0], &missing) {
+            if !missing.is_empty() && self.fork.auto_create(command, &missing) {
                 missing.iter().for_each(|path| self.overlay.invalidate(path));
                 self.settle();
             }
         }
-        self.fork.decide(commands[0].clone())
     }
 
     pub(super) fn is_up_to_limits(&self, rejection: &Rejection) -> bool {
@@ -226,7 +237,7 @@ fn is_batch(request: &Request) -> bool {
 }
 
 fn parts_of<'a>(request: &Request, grant: &'a Grant) -> &'a [Grant] {
-    if is_batch(request) { &grant.details().parts } else { std::slice::from_ref(grant) }
+    if is_batch(request) { &grant.details().parts } else { from_ref(grant) }
 }
 
 /// The preconditions were met, and the fork numbers sequences differently.
