@@ -140,6 +140,23 @@ def test_a_task_that_is_cancelled_before_the_answer_cancels_its_waiter(node: Scr
     assert [request.hold_id for request in node.requests["Release"]] == [7]
 
 
+SIGNAL_ON_THE_LOOP = """
+import asyncio, signal, sys, threading
+from quorate._loop import run
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(42))
+async def call():
+    while sys._current_frames()[threading.main_thread().ident].f_code.co_name != "wait":
+        await asyncio.sleep(0)
+    signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+    await asyncio.Event().wait()
+run(call())
+"""
+
+
+def test_a_signal_on_another_thread_interrupts_a_blocking_call() -> None:
+    assert subprocess.run([sys.executable, "-c", SIGNAL_ON_THE_LOOP], timeout=60, check=False).returncode == 42
+
+
 PROGRAM = """
 import os, signal, sys
 from quorate import Client, Line

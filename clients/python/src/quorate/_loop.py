@@ -1,6 +1,7 @@
 """The background event loop that all blocking clients of a process share."""
 
 import asyncio
+import concurrent.futures
 import functools
 import os
 import threading
@@ -8,6 +9,8 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 Result = TypeVar("Result")
+
+SIGNAL_POLL_SECONDS = 0.2
 
 _start_lock = threading.Lock()
 
@@ -27,6 +30,9 @@ def run(coroutine: Coroutine[Any, Any, Result]) -> Result:
         raise RuntimeError("the client's thread does not survive a fork: fork before the first call, or spawn")
     future = asyncio.run_coroutine_threadsafe(coroutine, loop)
     try:
+        # A signal that another thread receives does not interrupt this wait, and its handler runs only afterwards.
+        while not future.done():
+            concurrent.futures.wait([future], SIGNAL_POLL_SECONDS)
         return future.result()
     finally:
         # After a KeyboardInterrupt the call must not go on unseen.
