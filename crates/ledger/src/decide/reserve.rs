@@ -169,7 +169,7 @@ impl NewHold {
                     (line.held, line.used) = (line.held.plus(held), line.used.plus(used));
                 }
                 None => {
-                    hold.lines.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used })
+                    hold.lines.push(HoldLine { scope: found.scope.id, resource: found.resource, held, used });
                 }
             }
         }
