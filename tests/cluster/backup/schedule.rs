@@ -160,9 +160,10 @@ async fn an_archive_in_a_bucket_verifies() {
     archive::archived(&cluster).await;
     let verified =
         crate::harness::run_under(&shell.directory, &under, &["verify", "s3://vault/events"]).await;
-    // Event 4 records the first segment, and may be archived too by now.
-    let is_whole = |last| verified.stdout.contains(&format!("1 to {last}: none is missing"));
-    assert!(is_whole(3) || is_whole(4), "{verified:?}");
+    // The ledger also records each segment, and their number depends on timing.
+    let last =
+        verified.stdout.split_once(": none is missing").and_then(|(head, _)| head.split_once(" 1 to "));
+    assert!(last.and_then(|(_, last)| last.parse::<u64>().ok()) >= Some(3), "{verified:?}");
 }
 
 /// Passes requests on to `target`, and notes whether each upload has a checksum: AWS demands one under Object Lock,
