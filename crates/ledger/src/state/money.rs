@@ -88,6 +88,6 @@ impl State {
 
     #[doc(hidden)]
     pub fn has_prices_or_bookings(&self) -> bool {
-        !self.money.prices().is_empty() || !self.bookings.is_empty()
+        !crate::legacy::is_plain_ledger(&self.money, &self.holds, &self.bookings)
     }
 }
