@@ -45,6 +45,65 @@ with client, limiter:
     os.wait()
 print(admitted)
 """
+EXITS = f"""
+import asyncio, os, sys
+from quorate import AsyncClient, Client, v1
+from quorate._caller import Caller
+
+scope, env, admitted = sys.argv[1], os.environ, 0
+options = dict(endpoints=env["QUORATE_ENDPOINTS"], token=env["QUORATE_TOKEN"], ca=env["QUORATE_CA_CERT"])
+client = AsyncClient(**options)
+limiter = client.limiter(scope, "api_calls", ttl={TTL})
+
+def blocking():
+    global admitted
+    client = Client(**options)
+    limiter = client.limiter(scope, "api_calls", ttl={TTL})
+    while not client.usage(scope, "api_calls").held:
+        for _ in range(5):
+            limiter.spend()
+            admitted += 1
+
+async def spend():
+    global admitted
+    await asyncio.gather(*(limiter.spend() for _ in range(4)))
+    admitted += 4
+
+async def lease():
+    while (await client.usage(scope, "api_calls")).used == admitted:
+        await spend()
+
+def stall(matches, is_applied):
+    "The first matching command hangs until it is cancelled."
+    stalled, send = asyncio.Event(), Caller._send
+    async def stalling(self, method, request, timeout):
+        if matches(request):
+            Caller._send = send
+            if is_applied:
+                await send(self, method, request, timeout)
+            stalled.set()
+            await asyncio.Future()
+        return await send(self, method, request, timeout)
+    Caller._send = stalling
+    return stalled
+
+async def end_during(kind):
+    stalled = stall(lambda request: isinstance(request, kind), is_applied=True)
+    while not stalled.is_set():
+        await spend()
+
+async def cancel(call):
+    await lease()
+    stalled = stall(lambda request: getattr(request, "close", False), is_applied=False)
+    task = asyncio.create_task(call)
+    await stalled.wait()
+    task.cancel()
+    await asyncio.wait([task])
+    assert task.cancelled()
+
+exec(sys.argv[2])
+print(admitted)
+"""
 
 
 def counters(client, scope):
@@ -122,6 +181,37 @@ def test_a_forked_child_neither_spends_nor_closes_the_lease(cluster, client):
     assert "a limiter does not survive a fork" in spending
     assert "does not survive a fork" in closing
     assert counters(client, scope) == (int(admitted), 0)
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        "blocking()",
+        "asyncio.run(lease())",
+        "asyncio.new_event_loop().run_until_complete(lease())",
+        "asyncio.run(end_during(v1.ReserveRequest))",
+        "asyncio.run(end_during(v1.ReportLeaseRequest))",
+        "asyncio.run(cancel(limiter.spend(2_000_000)))",
+        "asyncio.run(cancel(limiter.close()))",
+        "asyncio.run(cancel(client.close()))",
+    ],
+)
+def test_cancellation_and_exit_forfeit_nothing(cluster, client, program):
+    scope = cluster.scope(api_calls=1_000_000)
+    admitted = subprocess.check_output(
+        [sys.executable, "-c", EXITS, scope, program], env=cluster.environment, timeout=120
+    )
+    assert counters(client, scope) == (int(admitted), 0)
+
+
+def test_a_denied_spend_does_not_size_the_lease(node):
+    node.answers = dict(ANSWERS)
+    with node.client.limiter("acme", "api_calls", ttl=TTL) as limiter:
+        spend_until_leased(node, limiter)
+        node.answers["Consume"] = [DENIED]
+        with pytest.raises(Denied):
+            limiter.spend(2_000_000)
+    assert [report.close for report in node.requests["ReportLease"]] == [True]
 
 
 def test_a_denied_spend_waits_for_the_lease_in_flight(node):

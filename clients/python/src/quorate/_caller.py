@@ -1,10 +1,13 @@
 """Sends unary calls, and gives each command the id that all its attempts share."""
 
+import asyncio
 import copy
 import secrets
 import time
 import uuid
-from typing import Any
+from contextlib import suppress
+from functools import cached_property
+from typing import Any, Self
 
 import grpc
 from google.protobuf.message import DecodeError, Message
@@ -27,6 +30,10 @@ class Caller:
         self._transport = transport
         self._clock_offset_ms = 0
         self._cluster_version = OLDEST
+
+    @cached_property
+    def uncancellable(self) -> "UncancellableCaller":
+        return UncancellableCaller(self._transport)
 
     async def call(
         self, method: Method[Request, Response], request: Request, attempt_timeout: float = float("inf")
@@ -94,3 +101,18 @@ class Caller:
             is_long_running=method.is_long_running,
             attempt_timeout=attempt_timeout,
         )
+
+
+class UncancellableCaller(Caller):
+    """Repeats a cancelled command under the same id. Its user must check `Task.cancelling`.
+
+    `asyncio.shield` is not enough: the end of `asyncio.run` cancels every task, including gRPC's own.
+    """
+
+    def detached(self) -> Self:
+        return type(self)(self._transport.detached())
+
+    async def _send(self, method: Method[Request, Response], request: Request, attempt_timeout: float) -> Response:
+        while True:
+            with suppress(asyncio.CancelledError):
+                return await super()._send(method, request, attempt_timeout)

@@ -58,7 +58,7 @@ class AsyncClient:
         self._transport = Transport(endpoints, options)
         self._caller = Caller(self._transport)
         self._tracker = Tracker(self._transport, self._caller)
-        # Weak, since the loop keeps a limiter alive for as long as it has a lease.
+        # Weak, since its task keeps a limiter alive for as long as it has a lease.
         self._leasing: WeakSet[AsyncLimiter] = WeakSet()
 
     async def __aenter__(self) -> Self:
@@ -74,15 +74,17 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Closes the limiters, then the connections, and raises the first failure. Calls in flight fail."""
+        # Even after a cancellation, the connections must outlive the leases.
+        await asyncio.shield(self._close())
+
+    async def _close(self) -> None:
         errors: list[BaseException] = []
-        try:
-            # Another limiter may open a lease meanwhile.
-            while limiters := set(self._leasing):
-                results = await asyncio.gather(*(limiter.close() for limiter in limiters), return_exceptions=True)
-                errors += filter(None, results)
-                self._leasing -= limiters
-        finally:
-            await self._transport.close()
+        # Another limiter may open a lease meanwhile.
+        while limiters := set(self._leasing):
+            results = await asyncio.gather(*(limiter.close() for limiter in limiters), return_exceptions=True)
+            errors += filter(None, results)
+            self._leasing -= limiters
+        await self._transport.close()
         if errors:
             raise errors[0]
 

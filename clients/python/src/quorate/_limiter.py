@@ -1,7 +1,8 @@
 """Spends a budget locally, from a lease. Reports bypass the circuit breaker: an open one must not forfeit a lease."""
 
 import asyncio
-import math
+import atexit
+import logging
 import os
 import threading
 import time
@@ -16,11 +17,31 @@ from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import Denied, QuorateError
 
+# The running tasks that own a lease.
+_owners: dict[asyncio.Task[Exception | None], "AsyncLimiter"] = {}
+
+
+@atexit.register
+def _close_all() -> None:
+    async def close() -> None:
+        await asyncio.gather(*closes)
+
+    # A forked child must leave its parent's leases alone.
+    if closes := [
+        each._close_at_exit(task.get_loop()) for task, each in _owners.copy().items() if each._pid == os.getpid()
+    ]:
+        asyncio.run(close())
+
+
+def _is_cancelling() -> bool:
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
+
 
 class AsyncLimiter:
     """Spends whole amounts of one budget without a round trip, from a lease of about a second's demand.
 
-    The limiters of a budget never admit more than it has. Close it: a lease that expires counts as spent.
+    The limiters of a budget never admit more than it has. No cancellation or normal exit forfeits the lease.
     `last_error` says why the last command of a lease failed, unless one has succeeded since.
     """
 
@@ -29,19 +50,21 @@ class AsyncLimiter:
     ) -> None:
         self.last_error: Exception | None = None
         self._caller = caller
+        self._lease_caller = caller.uncancellable
         self._breaker = breaker
         self._request = request
         self._leasing = leasing
         self._balance = Balance(request.ttl_ms / 1000)
-        self._is_awake = False
+        self._is_awake = self._is_returning = self._is_closed = False
         # Guards the balance and `_is_awake`, since the blocking limiter spends on its callers' threads.
         self._lock = threading.Lock()
-        self._in_flight = asyncio.Lock()
-        # The first spend sets the process and the loop, so that an unused limiter survives a fork.
+        self._wake = asyncio.Event()
+        # Clear while a command of the lease is in flight.
+        self._answered = asyncio.Event()
+        self._answered.set()
+        # The first spend sets the process, so that an unused limiter survives a fork.
         self._pid: int | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._task: asyncio.Task[None] | None = None
-        self._timer: asyncio.TimerHandle | None = None
+        self._task: asyncio.Task[Exception | None] | None = None
 
     async def __aenter__(self) -> Self:
         return self
@@ -62,9 +85,21 @@ class AsyncLimiter:
     async def close(self) -> None:
         """Reports the use, and returns the rest of the lease. Later spends go singly."""
         self._check_process()
-        async with self._in_flight:
-            self._cancel_timer()
-            await self._close_lease(backoff_from=math.inf)
+        self._is_closed = True
+        if error := await self._return_lease():
+            raise error
+
+    async def _close_at_exit(self, loop: asyncio.AbstractEventLoop) -> None:
+        try:
+            if loop.is_running():
+                closing = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self.close(), loop))
+                await asyncio.wait_for(closing, self._request.ttl_ms / 1000)
+            else:
+                # Running that loop again would resume the application's tasks too.
+                self._lease_caller = self._lease_caller.detached()
+                await self._close_lease()
+        except Exception as error:  # noqa: BLE001 - a token callback may raise anything
+            logging.getLogger("quorate").warning("a lease was not closed: %r", error)
 
     def _check_process(self) -> None:
         if self._pid not in (None, os.getpid()):
@@ -81,15 +116,19 @@ class AsyncLimiter:
         self._check_process()
         with self._lock:
             now = time.monotonic()
-            self._balance.count_demand(amount, now)
-            is_taken = self._balance.take(amount, now)
-            wants_more = not self._is_awake and self._balance.wants_more(now)
-        if wants_more:
-            self._wake()
+            if is_taken := self._balance.take(amount, now):
+                self._count_admitted(amount, now)
         return is_taken
 
+    def _count_admitted(self, amount: int, now: float) -> None:
+        """Needs the lock."""
+        self._balance.count_demand(amount, now)
+        if self._task and not self._is_awake and self._balance.wants_more(now):
+            self._is_awake = True
+            self._task.get_loop().call_soon_threadsafe(self._wake.set)
+
     async def _spend_singly(self, amount: int) -> None:
-        self._pid, self._loop = os.getpid(), asyncio.get_running_loop()
+        self._pid = os.getpid()
         terms, line = self._request, self._request.lines[0]
         lines = [v1.HoldAmount(scope=line.scope, resource=line.resource, amount=str(amount))]
         request = v1.ConsumeRequest(lines=lines, job=terms.job, consumer=terms.consumer, labels=terms.labels)
@@ -98,74 +137,93 @@ class AsyncLimiter:
                 await self._caller.call(rpc.Ledger.Consume, request)
         except Denied:
             # The room may be in this limiter's own lease, or in its top-up.
-            async with self._in_flight:
-                with self._lock:
-                    if self._balance.take(amount, time.monotonic()):
-                        return
-                    close = self._balance.reset()
-                if not close:
-                    raise
-                await self._carry_out(close)
+            had_owner = self._task in _owners
+            await self._answered.wait()
+            if self._take(amount):
+                return
+            if not had_owner:
+                raise
+            await self._return_lease()
             with self._breaker.guard():
                 await self._caller.call(rpc.Ledger.Consume, request)
-
-    def _wake(self) -> None:
         with self._lock:
-            if self._loop and not self._is_awake:
-                self._loop.call_soon_threadsafe(self._start_task)
-                self._is_awake = True
+            self._count_admitted(amount, time.monotonic())
+        # `asyncio.run` does not wait for a task that starts while it cancels the others.
+        if not (self._task in _owners or self._is_closed or _is_cancelling()):
+            self._is_returning = False
+            self._task = asyncio.create_task(self._own_lease())
+            self._task.add_done_callback(_owners.pop)
+            _owners[self._task] = self
+            self._leasing.add(self)
 
-    def _start_task(self) -> None:
-        self._cancel_timer()
-        self._task = asyncio.create_task(self._manage_lease())
+    async def _return_lease(self) -> Exception | None:
+        task = self._task
+        if not task or task.done():
+            return None
+        self._is_returning = True
+        self._wake.set()
+        # Unlike a plain await, this does not pass a cancellation on.
+        await asyncio.wait([task])
+        return None if task.cancelled() else task.result()
 
-    def _cancel_timer(self) -> None:
-        if self._timer:
-            self._timer.cancel()
+    async def _own_lease(self) -> Exception | None:
+        """Sends every command of a lease, and closes it even if cancelled. Returns the error of that close."""
+        try:
+            await self._maintain_lease()
+        except Exception as error:  # noqa: BLE001 - a token callback may raise anything
+            self.last_error = error
+            with self._lock:
+                self._balance.back_off(time.monotonic())
+        try:
+            # No lock or limit refuses a close.
+            await self._close_lease()
+        except Exception as error:  # noqa: BLE001
+            self.last_error = self.last_error or error
+            return error
+        return None
 
-    async def _manage_lease(self) -> None:
-        while True:
-            async with self._in_flight:
-                with self._lock:
-                    action, due_at = self._balance.next(time.monotonic()), self._balance.due_at
-                    self._is_awake = action is not None
-                if action is None:
-                    break
+    async def _maintain_lease(self) -> None:
+        while not (self._is_returning or _is_cancelling()):
+            self._wake.clear()
+            with self._lock:
+                action, due_at = self._balance.next(time.monotonic()), self._balance.due_at
+                self._is_awake = action is not None
+            if action:
+                self._answered.clear()
                 try:
                     await self._carry_out(action)
-                    self.last_error = None
-                except Exception as error:  # noqa: BLE001 - a token callback may raise anything
-                    self.last_error = error
-                    # No lock or limit refuses a close.
-                    with suppress(Exception):
-                        await self._close_lease(backoff_from=time.monotonic())
-        if due_at is not None:
-            self._timer = asyncio.get_running_loop().call_later(due_at - time.monotonic(), self._wake)
+                finally:
+                    self._answered.set()
+                self.last_error = None
+            elif due_at is None:
+                return
+            else:
+                with suppress(TimeoutError, asyncio.CancelledError):
+                    async with asyncio.timeout(due_at - time.monotonic()):
+                        await self._wake.wait()
 
-    async def _close_lease(self, *, backoff_from: float) -> None:
+    async def _close_lease(self) -> None:
         with self._lock:
-            self._balance.back_off(backoff_from)
-            action = self._balance.close()
+            action = self._balance.reset() if self._is_returning else self._balance.close()
         if action:
             await self._carry_out(action)
 
     async def _carry_out(self, action: Open | Report | Close) -> None:
         sent_at = time.monotonic()
         if isinstance(action, Open):
-            self._leasing.add(self)
             self._request.lines[0].amount = str(action.amount)
             with self._breaker.guard():
-                opened = await self._caller.call(rpc.Ledger.Reserve, self._request)
+                opened = await self._lease_caller.call(rpc.Ledger.Reserve, self._request)
             asked, hold_id, ttl_ms = action.amount, opened.hold_id, opened.ttl_ms
             total = opened.granted[0] if opened.granted else str(asked)
         else:
             request = v1.ReportLeaseRequest(hold_id=action.hold_id, used=str(action.used))
             if isinstance(action, Close):
                 request.close = True
-                await self._caller.call(rpc.Ledger.ReportLease, request)
+                await self._lease_caller.call(rpc.Ledger.ReportLease, request)
                 return
             request.top_up, request.ttl_ms = str(action.top_up), self._request.ttl_ms
-            reported = await self._caller.call(rpc.Ledger.ReportLease, request)
+            reported = await self._lease_caller.call(rpc.Ledger.ReportLease, request)
             if reported.closed:
                 with self._lock:
                     self._balance.close()

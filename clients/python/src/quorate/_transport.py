@@ -1,11 +1,12 @@
 """Connections to the nodes, with TLS and metadata. Knows nothing of retries."""
 
 import asyncio
+import copy
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypedDict
+from typing import Self, TypedDict
 
 import grpc
 
@@ -103,6 +104,12 @@ class Transport:
         self._actor = options.get("actor")
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._is_closed = False
+
+    def detached(self) -> Self:
+        """A copy for another event loop, which needs its own channels."""
+        other = copy.copy(self)
+        other._channels = {}
+        return other
 
     def fail_over(self, address: str) -> None:
         """Moves on by one node, however many concurrent calls fail at `address`."""
