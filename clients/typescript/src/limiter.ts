@@ -20,9 +20,20 @@ const DAY_MS = 86_400_000;
 
 /**
  * Spends whole amounts of one budget without a round trip, from a lease of about a second's demand. The limiters of a
- * budget never admit more than it has. Close it: it does not keep the process alive, and an expired lease counts as spent.
+ * budget never admit more than it has. It does not keep the process alive, and returns its lease on `beforeExit`.
  */
 export class Limiter implements AsyncDisposable {
+  /** The limiters with a lease, of all clients. They share one listener. */
+  static readonly #active = new Set<Limiter>();
+  // They stay open, since another listener may resume the work.
+  static readonly #beforeExit = () => {
+    for (const limiter of Limiter.#active) {
+      void limiter.#returnLease()?.then(() => {
+        if (limiter.#lastError) process.emitWarning(`a lease was not closed: ${limiter.#lastError}`);
+      });
+    }
+  };
+
   readonly #budget: Pick<LimiterOptions, "scope" | "resource">;
   readonly #tags: Pick<LimiterOptions, "job" | "consumer" | "labels">;
   readonly #ttlMs: bigint;
@@ -57,12 +68,18 @@ export class Limiter implements AsyncDisposable {
     if (typeof amount !== "bigint" && !Number.isSafeInteger(amount))
       throw new TypeError("amount must be a safe integer or a bigint");
     if (amount < 0) throw new RangeError("amount is negative");
-    const [whole, now] = [BigInt(amount), performance.now()];
+    const whole = BigInt(amount);
     if (whole === 0n) return;
+    let now = performance.now();
+    if (this.#closing || !this.#balance.take(whole, now)) {
+      await this.#spendSingly(whole);
+      now = performance.now();
+    }
     this.#balance.countDemand(whole, now);
-    const isTaken = !this.#closing && this.#balance.take(whole, now);
     if (this.#balance.wantsMore(now)) this.#manageLease();
-    if (isTaken) return;
+  }
+
+  async #spendSingly(whole: bigint): Promise<void> {
     const consume = () => this.ledger.consume({ ...this.#tags, lines: [{ ...this.#budget, amount: `${whole}` }] });
     try {
       await consume();
@@ -71,9 +88,9 @@ export class Limiter implements AsyncDisposable {
       // The room may be in this limiter's own lease, or in its top-up.
       while (this.#inFlight) await this.#inFlight;
       if (this.#balance.take(whole, performance.now())) return;
-      const close = this.#balance.reset();
-      if (!close) throw error;
-      await this.#start(close);
+      const returned = this.#returnLease();
+      if (!returned) throw error;
+      await returned;
       await consume();
     }
   }
@@ -81,7 +98,7 @@ export class Limiter implements AsyncDisposable {
   /** Reports the use, and returns the rest of the lease. Later spends go singly. */
   close(): Promise<void> {
     clearTimeout(this.#timer);
-    return (this.#closing ??= this.#finish().finally(() => this.leasing.delete(this)));
+    return (this.#closing ??= this.#finish().finally(() => this.#unregister()));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -99,13 +116,30 @@ export class Limiter implements AsyncDisposable {
     const now = performance.now();
     const action = this.#balance.next(now);
     if (action) {
-      this.leasing.add(this);
+      this.#register();
       void this.#start(action);
     } else if (this.#balance.dueAt !== undefined) {
       this.#timer = setTimeout(() => this.#manageLease(), this.#balance.dueAt - now).unref();
     } else {
-      this.leasing.delete(this);
+      this.#unregister();
     }
+  }
+
+  #register(): void {
+    if (Limiter.#active.size === 0) process.on("beforeExit", Limiter.#beforeExit);
+    Limiter.#active.add(this);
+    this.leasing.add(this);
+  }
+
+  #unregister(): void {
+    this.leasing.delete(this);
+    if (Limiter.#active.delete(this) && Limiter.#active.size === 0) process.off("beforeExit", Limiter.#beforeExit);
+  }
+
+  /** Undefined if there is no lease, or a command is in flight. */
+  #returnLease(): Promise<void> | undefined {
+    const close = this.#inFlight ? undefined : this.#balance.reset();
+    return close && this.#start(close);
   }
 
   #start(action: Action): Promise<void> {

@@ -113,6 +113,25 @@ describe("three real nodes", () => {
     assert.ok((await revision()) - first < limit / 20);
   });
 
+  test("a limiter forfeits nothing at exit", async (t) => {
+    const { usage } = await budget(t, "exits", 1e6);
+    const program = `
+      import { readFileSync } from "node:fs";
+      import { Client } from "@quorate/client";
+      const [token, ca, ...endpoints] = process.argv.slice(1);
+      const client = new Client({ endpoints, token, tls: { ca: readFileSync(ca) } });
+      const budget = { scope: "exits", resource: "cost_usd" };
+      const limiter = client.limiter({ ...budget, ttlMs: 600_000 });
+      let admitted = 0;
+      while ((await client.query.getQuota(budget)).quota.counters.held === "0")
+        await Promise.all(Array.from({ length: 10 }, () => limiter.spend().then(() => admitted++)));
+      await limiter.spend();
+      console.log(admitted + 1);`;
+    const line = ["--input-type=module", "--eval", program, "--", cluster.token, cluster.ca, ...cluster.grpc];
+    const { stdout } = await promisify(execFile)(execPath, line, { env: {}, timeout: 60_000 });
+    assert.deepEqual(await usage(), { held: "0", used: stdout.trim() });
+  });
+
   test("a lock bites a limiter, and forfeits nothing", async (t) => {
     const { client, usage } = await budget(t, "locked", 1e9);
     const limiter = limiterOf(client, "locked");

@@ -31,6 +31,19 @@ test("a limiter reports exact amounts, and spends singly once it is closed", asy
   assert.deepEqual([requests.consume[0].job, requests.reserve[0].job], ["edge", "edge"]);
 });
 
+test("a limiter does not size its lease by a denied spend", async (t) => {
+  const denial = failure("RESOURCE_EXHAUSTED", "DENIED", { rejection: true });
+  const { limiter, requests } = await leased(t, {
+    reserve: [{ ...LEASE, granted: ["1000"] }],
+    consume: [({ request }) => (request.lines[0].amount === "1" ? {} : denial)],
+  });
+  await assert.rejects(limiter.spend(2_000_000), { reason: "DENIED" });
+  assert.deepEqual(
+    requests.reportLease.map(({ close }) => close),
+    [true],
+  );
+});
+
 test("a limiter reports a failed close", async (t) => {
   const { limiter } = await leased(t, { reportLease: [failure("NOT_FOUND")] });
   await assert.rejects(limiter.close(), { name: "UnknownOutcomeError" });
@@ -88,7 +101,7 @@ test("a limiter closes its lease at the deadline without a further spend", async
   await limiter.close();
 });
 
-test("a limiter does not keep the process alive", async () => {
+test("a limiter that cannot close at exit warns, and lets the process end", async () => {
   const program = `
     import { fakeNode } from "./test/fake-node.js";
     const script = { getTime: [{ clusterVersion: 14 }], reserve: [{ granted: ["1000"], ttlMs: 600000n }] };
@@ -96,7 +109,10 @@ test("a limiter does not keep the process alive", async () => {
     const limiter = client.limiter(${JSON.stringify(OPTIONS)});
     for (let spends = 0; requests.consume.length === spends; spends++) await limiter.spend();
     server.forceShutdown();`;
-  await promisify(execFile)(execPath, ["--input-type=module", "--eval", program], { timeout: 60_000 });
+  const { stderr } = await promisify(execFile)(execPath, ["--input-type=module", "--eval", program], {
+    timeout: 60_000,
+  });
+  assert.match(stderr, /lease was not closed/);
 });
 
 test("a limiter spends singly below cluster version 14", async (t) => {
