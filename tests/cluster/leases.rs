@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use quorate::client::tell::is_denial;
 use quorate::client::{Client, ClientError, ClientOptions, Limiter, LimiterOptions, v1};
 
@@ -144,20 +145,51 @@ async fn limiters_that_are_killed_paused_and_cut_off_never_pass_the_budget() {
     verify(&shell).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_limiter_gives_up_its_lease_for_a_spend_that_needs_the_whole_rest() {
-    let (cluster, _shell) = with_budget(1).await;
-    let (client, ttl) = (cluster.client(0), Duration::from_secs(600));
-    let limiter = Limiter::new(&client, "acme", "api_calls", LimiterOptions { ttl, ..Default::default() });
+/// A limiter with a lease, and what it has admitted.
+async fn with_lease(client: &Client) -> (Limiter, u64) {
+    let ttl = Duration::from_secs(600);
+    let limiter = Limiter::new(client, "acme", "api_calls", LimiterOptions { ttl, ..Default::default() });
     let (limiter, mut spent) = (limiter.expect("a limiter"), 0);
     let leased = async || {
         for _ in 0..4 {
             limiter.spend(1).await.expect("there is room");
             spent += 1;
         }
-        (counters(&client).await.1 > 0).then_some(())
+        (counters(client).await.1 > 0).then_some(())
     };
     eventually("it has a lease", leased).await;
+    (limiter, spent)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limiter_forfeits_nothing_if_it_or_a_call_is_dropped() {
+    let (cluster, _shell) = with_budget(1).await;
+    let client = cluster.client(0);
+    let settled = async || Some(counters(&client).await).filter(|(_, held)| *held == 0);
+
+    let (limiter, first) = with_lease(&client).await;
+    drop(limiter.close().now_or_never());
+    assert_eq!(eventually("the close goes on", settled).await, (first, 0));
+
+    let (limiter, mut second) = with_lease(&client).await;
+    drop(limiter.spend(2 * BUDGET).now_or_never());
+    let reported = async || {
+        limiter.spend(100).await.expect("there is room");
+        second += 100;
+        Some(counters(&client).await).filter(|(_, held)| *held >= 100)
+    };
+    let (_, held) = eventually("it is topped up", reported).await;
+    assert!(held <= second, "{held} leased after {second} admitted");
+    drop(limiter);
+    let exact = async || (counters(&client).await == (first + second, 0)).then_some(());
+    eventually("the drop closes the lease", exact).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limiter_gives_up_its_lease_for_a_spend_that_needs_the_whole_rest() {
+    let (cluster, _shell) = with_budget(1).await;
+    let client = cluster.client(0);
+    let (limiter, spent) = with_lease(&client).await;
     limiter.spend(BUDGET - spent).await.expect("its own lease is not in the way");
     limiter.close().await.expect("it closes");
     assert_eq!(counters(&client).await, (BUDGET, 0));

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_describe::is_denial;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use self::balance::{Action, Balance, Grant};
@@ -41,7 +41,8 @@ impl Default for LimiterOptions {
 }
 
 /// Spends whole amounts of one budget without a round trip, from a lease of about a second's demand. The limiters of a
-/// budget never admit more than it has. Share one among tasks, and close it: a lease that expires counts as spent.
+/// budget never admit more than it has. Share one among tasks, and close it before the runtime ends. Dropping the
+/// future of a call never forfeits the lease.
 ///
 /// ```no_run
 /// # use quorate_client::{Client, ClientError, Limiter, LimiterOptions};
@@ -61,15 +62,28 @@ struct Shared {
     resource: String,
     options: LimiterOptions,
     state: Mutex<State>,
-    /// Locked while a command of the lease is in flight.
-    in_flight: tokio::sync::Mutex<()>,
+    requests: mpsc::UnboundedSender<(Request, Reply)>,
     wake: Notify,
 }
+
+/// What a caller asks of the background task, which sends the commands of the lease so that no caller can cancel one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Request {
+    /// Only finish the command in flight.
+    Flush,
+    /// Close the lease.
+    Return,
+    /// Close the lease, and open no other.
+    Close,
+}
+
+/// Whether a lease was closed.
+type Reply = oneshot::Sender<Result<bool, ClientError>>;
 
 #[derive(Debug)]
 struct State {
     balance: Balance,
-    is_closed: bool,
+    is_dropped: bool,
     last_error: Option<String>,
 }
 
@@ -91,17 +105,18 @@ impl Limiter {
         }
         options.ttl = Duration::from_millis(options.ttl_ms());
         let state =
-            State { balance: Balance::new(options.ttl, Instant::now()), is_closed: false, last_error: None };
+            State { balance: Balance::new(options.ttl, Instant::now()), is_dropped: false, last_error: None };
+        let (requests, inbox) = mpsc::unbounded_channel();
         let shared = Arc::new(Shared {
             client: client.clone(),
             scope: scope.to_owned(),
             resource: resource.to_owned(),
             options,
             state: Mutex::new(state),
-            in_flight: tokio::sync::Mutex::default(),
+            requests,
             wake: Notify::new(),
         });
-        tokio::spawn(Arc::clone(&shared).manage_lease());
+        tokio::spawn(Arc::clone(&shared).manage_lease(inbox));
         Ok(Self(shared))
     }
 
@@ -111,7 +126,11 @@ impl Limiter {
     ///
     /// Those of [`Client::consume`]. A denial can come while other limiters still have some of the budget.
     pub async fn spend(&self, amount: u64) -> Result<(), ClientError> {
-        if amount == 0 || self.0.take(amount) { Ok(()) } else { Box::pin(self.0.spend_singly(amount)).await }
+        if amount > 0 && !self.0.take(amount) {
+            Box::pin(self.0.spend_singly(amount)).await?;
+            self.0.count_admitted(&mut self.0.state().balance, amount, Instant::now());
+        }
+        Ok(())
     }
 
     /// Why the last command of a lease failed, unless one has succeeded since. Spends go singly meanwhile.
@@ -126,15 +145,14 @@ impl Limiter {
     ///
     /// That of the report. The rest of the lease may then be forfeited.
     pub async fn close(&self) -> Result<(), ClientError> {
-        let _in_flight = self.0.in_flight.lock().await;
-        self.0.stop();
-        self.0.close_lease().await
+        self.0.ask(Request::Close).await.map(drop)
     }
 }
 
 impl Drop for Limiter {
     fn drop(&mut self) {
-        self.0.stop();
+        self.0.state().is_dropped = true;
+        self.0.wake.notify_one();
     }
 }
 
@@ -149,20 +167,43 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn stop(&self) {
-        self.state().is_closed = true;
+    async fn ask(&self, request: Request) -> Result<bool, ClientError> {
+        let (reply, answer) = oneshot::channel();
+        drop(self.requests.send((request, reply)));
         self.wake.notify_one();
+        if let Ok(result) = answer.await {
+            return result;
+        }
+        // The task has ended with its runtime.
+        Box::pin(self.serve(request)).await
+    }
+
+    async fn serve(&self, request: Request) -> Result<bool, ClientError> {
+        if request == Request::Flush {
+            return Ok(false);
+        }
+        let close = self.state().balance.reset();
+        if !matches!(close, Action::Close { .. }) {
+            return Ok(false);
+        }
+        self.carry_out(close).await.map(|()| true)
     }
 
     fn take(&self, amount: u64) -> bool {
         let mut state = self.state();
         let now = Instant::now();
-        state.balance.count_demand(amount, now);
         let is_taken = state.balance.take(amount, now);
-        if state.balance.wants_more(now) {
-            self.wake.notify_one();
+        if is_taken {
+            self.count_admitted(&mut state.balance, amount, now);
         }
         is_taken
+    }
+
+    fn count_admitted(&self, balance: &mut Balance, amount: u64, now: Instant) {
+        balance.count_demand(amount, now);
+        if balance.wants_more(now) {
+            self.wake.notify_one();
+        }
     }
 
     async fn spend_singly(&self, amount: u64) -> Result<(), ClientError> {
@@ -181,28 +222,34 @@ impl Shared {
             outcome => return outcome.map(drop),
         };
         // The room may be in this limiter's own lease, or in its top-up.
-        let in_flight = self.in_flight.lock().await;
+        self.ask(Request::Flush).await?;
         if self.state().balance.take(amount, Instant::now()) {
             return Ok(());
         }
-        let close = self.state().balance.reset();
-        if !matches!(close, Action::Close { .. }) || self.carry_out(close).await.is_err() {
+        if !self.ask(Request::Return).await.unwrap_or(false) {
             return Err(denial);
         }
-        drop(in_flight);
         Box::pin(consume()).await.map(drop)
     }
 
-    async fn manage_lease(self: Arc<Self>) {
+    async fn manage_lease(self: Arc<Self>, mut inbox: mpsc::UnboundedReceiver<(Request, Reply)>) {
+        let mut is_closed = false;
         loop {
-            let in_flight = self.in_flight.lock().await;
-            if self.state().is_closed {
-                // After a drop, nobody is left to tell of an error.
+            while let Ok((request, reply)) = inbox.try_recv() {
+                is_closed |= request == Request::Close;
+                let result = self.serve(request).await;
+                drop(reply.send(result));
+            }
+            if self.state().is_dropped {
+                // Nobody is left to tell of an error.
                 return drop(self.close_lease().await);
             }
-            let action = self.state().balance.next(Instant::now());
+            let action = if is_closed {
+                Action::Wait { until: None }
+            } else {
+                self.state().balance.next(Instant::now())
+            };
             if let Action::Wait { until } = action {
-                drop(in_flight);
                 match until {
                     Some(until) => drop(timeout_at(until, self.wake.notified()).await),
                     None => self.wake.notified().await,
