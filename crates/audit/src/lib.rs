@@ -16,6 +16,7 @@
 
 pub mod compliance;
 pub mod export;
+mod receipts;
 pub mod replay;
 pub mod state;
 #[cfg(test)]

@@ -16,6 +16,7 @@ use quorate_ledger::{Request, ResourceId, Revision, State};
 use quorate_proto::v1;
 
 use super::AuditError;
+use super::receipts::Receipts;
 
 /// What is wrong with an event of which only the bytes differ from what was decided.
 pub(super) const UNKNOWN: &str = "it has something in it that this program does not know, so that it cannot be judged: \
@@ -130,6 +131,7 @@ pub struct Replay {
     at: Position,
     /// The position of the entry before.
     last: Position,
+    pub(super) receipts: Receipts,
 }
 
 impl Default for Replay {
@@ -140,6 +142,7 @@ impl Default for Replay {
             entry: Vec::new(),
             at: Position::default(),
             last: Position::default(),
+            receipts: Receipts::default(),
         }
     }
 }
@@ -227,6 +230,7 @@ impl Replay {
             Some((id, cause)) => vec![self.state.start_epoch(stamp.time, id, cause)],
             None => ledger::apply(&mut self.state, stamp, &requests).events,
         };
+        self.receipts.follow(&self.state, &requests, &events)?;
         // No rows are written here, so the list of changed ones would grow with the export.
         self.state.take_changed();
         Ok(Some(Decided { recorded, requests, events, position }))

@@ -63,10 +63,22 @@ pub fn verify(
     older: &[SignedNote],
     is_part: bool,
 ) -> Result<Report, AuditError> {
+    verify_with_receipts(reader, keys, older, is_part).map(|(report, _)| report)
+}
+
+/// Also counts the refunds whose receipts are unchecked, since their charges precede the export.
+#[doc(hidden)]
+pub fn verify_with_receipts(
+    reader: impl BufRead,
+    keys: &[NoteVerifier],
+    older: &[SignedNote],
+    is_part: bool,
+) -> Result<(Report, u64), AuditError> {
     replay::beside(|replay| {
+        let unchecked = replay.receipts.unchecked.clone();
         let mut verification = Verification::new(keys, older, is_part, Some(replay))?;
         export::read(reader, |parsed| verification.take(parsed))?;
-        verification.finish()
+        Ok((verification.finish()?, unchecked.get()))
     })
 }
 

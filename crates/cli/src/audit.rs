@@ -447,11 +447,19 @@ impl VerifyArgs {
             return Err(Failure::Usage("--since is for reading an archive".to_owned()));
         }
         let snapshot = snapshot.map(|name| name.revision);
-        let report = verify::verify(export, &self.key, &older, self.part)?;
+        let (report, unchecked) = verify::verify_with_receipts(export, &self.key, &older, self.part)?;
         if output.is_json() {
-            return Ok(output.line(&report_json(&report, lineage, snapshot).to_string())?);
+            let mut json = report_json(&report, lineage, snapshot);
+            json["unchecked_receipts"] = unchecked.into();
+            return Ok(output.line(&json.to_string())?);
         }
-        Ok(output.raw(report_text(&report, lineage, snapshot).as_bytes())?)
+        output.raw(report_text(&report, lineage, snapshot).as_bytes())?;
+        if unchecked > 0 {
+            output.line(&format!(
+                "unchecked: the receipts of {unchecked} refunds, whose charges precede these events"
+            ))?;
+        }
+        Ok(())
     }
 }
 

@@ -14,13 +14,13 @@ use quorate_describe as describe;
 use tonic::Code;
 use uuid::Uuid;
 
+use super::charge::{charged, returned};
 use super::claim::Claim;
 use super::document::Commands;
 use super::failure::{rejected_code, worst};
 use super::output::{name_warnings, notes, one_line, replayed};
 use super::preview::changes;
 use super::reserve::granted;
-use super::spend::charge;
 use super::{Context, Failure, document};
 
 /// How many commands of an independent batch are sent at once.
@@ -333,12 +333,14 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
                 Some(Answer::Scope(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
                 Some(Answer::ApplyPlan(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
                 Some(Answer::Resource(done)) => name_warnings(&done.name_warnings),
-                Some(Answer::Change(done)) => notes(&done.notes),
-                Some(Answer::Commit(done)) => charge(&done.charged) + &notes(&done.notes),
-                Some(Answer::Consume(done)) => charge(&done.charged) + &notes(&done.notes),
+                Some(Answer::Change(done)) => returned(done.returned.as_ref()) + &notes(&done.notes),
+                Some(Answer::Commit(done)) => charged(&done.charged, done.charge_id) + &notes(&done.notes),
+                Some(Answer::Consume(done)) => charged(&done.charged, done.charge_id) + &notes(&done.notes),
                 Some(Answer::Credit(done)) => notes(&done.notes),
                 Some(Answer::Template(done)) => notes(&done.notes),
-                Some(Answer::Resize(done)) => notes(&done.notes),
+                Some(Answer::Resize(done)) => {
+                    returned(done.returned.as_ref()) + &charged("", done.charge_id) + &notes(&done.notes)
+                }
                 Some(Answer::Quota(done)) => notes(&done.notes),
                 Some(Answer::ApplyTemplate(done)) => notes(&done.notes),
                 _ => String::new(),

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use jiff::civil::Date;
 use jiff::fmt::temporal::Pieces;
 use quorate_client::{Client, v1};
-use quorate_codec::sum::Sum;
+use quorate_ledger::value::Sum;
 
 use super::output::table;
 use super::read::ReadArgs;
@@ -167,9 +167,8 @@ impl<'a> Sheet<'a> {
         writer.write_record(self.headers.iter().map(|header| header.trim_start_matches('#')))?;
         for mut row in self.rows {
             for (cell, header) in row.iter_mut().zip(&self.headers) {
-                // Clients choose the names, and a spreadsheet would run this one as a formula.
-                if !header.starts_with('#') && cell.starts_with(['=', '+', '-', '@']) {
-                    cell.insert(0, '\'');
+                if !header.starts_with('#') {
+                    *cell = quorate_describe::escape::csv_cell(cell);
                 }
             }
             writer.write_record(row)?;
@@ -191,10 +190,25 @@ fn summary(report: &v1::GetCostReportResponse) -> String {
 "\nwarning: days are approximate up to the one that starts at {}: old sums are kept by the hour or day in UTC; months are exact",
 utc(report.approximate_until_ms)));
     }
-    if let Some(v1::CostProjection { start_ms, end_ms, spent, projected, limit, uncharged, hourly_cost }) =
-        &report.period
+    if let Some(v1::CostProjection {
+        start_ms,
+        end_ms,
+        spent,
+        projected,
+        limit,
+        uncharged,
+        hourly_cost,
+        credit_balance,
+        debt,
+    }) = &report.period
     {
-        let limit = limit.as_ref().map(|limit| format!(", limit {limit}")).unwrap_or_default();
+        let figures = [
+            ("limit", limit.as_ref()),
+            ("credit balance", credit_balance.as_ref()),
+            ("debt", debt.as_ref().filter(|it| *it != "0")),
+        ];
+        let limit: String =
+            figures.iter().filter_map(|(name, amount)| Some(format!(", {name} {}", (*amount)?))).collect();
         let (start, end) = (utc(*start_ms), utc(*end_ms));
         text.push_str(&format!("\nperiod {start} to {end}: spent {spent}, projected {projected}{limit}"));
         // An older node sends neither.

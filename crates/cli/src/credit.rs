@@ -16,7 +16,11 @@ pub enum CreditCommand {
     Add(AddArgs),
     /// Show the credits of a scope, ended ones too
     List(ListArgs),
-    /// End a credit; live holds keep the part that they pin
+    /// Show the credit balances and debts at and below a scope
+    Balances(BalancesArgs),
+    /// Postpone the expiry of a credit
+    Extend(ExtendArgs),
+    /// End a credit, or void a part of it; live holds keep the part that they pin
     Void(VoidArgs),
 }
 
@@ -70,7 +74,33 @@ pub struct ListArgs {
 }
 
 #[derive(Debug, Args)]
+pub struct BalancesArgs {
+    /// Such as acme [default: all that you may view]
+    #[arg(value_parser = arguments::wanted)]
+    scope: Option<String>,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+#[derive(Debug, Args)]
+pub struct ExtendArgs {
+    #[command(flatten)]
+    credit: CreditName,
+    /// Its new expiry: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +30d
+    #[arg(long, value_name = "TIME", required_unless_present = "never_expires")]
+    until: Option<Moment>,
+    /// Remove its expiry
+    #[arg(long, conflicts_with = "until")]
+    never_expires: bool,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Debug, Args)]
 pub struct VoidArgs {
+    /// Only so much; the rest goes on
+    #[arg(long, value_parser = arguments::amount)]
+    amount: Option<String>,
     #[command(flatten)]
     credit: CreditName,
     #[command(flatten)]
@@ -80,8 +110,10 @@ pub struct VoidArgs {
 impl CreditCommand {
     pub(super) fn has_request_id(&self) -> bool {
         match self {
-            Self::Add(AddArgs { preview, .. }) | Self::Void(VoidArgs { preview, .. }) => !preview.is_wanted(),
-            Self::List(_) => false,
+            Self::Add(AddArgs { preview, .. })
+            | Self::Extend(ExtendArgs { preview, .. })
+            | Self::Void(VoidArgs { preview, .. }) => !preview.is_wanted(),
+            Self::List(_) | Self::Balances(_) => false,
         }
     }
 
@@ -89,6 +121,8 @@ impl CreditCommand {
         match self {
             Self::Add(arguments) => arguments.run(context).await,
             Self::List(arguments) => arguments.run(context).await,
+            Self::Balances(arguments) => arguments.run(context).await,
+            Self::Extend(arguments) => arguments.run(context).await,
             Self::Void(arguments) => arguments.run(context).await,
         }
     }
@@ -118,11 +152,80 @@ impl AddArgs {
     }
 }
 
+impl ExtendArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let Self { credit: CreditName { scope, resource, name }, until, never_expires, preview } = self;
+        let done = format!("extended: credit {name} of {scope} {resource}");
+        let message = v1::AmendCreditRequest {
+            scope,
+            resource,
+            name,
+            until_ms: context.log_time_of(until).await?,
+            until_from_now_ms: context.distance_of(until),
+            never_expires,
+            validate_only: preview.is_wanted(),
+            ..Default::default()
+        };
+        let response = context.send(message, Client::amend_credit).await?;
+        show(context, preview, &done, &response)
+    }
+}
+
+impl BalancesArgs {
+    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let (scope, client) = (&self.scope.unwrap_or_default(), &self.read.client(context));
+        let page = |page_size, page_token: String| async move {
+            let page = client
+                .list_balances(v1::ListBalancesRequest {
+                    scope: scope.clone(),
+                    page_size,
+                    page_token,
+                    read: None,
+                })
+                .await?;
+            Ok(Page { items: page.balances, next_token: page.next_page_token, revision: page.revision })
+        };
+        let listing = Extent::up_to(u64::MAX).collect(page).await?;
+        let response = v1::ListBalancesResponse {
+            balances: listing.items,
+            revision: listing.revision,
+            ..Default::default()
+        };
+        let row = |v1::Balance { scope, resource, balance, pinned, debt, expires_at_ms }| {
+            vec![
+                scope,
+                resource,
+                balance,
+                pinned,
+                debt,
+                or_dash((expires_at_ms > 0).then(|| utc(expires_at_ms))),
+            ]
+        };
+        let headers = ["scope", "resource", "#balance", "#pinned", "#debt", "next expiry"];
+        Ok(context.output.show(&response, |it| {
+            self.read.told(&table(&headers, it.balances.iter().cloned().map(row)), it.revision)
+        })?)
+    }
+}
+
 impl VoidArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { credit: CreditName { scope, resource, name }, preview } = self;
-        let done = format!("voided: credit {name} of {scope} {resource}");
+        let Self { credit: CreditName { scope, resource, name }, amount, preview } = self;
         let validate_only = preview.is_wanted();
+        if let Some(void_amount) = amount {
+            let done = format!("voided: {void_amount} of credit {name} of {scope} {resource}");
+            let message = v1::AmendCreditRequest {
+                scope,
+                resource,
+                name,
+                void_amount,
+                validate_only,
+                ..Default::default()
+            };
+            let response = context.send(message, Client::amend_credit).await?;
+            return show(context, preview, &done, &response);
+        }
+        let done = format!("voided: credit {name} of {scope} {resource}");
         let message = v1::VoidCreditRequest { scope, resource, name, validate_only, ..Default::default() };
         let response = context.send(message, Client::void_credit).await?;
         show(context, preview, &done, &response)

@@ -50,6 +50,24 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
         }
         Body::CreditActivated(terms) => format!("activated {}", credit(event, terms)),
         Body::CreditLapsed(terms) => format!("{} lapsed", credit(event, terms)),
+        Body::CreditProlonged(terms) if terms.until_ms == 0 => {
+            format!("{} no longer expires", credit(event, terms))
+        }
+        Body::CreditProlonged(terms) => {
+            format!("extended {} until {}", credit(event, terms), utc(terms.until_ms))
+        }
+        Body::CreditReduced(terms) => format!("voided {} of {}", terms.voided, credit(event, terms)),
+        Body::InvoicesEnabled(it) => {
+            format!("enabled invoices of {}{}", if it.each_child { "each child of " } else { "" }, it.scope)
+        }
+        Body::InvoicesDisabled(it) => format!("disabled invoices at {}", it.scope),
+        Body::StatementsIssued(closed) => match &closed.statements[..] {
+            [] => "found no month to close".into(),
+            [it] => {
+                format!("issued statement {} of {} for {}: {} due", it.number, it.scope, it.month, it.due)
+            }
+            [first, .., last] => format!("issued statements {} to {}", first.number, last.number),
+        },
         Body::CreditVoided(terms) => format!("voided {}", credit(event, terms)),
         Body::Accrued(accrued) => {
             format!(

@@ -6,12 +6,12 @@ use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
 use quorate_describe::hold_state;
 
+use super::charge::{charged, returned};
 use super::output::{table, text_or_dash};
 use super::pages::{Extent, Page};
 use super::preview::{Preview, Told};
 use super::read::ReadArgs;
 use super::reserve::warnings;
-use super::spend::charge;
 use super::times::{span, utc, utc_and_distance};
 use super::{Context, Failure, arguments};
 
@@ -73,6 +73,9 @@ pub struct CommitArgs {
     /// expired, and close it
     #[arg(long, requires = "lines", conflicts_with_all = ["keep_rest", "force"])]
     actual: bool,
+    /// With --actual: mark the charge as an estimate
+    #[arg(long, requires = "actual")]
+    estimated: bool,
     /// With --actual: replaces the hold's label with this key; may be given several times
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = arguments::label, requires = "actual")]
     labels: Vec<(String, String)>,
@@ -168,7 +171,7 @@ pub struct ListHoldsArgs {
 
 impl CommitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, keep_rest, close, force, actual, labels, preview } = self;
+        let Self { name, lines, keep_rest, close, force, actual, estimated, labels, preview } = self;
         let (hold_id, hold_key, hold) = name.parts();
         let message = v1::CommitRequest {
             hold_id,
@@ -177,6 +180,7 @@ impl CommitArgs {
             close,
             force,
             actual,
+            estimated,
             labels: arguments::labels(labels).map_err(Failure::Usage)?,
             r#final: keep_rest.then_some(false),
             validate_only: preview.is_wanted(),
@@ -186,7 +190,8 @@ impl CommitArgs {
         let response = context.send(message, Client::commit).await?;
         context.output.show(&response, |response| {
             let told = Told::from(response);
-            let over = charge(&response.charged) + &warnings(&response.warnings, response.warnings_omitted);
+            let over = charged(&response.charged, response.charge_id)
+                + &warnings(&response.warnings, response.warnings_omitted);
             format!("{}{over}", preview.sentence(&format!("{done}: hold {hold}"), &told).trim_end())
         })?;
         Ok(())
@@ -249,7 +254,9 @@ impl ResizeArgs {
         let response = context.send(message, Client::resize_with).await?;
         context.output.show(&response, |response| {
             let told = Told { unchanged: response.unchanged, ..Told::from(response) };
-            let over = warnings(&response.warnings, response.warnings_omitted);
+            let over = returned(response.returned.as_ref())
+                + &charged("", response.charge_id)
+                + &warnings(&response.warnings, response.warnings_omitted);
             format!("{}{over}", preview.sentence(&format!("resized: hold {hold}"), &told).trim_end())
         })?;
         Ok(())

@@ -3,10 +3,10 @@
 use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
 
+use super::charge::charged;
 use super::hold::HoldName;
 use super::preview::{Preview, Told};
 use super::reserve::warnings;
-use super::spend::charge;
 use super::times::{span, utc_and_distance};
 use super::{Context, Failure, arguments};
 
@@ -81,7 +81,7 @@ impl LeaseCommand {
             format!(
                 "{}{}{over}",
                 preview.sentence(&done, &Told::from(response)).trim_end(),
-                charge(&response.charged)
+                charged(&response.charged, response.charge_id)
             )
         })?;
         Ok(())

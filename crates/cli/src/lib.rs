@@ -16,6 +16,7 @@ mod backup;
 mod batch;
 mod bench;
 mod booking;
+mod charge;
 mod claim;
 mod cluster;
 mod contexts;
@@ -34,6 +35,7 @@ mod flags;
 mod help;
 mod hold;
 mod insight;
+mod invoice;
 mod key;
 mod kube;
 mod lease;
@@ -228,9 +230,15 @@ pub enum Command {
     Lease(lease::LeaseCommand),
     /// Refund a spend
     Refund(Box<spend::RefundArgs>),
-    /// Issue, show and void prepaid credits
+    /// Issue, show, extend and void prepaid credits
     #[command(subcommand)]
     Credit(credit::CreditCommand),
+    /// Show charges with their receipts
+    #[command(subcommand)]
+    Charge(charge::ChargeCommand),
+    /// Close the months of customers, and show their statements
+    #[command(subcommand)]
+    Invoice(invoice::InvoiceCommand),
     /// Set and show prices
     #[command(subcommand)]
     Price(price::PriceCommand),

@@ -12,7 +12,7 @@ use super::output::{notes, one_line, replayed};
 use super::{Context, Failure};
 
 #[derive(Debug, Default, Clone, Copy, Args)]
-pub(super) struct Preview {
+pub struct Preview {
     /// Say what would be done, or why it would be refused, and change nothing
     #[arg(long)]
     preview: bool,

@@ -214,7 +214,7 @@ pub(super) fn granted(
         text.push_str(&format!("\n  {}:{}={got} of {}", line.scope, line.resource, line.amount));
     }
     text.push_str(&warnings(&response.warnings, response.warnings_omitted));
-    text + &notes(&response.notes)
+    text + &super::charge::charged("", response.charge_id) + &notes(&response.notes)
 }
 
 /// Limits that were gone over, one line each, each begun by a line break.

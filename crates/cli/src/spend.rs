@@ -3,6 +3,7 @@
 use clap::Args;
 use quorate_client::{Client, request_time_ms, v1};
 
+use super::charge::{charged, returned};
 use super::preview::{Preview, Told};
 use super::reserve::warnings;
 use super::times::Bound;
@@ -36,19 +37,29 @@ pub struct ConsumeArgs {
     /// Go over limits and rates if need be, but not over a lock; it is recorded
     #[arg(long)]
     force: bool,
+    /// Of late use, for the price and the date: 2026-11-21T12:00:00Z, or how long ago like 2h
+    #[arg(long, value_name = "TIME")]
+    used_at: Option<Bound>,
+    /// Mark the charge as an estimate
+    #[arg(long)]
+    estimated: bool,
     #[command(flatten)]
     pub(super) preview: Preview,
 }
 
 const REFUND_HELP: &str = "\
-A refund is at most what the scope has spent itself. It returns no tokens to a rate.
-Exit codes: 0 refunded, 4 more than was spent.";
+Without --charge it takes the scope's newest spends that agree with the labels. It returns no tokens to a rate.
+Exit codes: 0 refunded, 4 more than is left.";
 
 #[derive(Debug, Args)]
-#[command(after_help = REFUND_HELP)]
+#[command(after_help = REFUND_HELP, mut_arg("lines", |lines| lines.required(false).required_unless_present("charge")))]
 pub struct RefundArgs {
     #[command(flatten)]
     spend: Spend,
+    /// Take back this charge: the lines, or all that is left of it
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(conflicts_with_all = ["job", "consumer", "labels", "spent_at"])]
+    charge: Option<u64>,
     /// When it was spent, for the price and the period: 2026-11-21T12:00:00Z, or how long ago like 2h [default: now]
     #[arg(long, value_name = "TIME")]
     spent_at: Option<Bound>,
@@ -62,22 +73,41 @@ pub(super) fn lines_text(lines: &[v1::HoldAmount]) -> String {
     lines.iter().map(text).collect::<Vec<_>>().join(" ")
 }
 
-/// The charge of an answer on a line of its own, begun by a line break; nothing without one.
-pub(super) fn charge(charged: &str) -> String {
-    if charged.is_empty() { String::new() } else { format!("\n  charge: {charged} cost_usd") }
+/// A past time in a command; 0 for none.
+async fn past(context: &mut Context<'_>, flag: &str, time: Option<Bound>) -> Result<u64, Failure> {
+    Ok(match time {
+        None => 0,
+        Some(Bound::At(ms)) => ms,
+        Some(Bound::Ago(_)) if context.key.is_some() => {
+            let problem = "a repeat under --key would mean another time; give it like 2026-11-21T12:00:00Z";
+            return Err(Failure::Usage(format!("{flag}: {problem}")));
+        }
+        // From the time in the request id, so that a repeat is the same command.
+        Some(ago) => ago.ms(request_time_ms(context.settle_request_id().await?)),
+    })
 }
 
 impl ConsumeArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { spend: Spend { lines, job, consumer, labels }, force, preview } = self;
+        let Self { spend: Spend { lines, job, consumer, labels }, force, used_at, estimated, preview } = self;
         let done = format!("consumed: {}", lines_text(&lines));
         let labels = arguments::labels(labels).map_err(Failure::Usage)?;
         let validate_only = preview.is_wanted();
-        let message =
-            v1::ConsumeRequest { lines, job, consumer, labels, force, validate_only, ..Default::default() };
+        let message = v1::ConsumeRequest {
+            lines,
+            job,
+            consumer,
+            labels,
+            force,
+            used_at_ms: past(context, "--used-at", used_at).await?,
+            estimated,
+            validate_only,
+            ..Default::default()
+        };
         let response = context.send(message, Client::consume).await?;
         context.output.show(&response, |response| {
-            let over = charge(&response.charged) + &warnings(&response.warnings, response.warnings_omitted);
+            let over = charged(&response.charged, response.charge_id)
+                + &warnings(&response.warnings, response.warnings_omitted);
             format!("{}{over}", preview.sentence(&done, &Told::from(response)).trim_end())
         })?;
         Ok(())
@@ -86,19 +116,13 @@ impl ConsumeArgs {
 
 impl RefundArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { spend: Spend { lines, job, consumer, labels }, spent_at, preview } = self;
-        let done = format!("refunded: {}", lines_text(&lines));
-        let labels = arguments::labels(labels).map_err(Failure::Usage)?;
-        let spent_at_ms = match spent_at {
-            None => 0,
-            Some(Bound::At(ms)) => ms,
-            Some(Bound::Ago(_)) if context.key.is_some() => {
-                let problem = "--spent-at: a repeat under --key would mean another time; give it like 2026-11-21T12:00:00Z";
-                return Err(Failure::Usage(problem.to_owned()));
-            }
-            // From the time in the request id, so that a repeat is the same command.
-            Some(ago) => ago.ms(request_time_ms(context.settle_request_id().await?)),
+        let Self { spend: Spend { lines, job, consumer, labels }, charge, spent_at, preview } = self;
+        let done = match charge {
+            None => format!("refunded: {}", lines_text(&lines)),
+            Some(id) => format!("refunded: {}charge {id}", if lines.is_empty() { "" } else { "a part of " }),
         };
+        let labels = arguments::labels(labels).map_err(Failure::Usage)?;
+        let spent_at_ms = past(context, "--spent-at", spent_at).await?;
         let validate_only = preview.is_wanted();
         let message = v1::RefundRequest {
             lines,
@@ -106,11 +130,18 @@ impl RefundArgs {
             consumer,
             labels,
             spent_at_ms,
+            charge_id: charge.unwrap_or(0),
             validate_only,
             ..Default::default()
         };
         let response = context.send(message, Client::refund).await?;
-        context.output.show(&response, |response| preview.sentence(&done, &Told::from(response)))?;
+        context.output.show(&response, |response| {
+            format!(
+                "{}{}",
+                preview.sentence(&done, &Told::from(response)).trim_end(),
+                returned(response.returned.as_ref())
+            )
+        })?;
         Ok(())
     }
 }

@@ -29,13 +29,25 @@ const BATCH: u32 = 17;
 /// Tells repeats of a command from other commands: the start of the SHA-256 of its canonical
 /// encoding. Who asks is no part of it.
 pub fn fingerprint(command: &Command) -> Fingerprint {
+    if command.named_charges().next().is_some() {
+        return fingerprint_of(command::encode_logged(command));
+    }
     let mut field = Vec::with_capacity(USUAL);
     write_command(&mut field, command);
     digest(&field)
 }
 
-/// The fingerprint of a command in its canonical encoding.
-pub(super) fn fingerprint_of(command: Logged) -> Fingerprint {
+/// The fingerprint of a command in its canonical encoding. It leaves out attached receipts, which a retry may lack.
+pub(super) fn fingerprint_of(mut command: Logged) -> Fingerprint {
+    let parts = match &mut command {
+        Logged::One(one) => std::slice::from_mut(one),
+        Logged::Batch(batch) => &mut batch.commands,
+    };
+    for part in parts {
+        if let Some(command::Message::Refund(refund)) = &mut part.command {
+            refund.charge = None;
+        }
+    }
     digest(&with_command(command).encode_to_vec())
 }
 
@@ -80,7 +92,7 @@ pub struct Prepared {
 }
 
 impl Prepared {
-    /// A command under an id. It is encoded once for its fingerprint and for the log.
+    /// A command under an id. It is encoded once for its fingerprint and for the log, so receipts are attached later.
     pub fn new(id: RequestId, actor: Arc<str>, reason: Arc<str>, command: Command) -> Self {
         let mut request = Request { id, fingerprint: Fingerprint::default(), actor, reason, command };
         let (mut bytes, fingerprint) = begin(&request);

@@ -14,7 +14,7 @@ use rust_decimal::Decimal;
 
 use super::command::{encode_labels, labels};
 use super::event::{Decimals, amount_at_scale, decode_amount};
-use super::{Corrupt, number};
+use super::{Corrupt, charge, number};
 
 const WHAT: &str = "a cost";
 
@@ -162,6 +162,9 @@ pub(super) fn encode_itemization(itemization: &Itemization) -> v1::Itemization {
         payments: itemization.payments.iter().map(payment).collect(),
         hold_id: itemization.actual_of.unwrap_or_default(),
         spent_at_ms: itemization.spent_at.unwrap_or_default(),
+        basis: itemization.basis as i32,
+        receipt: itemization.receipt.as_ref().map(|it| charge::encode_receipt(it).into()),
+        refund: itemization.refunded.as_ref().map(|it| charge::encode_refund(it).into()),
     }
 }
 
@@ -186,6 +189,9 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemizatio
         payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
         actual_of: Some(message.hold_id).filter(|id| *id > 0),
         scheduled: None,
+        basis: charge::decode_basis(message.basis)?,
+        receipt: message.receipt.as_deref().map(charge::decode_receipt).transpose()?,
+        refunded: message.refund.as_deref().map(charge::decode_refund).transpose()?,
         spent_at: Some(message.spent_at_ms).filter(|ms| *ms > 0),
     })
 }

@@ -1,6 +1,6 @@
 //! Credits as commands, events, rows and views.
 
-use quorate_ledger::command::{AddCredit, CreditName};
+use quorate_ledger::command::{AddCredit, AmendCredit, Amendment, CreditName};
 use quorate_ledger::event::{CreditChange, CreditEvent};
 use quorate_ledger::money::{Credit, CreditTerms, Ending, Phase};
 use quorate_ledger::state::Row;
@@ -59,6 +59,41 @@ pub(crate) fn encode_void(CreditName { scope, resource, name }: &CreditName) -> 
     }
 }
 
+pub(crate) fn decode_amend(message: &v1::AmendCreditRequest) -> Result<Command, Malformed> {
+    let change = match (message.until_ms, message.never_expires, message.void_amount.as_str()) {
+        (1.., false, "") | (0, true, "") => Amendment::Extend(time(message.until_ms)),
+        (0, false, amount) if !amount.is_empty() => Amendment::Reduce(number::parse("void_amount", amount)?),
+        _ => {
+            return Err(Malformed::new(
+                "until_ms",
+                "or never_expires or void_amount is needed, and only one of them",
+            ));
+        }
+    };
+    let credit = credit_name(&message.scope, &message.resource, &message.name)?;
+    AmendCredit::new(credit, change).map(Box::new).map(Command::AmendCredit)
+}
+
+pub(crate) fn encode_amend(command: &AmendCredit) -> v1::AmendCreditRequest {
+    let v1::VoidCreditRequest { scope, resource, name, .. } = encode_void(&command.credit);
+    let mut message = v1::AmendCreditRequest { scope, resource, name, ..Default::default() };
+    match command.change {
+        Amendment::Extend(Some(until)) => message.until_ms = until,
+        Amendment::Extend(None) => message.never_expires = true,
+        Amendment::Reduce(amount) => message.void_amount = number::write(amount),
+    }
+    message
+}
+
+/// The rows of older cluster versions must keep their bytes, so a newer figure is empty for 0.
+fn encode_newer(units: i128) -> String {
+    if units == 0 { String::new() } else { units.to_string() }
+}
+
+fn decode_newer(text: &str) -> Result<i128, Corrupt> {
+    if text.is_empty() { Ok(0) } else { units(text) }
+}
+
 fn encode_terms(scope: ScopeId, resource: ResourceId, terms: &CreditTerms) -> v1::CreditTerms {
     v1::CreditTerms {
         scope_id: scope.0,
@@ -68,6 +103,7 @@ fn encode_terms(scope: ScopeId, resource: ResourceId, terms: &CreditTerms) -> v1
         priority: terms.priority,
         from_ms: terms.from,
         until_ms: terms.until.unwrap_or_default(),
+        voided: String::new(),
     }
 }
 
@@ -93,6 +129,10 @@ pub(crate) fn encode_event(event: &CreditEvent) -> Message {
         CreditChange::Started => Message::CreditActivated(terms),
         CreditChange::Expired => Message::CreditLapsed(terms),
         CreditChange::Voided => Message::CreditVoided(terms),
+        CreditChange::Extended => Message::CreditProlonged(terms),
+        CreditChange::Reduced(amount) => {
+            Message::CreditReduced(v1::CreditTerms { voided: amount.to_string(), ..terms })
+        }
     }
 }
 
@@ -128,6 +168,7 @@ pub(crate) fn encode_row(
         state: state_of(credit).into(),
         spent: credit.spent.to_string(),
         forfeited: credit.forfeited.to_string(),
+        reduced: encode_newer(credit.reduced),
         refundable: credit.refundable.to_string(),
         period_start_ms: credit.period,
         next_hold_id,
@@ -152,6 +193,7 @@ pub(crate) fn decode_row(row: storage::CreditRow, decimals: Decimals<'_>) -> Res
         phase,
         spent: units(&row.spent)?,
         forfeited: units(&row.forfeited)?,
+        reduced: decode_newer(&row.reduced)?,
         refundable: units(&row.refundable)?,
         period: row.period_start_ms,
     };
@@ -164,7 +206,15 @@ pub(crate) fn decode_row(row: storage::CreditRow, decimals: Decimals<'_>) -> Res
 pub(crate) fn encode_meter(meter: &CreditMeter) -> storage::CreditMeterRow {
     let [balance, paid, excess, debt, arrears] =
         [meter.balance, meter.paid, meter.excess, meter.debt, meter.arrears].map(|units| units.to_string());
-    storage::CreditMeterRow { funded: meter.is_funded, balance, paid, excess, debt, arrears }
+    storage::CreditMeterRow {
+        funded: meter.is_funded,
+        balance,
+        paid,
+        excess,
+        debt,
+        arrears,
+        paid_before: encode_newer(meter.paid_before),
+    }
 }
 
 pub(crate) fn decode_meter(row: &storage::CreditMeterRow) -> Result<CreditMeter, Corrupt> {
@@ -174,6 +224,7 @@ pub(crate) fn decode_meter(row: &storage::CreditMeterRow) -> Result<CreditMeter,
         paid: units(&row.paid)?,
         excess: units(&row.excess)?,
         debt: units(&row.debt)?,
+        paid_before: decode_newer(&row.paid_before)?,
         arrears: units(&row.arrears)?,
     })
 }
@@ -187,7 +238,7 @@ pub fn view(
 ) -> v1::Credit {
     let (terms, stage) = (&credit.terms, state_of(credit));
     let amount = |units| terms.amount.total(units).to_string();
-    let forfeited = |cause| amount(if stage == cause { credit.forfeited } else { 0 });
+    let lapsed = if stage == v1::CreditState::Expired { credit.forfeited - credit.reduced } else { 0 };
     v1::Credit {
         scope: state.scope(scope).path.to_string(),
         resource: state.resource(resource).name.to_string(),
@@ -200,7 +251,7 @@ pub fn view(
         spent: amount(credit.spent),
         pinned: amount(pinned),
         left: amount(credit.unspent() - pinned),
-        lapsed: forfeited(v1::CreditState::Expired),
-        voided: forfeited(v1::CreditState::Voided),
+        lapsed: amount(lapsed),
+        voided: amount(credit.forfeited - lapsed),
     }
 }

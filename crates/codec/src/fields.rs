@@ -13,8 +13,8 @@ use quorate_ledger::Amount;
 use quorate_ledger::value::number_of;
 use rust_decimal::Decimal;
 
-use super::sum::Sum;
 use super::{Corrupt, number};
+use quorate_ledger::value::Sum;
 
 /// The fields of a message, in the order in which they stand there.
 ///

@@ -107,6 +107,9 @@ fn times(message: &mut Message) -> Vec<(&'static str, &mut u64, &mut u64)> {
         Message::ExtendBooking(message) => {
             vec![("end_ms", &mut message.end_ms, &mut message.end_from_now_ms)]
         }
+        Message::AmendCredit(message) => {
+            vec![("until_ms", &mut message.until_ms, &mut message.until_from_now_ms)]
+        }
         Message::TransferQuota(message) => {
             vec![("until_ms", &mut message.until_ms, &mut message.until_from_now_ms)]
         }

@@ -11,6 +11,8 @@
 //! | log | Entries | index, 8 bytes | format byte, then `quorate.storage.v1.Entry`; a large payload is packed (`packed`) |
 //! | state | Meta | `applied` | format byte, then `quorate.storage.v1.Applied` |
 //! | state | Meta | `checkpoint` | format byte, then the revision of the rows, 8 bytes |
+//! | state | Meta | `statement/`; epoch and serial, 8 bytes each | format byte, then `quorate.v1.Statement` |
+//! | state | Meta | `statement_of/`; month and customer, 4 bytes each | the key of that statement |
 //! | state | Events | first revision, 8 bytes | the events of an entry (`event::abridged`); of earlier programs a format byte, then `quorate.storage.v1.EventBlock`, perhaps packed (`packed`) |
 //! | state | Rows, Holds, Closed, Requests | tag, then as below | format byte, then `quorate.storage.v1.Record`, perhaps abridged (`rows`) |
 //! | state | Keyframes | revision, 8 bytes | format byte, then how many rows this keyframe has, 8 bytes |
@@ -37,6 +39,7 @@
 //! | 6 | prices for labels | 255, 9; as for prices; the number of the entry, 4 bytes |
 //! | 6 | preemptible hold, waiter | 255, then 12 or 13; its id, 8 bytes |
 //! | 6 | progress of a queue | 255, 14; the root, 4 bytes |
+//! | 6 | lots, claims, debts, customers | 255, 16; the kind of row, 1 byte; hold or revision, 8 bytes; scope, and resource or month, 4 bytes each |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -51,7 +54,7 @@
 use std::ops::RangeInclusive;
 
 use quorate_ledger::automation::EntryKey;
-use quorate_ledger::money::PriceKey;
+use quorate_ledger::money::{BookKey, PriceKey};
 use quorate_ledger::pool::PoolKey;
 use quorate_ledger::retry::KeySlot;
 use quorate_ledger::state::RowKey;
@@ -115,6 +118,11 @@ fn automation(key: EntryKey) -> Vec<u8> {
     [&[kind][..], &scope.to_be_bytes(), &resource.to_be_bytes(), &id.to_be_bytes()].concat()
 }
 
+fn book(key: BookKey) -> Vec<u8> {
+    let (kind, id, scope, last) = crate::rows::books::key_parts(key);
+    [&[kind][..], &id.to_be_bytes(), &scope.to_be_bytes(), &last.to_be_bytes()].concat()
+}
+
 fn price(key: PriceKey) -> Vec<u8> {
     let scope = key.scope.map_or(0, |scope| u64::from(scope.0) + 1);
     [&key.resource.0.to_be_bytes()[..], &scope.to_be_bytes(), &key.budget.0.to_be_bytes()].concat()
@@ -151,6 +159,7 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Pool(PoolKey::Waiter(id)) => (6, &[&[0xFF, 13], &id.to_be_bytes()]),
         RowKey::Pool(PoolKey::Progress(root)) => (6, &[&[0xFF, 14], &root.0.to_be_bytes()]),
         RowKey::Pool(PoolKey::Flags(id)) => (6, &[&[0xFF, 15], &id.to_be_bytes()]),
+        RowKey::Book(key) => (6, &[&[0xFF, 16], &book(*key)]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),

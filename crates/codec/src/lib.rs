@@ -16,7 +16,9 @@ pub mod automation;
 pub mod batch;
 pub mod block;
 mod booking;
+pub mod charge;
 pub mod command;
+pub mod invoice;
 mod cost;
 pub mod counted;
 pub mod credit;
@@ -42,7 +44,6 @@ pub mod rows;
 pub mod settings;
 pub mod sha256;
 mod sharing;
-pub mod sum;
 #[cfg(test)]
 mod tests;
 mod timing;

@@ -14,7 +14,7 @@ use super::{Corrupt, number};
 
 const WHAT: &str = "a meter";
 
-fn said(text: &str) -> Option<&str> {
+pub(crate) fn said(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
@@ -113,6 +113,7 @@ pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
         end_ms: period.end,
         used: period.used.to_string(),
         rolled_over: period.rolled_over.to_string(),
+        first_spend_revision: 0,
     };
     storage::MeterRow {
         period: meter.period.map(period),
@@ -123,6 +124,7 @@ pub(super) fn encode_meter(meter: &Meter) -> storage::MeterRow {
         deficit_at_ms: at,
         denials: meter.denials,
         exhausted: meter.exhausted,
+        keeps_rollover: meter.keeps_rollover,
     }
 }
 
@@ -148,17 +150,19 @@ pub(super) fn decode_meter(
     meter.period = row.period.map(period).transpose()?;
     meter.suspended = row.suspended.map(period).transpose()?;
     meter.forfeited = said(&row.forfeited).map(amount).transpose()?;
+    meter.keeps_rollover = row.keeps_rollover;
     meter.first_spend = row.first_spend_revision;
     meter.bucket = Bucket { deficit, at: row.deficit_at_ms };
     (meter.denials, meter.exhausted) = (row.denials, row.exhausted);
     Ok(meter)
 }
 
-pub(super) fn encode_cap(CapUse { window, used }: &CapUse) -> storage::PeriodRow {
+pub(super) fn encode_cap(CapUse { window, used, first_spend }: &CapUse) -> storage::PeriodRow {
     storage::PeriodRow {
         start_ms: window.start,
         end_ms: window.end,
         used: used.to_string(),
+        first_spend_revision: *first_spend,
         ..Default::default()
     }
 }
@@ -169,6 +173,7 @@ pub(super) fn decode_cap(
     decimals: Decimals<'_>,
 ) -> Result<CapUse, Corrupt> {
     Ok(CapUse {
+        first_spend: row.first_spend_revision,
         window: Window { start: row.start_ms, end: row.end_ms },
         used: decode_total(WHAT, &row.used, resource, decimals)?,
     })

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::outcome::{Details, Note, Verdict};
+use quorate_ledger::outcome::{Charging, Details, Note, Verdict};
 use quorate_ledger::{Grant, Granted};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::verdict::Verdict as Message;
@@ -62,6 +62,7 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
     };
     let Details { granted, warnings, parts } = grant.details();
+    let Charging { cost, charge_id, returned } = grant.charging();
     let note = |note: &Note| storage::verdict::Note {
         scope: note.scope.as_ref().map(ToString::to_string).unwrap_or_default(),
         text: note.text.clone(),
@@ -72,7 +73,9 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         granted: granted.iter().flatten().map(|amount| number::write(*amount)).collect(),
         warnings: warnings.iter().map(rejection::encode_blocking).collect(),
         parts: parts.iter().map(encode_grant).collect(),
-        charged: grant.charged().map(number::write).unwrap_or_default(),
+        charged: cost.map(number::write).unwrap_or_default(),
+        charge_id: charge_id.unwrap_or(0),
+        returned: returned.as_deref().map(|it| crate::charge::encode_returned(it).into()),
         notes: grant.notes().iter().map(note).collect(),
     }
 }
@@ -100,9 +103,10 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
             text: note.text,
         })
     };
-    let charged =
+    let returned = message.returned.as_deref().map(crate::charge::decode_returned).transpose()?;
+    let cost =
         (!message.charged.is_empty()).then(|| rejection::decode_number(&message.charged)).transpose()?;
     Ok(Grant::new(what, details)
-        .with_charged(charged)
+        .with_charging(Charging { cost, charge_id: Some(message.charge_id).filter(|id| *id > 0), returned })
         .with_notes(message.notes.into_iter().map(note).collect::<Result<_, Corrupt>>()?))
 }

@@ -110,6 +110,7 @@ pub fn quota_for(
         credits: quota.credits_at(now).filter(|credits| credits.is_funded).map(|credits| v1::CreditBalance {
             balance: amount(credits.balance),
             paid: amount(credits.paid),
+            paid_before: if credits.paid_before > 0 { amount(credits.paid_before) } else { String::new() },
             debt: amount(credits.debt + credits.arrears),
         }),
     })

@@ -61,6 +61,16 @@ pub fn message(text: &str) -> Cow<'_, str> {
     escape(text.trim_end_matches('\n'), |rest| rest.starts_with("\n  "))
 }
 
+/// A text that no spreadsheet takes for a formula. In many locales a cell also begins after a semicolon.
+pub fn csv_cell(text: &str) -> String {
+    let defused = |part: &str| {
+        let start = part.trim_start_matches(|c: char| c.is_whitespace() || c == '"');
+        let is_formula = start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+        format!("{}{part}", if is_formula { "'" } else { "" })
+    };
+    line(text).split_inclusive(';').map(defused).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -81,5 +91,16 @@ mod tests {
         let escaped = lines(&json);
         assert!(escaped.is_ascii());
         assert_eq!(serde_json::from_str::<String>(&escaped).expect("JSON"), text);
+    }
+
+    #[test]
+    fn no_cell_begins_a_formula() {
+        for formula in ["=1+1", "+1", "-1", "@SUM(A1)", "  =1", "＝1"] {
+            assert_eq!(csv_cell(formula), format!("'{formula}"));
+        }
+        assert_eq!(csv_cell("a;=1"), "a;'=1");
+        assert_eq!(csv_cell("a; \"+1"), "a;' \"+1");
+        assert_eq!(csv_cell("\t=1\n=2"), "\\u0009=1\\n=2");
+        assert_eq!(csv_cell("acme/a-b; tier=pro"), "acme/a-b; tier=pro");
     }
 }

@@ -581,6 +581,17 @@ impl Node {
         self.usage_retention
     }
 
+    /// Reads the state store, unless a snapshot replaces it meanwhile.
+    #[doc(hidden)]
+    pub fn read_store<T>(&self, read: impl FnOnce(&dyn quorate_store::StateStore) -> Result<T, quorate_store::StoreError>) -> Result<T, Error> {
+        let replica = &self.context.replica;
+        let (generation, found) = (replica.generation(), read(&**replica.store()));
+        if replica.is_replaced_since(generation) {
+            return Err(Error::unavailable("a snapshot is being installed here; ask another node or try again"));
+        }
+        found.map_err(|error| self.context.broken("read the state", &error))
+    }
+
     #[doc(hidden)]
     pub fn backups(&self) -> &Backups {
         &self.backups

@@ -232,6 +232,13 @@ fn quota_change(body: &Body, scope: u32) -> Option<(&'static str, String)> {
             let until = if *until_ms == 0 { String::new() } else { format!(" until {}", utc(*until_ms)) };
             ("credit_added", format!("credit {name} of {amount} from {}{until}", utc(*from_ms)))
         }
+        Body::CreditProlonged(v1::CreditTerms { name, until_ms, .. }) => {
+            let until = if *until_ms == 0 { "no expiry".into() } else { utc(*until_ms) };
+            ("credit_prolonged", format!("credit {name} was extended to {until}"))
+        }
+        Body::CreditReduced(it) => {
+            ("credit_reduced", format!("{} of credit {} was voided", it.voided, it.name))
+        }
         Body::CreditVoided(credit) => ("credit_voided", format!("credit {} was voided", credit.name)),
         Body::QuotaScheduled(scheduled) => ("quota_scheduled", schedule_text(scheduled.item.as_ref()?)?),
         Body::ScheduleCancelled(item) => {

@@ -52,7 +52,9 @@ impl Report {
     pub fn csv(&self) -> io::Result<String> {
         let mut writer = csv::Writer::from_writer(Vec::new());
         let mut row = |cells: &[&str]| {
-            writer.write_record((0..COLUMNS.len()).map(|at| cell(cells.get(at).copied().unwrap_or(""))))
+            writer.write_record(
+                (0..COLUMNS.len()).map(|at| escape::csv_cell(cells.get(at).copied().unwrap_or(""))),
+            )
         };
         row(&COLUMNS)?;
         for (name, value) in self.facts() {
@@ -101,30 +103,5 @@ impl CheckResult {
 impl Finding {
     pub(super) fn revisions_text(&self) -> String {
         self.revisions.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
-    }
-}
-
-/// A text that no spreadsheet takes for a formula. In many locales a cell also begins after a semicolon.
-fn cell(text: &str) -> String {
-    let defused = |part: &str| {
-        let start = part.trim_start_matches(|c: char| c.is_whitespace() || c == '"');
-        let is_formula = start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-        format!("{}{part}", if is_formula { "'" } else { "" })
-    };
-    escape::line(text).split_inclusive(';').map(defused).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::cell;
-
-    #[test]
-    fn no_cell_begins_a_formula() {
-        for formula in ["=1+1", "+1", "-1", "@SUM(A1)", "  =1", "＝1"] {
-            assert_eq!(cell(formula), format!("'{formula}"));
-        }
-        assert_eq!(cell("a;=1"), "a;'=1");
-        assert_eq!(cell("\t=1\n=2"), "\\u0009=1\\n=2");
-        assert_eq!(cell("acme/a-b; tier=pro"), "acme/a-b; tier=pro");
     }
 }

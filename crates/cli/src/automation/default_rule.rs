@@ -47,7 +47,7 @@ impl DefaultRuleArgs {
         let change = self.send(context, scope, update, preview.is_wanted()).await?;
         let unchanged = is_alone && was_unchanged(context, preview, change.revision).await;
         // Scripts get the same JSON from `scope update`, whatever its flags.
-        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes } = change;
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes, .. } = change;
         let response = v1::ScopeChangeResponse {
             notes,
             revision,
@@ -106,7 +106,14 @@ fn outcome(response: v1::BatchResponse) -> Result<v1::ChangeResponse, ClientErro
         .collect();
     let failures = results.into_iter().filter(|result| result.code != Code::Ok as i32);
     let Some(failed) = failures.min_by_key(|result| result.reason == "NOT_APPLIED") else {
-        return Ok(v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes });
+        return Ok(v1::ChangeResponse {
+            revision,
+            replayed,
+            would_write,
+            would_write_omitted,
+            notes,
+            returned: None,
+        });
     };
     let rejection = match failed.result {
         Some(Answer::Rejection(rejection)) => Some(rejection),

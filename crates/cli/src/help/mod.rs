@@ -18,7 +18,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Reserve capacity",
         &["reserve", "commit", "release", "renew", "resize", "run", "hold", "queue", "booking", "place"],
     ),
-    ("Meter and bill", &["consume", "lease", "refund", "price", "credit", "cost"]),
+    ("Meter and bill", &["consume", "lease", "charge", "refund", "price", "credit", "cost", "invoice"]),
     ("Observe and audit", &["usage", "events", "history", "alert", "insight", "report", "verify", "replay"]),
     ("Integrate", &["batch", "reconcile", "kube"]),
     ("Operate a cluster", &["dev", "start", "cluster", "auth", "backup", "recover", "projection", "bench"]),

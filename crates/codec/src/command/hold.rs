@@ -130,6 +130,9 @@ pub(super) fn commit(message: v1::CommitRequest) -> Result<Command, Malformed> {
     if !message.labels.is_empty() {
         return Err(Malformed::new("labels", "are for a commit of actual use: set actual (--actual)"));
     }
+    if message.estimated {
+        return Err(Malformed::new("estimated", "is for a commit of actual use: set actual (--actual)"));
+    }
     let commit = Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true))?;
     match message.close {
         true if !commit.is_final => {
@@ -147,8 +150,9 @@ fn actual(message: v1::CommitRequest) -> Result<Command, Malformed> {
     if message.r#final == Some(false) {
         return Err(Malformed::new("actual", "ends the hold, so the rest cannot stay held"));
     }
-    let command =
+    let mut command =
         CommitActual::new(message.hold_id, lines(&message.lines)?, labels("labels", message.labels)?)?;
+    command.is_estimate = message.estimated;
     Ok(Command::CommitActual(Box::new(command)))
 }
 
@@ -157,6 +161,7 @@ pub(super) fn encode_actual(command: &CommitActual) -> v1::CommitRequest {
         hold_id: command.hold,
         lines: encode_lines(&command.lines),
         actual: true,
+        estimated: command.is_estimate,
         labels: encode_labels(&command.labels),
         ..Default::default()
     }

@@ -39,7 +39,7 @@ pub use tree::encode_resource;
 pub(super) use tree::{decode_child_policy, decode_resource, encode_child_policy};
 
 use super::idempotency::Keys;
-use super::{access, automation, credit, idempotency, settings};
+use super::{access, automation, credit, idempotency, invoice, settings};
 
 /// Reads the request id of a client.
 pub fn request_id(text: &str) -> Result<RequestId, Malformed> {
@@ -182,6 +182,10 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::ResetQuota(message) => timed::reset_quota(&message),
         Message::SetPrice(message) => timed::set_price(&message),
         Message::AddCredit(message) => credit::decode_add(&message),
+        Message::AmendCredit(message) => credit::decode_amend(&message),
+        Message::EnableInvoices(message) => invoice::decode_enable(&message),
+        Message::DisableInvoices(message) => path("scope", &message.scope).map(Command::DisableInvoices),
+        Message::CloseInvoices(message) => invoice::decode_close(&message),
         Message::VoidCredit(message) => credit::decode_void(&message),
         Message::CreateBooking(message) => timed::create_booking(&message),
         Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)),
@@ -346,6 +350,13 @@ pub fn encode(command: &Command) -> Message {
             Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) })
         }
         Command::AddCredit(command) => Message::AddCredit(credit::encode_add(command)),
+        Command::AmendCredit(command) => Message::AmendCredit(credit::encode_amend(command)),
+        Command::EnableInvoices(command) => Message::EnableInvoices(invoice::encode_enable(command)),
+        Command::DisableInvoices(path) => Message::DisableInvoices(v1::DisableInvoicesRequest {
+            scope: path.to_string(),
+            ..Default::default()
+        }),
+        Command::CloseInvoices(command) => Message::CloseInvoices(invoice::encode_close(command)),
         Command::VoidCredit(command) => Message::VoidCredit(credit::encode_void(command)),
         Command::CommitActual(command) => Message::Commit(hold::encode_actual(command)),
         Command::CommitAndClose(command) => {

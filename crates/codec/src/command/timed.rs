@@ -1,6 +1,8 @@
 //! Commands that spend, price and book.
 
-use quorate_ledger::command::{Consume, CountDenials, CreateBooking, Refund, Repeat, ResetQuota, SetPrice};
+use quorate_ledger::command::{
+    Consume, CountDenials, CreateBooking, NamedCharge, Refund, Repeat, ResetQuota, SetPrice,
+};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::{Command, Malformed};
@@ -9,7 +11,7 @@ use quorate_proto::v1;
 use super::hold::{encode_lines, lines};
 use super::{encode_labels, labels, name, path, time};
 use crate::hold::encode_tags;
-use crate::{number, timing};
+use crate::{charge, number, timing};
 
 const INHERIT: &str = "inherit";
 const REQUIRED: &str = "required";
@@ -17,7 +19,9 @@ const OPTIONAL: &str = "optional";
 
 pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Command, Malformed> {
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
-    Consume::new(lines(&message.lines)?, tags, message.force).map(Command::Consume)
+    let mut command = Consume::new(lines(&message.lines)?, tags, message.force)?;
+    (command.used_at, command.is_estimate) = (time(message.used_at_ms), message.estimated);
+    Ok(Command::Consume(command))
 }
 
 pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
@@ -28,13 +32,31 @@ pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
         consumer,
         labels,
         force: command.force,
+        used_at_ms: command.used_at.unwrap_or_default(),
+        estimated: command.is_estimate,
         ..Default::default()
     }
 }
 
 pub(super) fn refund(message: v1::RefundRequest) -> Result<Command, Malformed> {
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
-    Refund::new(lines(&message.lines)?, tags, time(message.spent_at_ms)).map(Command::Refund)
+    if message.charge_id == 0 {
+        return Refund::new(lines(&message.lines)?, tags, time(message.spent_at_ms)).map(Command::Refund);
+    }
+    if tags != Tags::default() || message.spent_at_ms > 0 {
+        return Err(Malformed::new(
+            "charge_id",
+            "names a charge, which has its own labels, job, consumer and time",
+        ));
+    }
+    let recorded = message
+        .charge
+        .as_deref()
+        .map(charge::decode)
+        .transpose()
+        .map_err(|it| Malformed::new("charge", it))?;
+    Refund::of_charge(NamedCharge { id: message.charge_id, recorded }, lines(&message.lines)?)
+        .map(Command::Refund)
 }
 
 pub(super) fn encode_refund(command: &Refund) -> v1::RefundRequest {
@@ -45,6 +67,11 @@ pub(super) fn encode_refund(command: &Refund) -> v1::RefundRequest {
         consumer,
         labels,
         spent_at_ms: command.spent_at.unwrap_or_default(),
+        charge_id: command.charge.as_ref().map_or(0, |named| named.id),
+        charge: command
+            .charge
+            .as_ref()
+            .and_then(|named| Some(charge::encode(named.recorded.as_ref()?).into())),
         ..Default::default()
     }
 }

@@ -124,7 +124,12 @@ fn message<T: Message + Default>(event: &Stored<'_>, bytes: &[u8]) -> Result<T, 
 fn request(event: &Stored<'_>, asked: Asked<'_>) -> Result<Request, Corrupt> {
     let id = uuid::Uuid::try_parse_ascii(event.request_id).map_err(|error| Corrupt::new(WHAT, error))?;
     let (fingerprint, asked) = match asked {
-        Asked::One(command) => (fingerprint_of_encoded(command), Logged::One(message(event, command)?)),
+        Asked::One(command) => match message(event, command)? {
+            one @ v1::BatchCommand { command: Some(command::Message::Refund(_)), .. } => {
+                (fingerprint_of(Logged::One(one.clone())), Logged::One(one))
+            }
+            one => (fingerprint_of_encoded(command), Logged::One(one)),
+        },
         Asked::Batch(batch) => (fingerprint_of(Logged::Batch(batch.clone())), Logged::Batch(batch)),
     };
     if fingerprint != array(event.fingerprint, WHAT, "fingerprint")? {

@@ -49,10 +49,10 @@ pub use write::{write_alone, write_entry};
 
 use super::command::{name, path};
 use super::policy::{decode_clock, encode_clock};
-use super::sum::Sum;
 use super::{
     Corrupt, access, array, automation, cost, credit, idempotency, number, rejection, required, settings,
 };
+use quorate_ledger::value::Sum;
 
 const WHAT: &str = "an event";
 
@@ -177,6 +177,7 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
 fn encode_body(event: &Event) -> Message {
     let body = event.body.plain();
     match body {
+        Body::Invoice(event) => crate::invoice::encode_event(event),
         Body::Credit(event) => credit::encode_event(event),
         Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
         Body::Consumed(_)
@@ -324,6 +325,14 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         Message::CreditAdded(terms) => credit::decode_event(CreditChange::Added, terms, decimals),
         Message::CreditActivated(terms) => credit::decode_event(CreditChange::Started, terms, decimals),
         Message::CreditLapsed(terms) => credit::decode_event(CreditChange::Expired, terms, decimals),
+        Message::CreditProlonged(terms) => credit::decode_event(CreditChange::Extended, terms, decimals),
+        Message::CreditReduced(terms) => {
+            let amount = decode_amount(WHAT, &terms.voided, ResourceId(terms.resource_id), decimals)?;
+            credit::decode_event(CreditChange::Reduced(amount), terms, decimals)
+        }
+        Message::InvoicesEnabled(message) => crate::invoice::decode_enabled(&message, true),
+        Message::InvoicesDisabled(message) => crate::invoice::decode_enabled(&message, false),
+        Message::StatementsIssued(message) => crate::invoice::decode_closed(&message),
         Message::CreditVoided(terms) => credit::decode_event(CreditChange::Voided, terms, decimals),
         Message::AccessChanged(body) => {
             let change = access::decode(&required(body.change, WHAT, "the change")?);

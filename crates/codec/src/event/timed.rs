@@ -40,12 +40,9 @@ pub(super) fn has_no_annotations(body: &Body) -> bool {
 }
 
 /// The queue data is encoded in `Reserved`.
-fn is_only_scheduled(Itemization { items, payments, actual_of, scheduled, spent_at }: &Itemization) -> bool {
-    scheduled.is_some()
-        && items.is_empty()
-        && payments.is_empty()
-        && actual_of.is_none()
-        && spent_at.is_none()
+fn is_only_scheduled(itemization: &Itemization) -> bool {
+    let scheduled = itemization.scheduled.clone();
+    scheduled.is_some() && *itemization == Itemization { scheduled, ..Itemization::default() }
 }
 
 pub(super) fn encode(body: &Body) -> Message {

@@ -1,6 +1,6 @@
 //! The rows of lots and receipts.
 
-use quorate_ledger::money::{Claim, Lot, Paid, Receipt, UNITS};
+use quorate_ledger::money::{Commits, OldClaim, OldLot, Paid, UNITS};
 use quorate_ledger::state::Row;
 use quorate_ledger::{HoldId, ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
@@ -9,8 +9,8 @@ use super::WHAT;
 use crate::Corrupt;
 use crate::rejection::decode_number;
 
-pub(super) fn encode(scope: ScopeId, resource: ResourceId, lots: &[Lot]) -> storage::LotsRow {
-    let lot = |lot: &Lot| storage::LotRow {
+pub(super) fn encode(scope: ScopeId, resource: ResourceId, lots: &[OldLot]) -> storage::LotsRow {
+    let lot = |lot: &OldLot| storage::LotRow {
         revision: lot.revision,
         merged: lot.is_merged,
         unclaimed: lot.unclaimed.to_string(),
@@ -37,7 +37,7 @@ pub(super) fn decode(row: storage::LotsRow) -> Result<Row, Corrupt> {
         Ok(Paid { budget, price, units: units(&row.units)?, baseline: units(&row.baseline)? })
     };
     let lot = |row: storage::LotRow| {
-        Ok(Lot {
+        Ok(OldLot {
             revision: row.revision,
             is_merged: row.merged,
             unclaimed: units(&row.unclaimed)?,
@@ -52,8 +52,8 @@ pub(super) fn decode(row: storage::LotsRow) -> Result<Row, Corrupt> {
     Ok(Row::Lots(ScopeId(row.scope_id), ResourceId(row.resource_id), lots))
 }
 
-pub(super) fn encode_receipt(hold_id: HoldId, receipt: &Receipt) -> storage::ReceiptRow {
-    let claim = |&Claim { place: (scope, resource), revision, units, baseline }| storage::ClaimRow {
+pub(super) fn encode_receipt(hold_id: HoldId, receipt: &Commits) -> storage::ReceiptRow {
+    let claim = |&OldClaim { place: (scope, resource), revision, units, baseline }| storage::ClaimRow {
         scope_id: scope.0,
         resource_id: resource.0,
         revision,
@@ -67,7 +67,7 @@ pub(super) fn encode_receipt(hold_id: HoldId, receipt: &Receipt) -> storage::Rec
 pub(super) fn decode_receipt(row: storage::ReceiptRow) -> Result<Row, Corrupt> {
     let claim = |row: storage::ClaimRow| {
         let place = (ScopeId(row.scope_id), ResourceId(row.resource_id));
-        Ok(Claim {
+        Ok(OldClaim {
             place,
             revision: row.revision,
             units: units(&row.units)?,
@@ -77,7 +77,7 @@ pub(super) fn decode_receipt(row: storage::ReceiptRow) -> Result<Row, Corrupt> {
     let claims = row.claims.into_iter().map(claim).collect::<Result<_, Corrupt>>()?;
     Ok(Row::Receipt(
         row.hold_id,
-        Receipt { claims, payers: row.payers.into_iter().map(Into::into).collect() },
+        Commits { claims, payers: row.payers.into_iter().map(Into::into).collect() },
     ))
 }
 

@@ -2,6 +2,7 @@
 //! requests stand together (see `keys`), and are `abridged`.
 
 mod abridged;
+pub(crate) mod books;
 mod idempotency;
 pub mod loader;
 mod lots;
@@ -212,6 +213,7 @@ fn write_row(bytes: &mut Writer<'_>, row: &Row) {
             Message::Credit(credit::encode_row(*scope, *resource, *number, one))
         }
         Row::Unsettled(id, expired) => Message::Unsettled(encode_unsettled(*id, expired)),
+        Row::Book(row) => Message::Book(books::encode(row)),
         Row::Pool(row) => pool::encode(row),
         Row::Booking(booking) => Message::Booking(booking::encode_row(booking)),
         Row::Principal(principal) => Message::Principal(access::encode_row(principal)),
@@ -303,6 +305,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::PriceEntry(row) => cost::decode_entry(row, decimals)?,
         Message::Credit(row) => credit::decode_row(row, decimals)?,
         Message::Unsettled(row) => decode_unsettled(row)?,
+        Message::Book(row) => Row::Book(books::decode(row)?.into()),
         Message::Preemptible(row) => Row::Pool(pool::decode_preemptible(row)),
         Message::Waiter(row) => Row::Pool(pool::decode_waiter(row, decimals)?),
         Message::HoldFlags(row) => Row::Pool(pool::decode_flags(row)),

@@ -95,7 +95,7 @@ pub(super) fn bodies() -> Vec<Body> {
             }],
             payments: vec![CreditPayment { scope: SCOPE, resource: PRICED.budget, amount: number("-1") }],
             actual_of: Some(3),
-            scheduled: None,
+            ..Itemization::default()
         };
         body
     };
@@ -117,7 +117,9 @@ pub(super) fn rows() -> Vec<Row> {
     let mut quota =
         Quota::new(Policy::with_pacing(Limit::Amount(amount("0")), Terms::default(), timing, pacing(amount)));
     let (used, held) = (amount("1.25"), amount("0"));
-    quota.set_cap_uses([30, 40].map(|end| CapUse { window: Window { start: 20, end }, used }).into());
+    quota.set_cap_uses(
+        [30, 40].map(|end| CapUse { window: Window { start: 20, end }, used, first_spend: 0 }).into(),
+    );
     quota.set_credit_meter(CreditMeter {
         is_funded: true,
         balance: 1 << 100,
@@ -125,9 +127,18 @@ pub(super) fn rows() -> Vec<Row> {
         excess: 4,
         debt: 3,
         arrears: 5,
+        paid_before: 0,
     });
     let ended = |is_voided| Phase::Ended(Ending { is_voided, next_hold: 6, held: 7 });
-    let credit = |phase| Credit { terms: terms(), phase, spent: 4, forfeited: 3, refundable: 2, period: 20 };
+    let credit = |phase| Credit {
+        terms: terms(),
+        phase,
+        spent: 4,
+        forfeited: 3,
+        refundable: 2,
+        period: 20,
+        reduced: 0,
+    };
     let unsettled =
         |tags| Unsettled { scopes: vec![ScopeId(0), SCOPE], actor: "alice".into(), tags, expired_at: 9 };
     let mut rows = vec![

@@ -5,12 +5,13 @@ use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;
 use quorate_codec::proof::signed_note::Checkpoint;
 use quorate_codec::{Corrupt, block, keys, local, rows};
+use quorate_ledger::money::{BookKey, BookRow, ChainHead};
 use quorate_ledger::state::{Globals, Row, RowKey};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{STATE_SPACES, Space};
 
 use crate::replica::digest::StoredRows;
-use crate::replica::records;
+use crate::replica::{records, statements};
 
 const WHAT: &str = "the backup";
 
@@ -38,6 +39,9 @@ pub(super) struct Contents {
     /// Whether its node has removed events because an archive had them.
     pub relies_on_archive: bool,
     globals_key: Vec<u8>,
+    statements: statements::Chain,
+    head: ChainHead,
+    head_key: Vec<u8>,
 }
 
 impl Contents {
@@ -51,6 +55,9 @@ impl Contents {
             globals: Globals::default(),
             relies_on_archive: false,
             globals_key: keys::record(RowKey::Globals),
+            statements: statements::Chain::default(),
+            head: ChainHead::default(),
+            head_key: keys::record(RowKey::Book(BookKey::Chain(()))),
         }
     }
 
@@ -58,6 +65,7 @@ impl Contents {
         match space {
             Space::Meta if key == keys::APPLIED => self.applied = Some(local::message(WHAT, value)?),
             Space::Meta if key == crate::archive::DESTINATION => self.relies_on_archive = true,
+            Space::Meta => self.statements.add(key, value)?,
             Space::Events => {
                 let next = self.tree.size() + 1;
                 if keys::number(key) != Some(next) {
@@ -73,6 +81,12 @@ impl Contents {
                 {
                     self.globals = Globals::clone(&globals);
                 }
+                if key == self.head_key
+                    && let Some(Row::Book(row)) = rows::decode(value, &|_| None)?.pop()
+                    && let BookRow::Chain((), head) = *row
+                {
+                    self.head = head;
+                }
                 self.rows.add(key, value)?;
             }
             _ => {}
@@ -83,6 +97,7 @@ impl Contents {
     /// The checkpoint that describes the records, and their place in the log.
     pub(super) fn finish(self, origin: String) -> Result<(Checkpoint, storage::Applied), Corrupt> {
         let applied = self.applied.ok_or_else(|| Corrupt::new(WHAT, "it has no place in the log"))?;
+        self.statements.finish(self.head)?;
         let (rows, size) = (self.rows.finish(), self.tree.size());
         if rows.revision != size || applied.revision != size {
             let problem = format!(

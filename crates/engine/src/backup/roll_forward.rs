@@ -11,11 +11,12 @@ use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_codec::{Corrupt, block, keys, packed};
 use quorate_describe::utc;
 use quorate_ledger::{LogTime, Revision};
+use quorate_proto::v1::event::Body;
 use quorate_store::{Batch, Space, StateStore};
 
 use super::BackupError;
 use super::verify::Verified;
-use crate::replica::recovery;
+use crate::replica::{recovery, statements};
 
 /// The last event to restore.
 #[derive(Debug, Clone, Copy)]
@@ -71,8 +72,16 @@ impl RollForward {
         self.target.check_not_before(backup)?;
         let state = recovery::load(store).map_err(BackupError::damaged)?.state;
         let replay = Replay::after(state);
-        let mut roller =
-            Roller { store, backup, target: self.target, replay, reached, entry: Vec::new(), is_done: false };
+        let mut roller = Roller {
+            store,
+            backup,
+            target: self.target,
+            replay,
+            reached,
+            entry: Vec::new(),
+            statements: Batch::default(),
+            is_done: false,
+        };
         let mut own = None;
         let report = follow(self.export, keys, |tree, event| {
             roller.take(tree, event).map_err(|error| {
@@ -133,6 +142,8 @@ struct Roller<'a> {
     reached: Reached,
     /// The events of the last log entry, which are not written yet.
     entry: Vec<Recorded>,
+    /// The statements that those events issue.
+    statements: Batch,
     is_done: bool,
 }
 
@@ -174,6 +185,12 @@ impl Roller<'_> {
             root: tree.root(),
             ..self.reached
         };
+        if let Some(Body::StatementsIssued(_)) = message.body {
+            statements::put(
+                &quorate_codec::event::decode(message, &|_| None).map_err(bad)?,
+                &mut self.statements,
+            );
+        }
         self.entry.push(event.clone());
         Ok(self.replay.push(event)?)
     }
@@ -183,7 +200,7 @@ impl Roller<'_> {
         self.replay.finish()?;
         let mut events = vec![keys::FORMAT];
         self.entry.drain(..).for_each(|event| block::push(&event.bytes, &mut events));
-        let mut batch = Batch::default();
+        let mut batch = std::mem::take(&mut self.statements);
         batch.put(Space::Events, keys::block(first), packed::pack(&events));
         Ok(self.store.write(batch)?)
     }

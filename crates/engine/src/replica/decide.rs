@@ -34,7 +34,7 @@ pub fn decide(
     reader: Reader<'_>,
     position: Position,
 ) -> Result<Decided, Corrupt> {
-    decide_observed(state, stamp, reader, position, &|_| {})
+    decide_observed(state, stamp, reader, position, &mut |_| {})
 }
 
 /// As [`decide`], and passes all events to `observe`, a few at a time.
@@ -43,7 +43,7 @@ pub(super) fn decide_observed(
     stamp: Stamp,
     mut reader: Reader<'_>,
     position: Position,
-    observe: &(dyn Fn(&[Event]) + Sync),
+    observe: &mut (dyn FnMut(&[Event]) + Send),
 ) -> Result<Decided, Corrupt> {
     let count = reader.requests();
     let mut events = AbridgedEntry::new(count, position).with_hold_offset(state.epoch().hold_offset());

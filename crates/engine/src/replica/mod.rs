@@ -16,6 +16,7 @@
 //! | `records` | the spaces in which rows are stored |
 //! | `write_behind` | schedules deferred writes of account rows |
 //! | `recovery` | from stored rows and events back to the state |
+//! | `statements` | the stored statements |
 //! | `keyframe` | copies of all rows at past revisions |
 //! | `point_in_time` | rebuilds the state at an earlier revision |
 //! | `version` | passes the cluster version on to the store and the peer connections |
@@ -38,6 +39,7 @@ pub mod point_in_time;
 pub mod recent_events;
 pub mod records;
 pub mod recovery;
+pub mod statements;
 pub(crate) mod summary;
 pub(crate) mod trial;
 pub(crate) mod version;
@@ -394,13 +396,14 @@ impl Replica {
             let position = event::Position { term: id.term, index: id.index };
             // A part of it may have been decided then, of which no event is stored: no row of that must be.
             let broken = |_: &_| self.is_broken.store(true, Ordering::SeqCst);
-            let observe = |events: &[Event]| {
+            let mut observe = |events: &[Event]| {
+                events.iter().for_each(|event| statements::put(event, &mut batch));
                 if let Some(observer) = self.observer.get() {
                     observer(events);
                 }
             };
             let decided = self.or_stop(id, payload, || {
-                decide_observed(&mut current.state, stamp, reader, position, &observe)
+                decide_observed(&mut current.state, stamp, reader, position, &mut observe)
             });
             let decided = decided.inspect_err(broken)?;
             outcomes = decided.outcomes;

@@ -40,6 +40,7 @@ pub const fn space_of(key: RowKey) -> Space {
         | RowKey::Credit(..)
         | RowKey::Unsettled(_)
         | RowKey::Pool(_)
+        | RowKey::Book(_)
         | RowKey::Transfer(_) => Space::Rows,
     }
 }

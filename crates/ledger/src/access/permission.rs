@@ -1,5 +1,6 @@
 //! Permissions, and roles as sets of them.
 
+use crate::value::rules::{self, Since};
 use crate::{Malformed, Name};
 
 macro_rules! permissions {
@@ -58,8 +59,10 @@ permissions! {
     Alerts = "alerts",
     /// Commit the actual use of a held call, above limits too.
     Actuals = "actuals",
-    /// Issue and void the credits of the scopes below.
+    /// Issue, extend and void the credits of the scopes below.
     Credits = "credits",
+    /// Make customers of the scopes below, and close their months.
+    Invoices = "invoices",
 }
 
 impl Permission {
@@ -150,12 +153,13 @@ pub const SHIPPED_ROLES: [(&str, Permissions); 5] = {
     ]
 };
 
-/// Shipped from cluster version 14 on, unless a custom role has the name.
-pub(crate) const NEWER_ROLES: [(&str, Permissions); 2] = {
+/// Shipped from a later cluster version on, unless a custom role has the name.
+pub(crate) const NEWER_ROLES: [(Since, &str, Permissions); 3] = {
     use Permission::*;
     [
-        ("gateway", Permissions::of(&[Check, Reserve, Settle, Actuals, View])),
-        ("billing", Permissions::of(&[View, Credits])),
+        (rules::GATEWAY_ROLES, "gateway", Permissions::of(&[Check, Reserve, Settle, Actuals, View])),
+        (rules::GATEWAY_ROLES, "billing", Permissions::of(&[View, Credits])),
+        (rules::INVOICE_ROLES, "accountant", Permissions::of(&[Refund, View, Credits, Invoices])),
     ]
 };
 

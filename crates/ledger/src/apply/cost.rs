@@ -2,8 +2,8 @@
 //! waiting. An estimate; nothing that is decided depends on it.
 
 use crate::command::{
-    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, Document, MoveScope,
-    Operation, OverrideQuota, PlannedScope, SetQuota, TransferQuota, UpdateScope,
+    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, Document,
+    EnableInvoices, MoveScope, Operation, OverrideQuota, PlannedScope, SetQuota, TransferQuota, UpdateScope,
 };
 use crate::decide::conditional::MAX_NEWER_KEYS;
 use crate::{Command, Name, Path, Revision, Scope, State};
@@ -49,6 +49,7 @@ impl<'a> Operation<'a> {
             Action::UpdateScope(UpdateScope { path, .. })
             | Action::MoveScope(MoveScope { from: path, .. })
             | Action::DeleteScope(DeleteScope { path, .. })
+            | Action::EnableInvoices(EnableInvoices { scope: path, .. })
             | Action::DeleteIdleScope(path) => Cost::Subtree(path),
             // A higher limit fits what lies below already.
             Action::AdjustQuota(adjust) if adjust.delta.is_sign_positive() => Cost::Small,
@@ -56,7 +57,9 @@ impl<'a> Operation<'a> {
             | Action::AdjustQuota(AdjustQuota { scope, resource, .. })
             | Action::OverrideQuota(OverrideQuota { scope, resource, .. })
             | Action::CancelSchedule(CancelSchedule { scope, resource, .. }) => Cost::Limits(scope, resource),
-            Action::Refund(refund) => Cost::Limits(&refund.lines[0].scope, &refund.lines[0].resource),
+            Action::Refund(refund) => {
+                refund.lines.first().map_or(Cost::Small, |line| Cost::Limits(&line.scope, &line.resource))
+            }
             Action::TransferQuota(transfer) => Cost::Transfer(transfer),
             Action::ApplyTemplate(apply) => Cost::Template(apply),
             Action::ApplyPlan(document) => Cost::Plan(document),
@@ -69,6 +72,7 @@ impl<'a> Operation<'a> {
             Action::SetPrice(_)
             | Action::UpdateResource(_)
             | Action::DeleteResource(_)
+            | Action::CloseInvoices(_)
             | Action::CreateBooking(_)
             | Action::ExtendBooking(_) => Cost::Ledger,
             Action::Settle(..)
@@ -83,6 +87,8 @@ impl<'a> Operation<'a> {
             | Action::PutTemplate(_)
             | Action::AddCredit(_)
             | Action::VoidCredit(_)
+            | Action::AmendCredit(_)
+            | Action::DisableInvoices(_)
             | Action::ResetQuota(_)
             | Action::CountDenials(_)
             | Action::CancelBooking(_)

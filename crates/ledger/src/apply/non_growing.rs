@@ -50,6 +50,8 @@ impl State {
             | Action::CancelSchedule(_)
             | Action::Refund(_)
             | Action::VoidCredit(_)
+            | Action::AmendCredit(_)
+            | Action::DisableInvoices(_)
             | Action::CancelBooking(_)
             | Action::CompactEvents(_) => true,
             Action::ClaimKey
@@ -69,6 +71,8 @@ impl State {
             | Action::ApplyTemplate(_)
             | Action::ApplyPlan(_)
             | Action::AddCredit(_)
+            | Action::EnableInvoices(_)
+            | Action::CloseInvoices(_)
             | Action::ResetQuota(_)
             | Action::CountDenials(_)
             | Action::SetPrice(_)

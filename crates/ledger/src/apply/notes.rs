@@ -3,14 +3,15 @@
 //! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
 
 use crate::automation::Source;
-use crate::command::{Action, SetQuota, Settlement};
+use crate::command::{Action, AddCredit, SetQuota, Settlement};
 use crate::decide::quota::pending;
-use crate::decide::renewals;
+use crate::decide::{Context, credit, renewals};
 use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
+use crate::money::Credit;
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::tree::{Planned, PolicyField};
-use crate::value::Window;
+use crate::value::{Window, rules, time_text};
 use crate::{Body, Event, FlatEvent, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
@@ -20,16 +21,16 @@ impl State {
     /// The verdict of an event with its notes, once the whole request is folded.
     #[inline]
     pub(crate) fn answer(&mut self, action: &Action<'_>, event: &Event) -> Verdict {
-        let event = &event.flat();
-        let grant = event.verdict()?;
-        let grant = match event.body {
-            Body::Consumed(spend) => {
-                self.note_actual(action, event, spend);
-                grant.with_charged(event.charged())
-            }
-            Body::Committed { .. } | Body::LeaseReported { .. } => grant.with_charged(event.charged()),
-            _ => grant,
-        };
+        let (whole, event) = (event, &event.flat());
+        let mut grant = event.verdict()?;
+        if event.has_extras
+            || matches!(event.body, Body::Consumed(_) | Body::Committed { .. } | Body::Refunded { .. })
+        {
+            grant = grant.with_charging(whole.charging(|| self.plain_charge_id(event.revision)));
+        }
+        if let Body::Consumed(spend) = event.body {
+            self.note_actual(action, event, spend);
+        }
         // The answer of a single command has a field for them.
         if let Body::QuotaSet { scope, .. } = *event.body
             && event.part.is_some()
@@ -70,6 +71,9 @@ impl State {
                     self.note_conflicts(event, *scope, resource);
                 }
             }
+            Body::Unchanged { .. } if let Action::AddCredit(add) = part_of(action, event) => {
+                self.note_kept_terms(event, add);
+            }
             Body::BookingCreated { id, windows, .. } => self.note_renewals(event, *id, windows),
             Body::BookingExtended { id, window, previous_end, .. } => {
                 self.note_renewals(event, *id, &[Window { start: *previous_end, ..*window }]);
@@ -79,6 +83,24 @@ impl State {
         }
         let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
         Ok(grant.with_notes(own.map(|(_, note)| note.clone()).collect()))
+    }
+
+    fn note_kept_terms(&mut self, event: &FlatEvent<'_>, add: &AddCredit) {
+        let Ok((scope, _, Credit { terms, .. })) = credit::named(Context::new(self, event.time), &add.credit)
+        else {
+            return;
+        };
+        let starts_alike = add.from.unwrap_or(0).max(event.time) == terms.from.max(event.time);
+        if self.has(rules::RECEIPTS)
+            && !(starts_alike && (add.priority, add.until) == (terms.priority, terms.until))
+        {
+            let (name, priority, from) = (&terms.name, terms.priority, time_text(terms.from));
+            let text = format!(
+                "keeps the terms of \"{name}\": it has priority {priority}, starts at {from} and {}",
+                terms.expiry_text()
+            );
+            self.note_at(event, scope.id, &text);
+        }
     }
 
     /// Actual use is recorded even at another path, or without a required price.
@@ -100,11 +122,12 @@ impl State {
                 continue;
             }
             let mut items = event.items.iter();
+            let labels = if actual.labels.is_empty() { &spend.labels } else { &actual.labels };
             let text = if items.any(|item| (item.key.scope, item.key.priced) == (line.scope, line.resource)) {
                 format!(
                     "was charged for {} at the price of the hold, since {} has none",
                     line.name,
-                    actual.labels.text()
+                    if labels.is_empty() { "it now".into() } else { labels.text() }
                 )
             } else {
                 format!("was not charged for {}, which has no price for these labels", line.name)

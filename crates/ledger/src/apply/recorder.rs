@@ -56,9 +56,8 @@ impl<'a> Recorder<'a> {
         self.events.push(decision.take_event(self.state.revision() + 1, self.now, cause));
         let event = self.events.last_mut().expect("an event was pushed");
         event.part = part;
-        let payments = self.state.fold(&event.flat());
-        if !payments.is_empty() {
-            event.add_payments(payments);
+        if let Some(accounting) = self.state.fold(&event.flat()) {
+            event.add_accounting(accounting);
         }
     }
 

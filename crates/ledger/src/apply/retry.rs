@@ -4,6 +4,7 @@ use super::Asked;
 use crate::access::Asker;
 use crate::command::{Action, Keyed, Operation};
 use crate::decide::lines::hold_named;
+use crate::money::unknown_charge;
 use crate::retry::{AHEAD_MS, KEY_REUSED, KEY_TABLE_FULL, KeyOutcome, Remembered};
 use crate::value::Setting;
 use crate::{Command, LogTime, Outcome, Rejection, State, malformed, refusal};
@@ -121,6 +122,10 @@ pub(super) fn admit(state: &State, now: LogTime, asked: &Asked<'_>) -> Result<()
     request.check_version(state.version())?;
     if let Some(asker) = asker {
         asker.permit(state, now)?.request(operation)?;
+    }
+    // Unrecorded, since the node may find the receipt at a retry.
+    if let Some(named) = request.command.named_charges().find(|named| named.recorded.is_none()) {
+        return Err(unknown_charge(named.id));
     }
     state.check_room_for_key(operation, asker.is_some_and(Asker::is_confined), now)
 }

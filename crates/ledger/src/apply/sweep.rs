@@ -9,6 +9,7 @@ use crate::command::Action;
 use crate::decide::lines::hold_named;
 use crate::decide::{self, Context};
 use crate::state::Due;
+use crate::tree::ScopeId;
 use crate::{Body, Decision, Event, HoldId, LogTime, PackedHold, State, rules};
 
 /// The hold that expires next, if its time is up.
@@ -38,6 +39,9 @@ impl Recorder<'_> {
         // command of its own.
         let mut charged = 0;
         while let Some(due) = self.state.next_due(self.now, charged) {
+            if let Due::Credit(scope, ..) = due {
+                self.settle_before_credit(scope);
+            }
             charged += u64::from(matches!(due, Due::Billing(_) | Due::Exhaustion(..)));
             self.by_time(|cx| decide::due(cx, due));
         }
@@ -108,9 +112,23 @@ impl Recorder<'_> {
         }
     }
 
+    /// Charges the accruals in the backlog that were due before a credit starts or expires.
+    fn settle_before_credit(&mut self, scope: ScopeId) {
+        let time = self.state.effective_time(self.now);
+        if self.state.has(rules::CHARGED_CREDITS) && self.state.has_backlog(time) {
+            for hold in self.state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {
+                self.catch_up_to(hold, time);
+            }
+        }
+    }
+
     /// Takes a hold out of the backlog of accruals. That may expire it.
     fn catch_up(&mut self, hold: HoldId) {
-        while self.state.is_in_backlog(hold, self.now) {
+        self.catch_up_to(hold, self.now);
+    }
+
+    fn catch_up_to(&mut self, hold: HoldId, time: LogTime) {
+        while self.state.is_in_backlog(hold, time) {
             self.by_time(|cx| decide::due(cx, Due::Billing(hold)));
         }
     }

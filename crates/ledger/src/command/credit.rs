@@ -60,3 +60,33 @@ impl AddCredit {
         Ok(Self { amount: self.amount.normalize(), ..self })
     }
 }
+
+/// Changes a credit that has not ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AmendCredit {
+    pub credit: CreditName,
+    pub change: Amendment,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Amendment {
+    /// Postpones its expiry, or removes it.
+    Extend(Option<LogTime>),
+    /// Voids a part of it.
+    Reduce(Decimal),
+}
+
+impl AmendCredit {
+    pub fn new(credit: CreditName, change: Amendment) -> Result<Self, Malformed> {
+        match change {
+            Amendment::Extend(until) if until > Some(END_OF_TIME) => {
+                Err(Malformed::new("until_ms", "is after the year 9000"))
+            }
+            Amendment::Extend(_) => Ok(Self { credit, change }),
+            Amendment::Reduce(amount) => {
+                check_amount(amount).map_err(|problem| Malformed::new("void_amount", problem))?;
+                Ok(Self { credit, change: Amendment::Reduce(amount.normalize()) })
+            }
+        }
+    }
+}

@@ -99,6 +99,14 @@ commands! {
     AddCredit(Box<AddCredit>) since 14,
     /// Takes back the unpinned rest of a credit.
     VoidCredit(Box<CreditName>) since 14,
+    /// Extends a credit, or voids a part of it.
+    AmendCredit(Box<AmendCredit>) since 15,
+    /// Makes customers.
+    EnableInvoices(Box<EnableInvoices>) since 15,
+    /// Ends that; open months can still be closed.
+    DisableInvoices(Path) since 15,
+    /// Closes months of customers.
+    CloseInvoices(Box<CloseInvoices>) since 15,
     /// Makes a budget whole.
     ResetQuota(ResetQuota) since 13,
     /// Records denials that have no events of their own.

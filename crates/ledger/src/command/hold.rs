@@ -195,12 +195,14 @@ pub struct CommitActual {
     pub lines: Vec<HoldAmount>,
     /// They replace the hold's labels with the same keys.
     pub labels: Labels,
+    #[doc(hidden)]
+    pub is_estimate: bool,
 }
 
 impl CommitActual {
     pub fn new(hold: HoldId, lines: Vec<HoldAmount>, labels: Labels) -> Result<Self, Malformed> {
         check_count(lines.len())?;
-        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)?, labels })
+        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)?, labels, is_estimate: false })
     }
 }
 

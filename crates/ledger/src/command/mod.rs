@@ -9,6 +9,7 @@ mod conditional;
 mod credit;
 mod declaration;
 mod hold;
+mod invoice;
 mod keyed;
 mod lease;
 mod operation;
@@ -28,8 +29,8 @@ use crate::Malformed;
 pub(crate) use self::operation::*;
 pub use self::{
     access::*, audit::*, automation::*, booking::*, conditional::*, credit::*, declaration::*, hold::*,
-    keyed::*, lease::*, plan::*, policy::*, queue::*, request::*, resource::*, spend::*, supplement::*,
-    template::*, tree::*, version::*,
+    invoice::*, keyed::*, lease::*, plan::*, policy::*, queue::*, request::*, resource::*, spend::*,
+    supplement::*, template::*, tree::*, version::*,
 };
 
 /// Most characters of a reason.
@@ -70,7 +71,9 @@ impl Batch {
                 "cannot wait in an atomic batch; put all lines into one reservation",
             ));
         }
-        if let Some(position) = commands.iter().position(|command| command.operation().action.has_parts()) {
+        if let Some(position) = commands.iter().position(|command| {
+            command.operation().action.has_parts() || matches!(command, Command::CloseInvoices(_))
+        }) {
             return Err(Malformed::new(
                 format!("commands[{position}]"),
                 format!(
@@ -97,6 +100,31 @@ impl Batch {
     /// In the order in which they are decided.
     pub fn commands(&self) -> &[Command] {
         &self.commands
+    }
+}
+
+impl Command {
+    /// The charges that it refunds by id.
+    #[doc(hidden)]
+    #[inline]
+    pub fn named_charges(&self) -> impl Iterator<Item = &NamedCharge> {
+        let parts = match self.unkeyed() {
+            Self::Batch(batch) => batch.commands(),
+            command => std::slice::from_ref(command),
+        };
+        parts
+            .iter()
+            .filter_map(|part| if let Self::Refund(refund) = part { refund.charge.as_deref() } else { None })
+    }
+
+    #[doc(hidden)]
+    pub fn named_charges_mut(&mut self) -> Vec<&mut NamedCharge> {
+        match self {
+            Self::Keyed(keyed) => keyed.command.named_charges_mut(),
+            Self::Batch(batch) => batch.commands.iter_mut().flat_map(Self::named_charges_mut).collect(),
+            Self::Refund(refund) => refund.charge.as_deref_mut().into_iter().collect(),
+            _ => Vec::new(),
+        }
     }
 }
 

@@ -47,6 +47,10 @@ pub(crate) enum Action<'a> {
     Refund(&'a Refund),
     AddCredit(&'a AddCredit),
     VoidCredit(&'a CreditName),
+    AmendCredit(&'a AmendCredit),
+    EnableInvoices(&'a EnableInvoices),
+    DisableInvoices(&'a Path),
+    CloseInvoices(&'a CloseInvoices),
     ResetQuota(&'a ResetQuota),
     CountDenials(&'a CountDenials),
     SetPrice(&'a SetPrice),
@@ -157,6 +161,10 @@ impl Command {
             Self::Refund(it) => Action::Refund(it),
             Self::AddCredit(it) => Action::AddCredit(it),
             Self::VoidCredit(it) => Action::VoidCredit(it),
+            Self::AmendCredit(it) => Action::AmendCredit(it),
+            Self::EnableInvoices(it) => Action::EnableInvoices(it),
+            Self::DisableInvoices(it) => Action::DisableInvoices(it),
+            Self::CloseInvoices(it) => Action::CloseInvoices(it),
             Self::ResetQuota(it) => Action::ResetQuota(it),
             Self::CountDenials(it) => Action::CountDenials(it),
             Self::SetPrice(it) => Action::SetPrice(it),
@@ -209,6 +217,8 @@ impl<'a> Action<'a> {
             | Self::MoveScope(MoveScope { from: path, .. })
             | Self::DeleteScope(DeleteScope { path, .. })
             | Self::DeleteIdleScope(path)
+            | Self::EnableInvoices(EnableInvoices { scope: path, .. })
+            | Self::DisableInvoices(path)
             | Self::ApplyTemplate(ApplyTemplate { scope: path, .. }) => Subject::Scope(path),
             Self::SetQuota(SetQuota { scope, resource, .. })
             | Self::AdjustQuota(AdjustQuota { scope, resource, .. })
@@ -220,6 +230,7 @@ impl<'a> Action<'a> {
             | Self::ResetQuota(ResetQuota { scope, resource, .. })
             | Self::TransferQuota(TransferQuota { from: scope, resource, .. })
             | Self::AddCredit(AddCredit { credit: CreditName { scope, resource, .. }, .. })
+            | Self::AmendCredit(AmendCredit { credit: CreditName { scope, resource, .. }, .. })
             | Self::VoidCredit(CreditName { scope, resource, .. }) => Subject::Quota(scope, resource),
             Self::RegisterResource(Resource { name, .. })
             | Self::DeleteResource(name)
@@ -227,6 +238,7 @@ impl<'a> Action<'a> {
             Self::UpdateResource(update) => Subject::Resource(update.resource()),
             Self::PutTemplate(template) => Subject::Template(&template.name),
             Self::Automation(change) => change.scope().map_or(Subject::Ledger, Subject::Scope),
+            Self::CloseInvoices(close) => close.scope.as_ref().map_or(Subject::Ledger, Subject::Scope),
             Self::Batch(commands) => Subject::Each(commands),
             Self::ApplyPlan(_)
             | Self::CountDenials(_)

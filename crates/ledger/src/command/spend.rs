@@ -6,7 +6,7 @@ use rust_decimal::Decimal;
 
 use super::{HoldAmount, check_limit, check_lines_of_tree};
 use crate::hold::Tags;
-use crate::money::COST;
+use crate::money::{COST, ChargeId, RecordedCharge};
 use crate::{Labels, LogTime, Malformed, Name, Path, QuotaName, Resource, ResourceKind};
 
 /// Spends budgets and leaves no hold.
@@ -19,12 +19,23 @@ pub struct Consume {
     pub tags: Option<Arc<Tags>>,
     /// Over limits and rates if need be.
     pub force: bool,
+    /// Of late use: selects the price and the date.
+    #[doc(hidden)]
+    pub used_at: Option<LogTime>,
+    #[doc(hidden)]
+    pub is_estimate: bool,
 }
 
 impl Consume {
     /// Checks a spend.
     pub fn new(lines: Vec<HoldAmount>, tags: Tags, force: bool) -> Result<Self, Malformed> {
-        Ok(Self { lines: check_lines_of_tree(lines)?, tags: shared(tags), force })
+        Ok(Self {
+            lines: check_lines_of_tree(lines)?,
+            tags: shared(tags),
+            force,
+            used_at: None,
+            is_estimate: false,
+        })
     }
 }
 
@@ -38,12 +49,28 @@ pub struct Refund {
     pub tags: Option<Arc<Tags>>,
     /// When it was spent; now when absent.
     pub spent_at: Option<LogTime>,
+    /// With a charge, no lines mean all that is left of it.
+    #[doc(hidden)]
+    pub charge: Option<Box<NamedCharge>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NamedCharge {
+    pub id: ChargeId,
+    /// The node attaches it from the charge's event.
+    pub recorded: Option<RecordedCharge>,
 }
 
 impl Refund {
     /// Checks a refund.
     pub fn new(lines: Vec<HoldAmount>, tags: Tags, spent_at: Option<LogTime>) -> Result<Self, Malformed> {
-        Ok(Self { lines: check_lines_of_tree(lines)?, tags: shared(tags), spent_at })
+        Ok(Self { lines: check_lines_of_tree(lines)?, tags: shared(tags), spent_at, charge: None })
+    }
+
+    #[doc(hidden)]
+    pub fn of_charge(charge: NamedCharge, lines: Vec<HoldAmount>) -> Result<Self, Malformed> {
+        let lines = if lines.is_empty() { lines } else { check_lines_of_tree(lines)? };
+        Ok(Self { lines, tags: None, spent_at: None, charge: Some(Box::new(charge)) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The cluster version that a request needs, for its command and its texts; and raising that version.
 
 use super::{AccessChange, AutomationChange, Command, PlannedScope, PutTemplate, Request, Subject};
-use crate::access::Permissions;
+use crate::access::{Permission, Permissions};
 use crate::automation::{Alert, AlertKind};
 use crate::value::is_basic_text;
 use crate::value::version::{NEWEST, OLDEST, Version};
@@ -100,6 +100,9 @@ impl Command {
             Self::SetPrice(price) if price.per_million || price.entry.is_some() => 14,
             Self::Conditional(conditional) if conditional.epoch_id.is_some() => 15,
             Self::RecordOperation(operation) if operation.is_of_archive() => 15,
+            Self::Consume(consume) if consume.used_at.is_some() || consume.is_estimate => 15,
+            Self::CommitActual(actual) if actual.is_estimate => 15,
+            Self::Refund(refund) if refund.charge.is_some() => 15,
             Self::SetQuota(set) => set.since(),
             Self::PutTemplate(template) => command::since(template.quotas.iter().map(|quota| &quota.policy)),
             Self::ApplyPlan(plan) => plan.since(),
@@ -116,6 +119,7 @@ impl Command {
             }
             Self::Access(change) => match **change {
                 AccessChange::RevokeKeyCascading(_) => 14,
+                AccessChange::PutRole(_, permissions) if permissions.has(Permission::Invoices) => 15,
                 AccessChange::PutRole(_, permissions) if permissions.has_any(Permissions::SINCE_14) => 14,
                 _ if change.names_issuer() => 14,
                 _ => OLDEST,
@@ -159,6 +163,11 @@ impl Command {
             Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => {
                 ("committing a line of 0".to_owned(), self.since())
             }
+            Self::Consume(_) | Self::CommitActual(_) if self.since() > 14 => {
+                ("late use or an estimate".to_owned(), self.since())
+            }
+            Self::Refund(_) if self.since() > 14 => ("refunding a charge by its id".to_owned(), self.since()),
+            Self::Access(_) if self.since() > 14 => ("the permission invoices".to_owned(), self.since()),
             Self::CommitActual(_) => ("committing actual use".to_owned(), self.since()),
             Self::SetPrice(_) if self.since() > 13 => {
                 ("a required price, or one by label or per million".to_owned(), self.since())

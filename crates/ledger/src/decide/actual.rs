@@ -7,7 +7,7 @@ use super::admission::overflow::uncountable;
 use super::admission::{self, Step};
 use super::lines::{Found, find_lines_of_kind};
 use super::settle::closed;
-use super::spend::{changes, spend};
+use super::spend::{basis, changes, spend};
 use super::{Context, Decided, lease};
 use crate::command::{CommitActual, HoldAmount};
 use crate::hold::Tags;
@@ -47,7 +47,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         )
     };
     let all: Vec<_> =
-        live.into_iter().flat_map(|hold| &hold.lines).map(give_back).chain(changes(&lines, 1)).collect();
+        live.into_iter().flat_map(|hold| &hold.lines).map(give_back).chain(changes(&lines)).collect();
     let step = &mut Step {
         before: live,
         booking: state.booking_of(id),
@@ -62,7 +62,12 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
     let mut spend = spend(Context { actor: &call.actor, ..cx }, &lines, Some(&tags), admitted.overruns);
     spend.hold = hold;
     let body = Body::Consumed(spend);
-    Ok(Decision { cost: admitted.cost, actual_of: Some(id), ..Decision::new(body, admitted.touched) })
+    Ok(Decision {
+        cost: admitted.cost,
+        actual_of: Some(id),
+        basis: basis(command.is_estimate),
+        ..Decision::new(body, admitted.touched)
+    })
 }
 
 /// A hold with one scope is charged there whichever path a line names, since the scope may have moved during the call.

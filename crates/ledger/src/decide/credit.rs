@@ -4,9 +4,10 @@ use super::admission::charge::touched_by_policy;
 use super::admission::overflow;
 use super::quota::existing;
 use super::{Context, Decided, find, unchanged};
-use crate::command::{AddCredit, CreditName};
+use crate::command::{AddCredit, AmendCredit, Amendment, CreditName};
 use crate::event::{CreditChange, CreditEvent};
 use crate::money::{CREDIT_EXISTS, Credit, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT};
+use crate::outcome::Rejection;
 use crate::value::{MAX_UNITS, time_text};
 use crate::{Amount, Body, Decision, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal};
 
@@ -58,19 +59,56 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     Ok(decision(cx, scope, resource, terms, CreditChange::Added))
 }
 
-pub(crate) fn void(
-    cx: Context<'_>,
+pub(crate) fn named<'a>(
+    cx: Context<'a>,
     CreditName { scope: path, resource: budget, name }: &CreditName,
-) -> Decided {
+) -> Result<(&'a Scope, ResourceId, &'a Credit), Rejection> {
     let (scope, resource) = find(cx.state, path, budget)?;
     let unknown = || refusal(UNKNOWN_CREDIT, format!("{path} has no credit \"{name}\" of {budget}"));
-    let credit = cx.state.money.credit_named(scope.id, resource, name).ok_or_else(unknown)?;
+    Ok((scope, resource, cx.state.money.credit_named(scope.id, resource, name).ok_or_else(unknown)?))
+}
+
+pub(crate) fn void(cx: Context<'_>, name: &CreditName) -> Decided {
+    let (scope, resource, credit) = named(cx, name)?;
     Ok(match credit.phase {
         Phase::Ended(_) => unchanged("VoidCredit", 0),
         Phase::Pending | Phase::Active => {
             decision(cx, scope, resource, credit.terms.clone(), CreditChange::Voided)
         }
     })
+}
+
+pub(crate) fn amend(cx: Context<'_>, command: &AmendCredit) -> Decided {
+    let (scope, resource, credit) = named(cx, &command.credit)?;
+    let (mut terms, name) = (credit.terms.clone(), &credit.terms.name);
+    if matches!(credit.phase, Phase::Ended(_)) {
+        return Err(refusal("CREDIT_ENDED", format!("the credit \"{name}\" has ended; issue another")));
+    }
+    let change = match command.change {
+        Amendment::Extend(until) if until == terms.until => return Ok(unchanged("AmendCredit", 0)),
+        Amendment::Extend(Some(until)) if terms.until.is_none_or(|old| until < old) => {
+            return Err(malformed(
+                "until_ms",
+                format!("would shorten the credit, which {}", terms.expiry_text()),
+            ));
+        }
+        Amendment::Extend(until) => {
+            terms.until = until;
+            CreditChange::Extended
+        }
+        Amendment::Reduce(amount) => {
+            let amount =
+                Amount::new(amount, terms.amount.scale()).map_err(|error| malformed("amount", error))?;
+            let pinned = cx.state.pins(scope.id, resource, cx.now).get(&**name).copied().unwrap_or(0);
+            let left = amount.total(credit.unspent() - pinned);
+            if amount > left {
+                let problem = format!("the credit \"{name}\" has {left} left, so {amount} cannot be voided");
+                return Err(refusal("CREDIT_TOO_SMALL", problem));
+            }
+            CreditChange::Reduced(amount)
+        }
+    };
+    Ok(decision(cx, scope, resource, terms, change))
 }
 
 pub(super) fn due(cx: Context<'_>, scope: ScopeId, resource: ResourceId, number: u32) -> Decision {

@@ -18,10 +18,10 @@ use super::{Context, Decided, price, quota_name};
 use crate::command::ReportLease;
 use crate::event::{HoldAfter, Spend};
 use crate::hold::Tags;
-use crate::money::{BillingLine, COST, CostKey, Costing, Flow};
+use crate::money::{Basis, BillingLine, COST, CostKey, Costing, Flow};
 use crate::outcome::TooSmall;
 use crate::tree::Metering;
-use crate::value::MAX_UNITS;
+use crate::value::{MAX_UNITS, rules};
 use crate::{
     Amount, Body, Decision, HoldId, HoldLine, Labels, PackedHold, Rejection, ResourceId, ResourceKind,
     ScopeId, State, malformed, refusal,
@@ -63,7 +63,7 @@ impl<'a> Budget<'a> {
         std::iter::once(self.resource).chain(self.price.map(|(cost, _)| cost))
     }
 
-    /// A lease ends with the period, the window of a cap and the price, so that its use counts where it was admitted.
+    /// A lease ends with the period, a cap, the invoiced month and the price, so that its use counts where it was admitted.
     fn end(&self, asked: NonZeroU64) -> NonZeroU64 {
         let Context { state, now, .. } = self.cx;
         let quotas = self
@@ -74,7 +74,12 @@ impl<'a> Budget<'a> {
             quota.caps_at(now).map(|(_, current)| current.window.end).chain(period)
         });
         let tariff = state.tariff_for(&self.labels);
-        let ends = boundaries.chain(tariff.next_change(self.scope, self.resource, now.saturating_add(1)));
+        let month = state.money.billed_at(&state.tree, self.scope, now).map(|(_, end)| end);
+        let ends = boundaries.chain(month).chain(tariff.next_change(
+            self.scope,
+            self.resource,
+            now.saturating_add(1),
+        ));
         ends.filter(|end| *end > now).filter_map(NonZeroU64::new).fold(asked, NonZeroU64::min)
     }
 
@@ -178,7 +183,8 @@ pub(super) fn forfeit(cx: Context<'_>, id: HoldId) -> Decided {
     let admission =
         Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::expired(cx.state, cx.now, hold)) };
     let closed = close(cx, hold, hold.lines[0].held.units(), admission)?;
-    Ok(Decision { spent_at: admission.metering.spent_at, ..closed })
+    let basis = if cx.state.has(rules::RECEIPTS) { Basis::Forfeited } else { Basis::Measured };
+    Ok(Decision { spent_at: admission.metering.spent_at, basis, ..closed })
 }
 
 fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) -> Decided {
@@ -202,13 +208,12 @@ fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) 
 /// lease's path, and follows from the estimate.
 pub(super) fn flows(state: &State, lease: &PackedHold, labels: &Labels, spent: Amount) -> Vec<Flow> {
     let (line, Some(billing)) = (lease.lines[0], state.billing(lease.id)) else { return Vec::new() };
-    let flow = |&BillingLine { key: CostKey { priced, budget, .. }, held: estimate, .. }| {
+    let flow = |billed @ &BillingLine { key: CostKey { priced, budget, .. }, held: estimate, .. }| {
         let cost = |amount: Amount, price| state.tariff().cost_of(priced, amount.units(), price, budget);
         let listed = state.tariff_for(labels).price(line.scope, priced, budget, billing.since);
-        let price = listed.filter(|price| cost(line.held, *price) == estimate.units()).or_else(|| {
-            let price = estimate.number().checked_div(line.held.number())?;
-            Some(price.trunc_with_scale(price.scale().min(u32::from(estimate.scale()) + 6)).normalize())
-        })?;
+        let price = listed
+            .filter(|price| cost(line.held, *price) == estimate.units())
+            .or_else(|| billed.implied_price(line.held))?;
         Some(Flow { priced, budget, units: cost(spent, price).min(estimate.units()), price })
     };
     billing.lines.iter().filter_map(flow).filter(|flow| flow.units > 0).collect()

@@ -9,8 +9,9 @@ pub(crate) mod admission;
 pub(crate) mod automation;
 pub(crate) mod booking;
 pub(crate) mod conditional;
-mod credit;
+pub(crate) mod credit;
 mod decimals;
+mod invoice;
 mod lease;
 pub(crate) mod lines;
 pub(crate) mod permit;
@@ -18,6 +19,7 @@ pub(crate) mod price;
 pub(crate) mod queue;
 pub(crate) mod quota;
 pub(crate) mod reclaim;
+mod refund;
 pub(crate) mod renewals;
 pub(crate) mod reserve;
 mod settings;
@@ -100,7 +102,11 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
         Action::TransferQuota(it) => transfer::transfer(cx, it),
         Action::PutTemplate(it) => template::put(cx, it),
         Action::Consume(it) => spend::consume(cx, it),
-        Action::Refund(it) => spend::refund(cx, it),
+        Action::Refund(it) => refund::refund(cx, it),
+        Action::EnableInvoices(it) => invoice::enable(cx, it),
+        Action::DisableInvoices(it) => invoice::disable(cx, it),
+        Action::CloseInvoices(it) => invoice::close(cx, it),
+        Action::AmendCredit(it) => credit::amend(cx, it),
         Action::AddCredit(it) => credit::add(cx, it),
         Action::VoidCredit(it) => credit::void(cx, it),
         Action::ResetQuota(it) => spend::reset(cx, it),

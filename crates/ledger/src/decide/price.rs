@@ -110,7 +110,8 @@ pub(super) fn check_priced(
         change.growth() > 0
             && cx.state.has_price_list(*resource)
             && !charges.iter().any(|charge| (charge.key.scope, charge.key.priced) == (*scope, *resource))
-            && cx.state.lacks_price(*scope, *resource, &labels, cx.now)
+            && (cx.state.lacks_price(*scope, *resource, &labels, step.used_at.unwrap_or(cx.now))
+                || step.used_at.is_some() && cx.state.lacks_price(*scope, *resource, &labels, cx.now))
     });
     let mut violations = Vec::new();
     for (scope, resource, _) in unpriced {

@@ -11,12 +11,12 @@ use super::admission::overflow::uncountable;
 use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::reserve::{expiry, quota_of};
-use super::{Context, Decided, actual, lease, queue, quota_name, unchanged};
+use super::{Context, Decided, actual, lease, queue, quota_name, refund, unchanged};
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::HoldFlags;
 use crate::outcome::TooSmall;
-use crate::state::{Reversal, Selection};
+use crate::state::Reversal;
 use crate::tree::Metering;
 use crate::{
     Body, Decision, HoldId, HoldLine, HoldState, PackedHold, Rejection, ResourceKind, State, legacy, refusal,
@@ -24,14 +24,14 @@ use crate::{
 };
 
 /// What becomes of committed budget that a hold gives up.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Spent {
+#[derive(Clone, Copy)]
+enum Spent<'a> {
     /// It was consumed, and stays used.
     Stays,
     /// It stays used, and the step takes no tokens.
     Released,
     /// It was never consumed.
-    Corrected,
+    Corrected(Option<&'a Reversal>),
     /// It stays used, and the hold ends.
     Closed,
     /// It stays used, and the hold's time is up.
@@ -212,7 +212,9 @@ fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     if parts == before {
         return Ok(unchanged("Resize", 0));
     }
-    let spent = if cx.state.has(rules::RESIZE_CORRECTS) { Spent::Corrected } else { Spent::Stays };
+    let reversal = correction(cx, hold, &parts);
+    let spent =
+        if cx.state.has(rules::RESIZE_CORRECTS) { Spent::Corrected(reversal.as_ref()) } else { Spent::Stays };
     let admitted = check_growth(cx, hold, &parts, spent)?;
     let after = hold_after(cx.state, hold, &parts);
     let body = if after.lines.is_empty() {
@@ -221,7 +223,11 @@ fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     } else {
         Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns }
     };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision {
+        cost: admitted.cost,
+        refunded: refund::refunded(reversal, None),
+        ..Decision::new(body, admitted.touched)
+    })
 }
 
 /// What is held goes back, since its time is up.
@@ -243,7 +249,9 @@ fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decide
     let admitted = check_growth(cx, hold, &parts, Spent::Expired)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    let spent_at =
+        Metering::expired(cx.state, cx.now, hold).spent_at.filter(|_| cx.state.has(rules::DATED_EXPIRIES));
+    Ok(Decision { cost: admitted.cost, spent_at, ..Decision::new(body, admitted.touched) })
 }
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
@@ -333,17 +341,19 @@ fn check_growth(
     cx: Context<'_>,
     hold: &PackedHold,
     parts: &[Part],
-    spent: Spent,
+    spent: Spent<'_>,
 ) -> Result<Admitted, Rejection> {
-    let reversal = (spent == Spent::Corrected).then(|| correction(cx, hold, parts)).flatten();
+    let reversal = if let Spent::Corrected(reversal) = spent { reversal } else { None };
     let change = |(line, part): (&HoldLine, &Part)| {
         let before = Part::of(line);
         let used = match cx.state.resource(line.resource).kind {
             // Refunds may have taken it back already.
-            ResourceKind::Budget if spent == Spent::Corrected && part.used < before.used => match &reversal {
-                Some(reversal) => -reversal.returned[&(line.scope, line.resource)],
-                None => -legacy::corrected(&cx.state.tree, line, before.used - part.used),
-            },
+            ResourceKind::Budget if matches!(spent, Spent::Corrected(_)) && part.used < before.used => {
+                match reversal {
+                    Some(reversal) => -reversal.returned[&(line.scope, line.resource)],
+                    None => -legacy::corrected(&cx.state.tree, line, before.used - part.used),
+                }
+            }
             ResourceKind::Budget => (part.used - before.used).max(0),
             ResourceKind::Capacity => part.used - before.used,
         };
@@ -375,7 +385,7 @@ fn check_growth(
         |(line, part): &(&HoldLine, &Part)| line.held.of_units(part.held + part.used).is_some();
     let lines = || hold.lines.iter().zip(parts);
     let after: SmallVec<[HoldLine; 2]> = lines()
-        .filter(|line| spent != Spent::Closed && is_countable(line))
+        .filter(|line| !matches!(spent, Spent::Closed) && is_countable(line))
         .map(line_after)
         .filter(|line| !line.is_empty())
         .collect();
@@ -384,13 +394,13 @@ fn check_growth(
         after: &after,
         expires_at: hold.expires_at.filter(|_| has_held(parts)),
         booking: cx.state.booking_of(hold.id),
-        reversal: reversal.as_ref(),
+        reversal,
         ..Step::new(cx.state, &changes)
     };
     let admission = Admission {
         hold: Some(hold.id),
         is_checked,
-        caps_cost: spent == Spent::Expired && cx.force,
+        caps_cost: matches!(spent, Spent::Expired) && cx.force,
         metering: match spent {
             Spent::Expired => Metering::expired(cx.state, cx.now, hold),
             Spent::Released => Metering::passive(cx.now).of_hold(cx.state, hold),
@@ -416,8 +426,7 @@ fn correction(cx: Context<'_>, hold: &PackedHold, parts: &[Part]) -> Option<Reve
     let mut lines = lines
         .filter(|(place, units)| *units > 0 && cx.state.resource(place.1).kind == ResourceKind::Budget)
         .peekable();
-    (cx.state.has(rules::LOTS) && lines.peek().is_some())
-        .then(|| cx.state.reversal(lines, Selection::Of(hold), cx.now))
+    (cx.state.has(rules::LOTS) && lines.peek().is_some()).then(|| refund::correction(cx, hold, lines))
 }
 
 /// A hold with other lines.

@@ -1,4 +1,4 @@
-//! Spends without holds, refunds, resets and counted denials.
+//! Spends without holds, resets and counted denials.
 
 use std::sync::Arc;
 
@@ -10,59 +10,60 @@ use super::lines::{Found, event_line, find_lines_of_kind};
 use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
 use super::{Context, Decided, find, unchanged};
-use crate::command::{Consume, CountDenials, Refund, ResetQuota};
+use crate::command::{Consume, CountDenials, ResetQuota};
 use crate::event::{Overrun, Spend};
 use crate::hold::{Origin, Tags};
-use crate::money::Costing;
-use crate::outcome::precondition_failed;
-use crate::state::Selection;
-use crate::tree::Metering;
-use crate::{Body, Decision, HoldLine, ResourceKind, malformed, rules};
+use crate::money::{Basis, Costing};
+use crate::outcome::{Rejection, refusal};
+use crate::value::time_text;
+use crate::{Body, Decision, HoldLine, LogTime, ResourceKind, malformed};
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
-    let changes: SmallVec<[_; 2]> = changes(&lines, 1).collect();
-    let step = &mut Step { tags: command.tags.as_ref(), ..Step::new(cx.state, &changes) };
+    let changes: SmallVec<[_; 2]> = changes(&lines).collect();
+    let used_at = command.used_at.map(|time| check_late(cx, command, &lines, time)).transpose()?;
+    let step = &mut Step { tags: command.tags.as_ref(), used_at, ..Step::new(cx.state, &changes) };
     check_open(cx.state, step)?;
     let admitted = admission::admit(cx, step, Admission::new(cx.now, command.force))?;
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision {
+        cost: admitted.cost,
+        spent_at: used_at,
+        basis: basis(command.is_estimate),
+        ..Decision::new(body, admitted.touched)
+    })
 }
 
-pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
-    let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
-    let too_large = |line: &Found<'_>| {
-        let spent = line.amount.clamped(cx.state.tree.own_spend(line.scope.id, line.resource));
-        let (scope, name, amount) = (&line.scope.path, &cx.state.resource(line.resource).name, line.amount);
-        (amount > spent)
-            .then(|| format!("{scope} has itself spent {spent} {name}, so {amount} cannot be refunded"))
-    };
-    let violations: Vec<String> = lines.iter().filter_map(too_large).collect();
-    if !violations.is_empty() {
-        return Err(precondition_failed("REFUND_TOO_LARGE", violations));
-    }
-    let spent_at = command.spent_at.map_or(cx.now, |time| time.min(cx.now));
-    let admission = Admission::unchecked(Metering::refund(cx.state, cx.now, spent_at));
-    let asked = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units()));
-    let labels = Costing::labels_of(command.tags.as_ref());
-    let reversal =
-        cx.state.has(rules::LOTS).then(|| cx.state.reversal(asked, Selection::At(spent_at, &labels), cx.now));
-    let changes: Vec<_> = changes(&lines, -1).collect();
-    let step = &mut Step {
-        reversal: reversal.as_ref(),
-        tags: command.tags.as_ref(),
-        ..Step::new(cx.state, &changes)
-    };
-    let admitted = admission::admit(cx, step, admission)?;
-    let body = Body::Refunded { spend: spend(cx, &lines, command.tags.as_ref(), Vec::new()), spent_at };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+pub(super) fn basis(is_estimate: bool) -> Basis {
+    if is_estimate { Basis::Estimated } else { Basis::Measured }
 }
 
-pub(super) fn changes(
+/// Late use needs a past time whose prices are still known.
+fn check_late(
+    cx: Context<'_>,
+    command: &Consume,
     lines: &[Found<'_>],
-    sign: i128,
-) -> impl ExactSizeIterator<Item = admission::LineChange> {
-    lines.iter().map(move |line| (line.scope.id, line.resource, Change::of(sign * line.amount.units(), 0)))
+    time: LogTime,
+) -> Result<LogTime, Rejection> {
+    if time > cx.now {
+        return Err(malformed("used_at_ms", format!("is in the future: {}", time_text(time))));
+    }
+    let labels = Costing::labels_of(command.tags.as_ref());
+    match lines.iter().find(|line| !cx.state.tariff_for(&labels).knows(line.scope.id, line.resource, time)) {
+        Some(line) => {
+            let problem = format!(
+                "no price of {} at {} is on record",
+                cx.state.resource(line.resource).name,
+                time_text(time)
+            );
+            Err(refusal("PRICE_UNKNOWN", problem))
+        }
+        None => Ok(time),
+    }
+}
+
+pub(super) fn changes(lines: &[Found<'_>]) -> impl ExactSizeIterator<Item = admission::LineChange> {
+    lines.iter().map(|line| (line.scope.id, line.resource, Change::of(line.amount.units(), 0)))
 }
 
 pub(super) fn spend(

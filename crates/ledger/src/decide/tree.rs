@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::admission::charge::{Admission, Change, Charge, check_locks};
 use super::admission::{self, Step, overflow};
 use super::quota::place::{check_below_another, check_tree};
-use super::{Context, Decided, quota_name, unchanged};
+use super::{Context, Decided, invoice, quota_name, unchanged};
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 use crate::money::Tariff;
 use crate::outcome::{Taken, precondition_failed};
@@ -120,6 +120,9 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     }
     if scope.parent != Some(parent.id) {
         check_unbooked(state, scope)?;
+    }
+    if invoice::is_enrolled_above(state, parent) {
+        invoice::check_no_customer(state, scope)?;
     }
     let charges = moved_charges(state, scope, parent);
     // What grows under one scope and shrinks under another grows below those above both.
@@ -333,7 +336,7 @@ fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
     Err(precondition_failed("HAS_BOOKINGS", named.collect()))
 }
 
-fn found<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Rejection> {
+pub(super) fn found<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Rejection> {
     state.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))
 }
 

@@ -4,9 +4,9 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use super::{Annotated, Body, Cause, Event, Part, Scheduled, Touched};
+use super::{Annotated, Body, Cause, Event, Overrun, Part, Scheduled, Touched};
 use crate::hold::{BookingId, HoldFlags};
-use crate::money::{Costing, CreditPayment, LineItem};
+use crate::money::{Accounting, Basis, ChargeLine, Costing, CreditPayment, LineItem, Receipt, Refunded};
 use crate::pool::Scheduling;
 use crate::{HoldId, LogTime, Revision};
 
@@ -27,8 +27,10 @@ pub(crate) struct Decision {
     pub(crate) broken: Vec<BookingId>,
     /// The hold whose actual use is recorded.
     pub(crate) actual_of: Option<HoldId>,
-    /// The date of the cost of a forfeited lease.
+    /// The date of a charge that is recorded later.
     pub(crate) spent_at: Option<LogTime>,
+    pub(crate) basis: Basis,
+    pub(crate) refunded: Option<Box<Refunded>>,
 }
 
 pub(crate) type ItemizedCost = Box<(Costing, Vec<LineItem>)>;
@@ -47,6 +49,8 @@ impl Decision {
             broken: Vec::new(),
             actual_of: None,
             spent_at: None,
+            basis: Basis::Measured,
+            refunded: None,
         }
     }
 
@@ -58,10 +62,15 @@ impl Decision {
     /// Leaves the decision empty. It is not moved, since that would copy its large body several times.
     #[inline]
     pub(crate) fn take_event(&mut self, revision: Revision, time: LogTime, cause: Cause) -> Event {
-        let Self { booking, flags, actual_of, spent_at, .. } = *self;
+        let Self { booking, flags, actual_of, spent_at, basis, .. } = *self;
         // The priority of a firm hold matters only in the queue.
         let is_scheduled = self.scheduling.preemptible || self.queued.is_some();
-        let is_itemized = is_scheduled || flags.any() || actual_of.is_some();
+        let is_itemized = is_scheduled
+            || flags.any()
+            || actual_of.is_some()
+            || basis != Basis::Measured
+            || self.refunded.is_some()
+            || spent_at.is_some() && cause != Cause::Time;
         if is_itemized || self.cost.is_some() || booking.is_some() || !self.broken.is_empty() {
             let (cost, items) = self.cost.take().map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
             let (queued, broken) = (self.queued.take(), take(&mut self.broken));
@@ -69,7 +78,15 @@ impl Decision {
                 let scheduling = if is_scheduled { self.scheduling } else { Scheduling::default() };
                 let scheduled =
                     (is_scheduled || flags.any()).then_some(Scheduled { scheduling, flags, queued });
-                let itemization = Itemization { items, payments: Vec::new(), actual_of, scheduled, spent_at };
+                let itemization = Itemization {
+                    items,
+                    actual_of,
+                    scheduled,
+                    spent_at,
+                    basis,
+                    refunded: self.refunded.take(),
+                    ..Itemization::default()
+                };
                 self.body = Body::Itemized(Box::new((self.body.take(), itemization)));
             }
             let body = self.body.take();
@@ -95,6 +112,9 @@ pub(crate) struct FlatEvent<'a> {
     pub(crate) queued_by: Option<&'a Arc<str>>,
     pub(crate) broken: &'a [BookingId],
     pub(crate) actual_of: Option<HoldId>,
+    pub(crate) spent_at: Option<LogTime>,
+    pub(crate) basis: Basis,
+    pub(crate) refunded: Option<&'a Refunded>,
     /// Whether any field after `touched` is set.
     pub(crate) has_extras: bool,
 }
@@ -120,17 +140,40 @@ impl Event {
             queued_by: scheduled.and_then(|it| Some(&it.queued.as_ref()?.1)),
             broken: annotated.map_or(&[], |it| &it.broken),
             actual_of: itemization.and_then(|it| it.actual_of),
+            spent_at: itemization.and_then(|it| it.spent_at),
+            basis: itemization.map(|it| it.basis).unwrap_or_default(),
+            refunded: itemization.and_then(|it| it.refunded.as_deref()),
             has_extras: annotated.is_some(),
         }
     }
 
-    /// Payments are known only once the event is folded.
-    pub(crate) fn add_payments(&mut self, payments: Vec<CreditPayment>) {
-        self.body.itemization_mut().payments = payments;
+    /// Payers are known only once the event is folded.
+    pub(crate) fn add_accounting(&mut self, Accounting { payments, receipt, repayments, .. }: Accounting) {
+        if !payments.is_empty() || receipt.is_some() || !repayments.is_empty() {
+            let itemization = self.body.itemization_mut();
+            (itemization.payments, itemization.receipt) = (payments, receipt);
+            if let Some(refunded) = &mut itemization.refunded {
+                refunded.repayments = repayments;
+            }
+        }
     }
 }
 
 impl FlatEvent<'_> {
+    /// The parts of charges that it takes back.
+    pub(crate) fn returned(&self) -> &[ChargeLine] {
+        self.refunded.map_or(&[], |refunded| &refunded.lines)
+    }
+
+    pub(crate) fn overruns(&self) -> &[Overrun] {
+        match self.body {
+            Body::Reserved(reserved) => &reserved.overruns,
+            Body::Consumed(spend) => &spend.overruns,
+            Body::Committed { overruns, .. } | Body::Resized { overruns, .. } => overruns,
+            _ => &[],
+        }
+    }
+
     /// The hold that it makes or changes.
     pub(crate) fn hold(&self) -> Option<HoldId> {
         match self.body {
@@ -157,8 +200,11 @@ pub struct Itemization {
     /// The hold whose actual use the event records. It may have expired.
     pub actual_of: Option<HoldId>,
     pub scheduled: Option<Scheduled>,
-    /// Of a forfeited lease, whose event may come after the day or the period in which it counts.
+    /// The date of a charge that is recorded later: of an expiry, a forfeited lease, or late use.
     pub spent_at: Option<LogTime>,
+    pub basis: Basis,
+    pub receipt: Option<Receipt>,
+    pub refunded: Option<Box<Refunded>>,
 }
 
 impl Body {

@@ -2,6 +2,7 @@
 //! needed to fold them without deciding again.
 
 mod automation;
+mod charge;
 mod decision;
 mod queue;
 mod verdict;
@@ -13,7 +14,7 @@ use rust_decimal::Decimal;
 
 use crate::command::{AccessChange, AuditedOperation};
 use crate::hold::{BookingId, Origin, Tags};
-use crate::money::{Costing, CreditTerms, PriceKey, PriceStep};
+use crate::money::{Costing, CreditTerms, Enrollment, PriceKey, PriceStep, Statement};
 use crate::outcome::Blocking;
 use crate::pool::BookingEnd;
 use crate::retry::{Key, KeyFingerprint};
@@ -543,9 +544,12 @@ pub enum Body {
     /// Only as the body of an [`Annotated`]; [`Body::plain`] unwraps both.
     #[doc(hidden)]
     Itemized(Box<(Body, Itemization)>),
-    /// A credit was added, started, expired or voided.
+    /// A credit was added, started, changed, expired or voided.
     #[doc(hidden)]
     Credit(Box<CreditEvent>),
+    /// Of customers and their statements.
+    #[doc(hidden)]
+    Invoice(Box<InvoiceEvent>),
     /// A price for labels was set, or the requirement of a price.
     #[doc(hidden)]
     PriceListed(Box<PriceListed>),
@@ -740,6 +744,10 @@ pub enum CreditChange {
     Started,
     Expired,
     Voided,
+    /// The terms have its new expiry.
+    Extended,
+    /// So much of it was voided, and the rest goes on.
+    Reduced(Amount),
 }
 
 /// The event of a new step of a `PriceEntry`.
@@ -779,4 +787,12 @@ impl KeyedCause {
     ) -> Self {
         Self { id, fingerprint, actor, key, key_fingerprint }
     }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InvoiceEvent {
+    /// Without an enrollment, invoices were disabled.
+    Enabled { scope: ScopeId, path: Path, enrollment: Option<Enrollment> },
+    /// One step of a closing, with the cursor of the next.
+    Closed { path: Option<Path>, statements: Vec<Statement>, next: Option<u32> },
 }

@@ -2,8 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use super::{Body, Event, FlatEvent, OverrunReason, QueueChange, Reserved};
-use crate::money::COST;
+use super::{Body, Event, FlatEvent, InvoiceEvent, OverrunReason, QueueChange, Reserved};
 use crate::outcome::{Blocking, Details, Verdict};
 use crate::{Grant, Granted, HoldId, HoldState};
 
@@ -12,12 +11,6 @@ impl Event {
     /// of one request, each says its part.
     pub fn verdict(&self) -> Verdict {
         self.flat().verdict()
-    }
-
-    /// The `cost_usd` that it spent, if any.
-    #[doc(hidden)]
-    pub fn charged(&self) -> Option<rust_decimal::Decimal> {
-        self.flat().charged()
     }
 
     /// The state that a hold was closed in by this event.
@@ -38,6 +31,10 @@ impl FlatEvent<'_> {
             Body::Queue(queue) => match &queue.change {
                 QueueChange::Queued(terms) => Granted::Waiting { hold: queue.hold, deadline: terms.deadline },
                 _ => Granted::Done,
+            },
+            Body::Invoice(invoice) => match **invoice {
+                InvoiceEvent::Closed { next, .. } => Granted::Version(next.map_or(0, |id| u64::from(id) + 1)),
+                InvoiceEvent::Enabled { .. } => Granted::Done,
             },
             Body::QuotaReset { version, .. } => Granted::Version(*version),
             Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
@@ -113,11 +110,6 @@ impl FlatEvent<'_> {
         let expires_at = expires_at.map_or(0, NonZeroU64::get);
         let ttl_ms = expires_at.saturating_sub(self.time).try_into().unwrap_or(u32::MAX);
         Granted::Lease { hold, expires_at, ttl_ms }
-    }
-
-    pub(crate) fn charged(&self) -> Option<rust_decimal::Decimal> {
-        let root = self.touched.iter().find(|touched| touched.name.as_str() == COST)?;
-        Some(root.used_change.normalize()).filter(|change| !change.is_zero())
     }
 
     /// What most events have nothing of to tell.

@@ -1,10 +1,11 @@
 //! Draws credits down and refills them as events are folded.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::time::Settled;
 use crate::event::{CreditChange, CreditEvent, Overrun};
-use crate::money::{Credit, CreditPayment, Ending, NOT_REFILLED, Phase};
+use crate::money::{Accounting, BookKey, Credit, CreditPayment, Debts, Ending, NOT_REFILLED, Phase};
 use crate::state::{Due, RowKey};
 use crate::tree::{CreditMeter, Rule};
 use crate::value::MAX_TOTAL;
@@ -18,19 +19,23 @@ const REFILLABLE: u32 = 256;
 /// A quota at one time, in units.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Position {
-    meter: CreditMeter,
+    pub(super) meter: CreditMeter,
     /// The limit with its rollover; `None` without a limit.
     allowance: Option<i128>,
-    used: i128,
+    pub(super) used: i128,
     /// With the cost that is accruing.
     pub(super) held: i128,
     /// The start of the period; 0 while the lifetime total counts.
-    period: LogTime,
+    pub(super) period: LogTime,
 }
 
 impl Position {
+    pub(super) fn owed(&self) -> i128 {
+        self.meter.debt + self.meter.arrears
+    }
+
     /// Negative while some allowance is left.
-    fn overage(&self) -> i128 {
+    pub(super) fn overage(&self) -> i128 {
         self.allowance.map_or(-MAX_TOTAL, |allowance| self.used - self.meter.paid - allowance)
     }
 
@@ -51,11 +56,14 @@ impl Position {
 }
 
 impl Credit {
-    fn pay(&mut self, most: i128, period: LogTime) -> i128 {
+    /// `unreceipted` is the amount without a receipt that is still to pay.
+    fn pay(&mut self, most: i128, period: LogTime, unreceipted: &mut i128) -> i128 {
         let units = most.clamp(0, self.unspent());
-        if units > 0 {
-            self.spent += units;
-            self.refundable = units + if self.period == period { self.refundable } else { 0 };
+        let refundable = units.min(*unreceipted);
+        self.spent += units;
+        if refundable > 0 {
+            *unreceipted -= refundable;
+            self.refundable = refundable + if self.period == period { self.refundable } else { 0 };
             self.period = period;
         }
         units
@@ -63,12 +71,25 @@ impl Credit {
 }
 
 /// One event at one quota.
-struct Burn<'a> {
-    state: &'a mut State,
-    place: Place,
-    position: Position,
+pub(super) struct Burn<'a> {
+    pub(super) state: &'a mut State,
+    pub(super) place: Place,
+    pub(super) position: Position,
     /// Net of refills.
-    paid: i128,
+    pub(super) paid: i128,
+    /// By credit, in order.
+    pub(super) payments: Vec<(Arc<str>, i128)>,
+    pub(super) debts: Debts,
+    unreceipted: i128,
+}
+
+/// A quota with credits or debt before an event, in units.
+#[derive(Clone, Copy)]
+pub(crate) struct Funded {
+    place: Place,
+    used: i128,
+    held: i128,
+    owed: i128,
 }
 
 impl State {
@@ -84,16 +105,23 @@ impl State {
         }
     }
 
-    /// The touched quotas with credits, each with its period's use and its held units. Before the event is folded.
+    /// Before the event is folded.
     #[inline]
-    pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<(Place, i128, i128)> {
+    pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<Funded> {
         let is_credit = matches!(event.body, Body::Credit(_));
-        if self.money.wallets().len() == 0 && !is_credit {
+        // Forced overage is debt even before the first credit.
+        let moves_debt =
+            (event.refunded.is_some() || !event.overruns().is_empty()) && self.has(rules::RECEIPTS);
+        if self.money.wallets().len() == 0 && !is_credit && !moves_debt {
             return Vec::new();
         }
         let places = event.touched.iter().map(|touched| (touched.scope, touched.resource));
-        let funded = places.filter(|place| is_credit || self.money.has_wallet(*place));
-        funded.map(|place| (place, self.position(place, at).used, self.held_units(place))).collect()
+        let funded = places.filter(|place| is_credit || moves_debt || self.money.has_wallet(*place));
+        let before = |place| {
+            let position = self.position(place, at);
+            Funded { place, used: position.used, held: self.held_units(place), owed: position.owed() }
+        };
+        funded.map(before).collect()
     }
 
     /// Before its first credit, a quota knows its debt only from forced requests.
@@ -124,51 +152,96 @@ impl State {
     pub(crate) fn burn_credits(
         &mut self,
         event: &FlatEvent<'_>,
-        (place, used, held): (Place, i128, i128),
+        Funded { place, used, held, owed }: Funded,
         settled: &Settled,
         at: LogTime,
-    ) -> Option<CreditPayment> {
-        let (body, position) = (event.body, self.position(place, at));
-        let hold = event.hold();
+        accounting: &mut Accounting,
+    ) {
+        if !self.may_owe(place) {
+            return;
+        }
+        let (body, hold, position) = (event.body, event.hold(), self.position(place, at));
+        let (is_funded, has_receipts) = (self.money.has_wallet(place), self.has(rules::RECEIPTS));
+        let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
+        let is_enforced = self.quota_at(place).is_some_and(Quota::is_enforced);
+        let debts = self.money.debts().get(&place).cloned().unwrap_or_default();
+        let mut burn = Burn {
+            state: self,
+            place,
+            position,
+            paid: 0,
+            payments: Vec::new(),
+            debts,
+            unreceipted: i128::MAX,
+        };
+
         // Moves, resets and new periods change the use too, and spend nothing.
         let spends = hold.is_some() || matches!(body, Body::Consumed(_) | Body::Refunded { .. });
-        let spent = if spends { position.used - used } else { 0 };
-        let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
-        let is_enforced = self.scope(place.0).quota(place.1).is_some_and(Quota::is_enforced);
-
-        let touched =
-            event.touched.iter().find(|touched| spends && (touched.scope, touched.resource) == place);
-        let total_change = touched.map_or(0, |touched| self.tree.units_of(place.1, touched.used_change));
-
-        let mut burn = Burn { state: self, place, position, paid: 0 };
-        if spent < 0 || total_change < spent {
+        let (mut spent, mut total_change) = burn.lowered_by(event.returned(), at);
+        if let Some(touched) = event.touched.iter().find(|it| spends && (it.scope, it.resource) == place) {
+            spent += position.used - used;
+            total_change += burn.state.tree.units_of(place.1, touched.used_change);
+        }
+        if has_receipts {
+            burn.debts.reconcile(burn.sum(owed));
+            burn.repay(event.returned(), spent.max(0), accounting);
+            let unreceipted = burn.debts.find(0).map(|debt| debt.owed).unwrap_or_default();
+            burn.unreceipted = burn.units(unreceipted) - burn.position.meter.arrears;
+        }
+        if is_funded && (spent < 0 || total_change < spent) {
             let spent_at = if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at };
             burn.take_back((-spent).max(0), (spent - total_change).max(0), spent_at, at);
         }
         burn.position.fit_to_use();
-        let old_debt = burn.position.meter.debt;
-        // Holds that move away may be the old ones.
-        let hold = hold.or((freed > 0).then_some(0));
-        let unpaid = burn.settle_pins(hold, spent.max(0), freed);
-        burn.pay_debt(unpaid);
-
+        // A late accrual, or overage before the first credit, has raised the meter already.
+        let (old_debt, old) =
+            (burn.position.meter.debt, (burn.position.owed() - (position.owed() - owed).max(0)).max(0));
+        let mut pins = 0;
+        if is_funded {
+            // Holds that move away may be the old ones.
+            let unpaid = burn.settle_pins(hold.or((freed > 0).then_some(0)), spent.max(0), freed);
+            pins = burn.payments.len();
+            burn.pay_debt(unpaid);
+        }
+        if !is_enforced {
+            burn.position.meter.debt = burn.position.meter.debt.min(old_debt);
+        }
+        if has_receipts {
+            burn.name_payers(pins, old, accounting);
+        }
         let Burn { position, paid, .. } = burn;
-        let started = self.open_credits(place).filter(|credit| credit.phase != Phase::Pending);
-        let meter = CreditMeter {
-            is_funded: true,
-            balance: started.map(Credit::unspent).sum(),
-            excess: position.overage().max(0),
-            debt: if is_enforced { position.meter.debt } else { position.meter.debt.min(old_debt) },
-            ..position.meter
-        };
+        self.store_position(place, position, body);
+        let amount = self.zero(place.1).signed(paid);
+        accounting.payments.extend((paid != 0).then_some(CreditPayment {
+            scope: place.0,
+            resource: place.1,
+            amount,
+        }));
+    }
+
+    fn store_position(&mut self, place: Place, position: Position, body: &Body) {
+        let mut meter = position.meter;
+        if self.money.has_wallet(place) {
+            let started = self.open_credits(place).filter(|credit| credit.phase != Phase::Pending);
+            let balance = started.map(Credit::unspent).sum();
+            let tops_up = matches!(body, Body::Credit(_))
+                && balance > meter.balance
+                && self.has(rules::TOP_UP_UTILIZATION);
+            let paid_before = if tops_up { meter.paid } else { meter.paid_before.min(meter.paid) };
+            meter = CreditMeter {
+                is_funded: true,
+                balance,
+                excess: position.overage().max(0),
+                paid_before,
+                ..meter
+            };
+        }
         self.change_account(place.0, place.1, |account| {
             account.quota.iter_mut().for_each(|quota| quota.set_credit_meter(meter));
         });
-        let amount = self.zero(place.1).signed(paid);
-        (paid != 0).then_some(CreditPayment { scope: place.0, resource: place.1, amount })
     }
 
-    fn change_credit(&mut self, place: Place, number: u32, change: impl FnOnce(&mut Credit)) {
+    pub(super) fn change_credit(&mut self, place: Place, number: u32, change: impl FnOnce(&mut Credit)) {
         let old = &self.credits(place.0, place.1)[number as usize];
         let mut credit = old.clone();
         change(&mut credit);
@@ -183,8 +256,15 @@ impl State {
         let place = (scope, resource);
         if change == CreditChange::Added {
             let phase = if terms.from > at { Phase::Pending } else { Phase::Active };
-            let credit =
-                Credit { terms: terms.clone(), phase, spent: 0, forfeited: 0, refundable: 0, period: 0 };
+            let credit = Credit {
+                terms: terms.clone(),
+                phase,
+                spent: 0,
+                forfeited: 0,
+                reduced: 0,
+                refundable: 0,
+                period: 0,
+            };
             self.mark(RowKey::Credit(scope, resource, self.credit_count(place)));
             return self.put_credit(place, self.credit_count(place), Some(credit));
         }
@@ -194,10 +274,14 @@ impl State {
             next_hold: self.next_hold(),
             held: self.position(place, at).held,
         };
-        self.change_credit(place, self.money.credit_number(place, &terms.name), |credit| {
-            if change == CreditChange::Started {
-                credit.phase = Phase::Active;
-            } else {
+        self.change_credit(place, self.money.credit_number(place, &terms.name), |credit| match change {
+            CreditChange::Added | CreditChange::Started => credit.phase = Phase::Active,
+            CreditChange::Extended => credit.terms.until = terms.until,
+            CreditChange::Reduced(amount) => {
+                credit.forfeited += amount.units();
+                credit.reduced += amount.units();
+            }
+            CreditChange::Expired | CreditChange::Voided => {
                 credit.forfeited += credit.unspent() - pinned;
                 credit.phase = Phase::Ended(ending);
             }
@@ -205,6 +289,7 @@ impl State {
     }
 
     pub(crate) fn drop_wallet(&mut self, place: Place) {
+        self.erase(RowKey::Book(BookKey::Debts(place)));
         for number in (0..self.credit_count(place)).rev() {
             self.mark(RowKey::Credit(place.0, place.1, number));
             self.put_credit(place, number, None);
@@ -220,7 +305,9 @@ impl State {
                 let held =
                     if let Phase::Ended(ending) = &mut credit.phase { Some(&mut ending.held) } else { None };
                 for units in
-                    [&mut credit.spent, &mut credit.forfeited, &mut credit.refundable].into_iter().chain(held)
+                    [&mut credit.spent, &mut credit.forfeited, &mut credit.reduced, &mut credit.refundable]
+                        .into_iter()
+                        .chain(held)
                 {
                     *units = units.saturating_mul(factor).min(MAX_TOTAL);
                 }
@@ -329,7 +416,12 @@ impl Burn<'_> {
                     && hold.is_some_and(|hold| hold < ending.next_hold)
                 {
                     ending.held = (ending.held - freed).clamp(0, MAX_TOTAL);
-                    let units = credit.pay(spent.min(position.overage() + position.held), position.period);
+                    let units = credit.pay(
+                        spent.min(position.overage() + position.held),
+                        position.period,
+                        &mut self.unreceipted,
+                    );
+                    self.payments.push((credit.terms.name.clone(), units));
                     position.meter.paid += units;
                     self.paid += units;
                     spent -= units;
@@ -363,7 +455,8 @@ impl Burn<'_> {
                 let arrears = meter.arrears.min(credit.unspent());
                 credit.spent += arrears;
                 meter.arrears -= arrears;
-                let debt = credit.pay(meter.debt, *period);
+                let debt = credit.pay(meter.debt, *period, &mut self.unreceipted);
+                self.payments.push((credit.terms.name.clone(), arrears + debt));
                 meter.debt -= debt;
                 meter.paid += debt;
                 self.paid += arrears + debt;

@@ -10,16 +10,19 @@ mod access;
 mod alerts;
 mod automation;
 mod billing;
+mod charge;
 mod credit;
 mod hold;
 pub(crate) mod loading;
-mod lots;
 mod numbers;
+mod old_lots;
+mod payers;
 mod policy;
 mod pool;
 mod rescale;
 mod retry;
 mod rollback;
+mod statement;
 mod time;
 mod tree;
 
@@ -27,7 +30,7 @@ use self::time::Settled;
 use crate::command::{AuditedOperation, OperationKind};
 use crate::event::{EpochCause, Touched};
 use crate::hold::HoldFlags;
-use crate::money::CreditPayment;
+use crate::money::Accounting;
 use crate::outcome::Details;
 use crate::retry::IdSpaces;
 use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, Row, RowKey};
@@ -76,9 +79,8 @@ impl State {
         self.changed.clear();
     }
 
-    /// Folds the next event into the state and nothing else. The payments of credits follow from the state, and are
-    /// recorded only for readers.
-    pub(super) fn fold(&mut self, event: &FlatEvent<'_>) -> Vec<CreditPayment> {
+    /// Folds the next event into the state and nothing else.
+    pub(super) fn fold(&mut self, event: &FlatEvent<'_>) -> Option<Accounting> {
         assert_eq!(event.revision, self.revision + 1, "events are folded without a gap");
         assert!(event.time >= self.time, "log time never goes back");
         self.mark(RowKey::Ledger);
@@ -94,22 +96,18 @@ impl State {
         let funded = self.funded_by(event, metering.at);
         self.fold_body(event, metering.at);
         self.fold_billing_and_draw(event);
+        event.refunded.into_iter().for_each(|refunded| self.take_back(event, refunded));
         for touched in event.touched {
             self.touch(touched, floors, metering, &settled, spends.as_ref().map(|spends| &spends.reversal));
         }
-        if let Some(spends) = spends {
-            self.record_spends(event, *spends, metering.spent_at.unwrap_or(event.time));
-        }
-        let payments = funded
-            .into_iter()
-            .filter_map(|before| self.burn_credits(event, before, &settled, metering.at))
-            .collect();
+        let accounting = (spends.is_some() || !funded.is_empty())
+            .then(|| self.account_for(event, spends, funded, &settled, metering));
         self.fold_exhaustion(event, metering);
         // Alerts read the loads of the pool.
         self.note_for_pool(event);
         self.note_for_automation(event);
         self.note_minute();
-        payments
+        accounting
     }
 
     /// [`Self::put_row`] as part of an event.
@@ -260,6 +258,7 @@ impl State {
                     self.reprice_moved(*scope);
                 }
                 self.note_arrival(*scope);
+                self.admit_customer(*scope);
                 self.renumber_subtree(*scope, parent);
                 self.count_would_deny(overruns);
             }
@@ -316,7 +315,11 @@ impl State {
                 self.mark(RowKey::Globals);
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
+                let had_receipts = self.has(rules::RECEIPTS);
                 self.globals.version = *version;
+                if !had_receipts && self.has(rules::RECEIPTS) {
+                    self.begin_receipts();
+                }
                 self.directory.invalidate();
                 if *is_new && self.has(rules::NEW_LEDGER_SETTINGS) {
                     self.globals.settings.begin_new_ledger();

@@ -3,6 +3,7 @@
 use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::state::{Due, Row, RowKey};
 use crate::tree::{Account, Planned, Promise, Scheduled, Transfer};
+use crate::value::rules;
 use crate::{Body, FlatEvent, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
 
 impl State {
@@ -78,6 +79,7 @@ impl State {
                 self.erase(RowKey::Transfer(*id));
             }
             Body::Credit(credit) => self.fold_credit(credit, at),
+            Body::Invoice(invoice) => self.fold_invoice(invoice),
             Body::PriceListed(listed) => self.fold_price_listed(listed),
             // That the clock has ended stands in what was touched.
             Body::ClockEnded { .. } => {}
@@ -93,11 +95,12 @@ impl State {
         at: LogTime,
         change: impl FnOnce(&mut Account),
     ) {
-        let before = self.promise(scope, resource);
+        let (before, keeps_rollover) = (self.promise(scope, resource), self.has(rules::KEPT_ROLLOVER));
         self.change_account(scope, resource, |account| {
             // The periods that have ended did so under the policy as it was.
             account.quota.iter_mut().for_each(|quota| quota.turn(at));
             change(account);
+            account.quota.iter_mut().filter(|_| keeps_rollover).for_each(Quota::keep_rollover);
         });
         self.replace_promise(scope, resource, &before);
     }

@@ -91,7 +91,7 @@ impl State {
         let scale = |of: ResourceId, units: &mut i128| {
             *units = units.saturating_mul(if of == resource { factor } else { 1 }).min(MAX_TOTAL);
         };
-        for (place, mut lots) in self.money.lots().clone() {
+        for (place, mut lots) in self.money.old_lots().clone() {
             for lot in &mut lots {
                 for units in [&mut lot.units, &mut lot.unclaimed, &mut lot.refunded] {
                     scale(place.1, units);
@@ -149,8 +149,8 @@ impl Scale {
             quota.cap_uses().iter().map(|cap| CapUse { used: self.nearest(cap.used), ..*cap }).collect(),
         );
         if let Some(mut credits) = quota.credit_meter() {
-            let CreditMeter { balance, paid, excess, debt, arrears, .. } = &mut credits;
-            for units in [balance, paid, excess, debt, arrears] {
+            let CreditMeter { balance, paid, excess, debt, arrears, paid_before, .. } = &mut credits;
+            for units in [balance, paid, excess, debt, arrears, paid_before] {
                 *units = units.saturating_mul(factor).min(MAX_TOTAL);
             }
             quota.set_credit_meter(credits);

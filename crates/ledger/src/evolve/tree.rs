@@ -33,6 +33,7 @@ impl State {
             accounts: Default::default(),
         });
         self.note_arrival(id);
+        self.admit_customer(id);
     }
 
     /// Hangs a scope where a path says, with everything below it. A root stays a root.
@@ -56,6 +57,7 @@ impl State {
         self.drop_path_history(id);
         self.rehome_keys(id);
         self.rehome_unsettled(id);
+        self.drop_books(id);
         // Marked before the scope: put back after it.
         let resources: Vec<ResourceId> =
             self.scope(id).accounts.iter().map(|account| account.resource).collect();

@@ -5,9 +5,11 @@ mod reversal;
 
 use std::collections::BTreeSet;
 
-use crate::access::Permissions;
+use crate::access::{Permission, Permissions};
 use crate::money::Money;
 use crate::retry::before_window;
+use crate::value::rules;
+use crate::value::version::Version;
 use crate::{LogTime, Quota, RequestId, ResourceId, Scope};
 
 pub(crate) use self::{partial::*, reversal::*};
@@ -32,7 +34,14 @@ pub(crate) fn request_floor(floor: RequestId, now: LogTime) -> RequestId {
     floor.max(before_window(now))
 }
 
-/// A shipped role before `GATEWAY_ROLES`.
-pub(crate) fn role((name, all): (&str, Permissions)) -> (&str, Permissions) {
-    (name, Permissions(all.0 & !Permissions::SINCE_14.0))
+/// Without the permissions that a cluster version lacks.
+pub(crate) fn permissions(all: Permissions, version: Version) -> Permissions {
+    let newer = [
+        (rules::GATEWAY_ROLES, Permissions::SINCE_14),
+        (rules::INVOICE_ROLES, Permissions::of(&[Permission::Invoices])),
+    ];
+    newer
+        .iter()
+        .filter(|(since, _)| !since.holds_at(version))
+        .fold(all, |all, (_, new)| Permissions(all.0 & !new.0))
 }

@@ -11,7 +11,7 @@ use rust_decimal::Decimal;
 
 use super::Money;
 use crate::hold::Tags;
-use crate::value::{CENTURY_HOURS, HOUR_MS, MAX_TOTAL, Width, set_entry};
+use crate::value::{CENTURY_HOURS, HOUR_MS, MAX_TOTAL, Sum, Width, set_entry};
 use crate::{Amount, HoldId, Labels, LogTime, Place, ResourceId, ScopeId};
 
 /// Accruals are counted in units × milliseconds; so many make a unit.
@@ -80,6 +80,14 @@ impl Costing {
     }
 }
 
+impl BillingLine {
+    /// The price that its estimate for a held quantity implies.
+    pub(crate) fn implied_price(&self, quantity: Amount) -> Option<Decimal> {
+        let price = self.held.number().checked_div(quantity.number())?;
+        Some(price.trunc_with_scale(price.scale().min(u32::from(self.held.scale()) + 6)).normalize())
+    }
+}
+
 impl Billing {
     /// The whole units that a line has accrued by a time, and the remainder.
     pub(crate) fn accrued(&self, line: &BillingLine, until: LogTime) -> (i128, i128) {
@@ -107,6 +115,15 @@ pub struct LineItem {
     pub quantity: Decimal,
     pub unit_price: Decimal,
     pub cost: Decimal,
+}
+
+/// Of the unit-hours of an accrual.
+pub(crate) const QUANTITY_DECIMALS: u32 = 9;
+
+/// The quantity of a capacity that has accrued a cost.
+pub fn unit_hours(cost: Sum, price: Option<Decimal>) -> Sum {
+    let hours = price.and_then(|price| cost.approximate().checked_div(price));
+    hours.unwrap_or_default().round_dp(QUANTITY_DECIMALS).into()
 }
 
 /// The amount that the credits of one quota paid; negative when they were refilled.

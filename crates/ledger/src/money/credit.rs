@@ -10,6 +10,7 @@ use smallvec::SmallVec;
 
 use super::{Money, row_number};
 use crate::tree::{CreditMeter, places_at};
+use crate::value::time_text;
 use crate::{Amount, HoldId, LogTime, Place, Quota, ResourceId, ScopeId};
 
 /// Most credits of one quota that have something unspent.
@@ -28,6 +29,12 @@ pub struct CreditTerms {
     pub priority: u32,
     pub from: LogTime,
     pub until: Option<LogTime>,
+}
+
+impl CreditTerms {
+    pub(crate) fn expiry_text(&self) -> String {
+        self.until.map_or("never expires".into(), |until| format!("expires at {}", time_text(until)))
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +62,9 @@ pub struct Credit {
     pub spent: i128,
     /// Lapsed or voided.
     pub forfeited: i128,
-    /// The part of `spent` that it paid in one period: refunds refill no more.
+    /// The part of `forfeited` that was voided before its end.
+    pub reduced: i128,
+    /// The part of `spent` that it paid in one period, without a receipt: such refunds refill no more.
     pub refundable: i128,
     /// The start of that period.
     pub period: LogTime,

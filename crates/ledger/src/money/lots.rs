@@ -1,133 +1,153 @@
-//! Lots: the price that a scope's spends paid, and the periods that counted them.
-//!
-//! Consecutive spends under equal conditions share a lot, so a spend leaves no row. Refunds and corrections draw on
-//! lots, and so return no more cost than was paid and free no more of a period than the scope has put into it. Spends
-//! before a scope's first lot are *unrecorded*: they had no price and no period, or predate cluster version 14.
+//! Lots: the receipts of one scope and resource, summed. Every refund debits them, so none returns more than was paid.
 
-use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
-use std::sync::Arc;
+use super::{ChargeLine, Size, Tariff};
+use crate::value::Sum;
+use crate::{Labels, LogTime, Revision};
 
-use rust_decimal::Decimal;
+/// Most lots of one scope and resource, and most claims of one line of a hold.
+pub(crate) const MAX_LOTS: usize = 32;
 
-use super::Money;
-use crate::value::{MAX_TOTAL, set_entry};
-use crate::{HoldId, LogTime, Place, ResourceId, Revision, ScopeId, Tree};
+/// Most refunded lines that are remembered.
+pub(crate) const MAX_REFUNDED: usize = 1_000_000;
 
-/// The range of every count of units here.
-pub const UNITS: RangeInclusive<i128> = 0..=MAX_TOTAL;
-
-/// Consecutive spends of one budget by one scope. It ends where the next lot begins.
+/// Consecutive charges with the same pricing labels, price, payers and running windows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lot {
-    /// The revision of its first spend.
-    pub revision: Revision,
-    /// The times of its first and last spend.
-    pub times: (LogTime, LogTime),
-    /// Spent and not taken back.
-    pub units: i128,
-    pub paid: Option<Paid>,
-    /// The scopes whose period counted it, or that had credits and no period, from its own up.
-    pub meters: Vec<ScopeId>,
-    /// Whether lots of different terms were merged into it, on the worst of them.
-    pub is_merged: bool,
-    /// Its newest units, on which no hold and no priced lot has a claim.
-    pub unclaimed: i128,
-    /// The total that refunds took beyond `unclaimed`. A refund names no spend, so it counts against every earlier claim.
-    pub refunded: i128,
+    /// Net of refunds.
+    pub line: ChargeLine,
+    /// Its charges up to this revision cannot be named, since unnamed refunds may have returned them.
+    pub barred: Revision,
+    /// Whether an unnamed refund took from it.
+    pub has_served: bool,
+    /// Its newest part, on which no hold has a claim.
+    pub unclaimed: Size,
+    /// The total that unnamed refunds took beyond `unclaimed`. It counts against every earlier claim.
+    pub contested: Size,
 }
 
-/// The cost of a lot. It lies in the scope's lot of `budget` that spans the same revision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Paid {
-    pub budget: ResourceId,
-    pub price: Decimal,
-    pub units: i128,
-    /// As in [`Claim`].
-    pub baseline: i128,
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Lots {
+    /// Ascending by their last charge.
+    pub kept: Vec<Lot>,
+    /// The sum of the dropped lots, at their lowest price and without postings.
+    pub dropped: Option<Box<Lot>>,
 }
 
-/// The committed budget of a live hold.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Receipt {
-    /// Oldest first.
-    pub claims: Vec<Claim>,
-    /// The first two principals that committed any; none on an open cluster.
-    pub payers: Vec<Arc<str>>,
-}
-
-/// A hold's share of the lot that spans a revision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Budget that a live hold has committed, for a resize to correct.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {
-    pub place: (ScopeId, ResourceId),
-    pub revision: Revision,
-    pub units: i128,
-    /// The part of the lot's `refunded` that does not count against it.
-    pub baseline: i128,
+    /// Net of corrections and named refunds.
+    pub line: ChargeLine,
+    /// The part of the hold's line that it stands for.
+    pub committed: Sum,
+    /// The part of its lot's `contested` that preceded it.
+    pub baseline: Size,
+}
+
+/// The refunded part of one line of a charge.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Reversed {
+    pub size: Size,
+    /// Under the revision of a hold: its charges up to this revision were corrected in sum, and cannot be named.
+    pub barred: Revision,
 }
 
 impl Lot {
-    /// The units of a claim that no refund can have taken.
-    pub(crate) fn backed(&self, units: i128, baseline: i128) -> i128 {
-        (units - (self.refunded - baseline).max(0)).max(0)
+    /// Whether no pricing label contradicts those of a refund.
+    pub(crate) fn matches(&self, labels: &Labels) -> bool {
+        self.line.labels.iter().all(|(key, value)| labels.get(key).is_none_or(|named| named == value))
+    }
+
+    fn merges_with(&self, later: &Self, tariff: Tariff<'_>) -> bool {
+        // A lot whose cost was refunded without its quantity would shorten the refund of a new charge.
+        let is_paid = |line: &ChargeLine| line.size.cost >= tariff.cost_at(line, line.size.quantity);
+        self.line.size.is_zero()
+            || self.line.merges_with(&later.line) && is_paid(&self.line) == is_paid(&later.line)
+    }
+
+    fn absorb(&mut self, later: Self) {
+        let older = if later.unclaimed == later.line.size { self.unclaimed } else { Size::default() };
+        self.unclaimed = later.unclaimed.plus(older);
+        self.contested = self.contested.plus(later.contested);
+        self.has_served |= later.has_served;
+        if self.line.size.is_zero() {
+            self.barred = self.line.revisions.1.max(later.barred);
+            self.line =
+                ChargeLine { revisions: (self.line.revisions.0, later.line.revisions.1), ..later.line };
+        } else {
+            self.line.absorb(&later.line);
+        }
     }
 }
 
-/// The index of the lot that spans a revision.
-pub(crate) fn spanning(lots: &[Lot], revision: Revision) -> Option<usize> {
-    lots.partition_point(|lot| lot.revision <= revision).checked_sub(1)
-}
-
-impl Tree {
-    /// The start of a meter's current period, if that still counts the spends of a revision.
-    pub(crate) fn still_counts(
-        &self,
-        (scope, budget): Place,
-        revision: Revision,
-        now: LogTime,
-    ) -> Option<LogTime> {
-        let quota = self.account(scope, budget)?.quota.as_ref()?;
-        let period = quota.counting(now).filter(|_| !quota.has_turned(now))?;
-        (1..=revision).contains(&quota.meter().first_spend).then_some(period.start)
-    }
-}
-
-impl Money {
-    pub(crate) fn lots_at(&self, place: Place) -> &[Lot] {
-        self.lots.get(&place).map_or(&[], Vec::as_slice)
+impl Lots {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Lot> {
+        self.dropped.as_deref().into_iter().chain(&self.kept)
     }
 
-    /// The baseline of a claim on the newest lot.
-    pub(crate) fn baseline(&self, place: Place) -> i128 {
-        self.lots_at(place).last().map_or(0, |lot| lot.refunded)
+    /// The lot with the charges of a line, and whether it is kept; `None` for a plain spend before the first lot.
+    pub(crate) fn source(&self, part: &ChargeLine) -> Option<(&Lot, bool)> {
+        let kept = self.kept.iter().rfind(|lot| lot.line.spans(part)).map(|lot| (lot, true));
+        let dropped = self.dropped.as_deref().filter(|lot| lot.line.revisions.0 <= part.revisions.1);
+        kept.or(dropped.map(|lot| (lot, false)))
     }
 
-    /// Whether a quota has credits and no period. Lots name it, so that a refund after a move can point to it.
-    pub(crate) fn is_prepaid(&self, tree: &Tree, place @ (scope, budget): Place, now: LogTime) -> bool {
-        self.wallets.contains_key(&place)
-            && tree.scope(scope).quota(budget).is_some_and(|quota| quota.counting(now).is_none())
+    pub(crate) fn debit(&mut self, part: &ChargeLine, is_named: bool) {
+        let Some((_, is_kept)) = self.source(part) else { return };
+        let kept = self.kept.iter_mut().rfind(|lot| lot.line.spans(part));
+        let Some(lot) = kept.or(self.dropped.as_deref_mut()) else { return };
+        lot.line.take(part.size);
+        if !is_named {
+            let newest = if part.times.1 < lot.line.times.1 {
+                Size::default()
+            } else {
+                part.size.within(lot.unclaimed)
+            };
+            lot.unclaimed = lot.unclaimed.less(newest);
+            lot.contested = lot.contested.plus(part.size.less(newest));
+            lot.has_served = true;
+            lot.barred = if is_kept { lot.barred } else { lot.line.revisions.1 };
+        }
+        lot.unclaimed = lot.unclaimed.within(lot.line.size);
     }
 
-    /// Whether a principal other than this one has committed budget of a hold.
-    pub(crate) fn has_other_payer(&self, hold: HoldId, principal: &str) -> bool {
-        self.receipts
-            .get(&hold)
-            .is_some_and(|receipt| receipt.payers.iter().any(|payer| **payer != *principal))
+    pub(crate) fn add(&mut self, line: ChargeLine, is_claimed: bool, tariff: Tariff<'_>, now: LogTime) {
+        let unclaimed = if is_claimed { Size::default() } else { line.size };
+        self.kept.push(Lot { line, barred: 0, has_served: false, unclaimed, contested: Size::default() });
+        if self.merge(self.kept.len() - 1, tariff) || self.kept.len() <= MAX_LOTS {
+            return;
+        }
+        for posting in self.kept.iter_mut().flat_map(|lot| &mut lot.line.postings) {
+            let quota = tariff.tree.quota_at(posting.place);
+            posting.windows.retain(|window| quota.is_some_and(|quota| quota.is_running(*window, now)));
+        }
+        if !(1..MAX_LOTS).any(|index| self.merge(index, tariff)) {
+            self.drop_oldest();
+        }
     }
 
-    pub(crate) fn lots(&self) -> &BTreeMap<Place, Vec<Lot>> {
-        &self.lots
+    /// Merges a lot with the last one before it that has its labels.
+    fn merge(&mut self, index: usize, tariff: Tariff<'_>) -> bool {
+        let later = &self.kept[index];
+        let earlier = self.kept[..index].iter().rposition(|lot| lot.line.labels == later.line.labels);
+        let Some(earlier) = earlier.filter(|at| self.kept[*at].merges_with(later, tariff)) else {
+            return false;
+        };
+        let later = self.kept.remove(index);
+        self.kept[earlier].absorb(later);
+        self.kept[earlier..index].rotate_left(1);
+        true
     }
 
-    pub(crate) fn set_lots(&mut self, place: Place, lots: Option<Vec<Lot>>) -> Option<Vec<Lot>> {
-        set_entry(&mut self.lots, place, lots)
-    }
-
-    pub(crate) fn receipts(&self) -> &BTreeMap<HoldId, Receipt> {
-        &self.receipts
-    }
-
-    pub(crate) fn set_receipt(&mut self, hold: HoldId, receipt: Option<Receipt>) {
-        set_entry(&mut self.receipts, hold, receipt);
+    fn drop_oldest(&mut self) {
+        let mut lot = self.kept.remove(0);
+        lot.barred = if lot.has_served { lot.line.revisions.1 } else { 0 };
+        (lot.line.labels, lot.line.postings) = Default::default();
+        let Some(dropped) = &mut self.dropped else { return self.dropped = Some(Box::new(lot)) };
+        let customer = |line: &ChargeLine| line.billed.map(|billed| billed.customer);
+        dropped.line.billed.take_if(|billed| Some(billed.customer) != customer(&lot.line));
+        dropped.line.unit_price = dropped.line.unit_price.min(lot.line.unit_price);
+        dropped.barred = dropped.barred.max(lot.barred);
+        dropped.line.absorb(&lot.line);
     }
 }

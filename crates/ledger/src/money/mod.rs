@@ -1,16 +1,24 @@
-//! Prices, the billings of live holds, the lots of past spends, and credits.
+//! Prices, the billings of live holds, receipts and their lots, credits, and statements.
 
 mod billing;
+mod books;
 mod credit;
+mod debt;
 mod lots;
+mod old_lots;
 mod price;
 mod price_list;
+mod receipt;
+mod statement;
 
 use std::collections::BTreeMap;
 
 use crate::{HoldId, Place};
 
-pub use self::{billing::*, credit::*, lots::*, price::*, price_list::*};
+pub use self::{
+    billing::*, books::*, credit::*, debt::*, lots::*, old_lots::*, price::*, price_list::*, receipt::*,
+    statement::*,
+};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Money {
@@ -20,6 +28,7 @@ pub(crate) struct Money {
     billings: BTreeMap<HoldId, Billing>,
     /// Follows from the billings.
     burns: BTreeMap<Place, Burn>,
-    lots: BTreeMap<Place, Vec<Lot>>,
-    receipts: BTreeMap<HoldId, Receipt>,
+    books: books::Books,
+    old_lots: BTreeMap<Place, Vec<OldLot>>,
+    receipts: BTreeMap<HoldId, Commits>,
 }

@@ -1,12 +1,13 @@
 //! Prices: what a unit of a resource adds to a budget, by scope and by time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use super::Money;
-use crate::value::{MAX_UNITS, Width, set_entry};
+use super::{ChargeLine, CostKey, Money};
+use crate::value::{MAX_UNITS, Sum, Width, set_entry};
 use crate::{Amount, Labels, LogTime, ResourceId, ResourceKind, ScopeId, Tree};
 
 /// The budget that prices charge unless they name another.
@@ -171,6 +172,34 @@ impl Tariff<'_> {
             steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)
         };
         self.prices_on(scope, resource).chain(onward).filter_map(next).min()
+    }
+
+    /// Whether a past time lies within the history of a resource's prices, if it has any.
+    pub(crate) fn knows(&self, scope: ScopeId, resource: ResourceId, time: LogTime) -> bool {
+        let starts = || {
+            self.prices_on(scope, resource).filter_map(|(_, steps)| Some((steps.first()?.from, steps.len())))
+        };
+        starts().min().is_none_or(|(from, _)| from <= time)
+            && starts().all(|(from, steps)| from <= time || steps < MAX_STEPS)
+    }
+
+    /// The last price that ended within a span of time.
+    pub(crate) fn ended_price(&self, key: CostKey, span: RangeInclusive<LogTime>) -> Option<Decimal> {
+        let ends = self.prices_on(key.scope, key.priced).flat_map(|(_, steps)| steps.windows(2));
+        let ends = ends.filter(|pair| pair[0].amount.is_some() && span.contains(&pair[1].from));
+        ends.min_by_key(|pair| std::cmp::Reverse(pair[1].from))?[0].amount
+    }
+
+    /// The cost of a quantity at the price of a line, rounded up.
+    pub(crate) fn cost_at(&self, line: &ChargeLine, quantity: Sum) -> Sum {
+        let Some((price, cost)) = line.unit_price.zip(self.tree.last_resource(COST)) else {
+            return Sum::ZERO;
+        };
+        let decimals = |id| self.tree.resource(id).decimals;
+        Sum::of(
+            self.cost_of(line.resource, quantity.units(decimals(line.resource)), price, cost),
+            decimals(cost).into(),
+        )
     }
 
     /// The cost of so many units in units of the budget, rounded up.

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use smallvec::SmallVec;
 
-use super::{Money, PriceKey, PriceStep};
+use super::{COST, Money, PriceKey, PriceStep};
+use crate::tree::{ScopeId, Tree};
 use crate::{Labels, LogTime, ResourceId};
 
 /// Most label sets of one list.
@@ -191,6 +192,27 @@ impl Money {
     pub(crate) fn has_price_list(&self, resource: ResourceId) -> bool {
         let first = PriceKey { resource, scope: None, budget: ResourceId(0) };
         self.price_lists.range(first..).next().is_some_and(|(key, _)| key.resource == resource)
+    }
+
+    /// The labels of a request by which the prices at a scope select. One that the request lacks is empty.
+    pub(crate) fn pricing_labels(
+        &self,
+        tree: &Tree,
+        scope: ScopeId,
+        resource: ResourceId,
+        all: impl FnOnce() -> Labels,
+    ) -> Labels {
+        let Some(budget) = tree.last_resource(COST).filter(|_| self.has_price_list(resource)) else {
+            return Labels::default();
+        };
+        let scopes = tree.path_up(scope).map(|above| Some(above.id)).chain([None]);
+        let lists = scopes.filter_map(|scope| self.price_list(PriceKey { resource, scope, budget }));
+        let keys: BTreeSet<_> = lists.flat_map(|list| &list.shapes).flat_map(|shape| &shape.keys).collect();
+        let all = all();
+        let mut pairs: Vec<_> =
+            keys.iter().map(|key| (key.as_str(), all.get(key).unwrap_or_default())).collect();
+        // With more keys than labels can have, all those of the request stand in.
+        Labels::from_pairs("labels", &mut pairs).unwrap_or_else(|_| all.clone())
     }
 
     pub(crate) fn put_price_entry(&mut self, key: PriceKey, number: u32, entry: PriceEntry) {

@@ -1,5 +1,6 @@
 //! What a client is told.
 
+mod charging;
 mod rejection;
 
 use std::num::NonZeroU64;
@@ -10,7 +11,7 @@ use rust_decimal::Decimal;
 use crate::hold::BookingId;
 use crate::{HoldId, LogTime, Path, Revision};
 
-pub use self::rejection::*;
+pub use self::{charging::*, rejection::*};
 
 /// What was done, or why nothing was.
 pub type Verdict = Result<Grant, Box<Rejection>>;
@@ -37,7 +38,7 @@ pub struct Grant {
 }
 
 /// Details, notes and the charge.
-type Extras = (Details, Vec<Note>, Option<Decimal>);
+type Extras = (Details, Vec<Note>, Charging);
 
 /// Ignores notes and the charge, which are not remembered.
 impl PartialEq for Grant {
@@ -96,7 +97,10 @@ const NO_DETAILS: &Details = &Details { granted: None, warnings: Vec::new(), par
 impl Grant {
     /// An answer.
     pub fn new(what: Granted, details: Details) -> Self {
-        Self { what, details: (details != *NO_DETAILS).then(|| Arc::new((details, Vec::new(), None))) }
+        Self {
+            what,
+            details: (details != *NO_DETAILS).then(|| Arc::new((details, Vec::new(), Charging::default()))),
+        }
     }
 
     /// An answer without details.
@@ -127,20 +131,21 @@ impl Grant {
         if notes.is_empty() {
             return self;
         }
-        Self { details: Some(Arc::new((self.details().clone(), notes, self.charged()))), ..self }
+        Self { details: Some(Arc::new((self.details().clone(), notes, self.charging().clone()))), ..self }
     }
 
-    /// The `cost_usd` of a spend or a commit. A repeat finds it in the event.
+    /// Without that of its parts.
     #[doc(hidden)]
-    pub fn charged(&self) -> Option<Decimal> {
-        self.details.as_deref()?.2
+    pub fn charging(&self) -> &Charging {
+        const NONE: &Charging = &Charging { cost: None, charge_id: None, returned: None };
+        self.details.as_deref().map_or(NONE, |(.., charging)| charging)
     }
 
     #[doc(hidden)]
     #[must_use]
-    pub fn with_charged(mut self, charged: Option<Decimal>) -> Self {
-        if charged.is_some() {
-            Arc::make_mut(self.details.get_or_insert_default()).2 = charged;
+    pub fn with_charging(mut self, charging: Charging) -> Self {
+        if charging != Charging::default() {
+            Arc::make_mut(self.details.get_or_insert_default()).2 = charging;
         }
         self
     }

@@ -7,7 +7,7 @@ use crate::access::{
     ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, Rights,
     SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
 };
-use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, legacy, rules};
+use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, legacy};
 
 impl Rights {
     /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
@@ -109,11 +109,11 @@ impl State {
     /// The shipped roles at the cluster version.
     #[doc(hidden)]
     pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
-        let is_current = self.has(rules::GATEWAY_ROLES);
-        let newer = NEWER_ROLES.into_iter().filter(move |(name, _)| {
-            is_current && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
+        let newer = NEWER_ROLES.into_iter().filter(|(since, name, _)| {
+            self.has(*since) && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
         });
-        if is_current { SHIPPED_ROLES } else { SHIPPED_ROLES.map(legacy::role) }.into_iter().chain(newer)
+        let first = SHIPPED_ROLES.map(|(name, all)| (name, legacy::permissions(all, self.version())));
+        first.into_iter().chain(newer.map(|(_, name, all)| (name, all)))
     }
 
     /// Whether authentication was turned on.

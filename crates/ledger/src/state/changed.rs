@@ -1,6 +1,7 @@
 //! Which rows changed since the last checkpoint.
 
 use super::RowKey;
+use crate::money::BookKey;
 use crate::retry::KeySlot;
 use crate::tree::Account;
 use crate::{Amount, HoldId, RequestId, ResourceId, Revision, ScopeId};
@@ -125,11 +126,14 @@ impl Changed {
                 self.recent.note(&mut self.others, scope, resource, key);
             }
             // Another slot than its account's, which changes with it.
-            RowKey::Lots(scope, resource) => {
+            RowKey::Lots(scope, resource) | RowKey::Book(BookKey::Lots((scope, resource))) => {
                 self.recent.note(&mut self.others, scope, ResourceId(!resource.0), key);
             }
             // Each eviction from a full table of requests changes it.
             RowKey::Globals if self.others.last() == Some(&key) => {}
+            RowKey::Book(BookKey::Month((customer, _))) => {
+                self.recent.note(&mut self.others, customer, ResourceId(u32::MAX / 2), key);
+            }
             key => self.others.push(key),
         }
     }

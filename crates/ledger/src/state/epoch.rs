@@ -53,7 +53,7 @@ impl State {
         self.globals.epochs.last().copied().unwrap_or_default()
     }
 
-    fn epoch_at(&self, revision: Revision) -> Epoch {
+    pub(super) fn epoch_at(&self, revision: Revision) -> Epoch {
         self.globals.epochs.iter().rfind(|epoch| epoch.first <= revision).copied().unwrap_or_default()
     }
 

@@ -7,6 +7,7 @@ mod changed;
 mod deadlines;
 mod epoch;
 mod money;
+mod old_reversal;
 mod reads;
 mod reversal;
 mod rows;
@@ -32,7 +33,7 @@ use crate::{
     Revision, ScopeId, Tree, legacy, rules,
 };
 
-pub(crate) use self::reversal::*;
+pub(crate) use self::old_reversal::*;
 pub use self::{changed::*, deadlines::*, epoch::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.

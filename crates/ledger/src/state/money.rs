@@ -1,10 +1,10 @@
 //! Prices and accruals, at the arithmetic of the cluster version.
 
 use super::State;
-use crate::money::{Billing, COST, CostKey, PriceKey, Tariff, step_at};
+use crate::money::{Billing, COST, ChargeId, ChargeLine, CostKey, Customer, PriceKey, Size, Tariff, step_at};
 use crate::tree::Enforcement;
-use crate::value::{MAX_TOTAL, SMALL_GROWTH};
-use crate::{HoldLine, Labels, LogTime, PackedHold, ResourceId, ResourceKind, Scope, ScopeId};
+use crate::value::{MAX_TOTAL, Path, SMALL_GROWTH, rules};
+use crate::{HoldLine, Labels, LogTime, PackedHold, ResourceId, ResourceKind, Revision, Scope, ScopeId};
 
 impl State {
     /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no
@@ -22,6 +22,44 @@ impl State {
         let total =
             taken.saturating_add(self.money.century_of_accrual(scope.id, resource)).saturating_add(units);
         total <= MAX_TOTAL >> scope.path.segments().count()
+    }
+
+    /// The id that the charge of an event has.
+    #[doc(hidden)]
+    pub fn charge_id(&self, revision: Revision) -> ChargeId {
+        revision.saturating_add(self.epoch_at(revision).hold_offset())
+    }
+
+    /// The same for a spend that is its own receipt, unless it may predate receipts.
+    #[doc(hidden)]
+    pub fn plain_charge_id(&self, revision: Revision) -> Option<ChargeId> {
+        (self.has(rules::RECEIPTS) && revision > self.money.charge_floor()).then(|| self.charge_id(revision))
+    }
+
+    #[doc(hidden)]
+    pub fn is_customer(&self, scope: ScopeId) -> bool {
+        self.money.enrollment_of(&self.tree, scope).is_some()
+    }
+
+    /// The part of a line of a charge that was refunded or corrected by name.
+    #[doc(hidden)]
+    pub fn refunded_of(&self, line: &ChargeLine) -> Size {
+        self.money.reversed().get(&(line.revisions.0, line.place())).map(|it| it.size).unwrap_or_default()
+    }
+
+    /// The path and the ancestors of a customer, or its last ones.
+    pub(crate) fn whereabouts(&self, id: ScopeId, customer: &Customer) -> (Path, Vec<ScopeId>) {
+        let present =
+            || (self.scope(id).path.clone(), self.path_up(id).skip(1).map(|above| above.id).collect());
+        customer.deleted.clone().unwrap_or_else(present)
+    }
+
+    /// A scope itself, or the nearest live ancestor of a deleted customer.
+    pub(crate) fn home_of_customer(&self, id: ScopeId) -> Option<ScopeId> {
+        let deleted = self.money.customers().get(&id).and_then(|customer| customer.deleted.as_ref());
+        let mut chain =
+            [id].into_iter().chain(deleted.into_iter().flat_map(|(_, above)| above.iter().copied()));
+        chain.find(|scope| self.find_scope(*scope).is_some())
     }
 
     /// Whether labels give a line another price than it has without them.

@@ -13,7 +13,7 @@ use crate::automation::{
     Notification, Placed, Scaler,
 };
 use crate::hold::{BookingId, HoldFlags, Tag};
-use crate::money::{Billing, Credit, Lot, PriceEntry, PriceKey, PriceStep};
+use crate::money::{Billing, Credit, OldLot, PriceEntry, PriceKey, PriceStep};
 use crate::pool::{Booking, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
 use crate::tree::{Account, PathHistory, PeriodLength, Promise, Sharing, Template, Transfer, TreeRules};
@@ -160,6 +160,7 @@ delegate! { #[doc(hidden)] impl:
         -> impl Iterator<Item = &'a PackedHold> + use<'a> = holds;
     pub fn credits(scope: ScopeId, resource: ResourceId) -> &[Credit] = money;
     pub fn wallets_at(scope: ScopeId) -> impl Iterator<Item = (ScopeId, ResourceId)> = money;
+    pub fn open_credits(place: Place) -> impl Iterator<Item = &Credit> = money;
     pub fn price_entries(key: PriceKey) -> &[PriceEntry] = money;
     pub fn waiter(id: HoldId) -> Option<&Waiter> = pool;
     pub fn waiters_from(id: HoldId) -> impl Iterator<Item = &Waiter> = pool;
@@ -192,9 +193,8 @@ delegate! { impl:
     pub(crate) fn holds_with(within: Option<ScopeId>, wanted: impl Fn(ResourceId) -> bool,
         matches: impl Fn(&HoldLine) -> bool) -> impl Iterator<Item = &PackedHold> = holds(tree);
     pub(crate) fn sole_scope_of(id: HoldId) -> Option<&Path> = holds(tree);
-    pub(crate) fn open_credits(place: Place) -> impl Iterator<Item = &Credit> = money;
     pub(crate) fn credit_count(place: Place) -> u32 = money;
-    pub(crate) fn lots_at(place: Place) -> &[Lot] = money;
+    pub(crate) fn lots_at(place: Place) -> &[OldLot] = money;
     pub(crate) fn is_prepaid(place: Place, now: LogTime) -> bool = money(tree);
     pub(crate) fn priced_through(resource: ResourceId) -> BTreeSet<ResourceId> = money(tree);
     pub(crate) fn price_steps(key: PriceKey, entry: Option<&Labels>) -> &[PriceStep] = money;

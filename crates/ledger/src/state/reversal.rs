@@ -1,225 +1,127 @@
-//! Taking spends back out of their lots. Deciding and folding compute the same reversal, so events need not carry it.
+//! The effect of taking parts of charges back, on counters and windows.
 
-use std::collections::BTreeMap;
-
-use super::State;
-use crate::money::{COST, Claim, CostKey, Lot, NOT_REFILLED, Paid, Receipt, spanning};
-use crate::value::MAX_TOTAL;
-use crate::{Labels, LogTime, PackedHold, Place, ResourceId};
-
-const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
-const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
-
-/// The spends that are taken back first.
-#[derive(Clone, Copy)]
-pub(crate) enum Selection<'a> {
-    /// Those nearest to a time, then earlier ones, then later ones; before all, those at the price of the labels.
-    At(LogTime, &'a Labels),
-    /// Only those of a hold, newest first.
-    Of(&'a PackedHold),
-}
-
-/// The effect of a refund or a correction, in units.
-#[derive(Default)]
-pub(crate) struct Reversal {
-    /// By line. A correction may get less than it asks for, after refunds.
-    pub(crate) returned: BTreeMap<Place, i128>,
-    pub(crate) costs: BTreeMap<CostKey, i128>,
-    /// The priced units and their cost.
-    pub(crate) by_price: BTreeMap<(CostKey, rust_decimal::Decimal), (i128, i128)>,
-    /// By meter: the change of its period, less the change of its lifetime total.
-    pub(crate) offsets: BTreeMap<Place, i128>,
-    /// By budget: the earliest time at which a drawn lot ends. No later window of a cap is freed.
-    pub(crate) spent_by: BTreeMap<ResourceId, LogTime>,
-    /// By line: the units that were unrecorded, or in a merged lot.
-    pub(crate) unknown: BTreeMap<Place, i128>,
-    /// Other reasons for returning less.
-    pub(crate) notes: BTreeMap<Place, &'static str>,
-    pub(crate) lots: BTreeMap<Place, Vec<Lot>>,
-    pub(crate) receipt: Receipt,
-}
-
-struct Reversing<'a> {
-    state: &'a State,
-    now: LogTime,
-    /// A period that began later is left alone.
-    spent_at: LogTime,
-    done: Reversal,
-}
+use super::{Reversal, State};
+use crate::hold::HoldId;
+use crate::money::{COST, ChargeLine, CostKey, Lot, Posting};
+use crate::tree::{WindowId, places_at};
+use crate::value::Sum;
+use crate::{LogTime, Place, ResourceId};
 
 impl State {
-    /// Takes back so many units at each place.
-    pub(crate) fn reversal(
+    pub(crate) fn is_cost(&self, resource: ResourceId) -> bool {
+        self.resource(resource).name.as_str() == COST
+    }
+
+    pub(crate) fn units(&self, resource: ResourceId, sum: Sum) -> i128 {
+        sum.units(self.resource(resource).decimals)
+    }
+
+    pub(crate) fn sum(&self, resource: ResourceId, units: i128) -> Sum {
+        Sum::of(units, self.resource(resource).decimals.into())
+    }
+
+    /// The budgets in which a line counts, with its units there.
+    pub(crate) fn budgets_of(&self, line: &ChargeLine) -> impl Iterator<Item = (ResourceId, i128)> + use<> {
+        let both =
+            [(Some(line.resource), line.size.quantity), (self.tree.last_resource(COST), line.size.cost)];
+        let both = both.map(|(budget, sum)| Some((budget?, self.units(budget?, sum))));
+        both.into_iter().flatten().filter(|(_, units)| *units > 0)
+    }
+
+    /// A part as an event states it: a line of its quantity with the cost of that, or else a line of its cost.
+    pub(crate) fn as_stated(&self, part: &ChargeLine) -> ((Place, i128), Option<(CostKey, i128)>) {
+        let (scope, mut budgets) = (part.scope, self.budgets_of(part));
+        let (priced, units) = budgets.next().unwrap_or((part.resource, 0));
+        (
+            ((scope, priced), units),
+            budgets.next().map(|(budget, cost)| (CostKey { scope, priced, budget }, cost)),
+        )
+    }
+
+    /// The accounts whose lifetime totals count a line.
+    pub(crate) fn totals_of(&self, line: &ChargeLine) -> impl Iterator<Item = (Place, i128)> {
+        let path = move |(budget, units)| self.path_up(line.scope).map(move |it| ((it.id, budget), units));
+        self.budgets_of(line).flat_map(path)
+    }
+
+    pub(crate) fn running_windows(&self, posting: &Posting, now: LogTime) -> impl Iterator<Item = WindowId> {
+        let quota = self.quota_at(posting.place);
+        posting
+            .windows
+            .iter()
+            .copied()
+            .filter(move |it| quota.is_some_and(|quota| quota.is_running(*it, now)))
+    }
+
+    /// Whether the use that a quota's limit sees includes a line.
+    pub(crate) fn still_counts(&self, place: Place, line: &ChargeLine, now: LogTime) -> bool {
+        if self.quota_at(place).is_none_or(|quota| quota.meter().period.is_none()) {
+            return self.is_within(line.scope, place.0);
+        }
+        let postings = line.postings.iter().filter(|posting| posting.place == place);
+        postings.flat_map(|posting| self.running_windows(posting, now)).any(|window| window.cap_ms == 0)
+    }
+
+    /// The lots with a scope's spend of a budget. Those of every resource have cost.
+    pub(crate) fn lots_of(&self, place: Place) -> impl Iterator<Item = &Lot> {
+        let range = if self.is_cost(place.1) { places_at(place.0) } else { place..=place };
+        self.money.lots().range(range).flat_map(|(_, lots)| lots.iter())
+    }
+
+    /// The units of a scope's own spend that have no lot of cluster version 15.
+    pub(crate) fn spent_without_receipt(&self, place @ (scope, budget): Place) -> i128 {
+        let of_cost = self.is_cost(budget);
+        let recorded = self.lots_of(place).map(|lot| lot.line.size.of(of_cost)).sum();
+        self.tree.own_spend(scope, budget) - self.units(budget, recorded)
+    }
+
+    /// The units of a scope's own spend that have no lot at all.
+    pub(crate) fn unrecorded(&self, place: Place) -> i128 {
+        (self.spent_without_receipt(place) - self.lots_at(place).iter().map(|lot| lot.units).sum::<i128>())
+            .max(0)
+    }
+
+    /// The committed units of a hold's line that have a receipt.
+    pub(crate) fn claimed(&self, hold: HoldId, place: Place) -> i128 {
+        self.units(place.1, self.money.claims_of(hold, place).map(|claim| claim.committed).sum())
+    }
+
+    /// Adds parts of charges to the reversal of older spends.
+    pub(crate) fn with_parts(
         &self,
-        lines: impl Iterator<Item = (Place, i128)>,
-        selection: Selection<'_>,
+        mut reversal: Reversal,
+        parts: Vec<ChargeLine>,
         now: LogTime,
     ) -> Reversal {
-        let mut reversing = Reversing { state: self, now, spent_at: now, done: Reversal::default() };
-        match selection {
-            Selection::At(time, _) => reversing.spent_at = time,
-            Selection::Of(hold) => {
-                reversing.done.receipt = self.money.receipts().get(&hold.id).cloned().unwrap_or_default();
-                for Claim { place, revision, units, baseline } in &reversing.done.receipt.claims {
-                    let lots = self.lots_at(*place);
-                    if spanning(lots, *revision)
-                        .is_some_and(|index| lots[index].backed(*units, *baseline) < *units)
-                    {
-                        reversing.done.notes.insert(*place, REFUNDED);
-                    }
+        for part in &parts {
+            let ((place, units), cost) = self.as_stated(part);
+            *reversal.returned.entry(place).or_default() += units;
+            if let Some((key, cost)) = cost {
+                *reversal.costs.entry(key).or_default() += cost;
+                let sums = reversal.by_price.entry((key, part.unit_price.unwrap_or_default())).or_default();
+                *sums = (sums.0 + units, sums.1 + cost);
+            }
+            for (place, units) in self.totals_of(part) {
+                *reversal.offsets.entry(place).or_default() += units;
+            }
+            for posting in part.postings.iter().filter(|it| self.account(it.place.0, it.place.1).is_some()) {
+                let offset = reversal.offsets.entry(posting.place).or_default();
+                if self.running_windows(posting, now).any(|window| window.cap_ms == 0) {
+                    *offset -= self.units(posting.place.1, part.size.of(posting.of_cost));
                 }
             }
         }
-        // Lines of cost go first: the cost of another line gets only the rest.
-        let mut lines: Vec<_> = lines.collect();
-        lines.sort_by_key(|(place, _)| (self.resource(place.1).name.as_str() != COST, *place));
-        for (place, units) in lines {
-            let recorded: i128 = self.lots_at(place).iter().map(|lot| lot.units).sum();
-            let unrecorded = (self.tree.own_spend(place.0, place.1) - recorded).max(0);
-            let left = match selection {
-                Selection::At(time, labels) => reversing.refund(place, units, unrecorded, time, labels),
-                Selection::Of(hold) => reversing.correct(place, units, unrecorded, hold),
-            };
-            reversing.lower_totals(place, units - left);
-            reversing.done.returned.insert(place, units - left);
-        }
-        reversing.done.offsets.retain(|_, offset| *offset != 0);
-        reversing.done
-    }
-}
-
-impl Reversing<'_> {
-    /// Returns the units that it could not take back.
-    fn refund(
-        &mut self,
-        place: Place,
-        mut left: i128,
-        unrecorded: i128,
-        time: LogTime,
-        labels: &Labels,
-    ) -> i128 {
-        let lots = self.state.lots_at(place);
-        let mut end = lots.iter().take_while(|lot| lot.times.0 <= time).count();
-        // The time comes from a client's clock, and may lie just before its spend.
-        if let Some((earlier, later)) = lots[..end].last().zip(lots.get(end)) {
-            end += usize::from(later.times.0 - time < time.saturating_sub(earlier.times.1));
-        }
-        if let Some(cost) = self.state.tree.last_resource(COST).filter(|_| self.state.has_price_list(place.1))
-        {
-            let tariff = self.state.tariff_for(labels);
-            let has_price = |index: &usize| {
-                let Lot { paid, times, .. } = &lots[*index];
-                let price = tariff.price(place.0, place.1, cost, time.max(times.0).min(times.1));
-                // The refund of a free model must not return the cost of another.
-                (price.is_some() || !labels.is_empty())
-                    && price.filter(|price| !price.is_zero()) == paid.map(|paid| paid.price)
-            };
-            (0..end)
-                .rev()
-                .chain(end..lots.len())
-                .filter(has_price)
-                .for_each(|index| left -= self.draw_refund(place, index, left));
-        }
-        (0..end).rev().for_each(|index| left -= self.draw_refund(place, index, left));
-        left -= self.unknown(place, left.min(unrecorded));
-        (end..lots.len()).for_each(|index| left -= self.draw_refund(place, index, left));
-        left
+        Reversal { parts, ..reversal }
     }
 
-    /// Returns the units that it could not take back.
-    fn correct(&mut self, place: Place, mut left: i128, unrecorded: i128, hold: &PackedHold) -> i128 {
-        let line = hold.lines.iter().find(|line| (line.scope, line.resource) == place);
-        let mut unclaimed = line.map_or(0, |line| line.used.units());
-        let mut claims = std::mem::take(&mut self.done.receipt.claims);
-        for claim in claims.iter_mut().rev().filter(|claim| claim.place == place) {
-            unclaimed -= claim.units;
-            let drawn = spanning(self.state.lots_at(place), claim.revision).map_or(0, |index| {
-                let backed = self.lot(place, index).backed(claim.units, claim.baseline);
-                self.draw(place, index, left.min(backed))
-            });
-            claim.units -= drawn;
-            left -= drawn;
-        }
-        self.done.receipt.claims = claims;
-        left - self.unknown(place, left.min(unrecorded).min(unclaimed.max(0)))
-    }
-
-    fn unknown(&mut self, place: Place, units: i128) -> i128 {
-        *self.done.unknown.entry(place).or_default() += units;
-        units
-    }
-
-    fn lot(&mut self, place: Place, index: usize) -> &mut Lot {
-        &mut self.done.lots.entry(place).or_insert_with(|| self.state.lots_at(place).to_vec())[index]
-    }
-
-    fn draw_refund(&mut self, place: Place, index: usize, most: i128) -> i128 {
-        let spent_at = self.spent_at;
-        let lot = self.lot(place, index);
-        let units = most.min(lot.units);
-        let unclaimed = if spent_at < lot.times.1 { 0 } else { units.min(lot.unclaimed) };
-        lot.unclaimed -= unclaimed;
-        lot.refunded = (lot.refunded + units - unclaimed).min(MAX_TOTAL);
-        self.draw(place, index, units)
-    }
-
-    /// Takes up to `most` units out of a lot, with their cost, and returns how many.
-    fn draw(&mut self, place @ (scope, priced): Place, index: usize, most: i128) -> i128 {
-        let state = self.state;
-        let lot = &mut self.done.lots.entry(place).or_insert_with(|| state.lots_at(place).to_vec())[index];
-        let units = most.min(lot.units);
-        if units == 0 {
-            return 0;
-        }
-        lot.units -= units;
-        lot.unclaimed = lot.unclaimed.min(lot.units);
-        if lot.is_merged {
-            *self.done.unknown.entry(place).or_default() += units;
-        }
-        for budget in lot.paid.iter().map(|paid| paid.budget).chain([priced]) {
-            let time = self.done.spent_by.entry(budget).or_insert(LogTime::MAX);
-            *time = lot.times.1.min(*time);
-        }
-        for meter in lot.meters.iter().map(|scope| (*scope, priced)) {
-            let Some(start) = state.tree.still_counts(meter, lot.revision, self.now) else {
-                if state.money.has_wallet(meter) && !state.is_within(scope, meter.0) {
-                    self.done.notes.insert(meter, NOT_REFILLED);
-                }
-                continue;
-            };
-            if start <= self.spent_at {
-                *self.done.offsets.entry(meter).or_default() -= units;
-            } else {
-                self.done.notes.insert(place, BACKDATED);
-            }
-        }
-        let Some(paid) = &mut lot.paid else { return units };
-        // The rest of the lot stays paid in full, so that many small refunds gain nothing by rounding.
-        let cost_of = |units| state.tariff().cost_of(priced, units, paid.price, paid.budget);
-        let spare = (paid.units - cost_of(lot.units)).max(0);
-        let cost = if lot.units == 0 { spare } else { spare.min(cost_of(units)) };
-        let Paid { budget, units: claimed, baseline, price } = *paid;
-        paid.units -= cost;
-        if let Some(index) = spanning(state.lots_at((scope, budget)), lot.revision) {
-            let backed = self.lot((scope, budget), index).backed(claimed, baseline);
-            let (owed, cost) = (cost, self.draw((scope, budget), index, cost.min(backed)));
-            if cost < owed {
-                self.done.notes.insert((scope, budget), REFUNDED);
-            }
-            self.lower_totals((scope, budget), cost);
-            *self.done.costs.entry(CostKey { scope, priced, budget }).or_default() += cost;
-            let sums = self.done.by_price.entry((CostKey { scope, priced, budget }, price)).or_default();
-            *sums = (sums.0 + units, sums.1 + cost);
-        }
-        units
-    }
-
-    /// Lifetime totals fall on the scope's present path, whichever periods counted the spend.
-    fn lower_totals(&mut self, (scope, budget): Place, units: i128) {
-        for scope in self.state.path_up(scope) {
-            if scope.quota(budget).is_some_and(|quota| quota.counting(self.now).is_some()) {
-                *self.done.offsets.entry((scope.id, budget)).or_default() += units;
-            }
-        }
+    /// The units of a reversal that leave an account's total and stay in one of its caps.
+    pub(crate) fn kept_by_cap(&self, reversal: &Reversal, place: Place, cap_ms: u64, now: LogTime) -> i128 {
+        let kept = reversal.parts.iter().filter(|part| {
+            let postings = part.postings.iter().filter(|posting| posting.place == place);
+            postings
+                .flat_map(|posting| self.running_windows(posting, now))
+                .all(|window| window.cap_ms != cap_ms)
+        });
+        kept.flat_map(|part| self.totals_of(part)).filter(|it| it.0 == place).map(|it| it.1).sum()
     }
 }

@@ -12,7 +12,7 @@ use super::{Changes, Count, Globals, State};
 use crate::access::{Principal, PrincipalId};
 use crate::automation::{Entry, EntryKey};
 use crate::hold::{BookingId, Closing, Unsettled};
-use crate::money::{Billing, Credit, Lot, PriceEntry, PriceKey, PriceStep, Receipt};
+use crate::money::{Billing, BookKey, BookRow, Commits, Credit, OldLot, PriceEntry, PriceKey, PriceStep};
 use crate::pool::{Booking, PoolKey, PoolRow};
 use crate::retry::{Decided, HoldKey, KeyOutcome, KeySlot};
 use crate::tree::{Account, Applied, PathHistory, Template, TemplateId, Transfer, TreeRules};
@@ -61,6 +61,8 @@ pub enum RowKey {
     Unsettled(HoldId),
     #[doc(hidden)]
     Pool(PoolKey),
+    #[doc(hidden)]
+    Book(BookKey),
     /// A live hold.
     Hold(HoldId),
     /// The key of a live hold.
@@ -140,9 +142,9 @@ pub enum Row {
     Automation(Box<Entry>),
     /// Oldest first.
     #[doc(hidden)]
-    Lots(ScopeId, ResourceId, Vec<Lot>),
+    Lots(ScopeId, ResourceId, Vec<OldLot>),
     #[doc(hidden)]
-    Receipt(HoldId, Receipt),
+    Receipt(HoldId, Commits),
     #[doc(hidden)]
     PriceEntry(PriceKey, u32, PriceEntry),
     #[doc(hidden)]
@@ -151,6 +153,8 @@ pub enum Row {
     Unsettled(HoldId, Unsettled),
     #[doc(hidden)]
     Pool(PoolRow),
+    #[doc(hidden)]
+    Book(Box<BookRow>),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
     /// Of [`RowKey::HoldKey`].
@@ -184,6 +188,7 @@ impl Row {
             Self::PriceEntry(key, number, _) => RowKey::PriceEntry(*key, *number),
             Self::Credit(scope, resource, number, _) => RowKey::Credit(*scope, *resource, *number),
             Self::Unsettled(hold, _) => RowKey::Unsettled(*hold),
+            Self::Book(row) => RowKey::Book(row.key()),
             Self::Pool(row) => RowKey::Pool(row.key()),
             Self::Hold(hold) => RowKey::Hold(hold.id),
             Self::Principal(principal) => RowKey::Principal(principal.id),
@@ -240,9 +245,11 @@ impl State {
             RowKey::Price(key) => self.money.prices().get(&key).map(|steps| Row::Price(key, steps.clone())),
             RowKey::Billing(id) => self.billing(id).map(|billing| Row::Billing(id, billing.clone())),
             RowKey::Booking(id) => self.bookings.get(id).cloned().map(Row::Booking),
-            RowKey::Lots(scope, resource) => {
-                self.money.lots().get(&(scope, resource)).map(|lots| Row::Lots(scope, resource, lots.clone()))
-            }
+            RowKey::Lots(scope, resource) => self
+                .money
+                .old_lots()
+                .get(&(scope, resource))
+                .map(|lots| Row::Lots(scope, resource, lots.clone())),
             RowKey::Receipt(id) => {
                 self.money.receipts().get(&id).map(|receipt| Row::Receipt(id, receipt.clone()))
             }
@@ -254,6 +261,7 @@ impl State {
                 Some(Row::Credit(scope, resource, number, Box::new(credit.clone())))
             }
             RowKey::Unsettled(id) => Some(Row::Unsettled(id, self.holds.unsettled.get(id)?.clone())),
+            RowKey::Book(key) => self.money.row(key).map(Box::new).map(Row::Book),
             RowKey::Pool(key) => self.pool.row(&self.holds, key).map(Row::Pool),
             RowKey::Hold(id) => self.live_hold(id).map(|hold| Row::Hold(hold.unpack())),
             RowKey::HoldKey(id) => self.hold_key(id).map(|key| Row::HoldKey(id, key.clone())),
@@ -290,7 +298,9 @@ impl State {
             .chain(self.directory.iter().cloned().map(Row::Principal))
             .chain(self.tree.path_histories().iter().map(|(at, history)| Row::PathHistory(*at, *history)))
             .chain(self.automation.entries().map(Box::new).map(Row::Automation))
-            .chain(self.money.lots().iter().map(|(place, lots)| Row::Lots(place.0, place.1, lots.clone())))
+            .chain(
+                self.money.old_lots().iter().map(|(place, lots)| Row::Lots(place.0, place.1, lots.clone())),
+            )
             .chain(self.money.receipts().iter().map(|(id, receipt)| Row::Receipt(*id, receipt.clone())))
             .chain(
                 self.money
@@ -303,6 +313,7 @@ impl State {
             }))
             .chain(self.holds.unsettled.iter().map(|(id, hold)| Row::Unsettled(*id, hold.clone())))
             .chain(self.pool.rows(&self.holds).map(Row::Pool))
+            .chain(self.money.rows().map(Box::new).map(Row::Book))
             .chain(self.live_holds_from(0).map(|hold| Row::Hold(hold.unpack())))
             .chain(self.hold_keys_from(0).map(|(id, key)| Row::HoldKey(id, key.clone())))
             .chain(self.holds.closed.iter().map(|closing| self.closed_row(closing)))

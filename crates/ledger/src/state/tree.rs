@@ -57,6 +57,7 @@ impl State {
             limit: allowance.map(|limit| limit.total(limit.units() + credits.raise())),
             allowance,
             paid: credits.paid,
+            paid_before: credits.paid_before,
             balance: credits.balance,
             period,
             width,

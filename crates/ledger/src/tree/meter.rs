@@ -29,6 +29,9 @@ pub struct Meter {
     /// The balance of the last period that did not roll over, if accruals of that period were still to come.
     #[doc(hidden)]
     pub forfeited: Option<Amount>,
+    /// Whether the policy's limit rolls over beneath the active override, which is unlimited.
+    #[doc(hidden)]
+    pub keeps_rollover: bool,
 }
 
 /// What is used in one period.
@@ -191,20 +194,39 @@ impl Quota {
         PeriodUse { start: window.start, end: window.end, used, rolled_over }
     }
 
+    fn rolling_limit(&self) -> Option<Amount> {
+        self.effective().or_else(|| self.policy.effective().filter(|_| self.meter().keeps_rollover))
+    }
+
+    /// Periods turn without the cluster version, so the quota stores the rule.
+    pub(crate) fn keep_rollover(&mut self) {
+        let is_lifted = self.effective().is_none()
+            && self.policy.effective().is_some()
+            && self.policy.timing().rollover.is_some();
+        if self.meter().keeps_rollover != is_lifted {
+            self.meter_mut().keeps_rollover = is_lifted;
+            self.tidy();
+        }
+    }
+
     /// The units left of a period and of the idle ones after it.
     fn balance(&self, last: PeriodUse, idle: i64) -> i128 {
-        self.effective().map_or(0, |limit| {
+        self.rolling_limit().map_or(0, |limit| {
             let credits = self.credit_meter().filter(|_| self.meter().period == Some(last));
             let left = limit.units() + last.rolled_over.units() + credits.map_or(0, |credits| credits.paid)
                 - last.used.units();
-            let left = if self.policy.timing().carry_overage { left } else { left.max(0) };
+            let left = if self.policy.timing().carry_overage && self.effective().is_some() {
+                left
+            } else {
+                left.max(0)
+            };
             left.saturating_add(limit.units().saturating_mul(idle.max(0).into()))
         })
     }
 
     /// Turns the period so that [`Self::count_late`] can correct its balance.
     pub(crate) fn turn_provisionally(&mut self, now: LogTime) {
-        let (Some(period), Some(_)) = (self.period_at(now), self.effective()) else { return };
+        let (Some(period), Some(_)) = (self.period_at(now), self.rolling_limit()) else { return };
         let Some(last) = self.period_at(period.start.saturating_sub(1)) else { return };
         let forfeited = last.used.total(self.balance(last, 0) - period.rolled_over.units());
         self.turn(now);
@@ -379,6 +401,8 @@ pub struct Standing {
     pub(crate) allowance: Option<Amount>,
     /// The units of `used` that credits paid.
     pub(crate) paid: i128,
+    /// The part of `paid` that utilization leaves out.
+    pub(crate) paid_before: i128,
     /// The unspent units of credits.
     pub(crate) balance: i128,
     pub(crate) width: Width,
@@ -389,6 +413,13 @@ impl Standing {
     #[inline]
     pub fn taken(&self) -> Amount {
         self.width.total(self.used, self.used.units() + self.held.units() + self.accruing.units())
+    }
+
+    /// The taken amount and the limit as utilization compares them: since the last top-up.
+    #[doc(hidden)]
+    pub fn since_top_up(&self) -> (Amount, Option<Amount>) {
+        let since = |amount: Amount| amount.total(amount.units() - self.paid_before);
+        (since(self.taken()), self.limit.map(since))
     }
 
     /// max(0, limit − taken); `None` without a limit of its own.
@@ -426,6 +457,8 @@ pub struct CreditMeter {
     pub debt: i128,
     /// The debt for use that is no longer counted, such as that of earlier periods.
     pub arrears: i128,
+    /// The part of `paid` that preceded the last top-up.
+    pub paid_before: i128,
 }
 
 impl CreditMeter {
@@ -454,6 +487,7 @@ impl Quota {
         let owed = if meter.is_funded && !self.policy.timing().carry_overage { meter.debt } else { 0 };
         Some(CreditMeter {
             paid: 0,
+            paid_before: 0,
             excess,
             debt: meter.debt.min(excess),
             arrears: (meter.arrears + owed).min(MAX_TOTAL),

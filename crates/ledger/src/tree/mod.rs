@@ -18,6 +18,7 @@ mod template;
 mod tests;
 mod timing;
 mod transfer;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -29,7 +30,7 @@ use crate::{Amount, Name, Revision};
 
 pub use self::{
     autoscale::*, floors::*, meter::*, pacing::*, path_history::*, quota::*, resource::*, schema::*,
-    scope::*, sharing::*, template::*, timing::*, transfer::*,
+    scope::*, sharing::*, template::*, timing::*, transfer::*, window::*,
 };
 pub(crate) use self::{path_index::*, promise::*};
 

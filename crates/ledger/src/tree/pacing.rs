@@ -2,7 +2,7 @@
 
 use super::{Metering, Quota, Sharing};
 use crate::value::{Calendar, Every, Window};
-use crate::{Amount, LogTime, Malformed};
+use crate::{Amount, LogTime, Malformed, Revision};
 
 pub const MAX_CAPS: usize = 4;
 
@@ -73,6 +73,8 @@ pub struct CapUse {
     /// It starts late if the cap was set or reset within it.
     pub window: Window,
     pub used: Amount,
+    /// Its first charge with a receipt; 0 for none.
+    pub first_spend: Revision,
 }
 
 impl Quota {
@@ -80,7 +82,11 @@ impl Quota {
     #[doc(hidden)]
     pub fn caps_at(&self, now: LogTime) -> impl Iterator<Item = (Cap<Amount>, CapUse)> {
         self.policy.pacing().caps.iter().zip(self.cap_uses()).map(move |(cap, stored)| {
-            let fresh = || CapUse { window: self.window(cap.every, now), used: cap.amount.clamped(0) };
+            let fresh = || CapUse {
+                window: self.window(cap.every, now),
+                used: cap.amount.clamped(0),
+                first_spend: 0,
+            };
             (*cap, if now < stored.window.end { *stored } else { fresh() })
         })
     }
@@ -95,16 +101,20 @@ impl Quota {
             let old = kept.iter().find(|(old, _)| old.every.mean_ms() == cap.every.mean_ms());
             let (start, used) =
                 old.map_or((now, cap.amount.clamped(0)), |(_, old)| (old.window.start, old.used));
-            CapUse { window: Window { start, end: self.window(cap.every, now).end }, used }
+            CapUse {
+                window: Window { start, end: self.window(cap.every, now).end },
+                used,
+                first_spend: old.map_or(0, |(_, old)| old.first_spend),
+            }
         };
         self.set_cap_uses(self.policy.pacing().caps.iter().map(start).collect());
     }
 
     pub(crate) fn count_in_caps(&mut self, metering: Metering, change: i128) {
         let spent_at = if change < 0 { metering.reversed_from } else { metering.spent_at };
-        let count = |(_, CapUse { window, used }): (_, CapUse)| {
+        let count = |(_, CapUse { window, used, first_spend }): (_, CapUse)| {
             let change = if spent_at.is_some_and(|time| time >= window.start) { change } else { 0 };
-            CapUse { window, used: used.total(used.units() + change) }
+            CapUse { window, used: used.total(used.units() + change), first_spend }
         };
         self.set_cap_uses(self.caps_at(metering.at).map(count).collect());
     }

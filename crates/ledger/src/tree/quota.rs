@@ -400,6 +400,7 @@ const NO_METER: &Meter = &Meter {
     first_spend: 0,
     suspended: None,
     forfeited: None,
+    keeps_rollover: false,
 };
 
 /// The ceiling at one time, and the rule it comes from.

@@ -5,17 +5,22 @@ mod bounds;
 mod calendar;
 mod labels;
 mod malformed;
+mod month;
 mod name;
 mod rising;
 pub mod rules;
 mod settings;
+mod sum;
 mod text;
 pub mod version;
 
 use std::collections::BTreeMap;
 
 pub(crate) use self::rising::*;
-pub use self::{amount::*, bounds::*, calendar::*, labels::*, malformed::*, name::*, settings::*, text::*};
+pub use self::{
+    amount::*, bounds::*, calendar::*, labels::*, malformed::*, month::*, name::*, settings::*, sum::*,
+    text::*,
+};
 
 /// Inserts or removes an entry, and returns the old value.
 pub(crate) fn set_entry<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> Option<V> {

@@ -87,3 +87,17 @@ pub(crate) const BOOKED_AUTO_CREATE: Since = Since(15);
 pub const EPOCH_FENCES: Since = Since(15);
 /// The one admission cuts every partial reserve.
 pub(crate) const UNIFORM_PARTIALS: Since = Since(15);
+/// The accruals below a credit are charged before it starts or expires.
+pub(crate) const CHARGED_CREDITS: Since = Since(15);
+/// The last accrual of a hold is dated at its deadline.
+pub(crate) const DATED_EXPIRIES: Since = Since(15);
+/// A hold whose required price has ended pays the last one.
+pub(crate) const FALLBACK_PRICES: Since = Since(15);
+/// The permission for invoices, and its role.
+pub(crate) const INVOICE_ROLES: Since = Since(15);
+/// The policy's limit rolls over beneath an unlimited override.
+pub(crate) const KEPT_ROLLOVER: Since = Since(15);
+/// Charges have receipts, by which refunds repay their payers.
+pub const RECEIPTS: Since = Since(15);
+/// Utilization leaves out the credits that were spent before the last top-up.
+pub(crate) const TOP_UP_UTILIZATION: Since = Since(15);

@@ -57,7 +57,7 @@ kinds! {
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
         Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking
-        StartCost Conditional ReportLease;
+        StartCost Conditional ReportLease AmendCredit EnableInvoices DisableInvoices CloseInvoices;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -76,11 +76,11 @@ kinds! {
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
         BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
-        Queue QueueScanned BookingExtended CostStarted LeaseReported;
+        Queue QueueScanned BookingExtended CostStarted LeaseReported Invoice;
     QueueChange: Queued Earmarked Dequeued Preempted Overdue;
     Earmark: Claim DependentClaim Head;
     WaitEnd: Cancelled TimedOut Rejected;
-    CreditChange: Added Started Expired Voided;
+    CreditChange: Added Started Expired Voided Extended Reduced;
     AutomationChange: PutRule DeleteRule PutAlert DeleteAlert SilenceAlert TestAlert AdvanceChannel ReportFinding;
     AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
         AlertFired AlertResolved AlertChecked ChannelAdvanced;

@@ -3,6 +3,7 @@
 use quorate_ledger::*;
 
 use super::arguments::Arguments;
+use super::books::Books;
 use super::parse;
 use super::print::BEGIN_MS;
 use super::requests::{request, request_id};
@@ -12,13 +13,15 @@ pub const MINUTE_MS: u64 = 60_000;
 pub struct Ledger {
     pub state: State,
     pub now: LogTime,
+    pub books: Books,
     /// The signed actor of the next requests.
     pub actor: std::sync::Arc<str>,
 }
 
 impl Ledger {
     pub fn at(version: u32) -> Self {
-        let mut ledger = Self { state: State::default(), now: BEGIN_MS, actor: "".into() };
+        let mut ledger =
+            Self { state: State::default(), now: BEGIN_MS, books: Books::default(), actor: "".into() };
         ledger.grant(&format!("upgrade {version} new"));
         ledger.grant("scope acme");
         ledger
@@ -35,10 +38,12 @@ impl Ledger {
     pub fn decide(&mut self, commands: Vec<Command>) -> Vec<Outcome> {
         let request = |(command, position): (Command, u64)| {
             let id = request_id(self.now, self.state.revision() + position);
-            Request { actor: self.actor.clone(), ..request(id, "", command) }
+            Request { actor: self.actor.clone(), ..request(id, "", self.books.attach(command)) }
         };
         let requests: Vec<_> = commands.into_iter().zip(0..).map(request).collect();
-        apply(&mut self.state, self.now, &requests).outcomes
+        let applied = apply(&mut self.state, self.now, &requests);
+        self.books.follow(&self.state, &applied.events);
+        applied.outcomes
     }
 
     pub fn ask(&mut self, line: &str) -> Outcome {

@@ -49,12 +49,15 @@
 //!   reserve, release, resize and start_cost take [if_unchanged=REVISION [if_hold=HOLD] [if_key=TEXT] [if_epoch=ID]]
 //! consume PATH@RESOURCE=AMOUNT … [force] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //! refund PATH@RESOURCE=AMOUNT … [spent=DURATION_ago] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
+//!   consume takes [used=DURATION_ago] [estimated], and refund [charge=REVISION]
+//! invoice enable PATH [each_child] [tz=ZONE]; invoice disable PATH; invoice close PATH [month="2026-01"] [cursor=N]
 //! reset PATH RESOURCE [if_version=N]
 //! record backup|remove|archive|expiry NODE [through=REVISION]   an operation for the audit trail
 //! count_denials                     what the leader sends of the denials that have no events
 //! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
 //!   [per_million] [label.KEY=VALUE …]; price RESOURCE required|optional [scope=PATH]
-//! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]; void PATH RESOURCE NAME
+//! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]
+//! void PATH RESOURCE NAME [amount=AMOUNT]; extend PATH RESOURCE NAME [until_in=DURATION]
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
 //!   [repeat=daily|weekly count=N [tz=ZONE]]
 //! cancel_booking BOOKING; extend_booking BOOKING end_in=DURATION
@@ -101,7 +104,7 @@
 //! refused DURATION_ago|_ahead node=N   the same, and a clock that far off was not believed
 //! sign_in PRINCIPAL [token=TEXT] [groups=NAME/NAME…]   signs the requests that follow, as a node does
 //! sign_out
-//! itemize                           from here on, events show their invoice data instead of their counters
+//! itemize [receipts]                from here on, events show their invoice data instead of their counters
 //! checkpoint; rewind                saves the ledger and the time; returns to them
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks, schedule and credits
@@ -117,6 +120,8 @@
 //! Knows nothing of how the server computes fingerprints or encodes anything.
 
 mod arguments;
+#[path = "../requests/books.rs"]
+mod books;
 mod bounds;
 mod check;
 mod coverage;
@@ -135,6 +140,7 @@ mod precedence;
 mod print;
 #[path = "../recording/mod.rs"]
 mod recording;
+mod refunds;
 mod released;
 #[path = "../requests/mod.rs"]
 mod requests;
@@ -335,6 +341,11 @@ scripts! {
     a_victim_counts_until_it_is_released_or_its_notice_ends: "notices",
     a_waiter_needs_its_permissions_until_the_grant: "auth_queue",
     guarantees_and_the_queue_need_version_14: "sharing_needs_14",
+    a_refund_repays_the_payers_of_its_charge: "receipts",
+    spends_of_version_14_keep_their_rules: "receipts_need_15",
+    prices_rollover_and_credits_outlast_an_end: "hold_prices",
+    a_credit_is_extended_reduced_and_topped_up: "credit_changes",
+    a_month_is_closed_with_a_statement: "statements",
     a_low_balance_alerts: "alert_balance",
     the_nearest_price_with_the_most_labels_wins: "prices_by_label",
     actual_use_and_credits_are_permissions_of_their_own: "auth_gateway",
@@ -345,7 +356,7 @@ scripts! {
 #[test]
 fn the_scripts_of_version_14_have_the_same_outcomes_at_13_and_the_newest() -> std::io::Result<()> {
     let newest = quorate_ledger::value::version::NEWEST;
-    let mut ran = 0;
+    let (mut ran, mut differing) = (0, Vec::new());
     for name in SCRIPTS {
         let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
         let older = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
@@ -353,11 +364,13 @@ fn the_scripts_of_version_14_have_the_same_outcomes_at_13_and_the_newest() -> st
             .replace("upgrade 14", &format!("upgrade {newest}"))
             .replace("cluster version 12 → 14", &format!("cluster version 12 → {newest}"));
         for other in [older, newer].into_iter().filter(|other| *other != script) {
-            assert_eq!(goldenscript::generate(&mut Script::default(), &other)?, other, "{name}");
+            let output = goldenscript::generate(&mut Script::default(), &other)?;
+            if output != other { std::fs::write(format!("/tmp/d-{name}.golden"), &output)?; differing.push(*name); }
             ran += 1;
         }
     }
     assert!(ran > 0);
+    assert_eq!(differing, [""]);
     Ok(())
 }
 

@@ -76,7 +76,8 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "rule" | "delete_rule" | "alert" | "delete_alert" | "silence" | "test_alert" | "advance"
         | "finding" => Ok(parse_automation::change(name, arguments)?.map(Box::new).map(Command::Automation)),
         "price" => parse_time::price(arguments, now),
-        "credit" | "void" => parse_time::credit(name, arguments, now),
+        "invoice" => super::parse_time::invoice(arguments),
+        "credit" | "void" | "extend" => parse_time::credit(name, arguments, now),
         "book" => parse_time::booking(arguments, now),
         "extend_booking" => {
             let end = arguments.time_in("end_in", now)?.unwrap_or(0);
@@ -414,9 +415,12 @@ fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
     let lines = arguments.hold_amounts()?;
     Ok(match name {
         "commit" if arguments.has_word("actual") => {
-            command::CommitActual::new(hold, lines, Labels::new("labels", arguments.labels())?)
-                .map(Box::new)
-                .map(Command::CommitActual)
+            command::CommitActual::new(hold, lines, Labels::new("labels", arguments.labels())?).map(
+                |mut actual| {
+                    actual.is_estimate = arguments.has_word("estimated");
+                    Command::CommitActual(actual.into())
+                },
+            )
         }
         "commit" => command::Commit::new(hold, lines, !arguments.has_word("keep"))
             .map(if arguments.has_word("close") { Command::CommitAndClose } else { Command::Commit })

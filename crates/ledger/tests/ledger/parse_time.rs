@@ -1,7 +1,7 @@
 //! What scripts say of periods, rates, caps, spends, credits, prices and bookings.
 
 use quorate_ledger::tree::{Cap, Pacing, Rate, Sharing, Timing};
-use quorate_ledger::value::{Anchor, Every, Zone};
+use quorate_ledger::value::{Anchor, Every, Month, Zone};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
@@ -61,8 +61,15 @@ pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
 }
 
 pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
-    arguments.check_keys(&["priority", "from_in", "until_in"])?;
+    arguments.check_keys(&["priority", "from_in", "until_in", "amount"])?;
     let credit = command::CreditName::new(arguments.path(0)?, arguments.name(1)?, arguments.word(2)?)?;
+    let change = match arguments.key("amount") {
+        Some(amount) => Some(command::Amendment::Reduce(decimal(amount)?)),
+        None => (name == "extend").then_some(command::Amendment::Extend(arguments.time_in("until_in", now)?)),
+    };
+    if let Some(change) = change {
+        return Ok(command::AmendCredit::new(credit, change).map(Box::new).map(Command::AmendCredit));
+    }
     if name == "void" {
         return Ok(Ok(Command::VoidCredit(credit.into())));
     }
@@ -77,12 +84,36 @@ pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Co
 }
 
 pub fn spend(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
-    arguments.check_keys(&["@", "label.", "job", "consumer", "spent"])?;
+    arguments.check_keys(&["@", "label.", "job", "consumer", "spent", "used", "charge"])?;
     let lines = arguments.hold_amounts()?;
     let spent_at = arguments.key("spent").map(|text| off(text, now)).transpose()?;
+    let used_at = arguments.key("used").map(|text| off(text, now)).transpose()?;
+    if let Some(id) = arguments.number("charge")? {
+        return Ok(command::Refund::of_charge(command::NamedCharge { id, recorded: None }, lines)
+            .map(Command::Refund));
+    }
     Ok(tags(arguments).and_then(|tags| match name {
-        "consume" => command::Consume::new(lines, tags, arguments.has_word("force")).map(Command::Consume),
+        "consume" => command::Consume::new(lines, tags, arguments.has_word("force")).map(|mut it| {
+            (it.used_at, it.is_estimate) = (used_at, arguments.has_word("estimated"));
+            Command::Consume(it)
+        }),
         _ => command::Refund::new(lines, tags, spent_at).map(Command::Refund),
+    }))
+}
+
+pub fn invoice(arguments: &Arguments) -> Result<Made<Command>> {
+    arguments.check_keys(&["tz", "month", "cursor"])?;
+    let (scope, zone) = (arguments.path(1)?, arguments.key("tz").map(zone).transpose()?);
+    let (through, cursor) = (
+        arguments.key("month").map(Month::parse).transpose()?,
+        arguments.key("cursor").unwrap_or("0").parse()?,
+    );
+    Ok(Ok(match arguments.word(0)? {
+        "enable" => Command::EnableInvoices(
+            command::EnableInvoices { scope, zone, each_child: arguments.has_word("each_child") }.into(),
+        ),
+        "disable" => Command::DisableInvoices(scope),
+        _ => Command::CloseInvoices(command::CloseInvoices { scope: Some(scope), through, cursor }.into()),
     }))
 }
 

@@ -22,7 +22,7 @@ fn a_rollout_orders_changes_of_periods() {
         (["100 period=day", "50 period=day"], ["3000 period=month", "1500 period=month"]),
     ] {
         let plan = Command::ApplyPlan(query::export(&ledger(after).state, None));
-        let Ledger { state, now, actor } = ledger(before);
+        let Ledger { state, now, actor, .. } = ledger(before);
         assert_eq!(
             query::rollout::parts(state, now, actor, plan, 1).map(|parts| parts.len()),
             Ok(2),

@@ -37,6 +37,8 @@ pub struct Script {
     signature: Arc<str>,
     /// Whether events are shown with their invoice data instead of their counters.
     is_itemized: bool,
+    has_receipts: bool,
+    books: super::books::Books,
     /// What the last command was answered.
     pub last: Option<Outcome>,
     /// What has occurred so far.
@@ -69,6 +71,8 @@ impl Default for Script {
             rules: Vec::new(),
             signature: "".into(),
             is_itemized: false,
+            has_receipts: false,
+            books: Default::default(),
             last: None,
             seen: Seen::default(),
         }
@@ -93,7 +97,7 @@ impl goldenscript::Runner for Script {
         if let Some(place) = place {
             arguments.replace(place, &self.named);
         }
-        for key in ["booking", "if_unchanged", "if_hold"] {
+        for key in ["booking", "charge", "if_unchanged", "if_hold"] {
             arguments.replace_value(key, &self.named);
         }
         if self.block.is_some() && name != "end" {
@@ -122,7 +126,7 @@ impl goldenscript::Runner for Script {
                 Ok("without credentials:\n".into())
             }
             "itemize" => {
-                self.is_itemized = true;
+                (self.is_itemized, self.has_receipts) = (true, arguments.has_word("receipts"));
                 Ok(String::new())
             }
             "checkpoint" => {
@@ -185,7 +189,7 @@ impl Script {
         let id = self.id(arguments)?;
         let command = quorate_codec::idempotency::keyed(arguments.key("key").unwrap_or(""), command)?;
         let actor = Identity::of(&self.signature).1.sign(arguments.key("as").unwrap_or(""));
-        Ok(request(id, &actor, command))
+        Ok(request(id, &actor, self.books.attach(command)))
     }
 
     fn propose(&mut self, command: Command, arguments: &Arguments) -> Result<String> {
@@ -205,18 +209,25 @@ impl Script {
 
     fn show(&mut self, requests: &[Request], applied: apply::Applied) -> Result<String> {
         self.seen.entry(requests, &applied);
+        self.books.follow(&self.state, &applied.events);
         self.last = applied.outcomes.last().cloned();
         let mut output = String::new();
         let of_time = applied.events.iter().take_while(|event| event.cause == Cause::Time).count();
         let (by_time, by_requests) = applied.events.split_at(of_time);
         let print = if self.is_itemized { print::itemized } else { print::event };
+        let print = |output: &mut String, state: &State, event: &Event| {
+            print(output, state, event)?;
+            output.extend(self.has_receipts.then(|| print::receipts(state, event)));
+            Ok(())
+        };
         self.replica.follow(by_time, |state, event| print(&mut output, state, event))?;
         if requests.is_empty() && by_time.is_empty() {
             output.push_str("nothing was due\n");
         }
         print::outcomes(&mut output, &applied.outcomes)?;
-        let charges = applied.outcomes.iter().filter_map(|outcome| outcome.verdict.as_ref().ok()?.charged());
-        for charged in charges.filter(|_| self.is_itemized) {
+        let charges =
+            applied.outcomes.iter().filter_map(|outcome| outcome.verdict.as_ref().ok()?.charging().cost);
+        for charged in charges.filter(|_| self.is_itemized && !self.has_receipts) {
             writeln!(output, "    charged {charged}")?;
         }
         self.replica.follow(by_requests, |state, event| print(&mut output, state, event))?;

@@ -25,6 +25,8 @@
 
 mod access;
 mod automation;
+#[path = "../requests/books.rs"]
+mod books;
 mod command;
 mod encoding;
 mod extremes;

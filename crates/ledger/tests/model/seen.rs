@@ -90,6 +90,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             | Row::Billing(..)
             | Row::Booking(_)
             | Row::Lots(..)
+            | Row::Book(_)
             | Row::Receipt(..)
             | Row::PriceEntry(..)
             | Row::Credit(..) => {

@@ -49,7 +49,13 @@ impl Service {
                 return Ok(refusal);
             }
         }
-        self.node.decide(request, deadline).await
+        if request.request.command.named_charges().next().is_none() {
+            return self.node.decide(request, deadline).await;
+        }
+        let lookup = Box::pin(self.attach_to(&mut request, deadline)).await;
+        let mut result = self.node.decide(request, deadline).await;
+        lookup.explain(&mut result);
+        result
     }
 
     /// As [`Service::propose`], counted, and logged if the caller has a trace.
@@ -97,7 +103,15 @@ impl Service {
         };
         let refusals: Vec<_> = requests.iter().map(|request| refusal(request, version, revision)).collect();
         requests.retain(|prepared| prepared.request.since() <= version);
-        let mut decided = self.node.decide_all(requests, deadline).await.into_iter();
+        let mut lookups = Vec::new();
+        for (position, prepared) in requests.iter_mut().enumerate() {
+            if prepared.request.command.named_charges().next().is_some() {
+                lookups.push((position, Box::pin(self.attach_to(prepared, deadline)).await));
+            }
+        }
+        let mut decided = self.node.decide_all(requests, deadline).await;
+        lookups.into_iter().for_each(|(position, lookup)| lookup.explain(&mut decided[position]));
+        let mut decided = decided.into_iter();
         let result =
             |refusal: Option<_>| refusal.map(Ok).or_else(|| decided.next()).expect("each has a result");
         refusals.into_iter().map(result).collect()

@@ -144,7 +144,7 @@ impl Service {
         let replayed: Vec<_> =
             spends.filter_map(|(outcome, _)| charged::replayed(outcome.as_mut().ok()?)).collect();
         if !replayed.is_empty() {
-            Box::pin(self.restore_charges(replayed, caller.deadline)).await;
+            Box::pin(self.restore_charges(replayed, caller)).await;
         }
         if caller.sight.confined().is_some() {
             decided.iter_mut().flatten().for_each(|outcome| caller.sight.verdict(&mut outcome.verdict));

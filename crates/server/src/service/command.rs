@@ -129,7 +129,7 @@ impl Service {
         let has_charge = has_charge(&request.request.command);
         let mut done = result(self.propose_for(caller, request).await?)?;
         if done.replayed && has_charge {
-            Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller.deadline)).await;
+            Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller)).await;
         }
         if !done.replayed && matches!(done.grant.what, Granted::Waiting { .. }) {
             Box::pin(self.advise_waiter(&mut done.grant, done.revision, caller.deadline)).await;
@@ -185,8 +185,9 @@ impl Service {
         &self,
         caller: &Caller,
         id: Option<RequestId>,
-        command: Command,
+        mut command: Command,
     ) -> Result<CommandResult, Failure> {
+        let lookup = Box::pin(self.attach_receipts(&mut command, caller.deadline)).await;
         let request = ledger::Request {
             id: id.unwrap_or_default(),
             fingerprint: Default::default(),
@@ -223,9 +224,13 @@ impl Service {
         if caller.counts_reads {
             self.metrics.note_read(false);
         }
-        let mut done = self.node.preview_with(&request, caller.deadline, look).await??;
+        let seen = self.node.preview_with(&request, caller.deadline, look).await?;
+        if let Err(Failure::Rejected { rejection, .. }) = &seen {
+            lookup.check(Some(rejection))?;
+        }
+        let mut done = seen?;
         if done.replayed && has_charge(&request.command) {
-            Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller.deadline)).await;
+            Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller)).await;
         }
         Ok(done)
     }

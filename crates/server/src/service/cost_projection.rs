@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
 use quorate_codec::number;
-use quorate_codec::sum::Sum;
 use quorate_engine::projection::ProjectionError;
 use quorate_engine::projection::costs::{Group, Grouping, Report};
 use quorate_ledger::money::{COST, HOUR};
+use quorate_ledger::value::Sum;
 use quorate_ledger::value::{Calendar, Every, Window};
 use quorate_ledger::{Amount, LogTime, Path, ResourceId, Scope, State};
 use quorate_proto::v1;
@@ -53,6 +53,8 @@ pub(super) struct CostPeriod {
     used: Option<Amount>,
     rates: BTreeMap<ResourceId, RunRate>,
     decimals: u32,
+    /// The credit balance and the debt of that quota.
+    credits: Option<[Amount; 2]>,
 }
 
 impl CostPeriod {
@@ -75,10 +77,16 @@ impl CostPeriod {
             Some(period) => Window { start: period.start, end: period.end },
             None => Calendar::new(Every::Month, None, None).period_at(now),
         };
+        let credits =
+            scope.quota(cost).and_then(|quota| quota.credits_at(now)).filter(|meter| meter.is_funded);
+        let amount = |units| Amount::zero(state.resource(cost).decimals).total(units);
+        // The limit of a prepaid account sums all its top-ups, and says nothing of one period.
+        let limited = scope.account(cost).filter(|_| credits.is_none() || period(scope).is_some());
         Ok(Self {
+            credits: credits.map(|meter| [meter.balance, meter.debt + meter.arrears].map(amount)),
             window,
             now,
-            limit: scope.account(cost).and_then(|account| state.standing(scope.id, account, now).limit),
+            limit: limited.and_then(|account| state.standing(scope.id, account, now).limit),
             used: period(scope).map(|period| period.used),
             rates: run_rates(state, scope, cost, Window { start: now, ..window }),
             decimals: state.resource(cost).decimals.into(),
@@ -119,6 +127,8 @@ impl CostPeriod {
             spent: spent.to_string(),
             projected: number::write(spent.approximate().saturating_add(ahead).round_dp(self.decimals)),
             limit: self.limit.map(|limit| limit.to_string()),
+            credit_balance: self.credits.map(|[balance, _]| balance.to_string()),
+            debt: self.credits.map(|[_, debt]| debt.to_string()),
             uncharged: number::write(uncharged),
             hourly_cost: number::write(money(total(|rate| rate.hourly))),
         }
@@ -133,7 +143,7 @@ mod tests {
     fn projected(now: LogTime, priced: u32, cents: i128) -> String {
         let rates = [(ResourceId(priced), RunRate { ahead: cents * HOUR, ..RunRate::default() })].into();
         let window = Window { start: 1_000, end: 4_000 };
-        let period = CostPeriod { window, now, limit: None, used: None, rates, decimals: 2 };
+        let period = CostPeriod { window, now, limit: None, used: None, credits: None, rates, decimals: 2 };
         period.projection(&[(Group::Priced(Some(ResourceId(0))), Decimal::TEN.into())].into()).projected
     }
 

@@ -5,7 +5,7 @@
 use quorate_base::panics::Panicked;
 use quorate_codec::rejection;
 use quorate_describe as describe;
-use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CREDIT};
+use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CHARGE, UNKNOWN_CREDIT};
 use quorate_ledger::pool::UNKNOWN_BOOKING;
 use quorate_ledger::retry::{KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
 use quorate_ledger::{Malformed, Rejection, Revision, access, automation};
@@ -230,6 +230,8 @@ fn code(rejection: &Rejection) -> Code {
                 UNKNOWN_HOLD_KEY
                     | UNKNOWN_BOOKING
                     | UNKNOWN_CREDIT
+                    | UNKNOWN_CHARGE
+                    | super::cost::statements::UNKNOWN_STATEMENT
                     | access::UNKNOWN_API_KEY
                     | access::UNKNOWN_ROLE
                     | access::UNKNOWN_GRANT

@@ -40,6 +40,10 @@ impl Operation {
             || matches!(
                 self,
                 Self::GetHistory
+                    | Self::GetCharge
+                    | Self::ListCharges
+                    | Self::ListStatements
+                    | Self::ListBalances
                     | Self::GetUsageSeries
                     | Self::GetUsage
                     | Self::GetDrift

@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Bound;
 
-use quorate_codec::sum::Sum;
 use quorate_codec::view;
 use quorate_ledger::access::Rights;
 use quorate_ledger::tree::{Account, Standing};
+use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Path, ResourceId, Scope, ScopeId, State};
 use quorate_node::Read;
 use quorate_proto::v1;

@@ -1,11 +1,11 @@
 //! Reads of projections: usage over time, history, holders, denials; and how the projections are.
 
-use quorate_codec::sum::Sum;
 use quorate_codec::{command, number};
 use quorate_engine::projection::history::Subject;
 use quorate_engine::projection::holders::Holder;
 use quorate_engine::projection::usage::Period;
 use quorate_engine::projection::{About, ProjectionError, denials, history, holders, usage};
+use quorate_ledger::value::Sum;
 use quorate_ledger::{Malformed, ResourceId, Revision, ScopeId};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_codec::{number, rejection};
+use quorate_codec::{charge, number, rejection};
 use quorate_ledger::{Command, Granted};
 use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
@@ -50,6 +50,14 @@ impl CommandResult {
             Granted::Lease { expires_at, .. } => expires_at,
             Granted::Version(_) | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
         }
+    }
+
+    fn charge_id(&self) -> u64 {
+        self.grant.charging().charge_id.filter(|_| self.preview.is_none()).unwrap_or(0)
+    }
+
+    fn returned(&self) -> Option<v1::Returned> {
+        self.grant.charging().returned.as_deref().map(charge::encode_returned)
     }
 
     fn lease_ttl_ms(&self) -> u64 {
@@ -104,6 +112,7 @@ impl From<CommandResult> for v1::ReserveResponse {
         let (warnings, warnings_omitted) = done.warnings();
         Self {
             hold_id,
+            charge_id: done.charge_id(),
             notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
@@ -125,7 +134,8 @@ impl From<CommandResult> for v1::CommitResponse {
         let (warnings, warnings_omitted) = done.warnings();
         let (would_write, would_write_omitted) = done.would_write();
         Self {
-            charged: done.grant.charged().map(number::write).unwrap_or_default(),
+            charge_id: done.charge_id(),
+            charged: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
@@ -149,7 +159,8 @@ impl From<CommandResult> for v1::ReportLeaseResponse {
             total: total.copied().map(number::write).unwrap_or_default(),
             expires_at_ms: done.expires_at_ms(),
             ttl_ms: done.lease_ttl_ms(),
-            charged: done.grant.charged().map(number::write).unwrap_or_default(),
+            charge_id: done.charge_id(),
+            charged: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             warnings,
             warnings_omitted,
             would_write,
@@ -181,6 +192,7 @@ impl From<CommandResult> for v1::ChangeResponse {
             would_write,
             would_write_omitted,
             notes: done.notes(),
+            returned: done.returned(),
         }
     }
 }
@@ -220,6 +232,8 @@ impl From<CommandResult> for v1::ResizeResponse {
             notes: done.notes(),
             // Of the outcomes of a resize or a credit, only that of an `Unchanged` event is a version.
             unchanged: matches!(done.grant.what, Granted::Version(_)),
+            charge_id: done.charge_id(),
+            returned: done.returned(),
             revision: done.revision,
             replayed: done.replayed,
             warnings,
@@ -278,6 +292,7 @@ impl From<CommandResult> for v1::ConsumeResponse {
             would_write_omitted,
             charged,
             notes,
+            charge_id,
         } = done.into();
         Self {
             revision,
@@ -288,6 +303,7 @@ impl From<CommandResult> for v1::ConsumeResponse {
             warnings_omitted,
             charged,
             notes,
+            charge_id,
         }
     }
 }
@@ -298,6 +314,14 @@ impl From<CommandResult> for v1::CreditChangeResponse {
             revision, replayed, would_write, would_write_omitted, unchanged, notes, ..
         } = done.into();
         Self { revision, replayed, would_write, would_write_omitted, unchanged, notes }
+    }
+}
+
+impl From<CommandResult> for v1::CloseInvoicesResponse {
+    fn from(done: CommandResult) -> Self {
+        let next_cursor = done.version().checked_sub(1).and_then(|cursor| cursor.try_into().ok());
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, .. } = done.into();
+        Self { revision, replayed, would_write, would_write_omitted, next_cursor }
     }
 }
 
@@ -316,7 +340,8 @@ impl From<CommandResult> for v1::SetPriceResponse {
 impl From<CommandResult> for v1::CreateBookingResponse {
     fn from(done: CommandResult) -> Self {
         let booking_id = booking(&done.grant).filter(|_| done.preview.is_none()).unwrap_or_default();
-        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes } = done.into();
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes, .. } =
+            done.into();
         Self { revision, replayed, would_write, would_write_omitted, booking_id, notes }
     }
 }

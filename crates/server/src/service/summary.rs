@@ -21,6 +21,12 @@ pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {
     Some(hundredths.mantissa() as f64 / 100.0)
 }
 
+/// Since the last top-up, as alerts see it.
+pub(super) fn utilization(standing: &Standing) -> Option<f64> {
+    let (taken, limit) = standing.since_top_up();
+    percent(taken.number(), limit?.number())
+}
+
 /// Whether an account has a quota that passes a filter.
 pub(super) fn has_status(account: &Account, standing: &Standing, status: QuotaStatus) -> bool {
     let Some(quota) = &account.quota else { return false };
@@ -60,7 +66,7 @@ pub(super) fn of(
         obtainable: headroom.text(),
         hidden_limit: headroom.hidden_limit,
         share: view::share(state, scope.id, account.resource, sight.sees_root(scope.path.as_str())),
-        utilization: standing.limit.and_then(|limit| percent(standing.taken().number(), limit.number())),
+        utilization: utilization(&standing),
         status: statuses.into_iter().find(|status| has_status(account, &standing, *status))?.into(),
     })
 }

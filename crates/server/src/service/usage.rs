@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use quorate_codec::headroom::Headroom;
 use quorate_codec::number;
-use quorate_codec::sum::Sum;
 use quorate_ledger::tree::{Account, Quota, Standing};
+use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Path, ResourceId, Scope, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;

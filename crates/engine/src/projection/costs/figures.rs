@@ -3,7 +3,7 @@
 use std::ops::{AddAssign, Neg};
 
 use quorate_codec::Corrupt;
-use quorate_codec::sum::Sum;
+use quorate_ledger::value::Sum;
 use quorate_proto::storage::v1::CostSum;
 
 use super::WHAT;

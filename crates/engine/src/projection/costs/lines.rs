@@ -7,7 +7,7 @@ use quorate_ledger::money::COST;
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use super::{Figures, WHAT, parent};
+use super::{Figures, Labels, WHAT, parent};
 
 /// The share of a payment has so many decimals, or those of its cost.
 const SHARE_DECIMALS: u32 = 9;
@@ -25,26 +25,68 @@ pub(super) enum Article {
 type Lines<'a> = BTreeMap<(&'a str, Article), Figures>;
 
 fn amount(text: &str) -> Result<Decimal, Corrupt> {
-    text.parse().map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
+    if text.is_empty() { "0" } else { text }
+        .parse()
+        .map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
 }
 
 fn cost_accounts(event: &v1::Event) -> impl Iterator<Item = &v1::Touched> {
     event.touched.iter().filter(|touched| touched.resource == COST)
 }
 
+/// The date and the pricing labels of refunded charges; `None` for the rest of an event.
+type Origin<'a> = Option<(u64, &'a Labels)>;
+
 /// Other events than spends change counters too, but can only pay debt.
-pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<Lines<'_>, Corrupt> {
-    let mut lines = if is_spend { own_costs(event)? } else { Lines::new() };
+pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<BTreeMap<Origin<'_>, Lines<'_>>, Corrupt> {
+    let mut all = BTreeMap::from([(None, if is_spend { own_costs(event)? } else { Lines::new() })]);
+    let mut payments = BTreeMap::<_, Decimal>::new();
+    let account = |scope| cost_accounts(event).find(|touched| touched.scope_id == scope);
     for payment in event.itemization.iter().flat_map(|itemization| &itemization.payments) {
-        let place = (payment.scope_id, payment.resource_id);
-        if let Some(quota) =
-            cost_accounts(event).find(|touched| (touched.scope_id, touched.resource_id) == place)
-        {
-            spread(&mut lines, &quota.scope, amount(&payment.amount)?);
+        if let Some(quota) = account(payment.scope_id).filter(|it| it.resource_id == payment.resource_id) {
+            payments.insert((None, &quota.scope), amount(&payment.amount)?);
         }
     }
-    lines.retain(|_, figures| !figures.is_zero());
-    Ok(lines)
+    let refund = event.itemization.as_ref().and_then(|itemization| itemization.refund.as_ref());
+    for part in refund.iter().flat_map(|refund| &refund.lines).filter(|part| !part.cost.is_empty()) {
+        let (Some(own), origin) = (account(part.scope_id), Some((part.spent_at_ms, &part.labels))) else {
+            continue;
+        };
+        let priced = Article::Priced(part.resource_id, Some(amount(&part.unit_price)?.normalize()));
+        let stated = if part.quantity.is_empty() { Article::Direct } else { priced };
+        let is_named = refund.is_some_and(|refund| refund.charge_id > 0) && !part.unit_price.is_empty();
+        let figures = Figures {
+            cost: amount(&part.cost)?.into(),
+            quantity: amount(&part.quantity)?.into(),
+            ..Figures::default()
+        };
+        *all.entry(None).or_default().entry((&own.scope, stated)).or_default() += figures;
+        *all.entry(origin)
+            .or_default()
+            .entry((&own.scope, if is_named { priced } else { stated }))
+            .or_default() += -figures;
+        for (posting, quota) in
+            part.postings.iter().filter(|it| it.of_cost).filter_map(|it| Some((it, account(it.scope_id)?)))
+        {
+            for refill in posting.payments.iter().filter(|it| it.payer() == v1::Payer::Credit) {
+                for (origin, change) in [(None, amount(&refill.amount)?), (origin, -amount(&refill.amount)?)]
+                {
+                    let sum = payments.entry((origin, &quota.scope)).or_default();
+                    *sum = sum.saturating_add(change);
+                }
+            }
+        }
+    }
+    for ((origin, quota), payment) in payments {
+        // A refunded scope may have left the quota whose credit paid.
+        let is_below = |scope: &str| {
+            origin.is_some()
+                || scope.strip_prefix(quota).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        spread(all.entry(origin).or_default(), quota, is_below, payment);
+    }
+    all.values_mut().for_each(|lines| lines.retain(|_, figures| !figures.is_zero()));
+    Ok(all)
 }
 
 /// The spend of each scope itself is its change, less that of its children. Charges and line items only move parts of it
@@ -80,10 +122,8 @@ fn own_costs(event: &v1::Event) -> Result<Lines<'_>, Corrupt> {
 }
 
 /// Spreads a payment over the costs below its quota, or a refill over the refunds, in proportion. The rest paid debt.
-fn spread<'a>(lines: &mut Lines<'a>, quota: &'a str, payment: Decimal) {
+fn spread<'a>(lines: &mut Lines<'a>, quota: &'a str, is_below: impl Fn(&str) -> bool, payment: Decimal) {
     let sign = if payment.is_sign_negative() { Decimal::NEGATIVE_ONE } else { Decimal::ONE };
-    let is_below =
-        |scope: &str| scope.strip_prefix(quota).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     let costs: Vec<_> = lines
         .iter()
         .filter(|((scope, _), figures)| !figures.cost.is_zero() && is_below(scope))

@@ -183,13 +183,20 @@ impl Costs {
             _ => message.cost.as_ref().map(|cost| &cost.labels),
         };
         let labels = told.filter(|labels| !labels.is_empty()).or_else(|| self.labels.get(&hold?));
-        let minute = spent_at(&message) / MINUTE;
-        for ((scope, article), figures) in lines::of(&message, !matches!(event.happened, Happened::Other))? {
+        let all = lines::of(&message, !matches!(event.happened, Happened::Other))?.into_iter();
+        for (origin, ((scope, article), figures)) in
+            all.flat_map(|(origin, lines)| std::iter::repeat(origin).zip(lines))
+        {
+            let minute = origin.map_or_else(|| spent_at(&message), |(date, _)| date) / MINUTE;
+            let pricing = origin
+                .into_iter()
+                .flat_map(|(_, labels)| labels.clone())
+                .filter(|(_, value)| !value.is_empty());
             let item = Item {
                 scope: scope.to_owned(),
                 article,
                 consumer: String::from_utf8_lossy(consumer).into_owned(),
-                labels: labels.cloned().unwrap_or_default(),
+                labels: labels.cloned().into_iter().flatten().chain(pricing).collect(),
             };
             let stretch = *self.stretch.get_or_insert(event.revision);
             let sum = self.sums.entry((minute, stretch)).or_default().entry(item).or_insert_with(|| {

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_codec::sum::Sum;
 use quorate_codec::{Corrupt, local};
+use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Path, ResourceId};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{Read, StateStore};

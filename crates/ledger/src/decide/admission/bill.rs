@@ -9,10 +9,12 @@ use super::{LineChange, Step};
 use crate::decide::price::check_priced;
 use crate::decide::{Context, Decided, admission, lease, settle};
 use crate::event::ItemizedCost;
-use crate::money::{Billing, BillingLine, Charged, CostKey, Costing, Flow, HOUR, LineItem};
+use crate::money::{
+    Billing, BillingLine, COST, Charged, CostKey, Costing, Flow, HOUR, LineItem, QUANTITY_DECIMALS,
+};
 use crate::state::{Due, Reversal};
-use crate::tree::{Metering, divide_up};
-use crate::value::{HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
+use crate::tree::{Metering, Place, divide_up};
+use crate::value::{Every, HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
 use crate::{
     Amount, Body, Decision, HoldId, HoldLine, Labels, LogTime, PackedHold, Quota, Rejection, ResourceId,
     ResourceKind, ScopeId, State, legacy, rules,
@@ -20,9 +22,6 @@ use crate::{
 
 /// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.
 const PAST_PERIODS: u64 = 32;
-
-/// Of the unit-hours of an accrual.
-const QUANTITY_DECIMALS: u32 = 9;
 
 struct Bill {
     changes: Vec<LineChange>,
@@ -121,7 +120,7 @@ fn bill(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option
     for (key, units) in step.reversal.iter().flat_map(|reversal| &reversal.costs) {
         items.entry(*key).or_default().spent -= units;
     }
-    let (flags, spent_at) = (step.flags(state), admission.metering.spent_at.unwrap_or(time));
+    let (flags, spent_at) = (step.flags(state), step.used_at.or(admission.metering.spent_at).unwrap_or(time));
     if !state.has(rules::LOTS) {
         let used = step.changes.iter().map(|(scope, resource, change)| ((*scope, *resource), change.used));
         for (key, units) in legacy::refunded_costs(state.tariff(), used, spent_at) {
@@ -133,7 +132,7 @@ fn bill(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option
     let is_deferred =
         |line: &HoldLine| flags.defer_cost && state.resource(line.resource).kind == ResourceKind::Capacity;
     let billable = || step.after.iter().filter(|line| state.is_billable(line) && !is_deferred(line));
-    billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step.expires_at));
+    billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step));
     let price_change = billable()
         .filter_map(|line| state.tariff().next_change(line.scope, line.resource, time.saturating_add(1)))
         .min();
@@ -266,7 +265,7 @@ impl Countable {
 fn add_spends(
     state: &State,
     items: &mut Items,
-    Step { changes, fallback_labels, before, .. }: &Step<'_>,
+    step @ Step { changes, fallback_labels, before, .. }: &Step<'_>,
     labels: &Labels,
     time: LogTime,
 ) -> Vec<LineItem> {
@@ -282,7 +281,7 @@ fn add_spends(
             fallback_labels.filter(|_| state.lacks_price(scope, resource, labels, time)).unwrap_or(labels);
         let flows = match before.filter(|hold| state.hold_flags(hold.id).lease) {
             Some(lease) => lease::flows(state, lease, labels, quantity),
-            None => state.tariff_for(labels).flows(scope, resource, quantity, time),
+            None => budget_flows(state, step, (scope, resource), labels, quantity, time),
         };
         for flow in flows {
             let units = flow.units;
@@ -297,6 +296,41 @@ fn add_spends(
     lines
 }
 
+/// The cost of an amount of a budget. A hold whose required price has ended pays the last one; after a move that price is
+/// no longer on its path, and follows from its estimate.
+fn budget_flows(
+    state: &State,
+    step: &Step<'_>,
+    place @ (scope, priced): Place,
+    labels: &Labels,
+    amount: Amount,
+    time: LogTime,
+) -> Vec<Flow> {
+    let tariff = state.tariff_for(labels);
+    let mut flows = tariff.flows(scope, priced, amount, time);
+    if flows.is_empty()
+        && (step.before.is_some() || step.is_actual)
+        && state.has(rules::FALLBACK_PRICES)
+        && state.lacks_price(scope, priced, labels, time)
+        && let Some(budget) = state.tree.last_resource(COST)
+    {
+        let key = CostKey { scope, priced, budget };
+        let price =
+            tariff.ended_price(key, step.before.map_or(0, |hold| hold.created_at)..=time).or_else(|| {
+                let held = step.before?.lines.iter().find(|line| (line.scope, line.resource) == place)?.held;
+                state.billing(step.before?.id)?.lines.iter().find(|line| line.key == key)?.implied_price(held)
+            });
+        let flow = |price| Flow {
+            priced,
+            budget,
+            units: tariff.cost_of(priced, amount.units(), price, budget),
+            price,
+        };
+        flows.extend(price.map(flow).filter(|flow| flow.units > 0));
+    }
+    flows
+}
+
 /// What a line costs from a time on.
 fn add_line(
     state: &State,
@@ -304,18 +338,16 @@ fn add_line(
     line: &HoldLine,
     labels: &Labels,
     time: LogTime,
-    expires_at: Option<NonZeroU64>,
+    step: &Step<'_>,
 ) {
     let flows = |amount, time| state.tariff().flows(line.scope, line.resource, amount, time);
     if state.resource(line.resource).kind == ResourceKind::Budget {
-        return state
-            .tariff_for(labels)
-            .flows(line.scope, line.resource, line.held, time)
+        return budget_flows(state, step, (line.scope, line.resource), labels, line.held, time)
             .iter()
             .for_each(|flow| item(items, line.scope, flow).held += flow.units);
     }
     flows(line.live(), time).iter().for_each(|flow| item(items, line.scope, flow).hourly += flow.units);
-    let (mut from, end) = (time, expires_at.map_or(0, NonZeroU64::get));
+    let (mut from, end) = (time, step.expires_at.map_or(0, NonZeroU64::get));
     while from < end {
         let to =
             state.tariff().next_change(line.scope, line.resource, from + 1).map_or(end, |next| next.min(end));
@@ -327,7 +359,7 @@ fn add_line(
     }
 }
 
-/// The next boundary of a period or a cap that is charged.
+/// The next boundary of a period, a cap or an invoiced month that is charged.
 fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Option<LogTime> {
     let quotas = lines
         .iter()
@@ -345,7 +377,11 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
         let has_turned = cx.state.has(rules::EXACT_PERIODS) && since.max(oldest) < period.start;
         Some(if has_turned { period.start } else { period.end })
     };
-    quotas.flat_map(|quota| [of_period(quota), of_caps(quota)]).flatten().min()
+    let oldest = since.max(cx.now.saturating_sub(PAST_PERIODS * Every::Month.mean_ms()));
+    let accruing = lines.iter().filter(|line| !line.hourly.is_zero());
+    let months =
+        accruing.map(|line| Some(cx.state.money.billed_at(&cx.state.tree, line.key.scope, oldest)?.1));
+    quotas.flat_map(|quota| [of_period(quota), of_caps(quota)]).chain(months).flatten().min()
 }
 
 /// Settles a hold, since its time has come.

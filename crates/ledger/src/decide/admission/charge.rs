@@ -329,15 +329,21 @@ pub(super) fn over_caps(
     charge: &Charge<'_>,
     quota: &Quota,
     admission: Admission,
+    reversal: Option<&Reversal>,
 ) -> impl Iterator<Item = Over> {
     // A move brings its holds, and no window's use.
     let asked =
         if admission.metering.spent_at.is_none() { charge.change.held } else { charge.asked(admission) };
-    let account =
-        charge.account.filter(|_| asked > 0 && quota.policy.terms().enforcement != Enforcement::Off);
+    let account = charge.account.filter(|_| quota.policy.terms().enforcement != Enforcement::Off);
     let rooms =
         account.into_iter().flat_map(move |account| cx.state.cap_rooms(charge.scope.id, account, cx.now));
-    rooms.filter(move |(.., room)| asked > *room).map(move |(cap, current, room)| {
+    // A correction makes room only in the window that counted it.
+    let rooms = rooms.map(move |(cap, current, room)| {
+        let kept =
+            |it| cx.state.kept_by_cap(it, (charge.scope.id, charge.resource), cap.every.mean_ms(), cx.now);
+        (cap, current, room, reversal.map_or(asked, |it| charge.change.growth() + kept(it)))
+    });
+    rooms.filter(|(.., room, asked)| *asked > 0.max(*room)).map(move |(cap, current, room, asked)| {
         let (limit, held) = (cap.amount, charge.counters(cx.state).1);
         let blocking = Blocking {
             quota: quota_name(cx.state, charge.scope, charge.resource),

@@ -44,6 +44,8 @@ pub(super) struct Step<'a> {
     pub(super) is_actual: bool,
     /// They price a spend for which the labels of `tags` lack a required price.
     pub(super) fallback_labels: Option<&'a Labels>,
+    /// The time whose prices late use pays.
+    pub(super) used_at: Option<LogTime>,
     /// Of a new hold.
     pub(super) preemptible: bool,
     pub(super) waiter: Option<&'a Waiter>,
@@ -115,17 +117,22 @@ pub(super) fn admit<'a>(
             findings.add_uncountable(cx, charge, admission, over_limit());
             continue;
         };
-        if let Some(quota) = charge.quota().filter(|_| charge.needs_room(admission)) {
-            findings.add(charge, over_limit());
+        let reversal =
+            step.reversal.filter(|it| it.offsets.contains_key(&(charge.scope.id, charge.resource)));
+        let receipted = reversal.filter(|it| admission.is_checked && !it.parts.is_empty());
+        if let Some(quota) = charge.quota().filter(|_| charge.needs_room(admission) || receipted.is_some()) {
+            if charge.needs_room(admission) {
+                findings.add(charge, over_limit());
+            }
             if !quota.cap_uses().is_empty() {
-                charge::over_caps(cx, charge, quota, admission)
+                charge::over_caps(cx, charge, quota, admission, receipted)
                     .for_each(|over| findings.add(charge, Some(over)));
             }
             if quota.policy.has_terms() && admission.metering.takes_tokens {
                 findings.add(charge, charge::over_rate(cx, charge, quota, admission));
             }
         }
-        if charge.change.used != 0 || charge.change.held != 0 || charge.change.offset != 0 {
+        if charge.change.used != 0 || charge.change.held != 0 || reversal.is_some() {
             touched.push(after);
         }
     }

@@ -166,7 +166,11 @@ impl Gauge<'_> {
 #[inline]
 pub(crate) fn reaches(standing: &Standing, percent: u32) -> bool {
     let taken = standing.used.units() + standing.held.units() + standing.accruing.units();
-    standing.limit.is_some_and(|limit| taken > 0 && taken * 100 >= limit.units() * i128::from(percent))
+    standing.limit.is_some_and(|limit| {
+        taken > 0
+            && (taken - standing.paid_before) * 100
+                >= (limit.units() - standing.paid_before) * i128::from(percent)
+    })
 }
 
 impl State {

@@ -142,7 +142,7 @@ impl Permit<'_> {
         self.also(Permission::OwnLimit, Some(&self.state.scope(scope).path), &action)
     }
 
-    /// The prices, locks and alerts of a scope stop applying.
+    /// The prices, locks, invoices and alerts of a scope stop applying.
     fn shed(self, scope: &Scope) -> Allowed {
         self.reprice(scope)?;
         // A scope that the principal does not see stays unnamed.
@@ -155,6 +155,10 @@ impl Permit<'_> {
         {
             self.also(Permission::Quotas, path, "shedding a lock")?;
             self.quota(&scope.path)?;
+        }
+        if self.state.money.enrollments().contains_key(&scope.id) {
+            self.also(Permission::Invoices, path, "shedding invoices")?;
+            self.disenroll(&scope.path)?;
         }
         if self.state.automation.has_alerts_at(scope.id) {
             self.also(Permission::Alerts, path, "shedding an alert")?;

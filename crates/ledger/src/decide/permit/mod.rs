@@ -5,6 +5,7 @@
 mod access;
 mod booking;
 mod indirect;
+mod money;
 mod queue;
 mod tenant_limits;
 
@@ -77,7 +78,7 @@ impl<'a> Permit<'a> {
                 self.sees(settlement.lines().iter().map(|line| &line.scope))
             }
             Action::Consume(consume) => self.consume(consume),
-            Action::Refund(refund) => self.amounts(Permission::Refund, &refund.lines),
+            Action::Refund(refund) => self.refund(refund),
             Action::CreateBooking(booking) => self.amounts(Permission::Book, &booking.lines),
             Action::CancelBooking(id) => self.booking(Permission::Book, *id),
             Action::ExtendBooking(extend) => self.booking(Permission::Book, extend.booking),
@@ -96,8 +97,12 @@ impl<'a> Permit<'a> {
             Action::ResetQuota(it) => self.quota(&it.scope),
             Action::ApplyTemplate(it) => self.quota(&it.scope),
             Action::TransferQuota(it) => self.quota(&it.from).and_then(|()| self.quota(&it.to)),
-            Action::AddCredit(add) => self.credit(&add.credit.scope),
-            Action::VoidCredit(credit) => self.credit(&credit.scope),
+            Action::AddCredit(add) => self.above(Permission::Credits, &add.credit.scope),
+            Action::VoidCredit(credit) => self.above(Permission::Credits, &credit.scope),
+            Action::AmendCredit(it) => self.above(Permission::Credits, &it.credit.scope),
+            Action::EnableInvoices(it) => self.enroll(&it.scope, it.each_child),
+            Action::DisableInvoices(path) => self.disenroll(path),
+            Action::CloseInvoices(it) => self.rights.require(Permission::Invoices, it.scope.as_ref()),
             Action::RegisterResource(_)
             | Action::UpdateResource(_)
             | Action::DeleteResource(_)
@@ -221,6 +226,9 @@ impl<'a> Permit<'a> {
 
     pub(crate) fn consume(self, command: &Consume) -> Allowed {
         self.amounts(Permission::Reserve, &command.lines)?;
+        if command.used_at.is_some() {
+            self.amounts(Permission::Actuals, &command.lines)?;
+        }
         if command.force { self.amounts(Permission::Force, &command.lines) } else { Ok(()) }
     }
 
@@ -254,14 +262,6 @@ impl<'a> Permit<'a> {
             Some(_) => Err(Rejection::UnknownHold(id)),
             None => self.amounts(Permission::Actuals, &command.lines),
         }
-    }
-
-    /// From above, so that no tenant funds itself.
-    pub(crate) fn credit(self, path: &Path) -> Allowed {
-        self.sees(std::iter::once(path))?;
-        let parent = path.parent();
-        let above = parent.as_ref().map_or(self.rights.top(), |parent| self.rights.at(parent.as_str()));
-        if above.has(Permission::Credits) { Ok(()) } else { Err(lacks(Permission::Credits, parent.as_ref())) }
     }
 
     /// The error names none of the scopes, which may be another's.

@@ -15,6 +15,7 @@
 mod access;
 mod automation;
 mod event;
+mod money;
 mod outcome;
 mod over_time;
 mod sharing;
@@ -23,6 +24,7 @@ mod show;
 use std::fmt::Write;
 
 pub use event::{event, itemized};
+pub use money::receipts;
 pub use outcome::outcomes;
 use quorate_ledger::hold::Tags;
 use quorate_ledger::tree::{

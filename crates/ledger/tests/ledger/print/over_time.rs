@@ -14,7 +14,7 @@ use super::outcome::quota;
 use super::{joined, labelled, place, time};
 
 /// In UTC.
-fn date(time: LogTime) -> String {
+pub(super) fn date(time: LogTime) -> String {
     let time = jiff::Timestamp::from_millisecond(time.try_into().expect("it is a date"));
     time.expect("it is a date").to_string().replace(":00Z", "Z")
 }
@@ -92,6 +92,10 @@ pub fn body(state: &State, body: &Body) -> Option<String> {
             labelled(&listed.labels),
             listed.step.amount.map_or("INHERIT".into(), |amount| amount.to_string())
         ),
+        Body::Invoice(event) => super::money::invoice(event),
+        Body::Credit(credit) if let quorate_ledger::event::CreditChange::Reduced(amount) = credit.change => {
+            format!("credit {} reduced by {amount}", credit.terms.name)
+        }
         Body::Credit(credit) => {
             format!("credit {} of {}: {:?}", credit.terms.name, credit.terms.amount, credit.change)
         }

@@ -116,7 +116,7 @@ struct Gateway {
 
 impl Gateway {
     fn new(now: LogTime) -> Self {
-        let mut ledger = Ledger { state: State::default(), now, actor: "".into() };
+        let mut ledger = Ledger { state: State::default(), now, actor: "".into(), books: Default::default() };
         ledger.grant("upgrade 15 new");
         ledger.grant("scope acme");
         for (kind, resource) in TOKENS.into_iter().enumerate() {
@@ -211,7 +211,7 @@ fn each_decision_and_the_invoice_equal_integer_arithmetic() {
             arithmetic.advance(end);
             *seen.entry("late".into()).or_default() += usize::from(!arithmetic.holds.contains_key(&hold));
             let grant = gateway.ask(end, &format!("commit {hold} {} actual", lines(&call))).verdict.unwrap();
-            assert_eq!(grant.charged(), Some(dollars(arithmetic.settle(hold, &call))), "hold {hold}");
+            assert_eq!(grant.charging().cost, Some(dollars(arithmetic.settle(hold, &call))), "hold {hold}");
         }
         if number % 1000 == 999 {
             gateway.ledger.state = State::from_rows(gateway.ledger.state.rows()).unwrap();

@@ -89,8 +89,29 @@ kinds! { d;
         let (hold, lines) = d.hold();
         command::Resize::new(hold, lines).ok()?
     };
-    Consume, 10 => command::Consume::new(d.lines(ResourceKind::Budget), d.tags(), d.chance(40)).ok()?;
-    Refund, 8 => command::Refund::new(d.lines(ResourceKind::Budget), d.tags(), d.maybe(50, Draw::time)).ok()?;
+    Consume, 10 => {
+        let mut consume = command::Consume::new(d.lines(ResourceKind::Budget), d.tags(), d.chance(40)).ok()?;
+        (consume.used_at, consume.is_estimate) = (d.maybe(10, Draw::time), d.chance(5));
+        consume
+    };
+    Refund, 12 => match d.any(d.books.charges.keys().copied().rev().take(12)).filter(|_| d.chance(40)) {
+        Some(id) => {
+            let lines = d.maybe(50, |d| d.lines(ResourceKind::Budget)).unwrap_or_default();
+            command::Refund::of_charge(command::NamedCharge { id, recorded: None }, lines).ok()?
+        }
+        None => command::Refund::new(d.lines(ResourceKind::Budget), d.tags(), d.maybe(50, Draw::time)).ok()?,
+    };
+    AmendCredit, 3 => {
+        let credit = d.credit()?;
+        let reduce = d.maybe(50, |d| command::Amendment::Reduce(d.amount(&credit.resource)));
+        command::AmendCredit::new(credit, reduce.unwrap_or(command::Amendment::Extend(d.maybe(70, Draw::time)))).ok()?.into()
+    };
+    EnableInvoices, 4 => command::EnableInvoices { scope: d.path(), zone: d.maybe(50, Draw::zone), each_child: d.chance(50) }.into();
+    DisableInvoices, 1 => d.path();
+    CloseInvoices, 1 => {
+        let through = d.maybe(50, |d| quorate_ledger::value::Month::at(d.time(), None));
+        command::CloseInvoices { scope: d.maybe(70, Draw::path), through, cursor: d.pick(&[0, 0, 2, u32::MAX]) }.into()
+    };
     CommitAndClose, 3 => d.commit()?;
     CommitActual, 6 => d.commit_actual()?.into();
     AddCredit, 10 => d.credit().and_then(|credit| d.add_credit(credit))?.into();

@@ -63,6 +63,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         }
         let ledger::Applied { outcomes, mut events } = recording::apply(&mut state, run.now, &requests);
         assert_eq!(outcomes.len(), requests.len());
+        run.books.follow(&state, &events);
         was_capping |= state.version() == 13;
         assert!(was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");
         if state.version() >= 14 && !was_capping {

@@ -23,6 +23,7 @@ pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut
         *expected.entry((payment.scope, payment.resource)).or_default() +=
             units(state, payment.resource, payment.amount);
     }
+    check_payers(event);
     let unforced = unforced(event);
     unforced.iter().for_each(|touched| check_room(state, event, touched));
     fold(state);
@@ -30,6 +31,18 @@ pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut
         check_wallet(state, place, event.time);
         if !matches!(event.body, Body::ResourceUpdated(_)) {
             assert_eq!(spent(state, place), expected.remove(&place).unwrap_or(0), "{event:#?}");
+        }
+    }
+}
+
+/// At each quota, the payers of a line add up to it.
+fn check_payers(event: &Event) {
+    let Some(itemization) = event.body.itemization() else { return };
+    let charged = itemization.receipt.iter().flat_map(|receipt| &receipt.lines);
+    for line in charged.chain(itemization.refunded.iter().flat_map(|refund| &refund.lines)) {
+        for posting in &line.postings {
+            let amount = if posting.of_cost { line.size.cost } else { line.size.quantity };
+            assert_eq!(amount, posting.payers.iter().map(|(_, paid)| *paid).sum(), "{event:#?}");
         }
     }
 }
@@ -42,8 +55,8 @@ fn check_wallet(state: &State, (scope, budget): Place, now: LogTime) {
         let left = credit.terms.amount.units() - credit.spent - pinned - credit.forfeited;
         assert!(credit.spent.min(pinned).min(left).min(credit.forfeited) >= 0, "{credit:?}");
         match credit.phase {
-            Phase::Pending => assert_eq!(left, credit.terms.amount.units()),
-            Phase::Active => assert_eq!(credit.forfeited, 0),
+            Phase::Pending => assert_eq!(left + credit.reduced, credit.terms.amount.units()),
+            Phase::Active => assert_eq!(credit.forfeited, credit.reduced),
             Phase::Ended(_) => assert_eq!(left, 0),
         }
         balance += if credit.phase == Phase::Pending { 0 } else { pinned + left };

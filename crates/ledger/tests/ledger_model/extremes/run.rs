@@ -21,6 +21,7 @@ pub struct Run {
     profile: Profile,
     jumps: &'static [u64],
     pub now: LogTime,
+    pub books: crate::books::Books,
 }
 
 impl Run {
@@ -39,12 +40,19 @@ impl Run {
         let weights = KINDS.iter().map(weight).collect();
         let (extreme_percent, term_percent) = (rng.random_range(0..=100), rng.random_range(0..=40));
         let profile = Profile { paths, resources, weights, extreme_percent, term_percent };
-        Self { jumps: &JUMPS[..rng.random_range(3..=JUMPS.len())], rng, profile, now: 1_800_000_000_000 }
+        Self {
+            jumps: &JUMPS[..rng.random_range(3..=JUMPS.len())],
+            rng,
+            profile,
+            books: Default::default(),
+            now: 1_800_000_000_000,
+        }
     }
 
     /// The requests of the next entry, which is at `now`; none for a tick.
     pub fn next_entry(&mut self, state: &State) -> Vec<Request> {
-        let mut draw = Draw { rng: &mut self.rng, profile: &self.profile, state, now: self.now };
+        let mut draw =
+            Draw { rng: &mut self.rng, profile: &self.profile, state, books: &self.books, now: self.now };
         let deadline = state.next_deadline().filter(|time| *time < self.now + 40 * YEAR);
         draw.now = match deadline {
             Some(time) if draw.chance(10) => (time + draw.pick(&[0, 1, 2])).saturating_sub(1).max(self.now),
@@ -57,7 +65,13 @@ impl Run {
             let principal = if draw.chance(30) { "oidc:tenant" } else { SYSTEM };
             let actor = Identity::named(if state.has_auth() { principal } else { "" }).sign("");
             let id = RequestId::made_at(draw.now, draw.rng.random());
-            Request { id, fingerprint: draw.rng.random(), actor, reason: "".into(), command }
+            Request {
+                id,
+                fingerprint: draw.rng.random(),
+                actor,
+                reason: "".into(),
+                command: draw.books.attach(command),
+            }
         };
         // Through the codec, which refuses some more, as on the way into the log.
         let logged =

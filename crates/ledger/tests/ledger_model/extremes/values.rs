@@ -34,6 +34,7 @@ pub struct Draw<'a> {
     pub rng: &'a mut SmallRng,
     pub profile: &'a Profile,
     pub state: &'a State,
+    pub books: &'a crate::books::Books,
     pub now: LogTime,
 }
 

@@ -67,6 +67,9 @@ impl Operation {
             | Self::ExportPlan
             | Self::ListPrices
             | Self::ListCredits
+            | Self::ListBalances
+            | Self::ListCharges
+            | Self::ListStatements
             | Self::GetCostReport => Need::Subtree(&[P::View]),
             Self::ListRules
             | Self::GetAssignment
@@ -78,7 +81,7 @@ impl Operation {
             Self::GetConsumerView => Need::Subtree(&[P::Check, P::View]),
             // Its handler checks the scope, and the ledger each repair.
             Self::Reconcile => Need::Filtered(&[P::View]),
-            Self::ListTree => Need::Filtered(&[P::View]),
+            Self::ListTree | Self::GetCharge | Self::GetStatement => Need::Filtered(&[P::View]),
             Self::GetHold | Self::ExplainWaiter => Need::Filtered(READS_HOLD),
             Self::GetBooking => Need::Filtered(&[P::View, P::Book]),
             Self::ListEvents | Self::Watch | Self::GetHistory => Need::Filtered(&[P::Events]),

@@ -8,6 +8,13 @@ use quorate_proto::v1::event::Body;
 
 use super::Sight;
 
+/// Returns whether any line is left.
+fn keep_lines(lines: &mut Vec<v1::ChargeLine>, seen: &[u32]) -> bool {
+    lines.retain(|line| seen.contains(&line.scope_id));
+    lines.iter_mut().for_each(|line| line.postings.retain(|posting| seen.contains(&posting.scope_id)));
+    !lines.is_empty()
+}
+
 impl Sight {
     pub(in crate::service) fn hold(&self, mut hold: v1::Hold) -> v1::Hold {
         hold.lines.retain(|line| self.sees(&line.scope));
@@ -77,6 +84,14 @@ impl Sight {
         if is_own_command {
             (event.command, event.batch) = (asked.command, asked.batch);
         }
+        // An attached receipt has the payers above the subtree too.
+        for part in
+            event.command.iter_mut().chain(event.batch.iter_mut().flat_map(|batch| &mut batch.commands))
+        {
+            if let Some(v1::batch_command::Command::Refund(refund)) = &mut part.command {
+                refund.charge = None;
+            }
+        }
         event.touched.retain(|touched| self.sees(&touched.scope));
         let seen: Vec<u32> = event.touched.iter().map(|touched| touched.scope_id).collect();
         if let Some(cost) = &mut event.cost {
@@ -88,6 +103,11 @@ impl Sight {
         if let Some(itemization) = &mut event.itemization {
             itemization.items.retain(|item| seen.contains(&item.scope_id));
             itemization.payments.retain(|payment| seen.contains(&payment.scope_id));
+            itemization.receipt.take_if(|receipt| !keep_lines(&mut receipt.lines, &seen));
+            itemization.refund.take_if(|refund| {
+                refund.repayments.retain(|repayment| seen.contains(&repayment.scope_id));
+                !keep_lines(&mut refund.lines, &seen)
+            });
         }
         // An empty one would show that credits above the subtree paid.
         event.itemization.take_if(|itemization| *itemization == v1::Itemization::default());
@@ -168,6 +188,7 @@ impl Sight {
             Body::RuleApplied(applied) if !self.sees(&applied.rule_scope) => {
                 (applied.rule_scope, applied.rule) = Default::default();
             }
+            Body::StatementsIssued(closed) => closed.statements.retain(|it| self.sees(&it.scope)),
             Body::DenialsCounted(counted) => counted.counts.retain(|count| self.sees(&count.scope)),
             Body::PriceSet(set) | Body::PriceListed(set) => {
                 set.zero_limits.retain(|quota| self.sees(&quota.scope));
@@ -176,6 +197,8 @@ impl Sight {
             | Body::CreditAdded(v1::CreditTerms { scope_id, .. })
             | Body::CreditActivated(v1::CreditTerms { scope_id, .. })
             | Body::CreditLapsed(v1::CreditTerms { scope_id, .. })
+            | Body::CreditProlonged(v1::CreditTerms { scope_id, .. })
+            | Body::CreditReduced(v1::CreditTerms { scope_id, .. })
             | Body::CreditVoided(v1::CreditTerms { scope_id, .. })
             | Body::QuotaSet(v1::QuotaSet { scope_id, .. })
             | Body::QuotaDeleted(v1::QuotaDeleted { scope_id, .. })
@@ -198,6 +221,8 @@ impl Sight {
             | Body::Renewed(_)
             | Body::CostStarted(_)
             | Body::Accrued(_)
+            | Body::InvoicesEnabled(_)
+            | Body::InvoicesDisabled(_)
             | Body::Unchanged(_)
             | Body::AccessChanged(_)
             | Body::RulePut(_)

@@ -73,7 +73,7 @@ impl Sight {
         }
     }
 
-    fn grant(&self, grant: &mut Grant) {
+    pub(in crate::service) fn grant(&self, grant: &mut Grant) {
         if !grant.is_plain() {
             let mut details: Details = grant.details().clone();
             details.warnings.iter_mut().for_each(|warning| self.blocking(warning));
@@ -84,7 +84,12 @@ impl Sight {
                 .filter(|note| note.scope.as_ref().is_none_or(|scope| self.sees(scope.as_str())))
                 .cloned()
                 .collect();
-            *grant = Grant::new(grant.what, details).with_notes(notes).with_charged(grant.charged());
+            let mut charging = grant.charging().clone();
+            if let Some(returned) = &mut charging.returned {
+                returned.lines.retain(|(quota, _)| self.sees_quota(quota));
+                returned.repayments.retain(|repayment| self.sees_quota(&repayment.place));
+            }
+            *grant = Grant::new(grant.what, details).with_notes(notes).with_charging(charging);
         }
     }
 

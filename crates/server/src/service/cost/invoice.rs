@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_codec::sum::Sum;
 use quorate_engine::projection::ProjectionError;
 use quorate_engine::projection::costs::{Entry, Figures, Group, Grouping, Report};
+use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Malformed};
 use quorate_proto::v1;
 

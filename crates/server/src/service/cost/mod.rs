@@ -1,16 +1,19 @@
 //! The cost report.
 
 mod calendar;
+pub(super) mod charges;
 mod invoice;
+mod sheet;
+pub(super) mod statements;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use quorate_codec::command;
-use quorate_codec::sum::Sum;
 use quorate_engine::projection::costs;
 use quorate_engine::projection::costs::{Group, Grouping};
 use quorate_ledger::money::COST;
+use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Malformed, State};
 use quorate_proto::v1;
 

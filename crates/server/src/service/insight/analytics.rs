@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use quorate_codec::sum::Sum;
 use quorate_codec::{command, number};
 use quorate_engine::projection::costs;
 use quorate_engine::projection::costs::Grouping;
@@ -11,6 +10,7 @@ use quorate_insight::series::{DAY_MS, HOUR_MS};
 use quorate_insight::statistics::{mean, rounded};
 use quorate_ledger::money::COST;
 use quorate_ledger::value::Every;
+use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Path};
 use quorate_proto::v1;
 

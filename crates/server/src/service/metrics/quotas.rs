@@ -10,7 +10,7 @@ use quorate_ledger::query::Share;
 use quorate_ledger::{Amount, LogTime, Name, Path, State};
 
 use super::{counters, gauge, gauges, register};
-use crate::service::summary::percent;
+use crate::service::summary::utilization;
 
 const LABELS: [&str; 3] = ["entity_id", "resource_type", "level"];
 
@@ -26,6 +26,7 @@ struct Sample {
     tokens: Option<Amount>,
     period_end: Option<LogTime>,
     /// Balance and debt.
+    utilization: Option<f64>,
     credits: Option<[Amount; 2]>,
     /// The room under the tightest cap.
     cap_room: Option<Amount>,
@@ -67,6 +68,7 @@ pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> 
                 resource: state.resource(account.resource).name.clone(),
                 kind: scope.kind.clone(),
                 taken: standing.taken(),
+                utilization: utilization(&standing),
                 limit: standing.limit,
                 tokens: tokens.map(|tokens| tokens.available()),
                 period_end: standing.period.map(|period| period.end).filter(|end| *end < LogTime::MAX),
@@ -143,7 +145,7 @@ impl Selection {
             }
             let Some(limit) = sample.limit else { continue };
             limits.with_label_values(&labels).set(float(limit));
-            if let Some(share) = percent(sample.taken.number(), limit.number()) {
+            if let Some(share) = sample.utilization {
                 shares.with_label_values(&labels).set(share);
             }
         }

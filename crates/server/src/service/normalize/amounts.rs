@@ -45,6 +45,9 @@ impl Spelled<'_> {
 
 /// Rewrites the amounts that have no suffix, and says whether any is left for [`Units::convert`].
 pub(in crate::service) fn spell_out(message: &mut Message) -> Result<bool, Malformed> {
+    if matches!(message, Message::Refund(refund) if refund.charge.is_some()) {
+        return Err(Malformed::new("charge", "is attached by the node: give only charge_id"));
+    }
     super::timing::normalize(message)?;
     let mut has_suffixes = false;
     for mut spelled in spelled(message) {
@@ -244,6 +247,9 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
         Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. })
         | Message::AddCredit(v1::AddCreditRequest { resource, amount, .. }) => {
             found.amount(amount, Some(resource), || "amount".to_owned());
+        }
+        Message::AmendCredit(v1::AmendCreditRequest { resource, void_amount, .. }) => {
+            found.amount(void_amount, Some(resource), || "void_amount".to_owned());
         }
         Message::SetPrice(v1::SetPriceRequest { amount, into, .. }) => found.price(amount, into, String::new),
         Message::PutTemplate(request) => found.quotas(&mut request.quotas, String::new),

@@ -30,8 +30,9 @@ pub(super) fn normalize(message: &mut Message) -> Result<(), Malformed> {
             let mut scopes = plan.scopes.iter_mut().enumerate();
             scopes.try_for_each(|(at, scope)| quotas(&mut scope.quotas, || format!("plan.scopes[{at}].")))
         }
-        Message::CreateBooking(request) => {
-            zone(&mut request.tz, &mut request.tz_rule).map_err(|problem| Malformed::new("tz", problem))
+        Message::CreateBooking(v1::CreateBookingRequest { tz, tz_rule, .. })
+        | Message::EnableInvoices(v1::EnableInvoicesRequest { tz, tz_rule, .. }) => {
+            zone(tz, tz_rule).map_err(|problem| Malformed::new("tz", problem))
         }
         _ => Ok(()),
     }

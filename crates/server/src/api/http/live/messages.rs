@@ -52,6 +52,8 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
         | Body::CreditActivated(_)
         | Body::CreditLapsed(_)
         | Body::CreditVoided(_)
+        | Body::CreditProlonged(_)
+        | Body::CreditReduced(_)
         | Body::QuotaLocked(_)
         | Body::QuotaUnlocked(_)
         | Body::QuotaScheduled(_)

@@ -1,7 +1,5 @@
 //! The usage of a scope over time, as JSON or CSV.
 
-use std::borrow::Cow;
-
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use quorate_ledger::Malformed;
@@ -100,7 +98,7 @@ async fn resources(call: &Call, request: &rest::UsageHistoryRequest) -> Result<V
 fn csv(history: &rest::UsageHistory) -> Response {
     let mut writer = csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(Vec::new());
     let mut row = |cells: [&str; 6]| {
-        writer.write_record(cells.map(|cell| inert(cell).into_owned())).expect("it writes to memory");
+        writer.write_record(cells.map(quorate_describe::escape::csv_cell)).expect("it writes to memory");
     };
     row(["start", "scope", "resource", "last", "peak", "average"]);
     for point in &history.points {
@@ -120,27 +118,9 @@ fn csv(history: &rest::UsageHistory) -> Response {
     (headers, writer.into_inner().expect("it writes to memory")).into_response()
 }
 
-/// A cell that no spreadsheet takes for a formula, not even one that splits cells at semicolons.
-fn inert(cell: &str) -> Cow<'_, str> {
-    let is_formula = |part: &str| {
-        part.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
-    };
-    if !cell.split(';').any(is_formula) {
-        return cell.into();
-    }
-    let parts = cell.split(';').map(|part| format!("{}{part}", if is_formula(part) { "'" } else { "" }));
-    parts.collect::<Vec<_>>().join(";").into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn no_part_of_a_cell_begins_a_formula() {
-        let cells = ["acme/a-b", "=1+1", "@x", "-2", "a;=1;b", "a; \"+1"].map(inert);
-        assert_eq!(cells, ["acme/a-b", "'=1+1", "'@x", "'-2", "a;'=1;b", "a;' \"+1"]);
-    }
 
     #[test]
     fn the_period_is_the_finest_that_is_kept_and_fits() {

@@ -88,7 +88,14 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         available: counters.available,
         obtainable: counters.obtainable,
         hidden_limit: counters.hidden_limit,
-        utilization: taken.zip(limit).and_then(|(taken, limit)| percent(taken, limit)),
+        utilization: taken.zip(limit).and_then(|(taken, limit)| {
+            let before = quota
+                .credits
+                .as_ref()
+                .and_then(|credits| credits.paid_before.parse().ok())
+                .unwrap_or_default();
+            percent(taken.saturating_sub(before), limit.saturating_sub(before))
+        }),
         lock: quota.lock,
         grace_clock: quota.grace,
         burst_clock: quota.burst,

@@ -1,4 +1,4 @@
-//! Folding the spends of an event into lots and receipts.
+//! Finds the spends of an event, and keeps the lots of cluster version 14.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use crate::access::Identity;
-use crate::money::{COST, Claim, CostKey, Lot, Paid, Receipt, spanning};
+use crate::money::{COST, Commits, CostKey, OldClaim, OldLot, Paid, spanning};
 use crate::state::{Reversal, RowKey, Selection};
 use crate::value::MAX_TOTAL;
 use crate::{
@@ -19,9 +19,11 @@ const MAX_LOTS: usize = 32;
 /// The budget that an event spends and takes back, in units.
 pub(crate) struct Spends {
     /// By its lines; negative when taken back.
-    lines: BTreeMap<Place, i128>,
+    pub(super) lines: BTreeMap<Place, i128>,
     /// By prices, before the reversal's cost is taken off.
-    charges: BTreeMap<CostKey, i128>,
+    pub(super) charges: BTreeMap<CostKey, i128>,
+    /// The start of its accrual.
+    pub(super) accrued_since: Option<LogTime>,
     pub(crate) reversal: Reversal,
     /// The signed actor of a waiter, whose grant has no request.
     queued_by: Option<Arc<str>>,
@@ -35,8 +37,13 @@ impl State {
         let may_spend = hold.is_some() || matches!(event.body, Body::Consumed(_) | Body::Refunded { .. });
         let is_recorded = |scope, resource| {
             self.resource(resource).kind == ResourceKind::Budget
-                && (!self.money.lots().is_empty()
+                && (!self.money.old_lots().is_empty()
                     || !self.money.prices().is_empty()
+                    || self.has(rules::RECEIPTS)
+                        && (!self.money.lots().is_empty()
+                            || !self.money.enrollments().is_empty()
+                            || !event.overruns().is_empty()
+                            || self.may_owe((scope, resource)))
                     || self.money.has_wallet((scope, resource))
                     || hold.is_some() && self.has_auth()
                     || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))
@@ -47,7 +54,9 @@ impl State {
             && self.has(rules::LOTS)
             && (event.cost.is_some()
                 || event.has_extras && has_budget()
-                || hold.is_some_and(|hold| self.money.receipts().contains_key(&hold))
+                || hold.is_some_and(|hold| {
+                    self.money.receipts().contains_key(&hold) || self.money.claims().contains_key(&hold)
+                })
                 || event.touched.iter().any(|touched| is_recorded(touched.scope, touched.resource)));
         is_concerned.then(|| Box::new(self.find_spends(event, hold)))
     }
@@ -69,6 +78,10 @@ impl State {
             *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
             charges.insert(charged.key, units);
         }
+        for ((place, units), cost) in event.returned().iter().map(|part| self.as_stated(part)) {
+            *lines.entry(place).or_default() += units;
+            cost.into_iter().for_each(|(key, units)| *charges.entry(key).or_default() += units);
+        }
         let unlabelled = Default::default();
         let selection = match event.body {
             Body::Refunded { spent_at, spend } => Selection::At(*spent_at, &spend.labels),
@@ -77,21 +90,26 @@ impl State {
                 .map_or(Selection::At(event.time, &unlabelled), Selection::Of),
         };
         let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
-        let reversal = self.reversal(taken_back, selection, event.time);
+        let mut reversal = self.reversal(taken_back, selection, event.time);
+        // The windows of charges with a receipt are freed by their ids.
+        for (place, units) in event.returned().iter().flat_map(|part| self.totals_of(part)) {
+            *reversal.offsets.entry(place).or_default() += units;
+        }
+        let accruing = hold
+            .and_then(|id| self.billing(id))
+            .filter(|it| it.lines.iter().any(|line| !line.hourly.is_zero()));
         reversal.costs.iter().for_each(|(key, units)| *charges.entry(*key).or_default() += units);
         let queued_by = hold.and_then(|id| self.waiter(id)).map(|waiter| waiter.signed.clone());
-        Spends { lines, charges, reversal, queued_by }
+        Spends { lines, charges, reversal, queued_by, accrued_since: accruing.map(|billing| billing.since) }
     }
 
     /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
     pub(crate) fn record_spends(&mut self, event: &FlatEvent<'_>, spends: Spends, time: LogTime) {
-        let Spends { mut lines, charges, reversal, queued_by } = spends;
-        let Reversal { lots, mut receipt, unknown, notes, .. } = reversal;
-        for ((scope, budget), text) in notes {
-            self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
-        }
+        let Spends { mut lines, charges, reversal, queued_by, .. } = spends;
+        let Reversal { lots, mut receipt, .. } = reversal;
+        let has_receipts = self.has(rules::RECEIPTS);
         let is_hold_live = event.hold().is_some_and(|hold| self.live_hold(hold).is_some());
-        unknown.into_iter().for_each(|(place, units)| self.note_unknown(place, units));
+
         lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
         lines.retain(|_, units| *units > 0);
         let cost = self.tree.last_resource(COST);
@@ -101,7 +119,9 @@ impl State {
         for (place, units) in lines.iter().map(|(place, units)| (*place, *units)).chain(charged) {
             *spent.entry((Some(place.1) != cost, place)).or_default() += units;
         }
-        for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
+        for ((_, place @ (scope, priced)), units) in
+            spent.into_iter().filter(|(_, units)| *units > 0 && !has_receipts)
+        {
             let paid = cost.and_then(|budget| {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
                 let items = event.items.iter();
@@ -118,13 +138,13 @@ impl State {
             let meters = self.enter_meters(place, time);
             let is_plain = meters.is_empty()
                 && charges.is_empty()
-                && !self.money.lots().contains_key(&place)
+                && !self.money.old_lots().contains_key(&place)
                 && !self.has_price_list(priced);
             if !is_plain {
                 let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
                 self.add_lot(
                     place,
-                    Lot {
+                    OldLot {
                         revision: event.revision,
                         times: (time, time),
                         units,
@@ -148,7 +168,7 @@ impl State {
             receipt.payers.dedup();
             receipt.payers.truncate(2);
         }
-        receipt.claims.extend(lines.into_iter().map(|(place, units)| Claim {
+        receipt.claims.extend(lines.into_iter().filter(|_| !has_receipts).map(|(place, units)| OldClaim {
             place,
             revision: event.revision,
             units,
@@ -156,6 +176,13 @@ impl State {
         }));
         receipt.claims = self.live_claims(hold, &receipt.claims);
         self.set_receipt(hold, receipt);
+    }
+
+    pub(super) fn note_reversal(&mut self, Reversal { notes, unknown, .. }: &Reversal) {
+        for (&(scope, budget), text) in notes {
+            self.note(scope, format!("{} {}: {text}", self.scope(scope).path, self.resource(budget).name));
+        }
+        unknown.iter().for_each(|(place, units)| self.note_unknown(*place, *units));
     }
 
     fn note_unknown(&mut self, place @ (scope, budget): Place, units: i128) {
@@ -166,7 +193,7 @@ impl State {
             .filter_map(|above| above.quota(budget))
             .any(|quota| quota.meter().period.is_some());
         let matters = is_metered
-            || self.money.lots().contains_key(&place)
+            || self.money.old_lots().contains_key(&place)
             || !self.tariff().flows(scope, budget, amount, self.time).is_empty();
         if units > 0 && matters {
             let text = format!(
@@ -204,18 +231,18 @@ impl State {
         meters
     }
 
-    fn add_lot(&mut self, place @ (scope, budget): Place, mut new: Lot, is_claimed: bool) {
+    fn add_lot(&mut self, place @ (scope, budget): Place, mut new: OldLot, is_claimed: bool) {
         self.mark(RowKey::Lots(scope, budget));
         let mut lots = self.money.set_lots(place, Some(Vec::new())).unwrap_or_default();
-        let terms = |lot: &Lot| lot.paid.map(|paid| (paid.budget, paid.price));
-        let cost_lot = |lot: &Lot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
+        let terms = |lot: &OldLot| lot.paid.map(|paid| (paid.budget, paid.price));
+        let cost_lot = |lot: &OldLot| spanning(self.lots_at((scope, lot.paid?.budget)), lot.revision);
         for lot in &mut lots {
             lot.meters.retain(|meter| {
                 self.tree.still_counts((*meter, budget), lot.revision, new.times.0).is_some()
                     || self.is_prepaid((*meter, budget), new.times.0)
             });
         }
-        let merge = |later: &mut Lot, earlier: &mut Lot| {
+        let merge = |later: &mut OldLot, earlier: &mut OldLot| {
             let are_alike = terms(later) == terms(earlier)
                 && later.meters == earlier.meters
                 && cost_lot(later) == cost_lot(earlier);
@@ -234,8 +261,8 @@ impl State {
         }
         lots.dedup_by(merge);
         if lots.len() > MAX_LOTS {
-            let second = Lot { is_merged: true, ..lots.remove(1) };
-            let Lot { units, paid, .. } = lots[0].absorb(&second);
+            let second = OldLot { is_merged: true, ..lots.remove(1) };
+            let OldLot { units, paid, .. } = lots[0].absorb(&second);
             if let Some(paid) = paid {
                 paid.units = paid.units.min(self.tariff().cost_of(budget, *units, paid.price, paid.budget));
             }
@@ -244,10 +271,11 @@ impl State {
     }
 
     /// One claim per lot, for no more than the hold still has committed: a release gives up the oldest.
-    fn live_claims(&self, hold: HoldId, claims: &[Claim]) -> Vec<Claim> {
-        let mut live: Vec<Claim> = Vec::new();
+    fn live_claims(&self, hold: HoldId, claims: &[OldClaim]) -> Vec<OldClaim> {
+        let mut live: Vec<OldClaim> = Vec::new();
         for line in self.live_hold(hold).into_iter().flat_map(|hold| &hold.lines) {
-            let (place, mut left) = ((line.scope, line.resource), line.used.units());
+            let place = (line.scope, line.resource);
+            let mut left = line.used.units() - self.claimed(hold, place);
             let lots = self.lots_at(place);
             for claim in claims.iter().rev().filter(|claim| claim.place == place) {
                 let units = left.min(claim.units);
@@ -260,7 +288,7 @@ impl State {
                         last.baseline = claim.baseline.max(last.baseline - units);
                         last.units += units;
                     }
-                    None => live.push(Claim { revision, units, ..*claim }),
+                    None => live.push(OldClaim { revision, units, ..*claim }),
                 }
             }
         }
@@ -268,15 +296,15 @@ impl State {
         live
     }
 
-    pub(super) fn set_lots(&mut self, place: Place, lots: Vec<Lot>) {
+    pub(super) fn set_lots(&mut self, place: Place, lots: Vec<OldLot>) {
         if self.lots_at(place) != lots {
             self.mark(RowKey::Lots(place.0, place.1));
             self.money.set_lots(place, Some(lots));
         }
     }
 
-    pub(super) fn set_receipt(&mut self, hold: HoldId, receipt: Receipt) {
-        let receipt = Some(receipt).filter(|receipt| *receipt != Receipt::default());
+    pub(super) fn set_receipt(&mut self, hold: HoldId, receipt: Commits) {
+        let receipt = Some(receipt).filter(|receipt| *receipt != Commits::default());
         if self.money.receipts().get(&hold) != receipt.as_ref() {
             self.mark(RowKey::Receipt(hold));
             self.money.set_receipt(hold, receipt);
@@ -284,7 +312,7 @@ impl State {
     }
 }
 
-impl Lot {
+impl OldLot {
     /// Adds the next lot, at the lower price and with the meters that counted both.
     fn absorb(&mut self, later: &Self) -> &mut Self {
         self.times.1 = self.times.1.max(later.times.1);

@@ -1,22 +1,48 @@
-//! Exact sums of any amounts, for counters and reports that outgrow the 28 digits of a `Decimal`.
+//! Exact sums of any amounts, which outgrow the 28 digits of a `Decimal` and need no rescaling.
 
 use std::fmt;
-use std::ops::{AddAssign, Neg};
+use std::ops::{Add, AddAssign, Neg, Sub, SubAssign};
 
 use ethnum::I256;
-use quorate_ledger::Amount;
 use rust_decimal::Decimal;
+
+use super::{Amount, MAX_TOTAL};
 
 const SCALE: u32 = Decimal::MAX_SCALE;
 /// Leaves 256 bits room to add a billion of the largest.
 const MAX_WHOLE_DIGITS: usize = 39;
 
 /// A signed fixed-point number.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Sum(I256);
 
 impl Sum {
-    fn of(digits: i128, scale: u32) -> Self {
+    pub const ZERO: Self = Self(I256::ZERO);
+
+    /// The whole units of a resource with so many decimals.
+    pub(crate) fn units(self, decimals: u8) -> i128 {
+        (self.0 / 10i128.pow(SCALE - u32::from(decimals))).clamp(I256::ZERO, MAX_TOTAL.into()).as_i128()
+    }
+
+    /// The difference, and at least zero.
+    pub(crate) fn less(self, other: Self) -> Self {
+        (self - other).max(Self::ZERO)
+    }
+
+    /// Takes the smaller of the two off both, and returns it.
+    pub(crate) fn draw(&mut self, wanted: &mut Self) -> Self {
+        let drawn = (*self).min(*wanted);
+        (*self, *wanted) = (*self - drawn, *wanted - drawn);
+        drawn
+    }
+
+    /// Half up.
+    pub(crate) fn rounded(self, decimals: u8) -> Self {
+        let unit = Self::of(1, decimals.into()).0;
+        Self((self.0 + unit / 2i128).div_euclid(unit) * unit)
+    }
+
+    pub(crate) fn of(digits: i128, scale: u32) -> Self {
         Self(I256::new(digits) * 10i128.pow(SCALE - scale))
     }
 
@@ -39,7 +65,7 @@ impl Sum {
     }
 
     /// As a counter of a resource with so many decimals, if it is one.
-    pub(super) fn total(self, decimals: u8) -> Option<Amount> {
+    pub fn total(self, decimals: u8) -> Option<Amount> {
         let units = self.0 / 10i128.pow(SCALE.checked_sub(decimals.into())?);
         Some(Amount::zero(decimals).total(units.try_into().ok()?)).filter(|total| Self::from(*total) == self)
     }
@@ -68,6 +94,28 @@ impl<T: Into<Self>> AddAssign<T> for Sum {
     }
 }
 
+impl Add for Sum {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self(self.0 + other.0)
+    }
+}
+
+impl Sub for Sum {
+    type Output = Self;
+
+    fn sub(self, other: Self) -> Self {
+        Self(self.0 - other.0)
+    }
+}
+
+impl SubAssign for Sum {
+    fn sub_assign(&mut self, other: Self) {
+        self.0 -= other.0;
+    }
+}
+
 impl Neg for Sum {
     type Output = Self;
 
@@ -79,6 +127,12 @@ impl Neg for Sum {
 impl<T: Into<Self>> std::iter::Sum<T> for Sum {
     fn sum<I: Iterator<Item = T>>(terms: I) -> Self {
         Self(terms.map(|term| term.into().0).sum())
+    }
+}
+
+impl fmt::Debug for Sum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 

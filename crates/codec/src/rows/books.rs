@@ -1,0 +1,161 @@
+//! The rows of receipts and statements.
+
+use quorate_ledger::money::{
+    BookKey, BookRow, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, Lot, Lots, Reversed, Size,
+};
+use quorate_ledger::value::Month;
+use quorate_ledger::{ResourceId, ScopeId};
+use quorate_proto::storage::v1 as storage;
+use quorate_proto::storage::v1::book_row::{self as stored, Row as Message};
+use quorate_proto::v1;
+
+use super::WHAT;
+use crate::charge::{self, decode_sum, each, encode_line, encode_sum};
+use crate::rejection::decode_path;
+use crate::timing::{decode_zone, encode_zone};
+use crate::{Corrupt, array, invoice, required};
+
+/// The kind of a row, and the parts of its key in their order: a hold or a revision, a scope, and a resource or a month.
+pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
+    match key {
+        BookKey::Floor(()) => (1, 0, 0, 0),
+        BookKey::Chain(()) => (2, 0, 0, 0),
+        BookKey::Lots((scope, resource)) => (3, 0, scope.0, resource.0),
+        BookKey::Claims(hold) => (4, hold, 0, 0),
+        BookKey::Debts((scope, resource)) => (5, 0, scope.0, resource.0),
+        BookKey::Reversed((revision, (scope, resource))) => (6, revision, scope.0, resource.0),
+        BookKey::Enrollment(scope) => (7, 0, scope.0, 0),
+        BookKey::Customer(scope) => (8, 0, scope.0, 0),
+        BookKey::Month((scope, month)) => (9, 0, scope.0, month.0),
+    }
+}
+
+fn encode_size(size: Size) -> Option<stored::Size> {
+    (!size.is_zero())
+        .then(|| stored::Size { quantity: encode_sum(size.quantity), cost: encode_sum(size.cost) })
+}
+
+fn decode_size(size: Option<&stored::Size>) -> Result<Size, Corrupt> {
+    size.map_or(Ok(Size::default()), |it| {
+        Ok(Size { quantity: decode_sum(&it.quantity)?, cost: decode_sum(&it.cost)? })
+    })
+}
+
+fn decode_line(line: Option<&v1::ChargeLine>) -> Result<ChargeLine, Corrupt> {
+    charge::decode_line(required(line, WHAT, "a line")?)
+}
+
+pub(super) fn encode(row: &BookRow) -> storage::BookRow {
+    let lot = |it: &Lot| stored::Lot {
+        line: Some(encode_line(&it.line)),
+        barred: it.barred,
+        served: it.has_served,
+        unclaimed: encode_size(it.unclaimed),
+        contested: encode_size(it.contested),
+    };
+    let claim = |it: &Claim| stored::Claim {
+        line: Some(encode_line(&it.line)),
+        committed: encode_sum(it.committed),
+        baseline: encode_size(it.baseline),
+    };
+    let debt = |it: &Debt| stored::Debt {
+        id: it.id,
+        grown: it.grown,
+        owed: encode_sum(it.owed),
+        repaid: it.repaid.iter().map(|(payer, amount)| charge::encode_payment(payer, *amount)).collect(),
+        billed: it.billed.map(charge::encode_billed),
+    };
+    let message = match row {
+        BookRow::Floor((), floor) => Message::Floor(*floor),
+        BookRow::Chain((), it) => {
+            Message::Chain(stored::Chain { number: it.number.to_string(), hash: it.hash.into() })
+        }
+        BookRow::Lots(_, it) => Message::Lots(stored::Lots {
+            kept: it.kept.iter().map(lot).collect(),
+            dropped: it.dropped.as_deref().into_iter().map(lot).collect(),
+        }),
+        BookRow::Claims(_, it) => Message::Claims(stored::Claims { claims: it.iter().map(claim).collect() }),
+        BookRow::Debts(_, it) => Message::Debts(stored::Debts { debts: it.0.iter().map(debt).collect() }),
+        BookRow::Reversed(_, it) => {
+            Message::Reversed(stored::Reversed { size: encode_size(it.size), barred: it.barred })
+        }
+        BookRow::Enrollment(_, it) => Message::Enrollment(invoice::encode_enrollment(it)),
+        BookRow::Customer(_, it) => {
+            let (tz, tz_rule) = encode_zone(it.zone.as_ref());
+            Message::Customer(stored::Customer {
+                tz,
+                tz_rule,
+                next_month: it.next.to_string(),
+                carry: encode_sum(it.carry),
+                has_members: it.has_members,
+                deleted_path: it.deleted.as_ref().map(|(path, _)| path.to_string()),
+                ancestor_ids: it.deleted.iter().flat_map(|(_, above)| above).map(|scope| scope.0).collect(),
+            })
+        }
+        BookRow::Month(_, it) => Message::Month(invoice::encode_sums(it).into()),
+    };
+    let (_, id, scope_id, resource_id) = key_parts(row.key());
+    storage::BookRow { scope_id, resource_id, id, row: Some(message) }
+}
+
+pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
+    let lot = |it: &stored::Lot| {
+        let (unclaimed, contested) =
+            (decode_size(it.unclaimed.as_ref())?, decode_size(it.contested.as_ref())?);
+        Ok(Lot {
+            line: decode_line(it.line.as_ref())?,
+            barred: it.barred,
+            has_served: it.served,
+            unclaimed,
+            contested,
+        })
+    };
+    let claim = |it: &stored::Claim| {
+        let (committed, baseline) = (decode_sum(&it.committed)?, decode_size(it.baseline.as_ref())?);
+        Ok(Claim { line: decode_line(it.line.as_ref())?, committed, baseline })
+    };
+    let debt = |it: &stored::Debt| {
+        let (owed, repaid) = (decode_sum(&it.owed)?, each(&it.repaid, charge::decode_payment)?);
+        Ok(Debt {
+            id: it.id,
+            grown: it.grown,
+            owed,
+            repaid,
+            billed: it.billed.as_ref().map(charge::decode_billed).transpose()?,
+        })
+    };
+    let place @ (scope, _) = (ScopeId(row.scope_id), ResourceId(row.resource_id));
+    Ok(match required(row.row, WHAT, "its content")? {
+        Message::Floor(floor) => BookRow::Floor((), floor),
+        Message::Chain(it) => BookRow::Chain(
+            (),
+            ChainHead { number: invoice::decode_number(&it.number)?, hash: array(&it.hash, WHAT, "a hash")? },
+        ),
+        Message::Lots(it) => BookRow::Lots(
+            place,
+            Lots { kept: each(&it.kept, lot)?, dropped: each(&it.dropped, lot)?.pop().map(Box::new) },
+        ),
+        Message::Claims(it) => BookRow::Claims(row.id, each(&it.claims, claim)?),
+        Message::Debts(it) => BookRow::Debts(place, Debts(each(&it.debts, debt)?)),
+        Message::Reversed(it) => BookRow::Reversed(
+            (row.id, place),
+            Reversed { size: decode_size(it.size.as_ref())?, barred: it.barred },
+        ),
+        Message::Enrollment(it) => BookRow::Enrollment(scope, invoice::decode_enrollment(&it)?),
+        Message::Customer(it) => {
+            let path = it.deleted_path.as_deref().map(decode_path).transpose()?;
+            let customer = Customer {
+                zone: decode_zone(&it.tz, &it.tz_rule).map_err(|problem| Corrupt::new(WHAT, problem))?,
+                next: charge::decode_month(&it.next_month)?,
+                carry: charge::decode_signed(&it.carry)?,
+                has_members: it.has_members,
+                deleted: path.map(|path| (path, it.ancestor_ids.into_iter().map(ScopeId).collect())),
+            };
+            BookRow::Customer(scope, customer)
+        }
+        Message::Month(it) => {
+            let month = charge::decode_month(&Month(row.resource_id).to_string())?;
+            BookRow::Month((scope, month), invoice::decode_sums(&it)?)
+        }
+    })
+}

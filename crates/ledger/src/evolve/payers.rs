@@ -1,0 +1,185 @@
+//! The payers of a charge at one quota, and their repayment by a refund.
+
+use super::credit::Burn;
+use crate::money::{Accounting, BookKey, BookRow, ChargeLine, Phase, add_payment, take_last};
+use crate::outcome::{Payer, Repayment};
+use crate::state::RowKey;
+use crate::value::Sum;
+use crate::{LogTime, Place, Quota, State};
+
+impl State {
+    /// Whether a quota has had credits, or has overage that its first credit would pay.
+    pub(super) fn may_owe(&self, place: Place) -> bool {
+        self.money.has_wallet(place) || self.quota_at(place).and_then(Quota::credit_meter).is_some()
+    }
+
+    /// The part of a refund that goes back to allowances. Credits and debts follow when their quota is settled.
+    pub(super) fn repay_allowances(&self, parts: &[ChargeLine], accounting: &mut Accounting) {
+        for (part, posting) in parts.iter().flat_map(|part| part.postings.iter().map(move |it| (part, it))) {
+            let is_gone = self.account(posting.place.0, posting.place.1).is_none();
+            for (payer, amount) in
+                posting.payers.iter().filter(|(payer, _)| is_gone || *payer == Payer::Allowance)
+            {
+                accounting.repay(
+                    posting.place,
+                    payer,
+                    *amount,
+                    !self.still_counts(posting.place, part, self.time),
+                );
+            }
+        }
+    }
+}
+
+impl Accounting {
+    fn repay(&mut self, place: Place, payer: &Payer, amount: Sum, is_forfeited: bool) {
+        let is_same =
+            |it: &&mut Repayment| (it.place, &it.payer, it.is_forfeited) == (place, payer, is_forfeited);
+        match self.repayments.iter_mut().find(is_same) {
+            _ if amount.is_zero() => {}
+            Some(repayment) => repayment.amount += amount,
+            None => self.repayments.push(Repayment { place, payer: payer.clone(), amount, is_forfeited }),
+        }
+    }
+}
+
+impl Burn<'_> {
+    pub(super) fn sum(&self, units: i128) -> Sum {
+        self.state.sum(self.place.1, units)
+    }
+
+    pub(super) fn units(&self, sum: Sum) -> i128 {
+        self.state.units(self.place.1, sum)
+    }
+
+    /// The units by which the parts of a refund lower the counted use, and the lifetime total.
+    pub(super) fn lowered_by(&self, parts: &[ChargeLine], now: LogTime) -> (i128, i128) {
+        let counted = parts.iter().map(|part| self.counted(part, now)).sum();
+        let totals = parts.iter().flat_map(|part| self.state.totals_of(part));
+        (counted, totals.filter(|(place, _)| *place == self.place).map(|(_, units)| units).sum())
+    }
+
+    fn counted(&self, part: &ChargeLine, now: LogTime) -> i128 {
+        let own = self.state.budgets_of(part).find(|(budget, _)| *budget == self.place.1);
+        own.filter(|_| self.state.still_counts(self.place, part, now)).map_or(0, |(_, units)| units)
+    }
+
+    /// Repays the credits and debts of a refund. The event's own charge, of `spent` units, comes afterwards.
+    pub(super) fn repay(&mut self, parts: &[ChargeLine], spent: i128, accounting: &mut Accounting) {
+        let (place, now, mut freed) = (self.place, self.state.time, Vec::new());
+        self.position.used -= spent;
+        for part in parts {
+            let mut allowance = self.counted(part, now);
+            let is_counted = allowance > 0;
+            for (payer, amount) in
+                part.postings.iter().filter(|it| it.place == place).flat_map(|it| &it.payers)
+            {
+                allowance -= self.repay_one(payer, *amount, is_counted, accounting);
+            }
+            freed.push((part.revisions.1, allowance));
+        }
+        // Without the refunded charge, the allowance would have covered the overage that followed it.
+        for (revision, allowance) in freed {
+            let debt = self.position.meter.debt;
+            let offered = self.sum(allowance.min(debt).min(debt - self.position.overage()).max(0));
+            let mut funds = offered;
+            for later in self.debts.0.iter_mut().filter(|debt| debt.grown >= revision) {
+                later.repay(&Payer::Allowance, &mut funds);
+            }
+            self.position.meter.debt -= self.units(offered - funds);
+        }
+        self.position.used += spent;
+    }
+
+    /// Returns the units that did not go back to the allowance.
+    fn repay_one(
+        &mut self,
+        payer: &Payer,
+        amount: Sum,
+        is_counted: bool,
+        accounting: &mut Accounting,
+    ) -> i128 {
+        let place = self.place;
+        match payer {
+            Payer::Allowance => 0,
+            Payer::Credit(name) => {
+                let is_refilled = self.refill_named(name, self.units(amount), is_counted);
+                accounting.repay(place, payer, amount, !is_refilled);
+                self.units(amount)
+            }
+            Payer::Debt(id) => {
+                let mut left = amount;
+                let taken = self
+                    .debts
+                    .find(*id)
+                    .map(|it| (it.owed.draw(&mut left), take_last(&mut it.repaid, left), it.billed));
+                let (cancelled, repaid, billed) = taken.unwrap_or_default();
+                let mut units = self.units(cancelled);
+                let meter = &mut self.position.meter;
+                let of_debt = if is_counted { units } else { units - meter.arrears }.clamp(0, meter.debt);
+                (meter.debt, meter.arrears) =
+                    (meter.debt - of_debt, (meter.arrears - (units - of_debt)).max(0));
+                accounting.repay(place, payer, cancelled, false);
+                for (repayer, amount) in repaid {
+                    left -= amount;
+                    units += self.repay_one(&repayer, amount, is_counted, accounting);
+                    match repayer {
+                        Payer::Allowance => accounting.repay(place, &repayer, amount, !is_counted),
+                        _ => self.state.apply_credit(billed, -amount),
+                    }
+                }
+                accounting.repay(place, payer, left, true);
+                units
+            }
+        }
+    }
+
+    /// Returns whether the credit is active. An ended one forfeits its refill.
+    fn refill_named(&mut self, name: &str, units: i128, is_counted: bool) -> bool {
+        let Some(credit) = self.state.money.credit_named(self.place.0, self.place.1, name) else {
+            return false;
+        };
+        let (is_active, units) = (credit.phase == Phase::Active, units.min(credit.spent));
+        self.state.change_credit(self.place, self.state.money.credit_number(self.place, name), |credit| {
+            credit.spent -= units;
+            credit.refundable = credit.refundable.min(credit.spent);
+            credit.forfeited += if is_active { 0 } else { units };
+        });
+        self.paid -= units;
+        // Use that moved away from a lifetime limit left its payment behind, where that freed allowance.
+        let left_behind = if self.position.period == 0 { -self.position.overage() } else { 0 };
+        let meter = &mut self.position.meter;
+        meter.paid -= if is_counted { units } else { units.min(left_behind) }.clamp(0, meter.paid);
+        is_active
+    }
+
+    /// Lets the payments of active credits repay the `old` debt, and names the payers of the event's own charge.
+    pub(super) fn name_payers(&mut self, pins: usize, old: i128, accounting: &mut Accounting) {
+        let (place, mut payers) = (self.place, Vec::new());
+        self.debts.reconcile(self.sum(old));
+        for (index, (name, units)) in std::mem::take(&mut self.payments).into_iter().enumerate() {
+            let (payer, mut funds) = (Payer::Credit(name), self.sum(units));
+            for debt in self.debts.0.iter_mut().filter(|_| index >= pins) {
+                self.state.apply_credit(debt.billed, debt.repay(&payer, &mut funds));
+            }
+            add_payment(&mut payers, (payer, funds));
+        }
+        let owed = self.sum(self.position.owed()).less(self.debts.owed());
+        add_payment(&mut payers, (Payer::Debt(self.state.revision), owed));
+
+        let mut continues = owed < self.sum(self.position.meter.debt);
+        let lines = accounting.receipt.iter_mut().flat_map(|receipt| &mut receipt.lines);
+        for posting in lines.rev().flat_map(|line| &mut line.postings).filter(|it| it.place == place) {
+            let share = take_last(&mut payers, posting.payers[0].1);
+            take_last(&mut posting.payers, share.iter().map(|(_, amount)| *amount).sum());
+            continues &= posting.payers.is_empty();
+            posting.payers.extend(share);
+        }
+        accounting.still_owing.extend(continues.then_some(place));
+        if self.debts.0.is_empty() {
+            self.state.erase(RowKey::Book(BookKey::Debts(place)));
+        } else if self.state.money.debts().get(&place) != Some(&self.debts) {
+            self.state.write_book(BookRow::Debts(place, std::mem::take(&mut self.debts)));
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! The tables of receipts and statements, as rows.
+
+use std::collections::BTreeMap;
+
+use super::{ChainHead, Claim, Customer, Debts, Enrollment, Lots, Money, MonthSums, Reversed};
+use crate::value::Month;
+use crate::{HoldId, Place, Revision, ScopeId};
+
+macro_rules! tables {
+    ($($(#[$doc:meta])* $table:ident: $variant:ident($key:ty, $value:ty),)*) => {
+        #[derive(Debug, Clone, Default)]
+        pub(super) struct Books { $($table: BTreeMap<$key, $value>,)* }
+
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum BookKey { $($variant($key),)* }
+
+        #[derive(Debug, Clone, PartialEq, Eq)]
+        pub enum BookRow { $($(#[$doc])* $variant($key, $value),)* }
+
+        impl BookRow {
+            pub fn key(&self) -> BookKey {
+                match self { $(Self::$variant(key, _) => BookKey::$variant(*key),)* }
+            }
+        }
+
+        impl Money {
+            $(pub(crate) fn $table(&self) -> &BTreeMap<$key, $value> { &self.books.$table })*
+
+            pub(crate) fn row(&self, key: BookKey) -> Option<BookRow> {
+                Some(match key {
+                    $(BookKey::$variant(key) => BookRow::$variant(key, self.books.$table.get(&key)?.clone()),)*
+                })
+            }
+
+            pub(crate) fn rows(&self) -> impl Iterator<Item = BookRow> {
+                std::iter::empty()
+                    $(.chain(self.books.$table.iter().map(|(key, it)| BookRow::$variant(*key, it.clone()))))*
+            }
+
+            pub(crate) fn put_row(&mut self, row: BookRow) {
+                match row { $(BookRow::$variant(key, value) => _ = self.books.$table.insert(key, value),)* }
+            }
+
+            pub(crate) fn remove_row(&mut self, key: BookKey) {
+                match key { $(BookKey::$variant(key) => _ = self.books.$table.remove(&key),)* }
+            }
+        }
+    };
+}
+
+tables! {
+    /// Charges up to this revision cannot be named: they have no receipt, or their refunds are forgotten.
+    floor: Floor((), Revision),
+    chain: Chain((), ChainHead),
+    lots: Lots(Place, Lots),
+    /// Oldest first.
+    claims: Claims(HoldId, Vec<Claim>),
+    debts: Debts(Place, Debts),
+    reversed: Reversed((Revision, Place), Reversed),
+    enrollments: Enrollment(ScopeId, Enrollment),
+    customers: Customer(ScopeId, Customer),
+    months: Month((ScopeId, Month), MonthSums),
+}
+
+impl Money {
+    pub(crate) fn charge_floor(&self) -> Revision {
+        self.floor().get(&()).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn chain_head(&self) -> ChainHead {
+        self.chain().get(&()).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn claims_of(&self, hold: HoldId, place: Place) -> impl DoubleEndedIterator<Item = &Claim> {
+        self.claims().get(&hold).into_iter().flatten().filter(move |claim| claim.line.place() == place)
+    }
+
+    pub(crate) fn lots_mut(&mut self, place: Place) -> &mut Lots {
+        self.books.lots.entry(place).or_default()
+    }
+
+    pub(crate) fn month_mut(
+        &mut self,
+        key: (ScopeId, Month),
+        new: impl FnOnce() -> MonthSums,
+    ) -> &mut MonthSums {
+        self.books.months.entry(key).or_insert_with(new)
+    }
+}
