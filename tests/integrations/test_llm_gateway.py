@@ -21,3 +21,9 @@ def test_the_guide_leads_from_the_first_call_to_the_invoice(closed: Callable[[st
     assert re.findall(r"charge: (\S+) cost_usd", output) == ["0.0035", "0.0003", "1.04"]
     assert re.findall(r"(?m)^  llm/\w+  \w+  (.+?),", output) == ["cap 20/day", "rate burst 10000", "hard limit 0"]
     assert node.json("quota", "get", "llm/bob", "cost_usd")["quota"]["credits"]["balance"] == "23.96"
+    assert "0.03 cost_usd to credit payment-1042 of llm/bob" in output
+    months = node.json("invoice", "list", "llm", "--open")["statements"]
+    assert [(it["scope"], it["credits_applied"], it["due"], it["carried_out"]) for it in months] == [
+        ("llm/ada", "0", "0.00", "0.0038"),
+        ("llm/bob", "1.04", "0.00", "0"),
+    ]

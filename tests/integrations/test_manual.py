@@ -97,6 +97,16 @@ def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_pat
     assert (policy["limit"]["amount"], policy["enforcement"]) == ("9", "ENFORCEMENT_SHADOW")
 
 
+def test_a_charge_is_refunded_to_its_payers(node: Nodes, tmp_path: Path) -> None:
+    follow("docs/charges.md", node, tmp_path)
+    assert node.json("quota", "get", "acme", "cost_usd")["quota"]["credits"]["balance"] == "20"
+
+
+def test_an_open_month_shows_the_amounts_due(node: Nodes, tmp_path: Path) -> None:
+    follow("docs/statements.md", node, tmp_path)
+    node.run("invoice", "close", "shop", "--month", time.strftime("%Y-%m", time.gmtime()), code=4)
+
+
 def test_a_lease_is_reported_and_closed(node: Nodes, tmp_path: Path) -> None:
     follow("docs/leases.md", node, tmp_path)
     lease = node.json("reserve", "acme:api_calls=100", "--lease", "--ttl", "1h")["hold_id"]
