@@ -157,7 +157,7 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await fill(page.locator("main"), { "Group by": "label", "Label key": "model", Time: "all" });
     await sees(card(page, "Report"), "Label:model");
     await page.getByRole("list", { name: "Cost by month" }).getByTitle(": $60.0311125").waitFor();
-    const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Invoice CSV").click()]);
+    const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Report CSV").click()]);
     const invoice = await node.shell(
       "quorate cost report llm --by month --by scope --by label:model --by resource --csv",
     );

@@ -9,7 +9,7 @@ import { scenario } from "./support/scenario";
 // The 401 is that of the first visit. A 403 or 404 means that the dashboard asked for what the person may not have.
 const FIRST_VISIT = { expected: /status of 401/ };
 const EDITS =
-  /^(Add|Apply|Book|Change|Delete|Edit|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Unlock)/;
+  /^(Add|Apply|Book|Change|Close|Delete|Disable|Edit|Enable|Extend|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Unlock)/;
 
 async function enterAs(page: Page, node: Node, role: string, scope: string, ...others: string[]): Promise<void> {
   await acme(node);
@@ -61,6 +61,8 @@ scenario("a viewer is offered no edits and no events", FIRST_VISIT, async (page,
     "Jobs",
     "Queue",
     "Cost",
+    "Statements",
+    "Balances",
     "Bookings",
     "Insight",
     "Alerts",
@@ -99,6 +101,8 @@ scenario(
       "Jobs",
       "Queue",
       "Cost",
+      "Statements",
+      "Balances",
       "Bookings",
       "Insight",
       "Alerts",

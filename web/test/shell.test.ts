@@ -143,6 +143,8 @@ scenario(
       "Jobs",
       "Queue",
       "Cost",
+      "Statements",
+      "Balances",
       "Bookings",
       "Insight",
       "Alerts",

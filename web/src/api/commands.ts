@@ -177,6 +177,38 @@ export const addCredit = (quota: QuotaName, amount: string, terms: Texts) =>
 export const voidCredit = (quota: QuotaName, name: string) =>
   post(`${quotaPath(quota)}/credits/void`, { name }, onQuota("credit void", quota, { name }));
 
+export const reduceCredit = (quota: QuotaName, name: string, amount: string) =>
+  post(
+    `${quotaPath(quota)}/credits/amend`,
+    { name, void_amount: amount },
+    onQuota("credit void", quota, { name, amount }),
+  );
+
+/** Without `until` it never expires. */
+export const extendCredit = (quota: QuotaName, name: string, { until }: Texts) =>
+  post(
+    `${quotaPath(quota)}/credits/amend`,
+    { name, until, never_expires: !until },
+    onQuota("credit extend", quota, { name, until, "never-expires": !until }),
+  );
+
+// ---- Invoices
+
+export const enableInvoices = (scope: string, each_child: boolean, { tz }: Texts) =>
+  post(
+    `${scopePath(scope)}/invoices/enable`,
+    { each_child, tz },
+    { verb: "invoice enable", args: [scope], flags: { "each-child": each_child, tz } },
+  );
+
+export const disableInvoices = (scope: string) =>
+  post(`${scopePath(scope)}/invoices/disable`, {}, { verb: "invoice disable", args: [scope] });
+
+export const closeInvoices = (scope: string, month: string): Change => ({
+  ...post("/invoices/close", { scope, month }, { verb: "invoice close", args: [scope || "/"], flags: { month } }),
+  inSteps: true,
+});
+
 // ---- Bookings
 
 export function createBooking({ scope, resource }: QuotaName, amount: string, terms: Texts): Change {

@@ -31,6 +31,8 @@ export interface Change {
   body: Record<string, unknown>;
   /** The version of the quota that the user saw. */
   version?: number;
+  /** It is sent again with the `next_cursor` of each answer. */
+  inSteps?: boolean;
   cli: Invocation;
 }
 
@@ -107,7 +109,13 @@ export async function send(change: Change, by: { key: string; actor: string; rea
   const headers: Record<string, string> = { "Idempotency-Key": by.key, "Quorate-Actor-Bin": base64(by.actor) };
   if (by.reason) headers["Quorate-Reason-Bin"] = base64(by.reason);
   try {
-    return await submit(change, headers);
+    let answer = await submit<{ next_cursor?: number }>(change, headers);
+    for (let step = 1; change.inSteps && answer.next_cursor !== undefined; step++) {
+      // The keys are derived, so that a retry replays the finished steps.
+      headers["Idempotency-Key"] = `${by.key}-${step}`;
+      answer = await submit({ ...change, body: { ...change.body, cursor: answer.next_cursor } }, headers);
+    }
+    return answer;
   } finally {
     lastChange = performance.now();
     invalidated.emit();

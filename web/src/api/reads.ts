@@ -62,7 +62,7 @@ export const cost = (scope: string, params: Params, signal: AbortSignal) =>
   read<api.GetCostReportResponse>(`/scopes/${encodeURIComponent(scope)}/cost`, params, signal);
 
 /** A cost report by `group_by`, with the lines of all its pages. */
-export async function invoice(scope: string, params: Params, signal: AbortSignal) {
+export async function costLines(scope: string, params: Params, signal: AbortSignal) {
   const first = await cost(scope, { ...params, page_size: 1000 }, signal);
   for (let page_token = first.next_page_token; page_token;) {
     const page = await cost(scope, { ...params, page_size: 1000, page_token }, signal);
@@ -70,6 +70,42 @@ export async function invoice(scope: string, params: Params, signal: AbortSignal
     page_token = page.next_page_token;
   }
   return first;
+}
+
+export const balances = (scope: string) => pager<api.Balance>("/balances", "balances", { scope });
+
+export const statements = (filter: Params) => pager<api.Statement>("/statements", "statements", filter);
+
+// Statements that are saved or printed allow no staleness: a missing one would be a missing bill.
+
+export async function statement(number: string, format: string, signal: AbortSignal) {
+  const answer = await get<api.GetStatementResponse>(`/statements/${encodeURIComponent(number)}`, { format }, signal);
+  return { json: answer.statement, csv: answer.csv };
+}
+
+export async function allStatements(params: Params, signal: AbortSignal) {
+  const all = { json: [] as api.Statement[], csv: "" };
+  let page_token = "";
+  do {
+    const page = await get<api.ListStatementsResponse>(
+      "/statements",
+      { ...params, page_size: 1000, page_token },
+      signal,
+    );
+    all.json.push(...page.statements);
+    all.csv += page.csv;
+    page_token = page.next_page_token;
+  } while (page_token);
+  return all;
+}
+
+export async function draft(params: { scope: string; month: string; format: string }, signal: AbortSignal) {
+  const { statements, csv } = await get<api.ListStatementsResponse>(
+    "/statements",
+    { ...params, open: true, page_size: 1 },
+    signal,
+  );
+  return { json: statements.find(({ scope, month }) => scope === params.scope && month === params.month), csv };
 }
 
 export const overview = (scope: string, signal: AbortSignal) =>

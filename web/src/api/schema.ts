@@ -125,6 +125,18 @@ export interface components {
       defer_cost: boolean;
       notes: string[];
     };
+    AmendCreditRequest: {
+      request_id: string;
+      scope: string;
+      resource: string;
+      name: string;
+      until?: string;
+      never_expires: boolean;
+      void_amount: string;
+      validate_only: boolean;
+      key: string;
+      until_from_now_ms: number;
+    };
     ApiKey: {
       name: string;
       credential: string;
@@ -223,6 +235,14 @@ export interface components {
       mean_absolute_error: number;
       seasonal_naive_error: number;
     };
+    Balance: {
+      scope: string;
+      resource: string;
+      balance: string;
+      pinned: string;
+      debt: string;
+      expires_at?: string;
+    };
     BatchCommand: {
       tag: number;
       reserve?: components["schemas"]["ReserveRequest"];
@@ -282,6 +302,10 @@ export interface components {
       extend_booking?: components["schemas"]["ExtendBookingRequest"];
       start_cost?: components["schemas"]["StartCostRequest"];
       report_lease?: components["schemas"]["ReportLeaseRequest"];
+      amend_credit?: components["schemas"]["AmendCreditRequest"];
+      enable_invoices?: components["schemas"]["EnableInvoicesRequest"];
+      disable_invoices?: components["schemas"]["DisableInvoicesRequest"];
+      close_invoices?: components["schemas"]["CloseInvoicesRequest"];
     };
     BatchRequest: {
       request_id: string;
@@ -324,6 +348,11 @@ export interface components {
       api_key?: components["schemas"]["ApiKeyResponse"];
       credit?: components["schemas"]["CreditChangeResponse"];
       lease?: components["schemas"]["ReportLeaseResponse"];
+      invoices?: components["schemas"]["CloseInvoicesResponse"];
+    };
+    Billed: {
+      customer_id: number;
+      month: string;
     };
     Billing: {
       since?: string;
@@ -446,6 +475,7 @@ export interface components {
       would_write: components["schemas"]["Event"][];
       would_write_omitted: number;
       notes: string[];
+      returned?: components["schemas"]["Returned"];
     };
     ChannelAdvanced: {
       channel: string;
@@ -466,6 +496,26 @@ export interface components {
       priced_id: number;
       budget_id: number;
       amount: string;
+    };
+    ChargeLine: {
+      scope_id: number;
+      resource_id: number;
+      quantity: string;
+      unit_price: string;
+      cost: string;
+      labels: {
+        [key: string]: string;
+      };
+      billed?: components["schemas"]["Billed"];
+      postings: components["schemas"]["Posting"][];
+      revision: number;
+      first_revision?: number;
+      spent_at?: string;
+      from?: string;
+      scope: string;
+      resource: string;
+      refunded_quantity: string;
+      refunded_cost: string;
     };
     CheckAllocationResponse: {
       allowed: boolean;
@@ -505,6 +555,21 @@ export interface components {
       /** @enum {string} */
       clock?: "grace" | "burst";
     };
+    CloseInvoicesRequest: {
+      request_id: string;
+      scope: string;
+      month: string;
+      cursor?: number;
+      validate_only: boolean;
+      key: string;
+    };
+    CloseInvoicesResponse: {
+      revision: number;
+      replayed: boolean;
+      would_write: components["schemas"]["Event"][];
+      would_write_omitted: number;
+      next_cursor?: number;
+    };
     ClusterChangeResponse: Record<string, never>;
     ClusterSettings: {
       request_capacity?: number;
@@ -540,6 +605,7 @@ export interface components {
       labels: {
         [key: string]: string;
       };
+      estimated: boolean;
       key: string;
       hold_key: string;
     };
@@ -552,6 +618,7 @@ export interface components {
       would_write_omitted: number;
       charged: string;
       notes: string[];
+      charge_id: number;
     };
     Committed: {
       hold_id: number;
@@ -581,6 +648,8 @@ export interface components {
       };
       force: boolean;
       validate_only: boolean;
+      used_at?: string;
+      estimated: boolean;
       key: string;
     };
     ConsumeResponse: {
@@ -592,6 +661,7 @@ export interface components {
       warnings_omitted: number;
       charged: string;
       notes: string[];
+      charge_id: number;
     };
     Consumed: {
       hold_id: number;
@@ -632,6 +702,8 @@ export interface components {
       limit?: string;
       uncharged: string;
       hourly_cost: string;
+      credit_balance?: string;
+      debt?: string;
     };
     CostRow: {
       group: string;
@@ -742,6 +814,7 @@ export interface components {
       balance: string;
       paid: string;
       debt: string;
+      paid_before: string;
     };
     CreditChangeResponse: {
       revision: number;
@@ -764,6 +837,7 @@ export interface components {
       priority: number;
       from?: string;
       until?: string;
+      voided: string;
     };
     CurrentPeriod: {
       start?: string;
@@ -846,6 +920,12 @@ export interface components {
       cause?: "cancelled" | "timed_out" | "rejected";
       rejection?: components["schemas"]["Rejection"];
     };
+    DisableInvoicesRequest: {
+      request_id: string;
+      scope: string;
+      validate_only: boolean;
+      key: string;
+    };
     Drift: {
       scope: string;
       template: string;
@@ -859,6 +939,23 @@ export interface components {
       origin?: components["schemas"]["HoldOrigin"];
       /** @enum {string} */
       earmark?: "claim" | "dependent_claim" | "head";
+    };
+    EnableInvoicesRequest: {
+      request_id: string;
+      scope: string;
+      each_child: boolean;
+      tz: string;
+      tz_rule: string;
+      validate_only: boolean;
+      key: string;
+    };
+    Enrollment: {
+      scope_id: number;
+      scope: string;
+      each_child: boolean;
+      tz: string;
+      tz_rule: string;
+      since?: string;
     };
     EpochStarted: {
       epoch: number;
@@ -958,6 +1055,11 @@ export interface components {
       booking_extended?: components["schemas"]["BookingExtended"];
       cost_started?: components["schemas"]["CostStarted"];
       lease_reported?: components["schemas"]["LeaseReported"];
+      credit_prolonged?: components["schemas"]["CreditTerms"];
+      credit_reduced?: components["schemas"]["CreditTerms"];
+      invoices_enabled?: components["schemas"]["Enrollment"];
+      invoices_disabled?: components["schemas"]["Enrollment"];
+      statements_issued?: components["schemas"]["InvoicesClosed"];
     };
     EventLine: {
       scope_id: number;
@@ -1047,6 +1149,10 @@ export interface components {
     };
     GetBookingResponse: {
       booking?: components["schemas"]["Booking"];
+      revision: number;
+    };
+    GetChargeResponse: {
+      charge?: components["schemas"]["RecordedCharge"];
       revision: number;
     };
     GetCheckpointResponse: {
@@ -1142,6 +1248,11 @@ export interface components {
     };
     GetScopeResponse: {
       scope?: components["schemas"]["Scope"];
+      revision: number;
+    };
+    GetStatementResponse: {
+      statement?: components["schemas"]["Statement"];
+      csv: string;
       revision: number;
     };
     GetTemplateResponse: {
@@ -1298,11 +1409,20 @@ export interface components {
       members: components["schemas"]["Member"][];
       cluster_version: number;
     };
+    InvoicesClosed: {
+      scope: string;
+      statements: components["schemas"]["Statement"][];
+      next_cursor?: number;
+    };
     Itemization: {
       items: components["schemas"]["LineItem"][];
       payments: components["schemas"]["CreditPayment"][];
       hold_id: number;
       spent_at?: string;
+      /** @enum {string} */
+      basis?: "estimated" | "forfeited" | "refunded";
+      receipt?: components["schemas"]["Receipt"];
+      refund?: components["schemas"]["RefundReceipt"];
     };
     LeaseReported: {
       hold_id: number;
@@ -1359,6 +1479,11 @@ export interface components {
       next_page_token: string;
       revision: number;
     };
+    ListBalancesResponse: {
+      balances: components["schemas"]["Balance"][];
+      next_page_token: string;
+      revision: number;
+    };
     ListBookingsResponse: {
       bookings: components["schemas"]["Booking"][];
       next_page_token: string;
@@ -1366,6 +1491,11 @@ export interface components {
     };
     ListChannelsResponse: {
       channels: components["schemas"]["ChannelStatus"][];
+      revision: number;
+    };
+    ListChargesResponse: {
+      charges: components["schemas"]["RecordedCharge"][];
+      next_page_token: string;
       revision: number;
     };
     ListCreditsResponse: {
@@ -1442,6 +1572,12 @@ export interface components {
     };
     ListScopesResponse: {
       scopes: components["schemas"]["Scope"][];
+      next_page_token: string;
+      revision: number;
+    };
+    ListStatementsResponse: {
+      statements: components["schemas"]["Statement"][];
+      csv: string;
       next_page_token: string;
       revision: number;
     };
@@ -1626,6 +1762,13 @@ export interface components {
       index: number;
       of: number;
     };
+    Payment: {
+      /** @enum {string} */
+      payer?: "allowance" | "credit" | "debt";
+      amount: string;
+      credit: string;
+      debt_revision: number;
+    };
     PlacementCandidate: {
       scope: string;
       fits: boolean;
@@ -1714,6 +1857,16 @@ export interface components {
       lend: string;
       weight: string;
       notice_ms?: number;
+    };
+    Posting: {
+      scope_id: number;
+      resource_id: number;
+      of_cost: boolean;
+      windows: components["schemas"]["WindowId"][];
+      payments: components["schemas"]["Payment"][];
+      billed: boolean;
+      scope: string;
+      resource: string;
     };
     Preempted: {
       hold_id: number;
@@ -2072,6 +2225,13 @@ export interface components {
       version: number;
     };
     RebuildProjectionResponse: Record<string, never>;
+    Receipt: {
+      charge_id: number;
+      since?: string;
+      /** @enum {string} */
+      basis?: "estimated" | "forfeited" | "refunded";
+      lines: components["schemas"]["ChargeLine"][];
+    };
     Recommendation: {
       /** @enum {string} */
       kind?: "tier" | "raise_limit" | "lower_limit" | "idle_hold" | "leaked_hold";
@@ -2110,6 +2270,21 @@ export interface components {
       waiting: number;
       other_owner: number;
     };
+    RecordedCharge: {
+      receipt?: components["schemas"]["Receipt"];
+      hold_id: number;
+      job: string;
+      consumer: string;
+      labels: {
+        [key: string]: string;
+      };
+    };
+    RefundReceipt: {
+      charge_id: number;
+      hold_id: number;
+      lines: components["schemas"]["ChargeLine"][];
+      repayments: components["schemas"]["Repayment"][];
+    };
     RefundRequest: {
       request_id: string;
       lines: components["schemas"]["HoldAmount"][];
@@ -2120,6 +2295,8 @@ export interface components {
       };
       spent_at?: string;
       validate_only: boolean;
+      charge_id: number;
+      charge?: components["schemas"]["RecordedCharge"];
       key: string;
     };
     Refunded: {
@@ -2364,6 +2541,14 @@ export interface components {
       expires_at?: string;
       origin?: components["schemas"]["HoldOrigin"];
     };
+    Repayment: {
+      scope_id: number;
+      resource_id: number;
+      payment?: components["schemas"]["Payment"];
+      forfeited: boolean;
+      scope: string;
+      resource: string;
+    };
     ReportFindingRequest: {
       alert_scope: string;
       alert: string;
@@ -2394,6 +2579,7 @@ export interface components {
       warnings_omitted: number;
       would_write: components["schemas"]["Event"][];
       would_write_omitted: number;
+      charge_id: number;
     };
     Reservation: {
       booking_id: number;
@@ -2447,6 +2633,7 @@ export interface components {
       displaced_omitted: number;
       ttl_ms: number;
       notes: string[];
+      charge_id: number;
     };
     Reserved: {
       hold_id: number;
@@ -2496,6 +2683,8 @@ export interface components {
       would_write_omitted: number;
       unchanged: boolean;
       notes: string[];
+      charge_id: number;
+      returned?: components["schemas"]["Returned"];
     };
     Resized: {
       hold_id: number;
@@ -2536,6 +2725,10 @@ export interface components {
       resource: string;
       decimals: number;
       previous_decimals: number;
+    };
+    Returned: {
+      lines: components["schemas"]["HoldAmount"][];
+      repayments: components["schemas"]["Repayment"][];
     };
     RevokeApiKeyRequest: {
       request_id: string;
@@ -2759,6 +2952,38 @@ export interface components {
       records: string[];
       checkpoint: string;
       verifier_key: string;
+    };
+    Statement: {
+      number: string;
+      scope: string;
+      customer_id: number;
+      ancestor_ids: number[];
+      month: string;
+      tz: string;
+      start?: string;
+      end?: string;
+      closed_at?: string;
+      lines: components["schemas"]["StatementLine"][];
+      cost: string;
+      credits_applied: string;
+      carried_in: string;
+      due: string;
+      carried_out: string;
+      previous_hash: string;
+      hash: string;
+    };
+    StatementLine: {
+      resource: string;
+      labels: {
+        [key: string]: string;
+      };
+      quantity: string;
+      unit_price: string;
+      per_hour: boolean;
+      cost: string;
+      /** @enum {string} */
+      basis?: "estimated" | "forfeited" | "refunded";
+      adjusts: string;
     };
     StatusResponse: {
       cluster: string;
@@ -3036,6 +3261,10 @@ export interface components {
       start?: string;
       end?: string;
     };
+    WindowId: {
+      window_ms: number;
+      first_revision: number;
+    };
   };
   responses: never;
   parameters: never;
@@ -3055,6 +3284,7 @@ export type AlertNotice = components["schemas"]["AlertNotice"];
 export type AlertSilenced = components["schemas"]["AlertSilenced"];
 export type AlertStatus = components["schemas"]["AlertStatus"];
 export type Allocation = components["schemas"]["Allocation"];
+export type AmendCreditRequest = components["schemas"]["AmendCreditRequest"];
 export type ApiKey = components["schemas"]["ApiKey"];
 export type ApiKeyResponse = components["schemas"]["ApiKeyResponse"];
 export type AppliedTemplate = components["schemas"]["AppliedTemplate"];
@@ -3068,10 +3298,12 @@ export type AssignmentRule = components["schemas"]["AssignmentRule"];
 export type AuditedOperation = components["schemas"]["AuditedOperation"];
 export type Autoscale = components["schemas"]["Autoscale"];
 export type BackTestError = components["schemas"]["BackTestError"];
+export type Balance = components["schemas"]["Balance"];
 export type BatchCommand = components["schemas"]["BatchCommand"];
 export type BatchRequest = components["schemas"]["BatchRequest"];
 export type BatchResponse = components["schemas"]["BatchResponse"];
 export type BatchResult = components["schemas"]["BatchResult"];
+export type Billed = components["schemas"]["Billed"];
 export type Billing = components["schemas"]["Billing"];
 export type BillingLine = components["schemas"]["BillingLine"];
 export type Blocking = components["schemas"]["Blocking"];
@@ -3090,6 +3322,7 @@ export type ChangeResponse = components["schemas"]["ChangeResponse"];
 export type ChannelAdvanced = components["schemas"]["ChannelAdvanced"];
 export type ChannelStatus = components["schemas"]["ChannelStatus"];
 export type Charge = components["schemas"]["Charge"];
+export type ChargeLine = components["schemas"]["ChargeLine"];
 export type CheckAllocationResponse = components["schemas"]["CheckAllocationResponse"];
 export type CheckPermissionResponse = components["schemas"]["CheckPermissionResponse"];
 export type CheckPlacementResponse = components["schemas"]["CheckPlacementResponse"];
@@ -3097,6 +3330,8 @@ export type CheckedLine = components["schemas"]["CheckedLine"];
 export type ClaimKeyRequest = components["schemas"]["ClaimKeyRequest"];
 export type Clock = components["schemas"]["Clock"];
 export type ClockEnded = components["schemas"]["ClockEnded"];
+export type CloseInvoicesRequest = components["schemas"]["CloseInvoicesRequest"];
+export type CloseInvoicesResponse = components["schemas"]["CloseInvoicesResponse"];
 export type ClusterChangeResponse = components["schemas"]["ClusterChangeResponse"];
 export type ClusterSettings = components["schemas"]["ClusterSettings"];
 export type ClusterSettingsUpdated = components["schemas"]["ClusterSettingsUpdated"];
@@ -3137,8 +3372,11 @@ export type DeleteScopeRequest = components["schemas"]["DeleteScopeRequest"];
 export type DenialCount = components["schemas"]["DenialCount"];
 export type DenialsCounted = components["schemas"]["DenialsCounted"];
 export type Dequeued = components["schemas"]["Dequeued"];
+export type DisableInvoicesRequest = components["schemas"]["DisableInvoicesRequest"];
 export type Drift = components["schemas"]["Drift"];
 export type Earmarked = components["schemas"]["Earmarked"];
+export type EnableInvoicesRequest = components["schemas"]["EnableInvoicesRequest"];
+export type Enrollment = components["schemas"]["Enrollment"];
 export type EpochStarted = components["schemas"]["EpochStarted"];
 export type Event = components["schemas"]["Event"];
 export type EventLine = components["schemas"]["EventLine"];
@@ -3156,6 +3394,7 @@ export type GetAnalyticsResponse = components["schemas"]["GetAnalyticsResponse"]
 export type GetAnomaliesResponse = components["schemas"]["GetAnomaliesResponse"];
 export type GetAssignmentResponse = components["schemas"]["GetAssignmentResponse"];
 export type GetBookingResponse = components["schemas"]["GetBookingResponse"];
+export type GetChargeResponse = components["schemas"]["GetChargeResponse"];
 export type GetCheckpointResponse = components["schemas"]["GetCheckpointResponse"];
 export type GetClusterSettingsResponse = components["schemas"]["GetClusterSettingsResponse"];
 export type GetConsumerViewResponse = components["schemas"]["GetConsumerViewResponse"];
@@ -3171,6 +3410,7 @@ export type GetProofResponse = components["schemas"]["GetProofResponse"];
 export type GetQuotaResponse = components["schemas"]["GetQuotaResponse"];
 export type GetRecommendationsResponse = components["schemas"]["GetRecommendationsResponse"];
 export type GetScopeResponse = components["schemas"]["GetScopeResponse"];
+export type GetStatementResponse = components["schemas"]["GetStatementResponse"];
 export type GetTemplateResponse = components["schemas"]["GetTemplateResponse"];
 export type GetTimeResponse = components["schemas"]["GetTimeResponse"];
 export type GetTrendsResponse = components["schemas"]["GetTrendsResponse"];
@@ -3191,6 +3431,7 @@ export type HolderSum = components["schemas"]["HolderSum"];
 export type IdempotencyStatus = components["schemas"]["IdempotencyStatus"];
 export type InitAuthRequest = components["schemas"]["InitAuthRequest"];
 export type InitializeResponse = components["schemas"]["InitializeResponse"];
+export type InvoicesClosed = components["schemas"]["InvoicesClosed"];
 export type Itemization = components["schemas"]["Itemization"];
 export type LeaseReported = components["schemas"]["LeaseReported"];
 export type LimitOverride = components["schemas"]["LimitOverride"];
@@ -3201,8 +3442,10 @@ export type LineItem = components["schemas"]["LineItem"];
 export type LinkProblem = components["schemas"]["LinkProblem"];
 export type ListAlertsResponse = components["schemas"]["ListAlertsResponse"];
 export type ListApiKeysResponse = components["schemas"]["ListApiKeysResponse"];
+export type ListBalancesResponse = components["schemas"]["ListBalancesResponse"];
 export type ListBookingsResponse = components["schemas"]["ListBookingsResponse"];
 export type ListChannelsResponse = components["schemas"]["ListChannelsResponse"];
+export type ListChargesResponse = components["schemas"]["ListChargesResponse"];
 export type ListCreditsResponse = components["schemas"]["ListCreditsResponse"];
 export type ListEventsResponse = components["schemas"]["ListEventsResponse"];
 export type ListGrantsResponse = components["schemas"]["ListGrantsResponse"];
@@ -3218,6 +3461,7 @@ export type ListResourcesResponse = components["schemas"]["ListResourcesResponse
 export type ListRolesResponse = components["schemas"]["ListRolesResponse"];
 export type ListRulesResponse = components["schemas"]["ListRulesResponse"];
 export type ListScopesResponse = components["schemas"]["ListScopesResponse"];
+export type ListStatementsResponse = components["schemas"]["ListStatementsResponse"];
 export type ListTemplatesResponse = components["schemas"]["ListTemplatesResponse"];
 export type ListTreeResponse = components["schemas"]["ListTreeResponse"];
 export type ListUndeliveredResponse = components["schemas"]["ListUndeliveredResponse"];
@@ -3236,6 +3480,7 @@ export type OverrideQuotaRequest = components["schemas"]["OverrideQuotaRequest"]
 export type OverrideSwitched = components["schemas"]["OverrideSwitched"];
 export type Overrun = components["schemas"]["Overrun"];
 export type Part = components["schemas"]["Part"];
+export type Payment = components["schemas"]["Payment"];
 export type PlacementCandidate = components["schemas"]["PlacementCandidate"];
 export type PlacementLine = components["schemas"]["PlacementLine"];
 export type Plan = components["schemas"]["Plan"];
@@ -3244,6 +3489,7 @@ export type PlannedPrice = components["schemas"]["PlannedPrice"];
 export type PlannedScope = components["schemas"]["PlannedScope"];
 export type PlannedTemplate = components["schemas"]["PlannedTemplate"];
 export type Policy = components["schemas"]["Policy"];
+export type Posting = components["schemas"]["Posting"];
 export type Preempted = components["schemas"]["Preempted"];
 export type PreemptionOverdue = components["schemas"]["PreemptionOverdue"];
 export type PreparePlanResponse = components["schemas"]["PreparePlanResponse"];
@@ -3279,9 +3525,12 @@ export type QuotaUnlocked = components["schemas"]["QuotaUnlocked"];
 export type QuotaUsage = components["schemas"]["QuotaUsage"];
 export type QuotaVersion = components["schemas"]["QuotaVersion"];
 export type RebuildProjectionResponse = components["schemas"]["RebuildProjectionResponse"];
+export type Receipt = components["schemas"]["Receipt"];
 export type Recommendation = components["schemas"]["Recommendation"];
 export type ReconcileResponse = components["schemas"]["ReconcileResponse"];
 export type ReconcileSkipped = components["schemas"]["ReconcileSkipped"];
+export type RecordedCharge = components["schemas"]["RecordedCharge"];
+export type RefundReceipt = components["schemas"]["RefundReceipt"];
 export type RefundRequest = components["schemas"]["RefundRequest"];
 export type Refunded = components["schemas"]["Refunded"];
 export type RegisterResourceRequest = components["schemas"]["RegisterResourceRequest"];
@@ -3329,6 +3578,7 @@ export type Released = components["schemas"]["Released"];
 export type RenewRequest = components["schemas"]["RenewRequest"];
 export type RenewResponse = components["schemas"]["RenewResponse"];
 export type Renewed = components["schemas"]["Renewed"];
+export type Repayment = components["schemas"]["Repayment"];
 export type ReportFindingRequest = components["schemas"]["ReportFindingRequest"];
 export type ReportLeaseRequest = components["schemas"]["ReportLeaseRequest"];
 export type ReportLeaseResponse = components["schemas"]["ReportLeaseResponse"];
@@ -3346,6 +3596,7 @@ export type ResourcePolicy = components["schemas"]["ResourcePolicy"];
 export type ResourceRegistered = components["schemas"]["ResourceRegistered"];
 export type ResourceTotal = components["schemas"]["ResourceTotal"];
 export type ResourceUpdated = components["schemas"]["ResourceUpdated"];
+export type Returned = components["schemas"]["Returned"];
 export type RevokeApiKeyRequest = components["schemas"]["RevokeApiKeyRequest"];
 export type RevokeRoleRequest = components["schemas"]["RevokeRoleRequest"];
 export type RoleDefinition = components["schemas"]["RoleDefinition"];
@@ -3376,6 +3627,8 @@ export type Snapshot = components["schemas"]["Snapshot"];
 export type SnapshotEnd = components["schemas"]["SnapshotEnd"];
 export type StartCostRequest = components["schemas"]["StartCostRequest"];
 export type StatePart = components["schemas"]["StatePart"];
+export type Statement = components["schemas"]["Statement"];
+export type StatementLine = components["schemas"]["StatementLine"];
 export type StatusResponse = components["schemas"]["StatusResponse"];
 export type TakeSnapshotResponse = components["schemas"]["TakeSnapshotResponse"];
 export type Template = components["schemas"]["Template"];
@@ -3415,5 +3668,6 @@ export type WatchedEvents = components["schemas"]["WatchedEvents"];
 export type WhatIfCaveat = components["schemas"]["WhatIfCaveat"];
 export type WhatIfDifference = components["schemas"]["WhatIfDifference"];
 export type Window = components["schemas"]["Window"];
+export type WindowId = components["schemas"]["WindowId"];
 export type $defs = Record<string, never>;
 export type operations = Record<string, never>;

@@ -4,6 +4,7 @@ import type { IconName } from "../components/Icon";
 import { AccessPage } from "../pages/AccessPage";
 import { AlertsPage } from "../pages/alerts/AlertsPage";
 import { AllowancePage } from "../pages/AllowancePage";
+import { BalancesPage } from "../pages/BalancesPage";
 import { BookingsPage } from "../pages/BookingsPage";
 import { ClusterPage } from "../pages/ClusterPage";
 import { CostPage } from "../pages/cost/CostPage";
@@ -16,6 +17,8 @@ import { QueuePage } from "../pages/QueuePage";
 import { QuotaPage } from "../pages/quota/QuotaPage";
 import { QuotasPage } from "../pages/QuotasPage";
 import { RulesPage } from "../pages/rules/RulesPage";
+import { StatementPage } from "../pages/statements/StatementPage";
+import { StatementsPage } from "../pages/statements/StatementsPage";
 import { TemplatesPage } from "../pages/TemplatesPage";
 import { TreePage } from "../pages/tree/TreePage";
 import type { Route } from "./router";
@@ -41,6 +44,14 @@ const PAGES: Page[] = [
   { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
   { path: "queue", component: QueuePage, needs: "view", menu: { title: "Queue", icon: "queue", key: "w" } },
   { path: "cost", component: CostPage, needs: "view", menu: { title: "Cost", icon: "cost", key: "m" } },
+  {
+    path: "statements",
+    component: StatementsPage,
+    needs: "view",
+    menu: { title: "Statements", icon: "sheet", key: "n" },
+  },
+  { path: "statement", component: StatementPage, needs: "view", under: "statements" },
+  { path: "balances", component: BalancesPage, needs: "view", menu: { title: "Balances", icon: "wallet", key: "d" } },
   { path: "bookings", component: BookingsPage, needs: "view", menu: { title: "Bookings", icon: "calendar", key: "b" } },
   { path: "insight", component: InsightPage, needs: "view", menu: { title: "Insight", icon: "trend", key: "i" } },
   { path: "alerts", component: AlertsPage, needs: "view", menu: { title: "Alerts", icon: "bell", key: "l" } },

@@ -15,6 +15,7 @@ export type Permission =
   | "alerts"
   | "book"
   | "credits"
+  | "invoices"
   | "resources"
   | "grants";
 

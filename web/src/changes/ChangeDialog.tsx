@@ -9,6 +9,7 @@ import { closeDialog, Dialog, openDialog } from "../components/Dialog";
 import { Field } from "../components/Fields";
 import { Loading, Notice } from "../components/States";
 import { toast } from "../components/Toast";
+import { words } from "../lib/format";
 import { commandLine } from "../lib/shell";
 import { preference, useStore } from "../lib/store";
 import { Effects } from "./Effects";
@@ -53,6 +54,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
   const open = useRef(true);
   // A layout effect: the cleanup of `useEffect` waits for the next paint, and an outcome could arrive before it.
   useLayoutEffect(() => () => void (open.current = false), []);
+  const refused = props.change?.inSteps ? "stopped, and any earlier steps stay" : "nothing was changed";
   // Following a link closes the dialog, and the outcome must still be told.
   const { sending, unresolved, submit } = useSend((outcome) => {
     if (outcome.state === "done") {
@@ -69,7 +71,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
       if (open.current) closeDialog();
       toast([props.done, ...notes].join(" "));
     } else if (open.current) return;
-    else if (outcome.state === "refused") toast(`${props.title}: nothing was changed. ${outcome.error.message}`);
+    else if (outcome.state === "refused") toast(`${props.title}: ${refused}. ${outcome.error.message}`);
     else toast(`${props.title}: the outcome is unknown. See the events before you try again.`);
   });
   const change = unresolved ?? props.change;
@@ -149,7 +151,11 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
           {recheck === "differs" && (
             <Notice tone="warning">Nothing was changed: the preview was out of date. Look at the new one.</Notice>
           )}
-          {refusal && <Notice tone="danger">Nothing was changed: {labelled(refusal, form.current)}</Notice>}
+          {refusal && (
+            <Notice tone="danger">
+              {words(refused)}: {labelled(refusal, form.current)}
+            </Notice>
+          )}
           {unknown && (
             <Notice tone="warning">
               <strong>The outcome is unknown.</strong> The change may have been made. Retrying is safe: it takes effect

@@ -1,4 +1,4 @@
-import { addCredit, requirePrice, setPrice, voidCredit } from "../api/commands";
+import { addCredit, extendCredit, reduceCredit, requirePrice, setPrice, voidCredit } from "../api/commands";
 import type { Price, QuotaName } from "../api/types";
 import type { Option } from "../components/Fields";
 import { choices, useForm } from "../hooks/useForm";
@@ -105,16 +105,39 @@ export function AddCreditDialog({ quota }: { quota: QuotaName }) {
   );
 }
 
+export function ExtendCreditDialog({ quota, name }: { quota: QuotaName; name: string }) {
+  const { has, times, time, check } = useForm({ until: "", never_expires: "" });
+  const never = has("never_expires");
+  return (
+    <ChangeDialog
+      title={`Extend credit ${name}`}
+      confirm="Extend"
+      done="The credit was extended."
+      change={never || has("until") ? extendCredit(quota, name, never ? {} : times("until")) : undefined}
+      hint="Give a later expiry, or remove it."
+    >
+      {!never && <div class="fields">{time("until", "Expires")}</div>}
+      {check("never_expires", "Never expires")}
+    </ChangeDialog>
+  );
+}
+
 export function VoidCreditDialog({ quota, name }: { quota: QuotaName; name: string }) {
+  const { text, field } = useForm({ void_amount: "" });
+  const part = text("void_amount");
   return (
     <ChangeDialog
       title={`Void credit ${name}`}
       confirm="Void"
-      done="The credit was voided."
+      done={part ? "A part of the credit was voided." : "The credit was voided."}
       destructive
-      change={voidCredit(quota, name)}
+      change={part ? reduceCredit(quota, name, part) : voidCredit(quota, name)}
     >
-      <p>Its balance is lost, and its name cannot be used again. Live holds keep the part that they pin.</p>
+      <div class="fields">{field("void_amount", "Amount", "all")}</div>
+      <p>
+        {part ? "The rest can still be spent." : "Its balance is lost, and its name cannot be used again."} Live holds
+        keep the part that they pin.
+      </p>
     </ChangeDialog>
   );
 }

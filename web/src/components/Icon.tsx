@@ -8,6 +8,8 @@ const PATHS = {
   template: "M7 7h10v10H7zM13 4.5V3H3v10h1.5",
   cluster: "M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.01M6 14h.01",
   cost: "M10 2v16M14 5.5H8.5a2.25 2.25 0 0 0 0 4.5h3a2.25 2.25 0 0 1 0 4.5H6",
+  sheet: "M4.5 2.5h11v15h-11zM7.5 6.5h5M7.5 10h5M10.5 13.5h2",
+  wallet: "M3 4.5h14v11H3zM17 8h-5v4h5",
   calendar: "M3 4.5h14V17H3zM3 8.5h14M7 2.5v4M13 2.5v4",
   trend: "M2.5 15l5-5.5 3.5 3L17.5 5M13 5h4.5v4.5",
   bell: "M3.5 14h13L15 11.5V8A5 5 0 0 0 5 8v3.5zM8.5 17h3",

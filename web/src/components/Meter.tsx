@@ -18,16 +18,28 @@ interface Usage {
   used: Amount;
   held: Amount;
   limit?: Amount;
+  available?: Amount;
   soft?: Amount;
   utilization?: number;
 }
 
+/** Above the rounding error of a utilization, as a share. */
+const TOLERANCE = 0.0002;
+
+/** The use before the last top-up, which the utilization leaves out. Summaries and live updates only imply it. */
+function paidBefore({ used, held, limit, utilization = 100 }: Usage): number {
+  const share = utilization / 100;
+  const omitted = Number(used) + Number(held) - share * Number(limit);
+  return share < 1 && omitted > TOLERANCE * Number(limit) ? omitted / (1 - share) : 0;
+}
+
 /** Used in a solid colour, held in a lighter one, and a tick at the soft limit. */
 export function Bar({ usage, label }: { usage: Usage; label: string }) {
-  const [held, limit, soft] = [Number(usage.held), Number(usage.limit), Number(usage.soft)];
+  const before = paidBefore(usage);
+  const [held, limit, soft] = [Number(usage.held), Number(usage.limit) - before, Number(usage.soft) - before];
   const utilization = usage.utilization ?? 0;
   // The utilization includes accruing cost, which `used` lacks.
-  const used = Math.max(Number(usage.used), (limit * utilization) / 100 - held || 0);
+  const used = Math.max(Number(usage.used) - before, (limit * utilization) / 100 - held || 0);
   const scale = Math.max(limit, used + held);
   const share = (part: number) => `${scale > 0 ? (part / scale) * 100 : 0}%`;
   const tone = utilization >= 100 ? "danger" : utilization >= 80 || used + held > soft ? "warning" : "info";
@@ -60,8 +72,15 @@ export function NoCeiling({ usage: { id, version, rate, share, unit } }: { usage
   );
 }
 
-/** "16 of 20": used and held together. */
-export function UseOfLimit({ usage: { used, held, limit, unit } }: { usage: Usage }) {
+/** "16 of 20": used and held together. After a top-up those would contradict the bar, so it is "4 left". */
+export function UseOfLimit({ usage }: { usage: Usage }) {
+  const { used, held, limit, available, unit } = usage;
+  if (available && paidBefore(usage) > 0)
+    return (
+      <small class="use-of-limit">
+        <Figure value={available} unit={unit} /> left
+      </small>
+    );
   return (
     <small class="use-of-limit">
       <Figure value={sum(used, held)} unit={unit} />{" "}

@@ -1,9 +1,9 @@
 import { Fragment } from "preact";
-import type { BookingCreated, Event, PriceSet, Scheduled } from "../api/types";
+import type { BookingCreated, Event, InvoicesClosed, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
 import { count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { labelText } from "../lib/labels";
-import { exactFigure, quantity, quoted, unitOf } from "../lib/money";
+import { exactFigure, money, quantity, quoted, unitOf } from "../lib/money";
 import { isWithin } from "../lib/paths";
 import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
@@ -153,6 +153,11 @@ function subjectOf(event: Event): string | undefined {
       price.effective_at && price.effective_at !== event.log_time ? `, from ${dateTime(price.effective_at)}` : "";
     return `${describePrice(price, Boolean(event.price_listed))} in ${price.scope || "every tree"}${from}`;
   }
+  if (event.invoices_enabled) {
+    const { each_child, scope, tz } = event.invoices_enabled;
+    return `${each_child ? "each child of " : ""}${scope}, in ${tz || "UTC"}`;
+  }
+  if (event.statements_issued) return describeClosing(event.statements_issued);
   if (event.booking_created) return describeBooking(event.booking_created);
   if (event.booking_ended) return `booking ${event.booking_ended.booking_id}, ${event.booking_ended.cause ?? "ended"}`;
   if (event.booking_extended?.end)
@@ -167,12 +172,19 @@ function subjectOf(event: Event): string | undefined {
   if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;
   if (event.cluster_upgraded) return `to version ${event.cluster_upgraded.version}`;
   return (
+    event.invoices_disabled?.scope ??
     event.queue_scanned?.scope ??
     event.scope_deleted?.path ??
     event.resource_registered?.resource?.name ??
     event.resource_deleted?.resource ??
     event.unchanged?.command
   );
+}
+
+function describeClosing({ scope, statements, next_cursor }: InvoicesClosed): string {
+  const due = money(sum("0", ...statements.map(({ due }) => due)));
+  const more = next_cursor === undefined ? "" : "; more steps follow";
+  return `${plural(statements.length, "statement")} in ${scope || "every tree"}, ${due} due${more}`;
 }
 
 function describeBooking({ lines, windows: [first, ...later] }: BookingCreated): string {
@@ -193,6 +205,9 @@ function quotaDetail(event: Event): string | undefined {
   const unit = unitOf(event.touched[0]?.resource ?? "");
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
   if (credit) return `${credit.name} of ${exactFigure(credit.amount, unit)}${until(credit.until)}`;
+  const { credit_prolonged: prolonged, credit_reduced: reduced } = event;
+  if (prolonged) return prolonged.name + (until(prolonged.until) || " never expires");
+  if (reduced) return `${reduced.name} by ${exactFigure(reduced.voided, unit)}`;
   if (event.quota_set) return describePolicy(unit, event.quota_set.policy, event.quota_set.previous);
   if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item, unit);
   const transfer = event.quota_transferred;

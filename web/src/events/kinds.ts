@@ -56,7 +56,10 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   const kind = kindOf(event);
   if (["quota_locked", "clock_ended", "schedule_failed", "time_refused", "budget_exhausted"].includes(kind))
     return [words(kind), "warning"];
-  return [words(kind), /^(quota|template|override|access|rule|limit|alert|credit)_/.test(kind) ? "info" : "neutral"];
+  return [
+    words(kind),
+    /^(quota|template|override|access|rule|limit|alert|credit|invoices|statements)_/.test(kind) ? "info" : "neutral",
+  ];
 }
 
 export function describeLine({ used, held, resource }: Pick<HoldLine, "used" | "held" | "resource">): string {

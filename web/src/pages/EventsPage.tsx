@@ -45,7 +45,21 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
       ],
     },
   ],
-  ["credits", { title: "Credits", kinds: ["credit_added", "credit_activated", "credit_lapsed", "credit_voided"] }],
+  [
+    "credits",
+    {
+      title: "Credits",
+      kinds: [
+        "credit_added",
+        "credit_activated",
+        "credit_prolonged",
+        "credit_reduced",
+        "credit_lapsed",
+        "credit_voided",
+      ],
+    },
+  ],
+  ["invoices", { title: "Invoices", kinds: ["invoices_enabled", "invoices_disabled", "statements_issued"] }],
   ["rules", { title: "Rules", kinds: ["rule_put", "rule_deleted", "rule_applied"] }],
   ["autoscaling", { title: "Autoscaling", kinds: ["limit_scaled"] }],
   [

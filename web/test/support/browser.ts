@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 
@@ -95,6 +95,12 @@ export const link = (within: Page | Locator, name: string) => within.getByRole("
 export const field = (within: Page | Locator, name: string) => within.getByLabel(name, { exact: true });
 export const meter = (page: Page, name: string, value: string) =>
   page.getByRole("meter", { name, exact: true }).and(page.locator(`[aria-valuetext="${value}"]`));
+
+/** The file that a button saves. */
+export async function saved(page: Page, name: string): Promise<{ name: string; text: string }> {
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
+  return { name: download.suggestedFilename(), text: readFileSync(await download.path(), "utf8") };
+}
 
 /** Confirms the open dialog, and waits until its change is made. */
 export async function confirm(page: Page, name: string): Promise<void> {

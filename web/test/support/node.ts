@@ -23,7 +23,11 @@ export class Node {
   /** Sent with each `call`. */
   token = "";
 
-  constructor(private readonly flags: string[] = []) {}
+  /** With a `date`, its clock starts there. */
+  constructor(
+    private readonly flags: string[] = [],
+    private date?: string,
+  ) {}
 
   get origin(): string {
     return `http://${this.httpAddress}`;
@@ -32,9 +36,8 @@ export class Node {
   private launch(args: string[]) {
     const program = process.env.QUORATE_BIN;
     assert(program, "QUORATE_BIN is not set: run scripts/web.sh test PROGRAM");
-    const child = spawn(program, [...args, "--data-dir", join(this.directory, "data")], {
-      stdio: ["ignore", "pipe", "pipe"],
-    });
+    const line = [...(this.date ? [this.date, program] : []), ...args, "--data-dir", join(this.directory, "data")];
+    const child = spawn(this.date ? "datefudge" : program, line, { stdio: ["ignore", "pipe", "pipe"] });
     this.child = child;
     running.add(this);
     child.stderr.on("data", (chunk: Buffer) => (this.log = (this.log + chunk.toString()).slice(-4000)));
@@ -56,6 +59,13 @@ export class Node {
         resolve();
       });
     });
+  }
+
+  /** Goes on with the right clock, which changes through `shell` need. */
+  async restartToday(): Promise<void> {
+    await this.kill();
+    this.date = undefined;
+    await this.start();
   }
 
   /** Goes on as a `quorate start` with these sections, because `quorate dev` reads no configuration. */

@@ -9,6 +9,8 @@ after(async () => (await browser)?.close());
 
 interface Options {
   flags?: string[];
+  /** The time at which the node's clock starts. Needs datefudge. */
+  date?: string;
   browser?: BrowserContextOptions;
   /** The console errors that the scenario provokes. Any other fails it. */
   expected?: RegExp;
@@ -18,7 +20,7 @@ interface Options {
 /** A test with a fresh node and a fresh browser profile. */
 export function scenario(name: string, options: Options, body: (page: Page, node: Node) => Promise<void>): void {
   test(name, { skip: options.skip, timeout: 600_000 }, async (context) => {
-    const node = new Node(options.flags);
+    const node = new Node(options.flags, options.date);
     context.after(() => node.stop());
     const [started] = await Promise.all([(browser ??= launch()), node.start()]);
     const { page, problems } = await watchedPage(started, node.origin, options.browser);

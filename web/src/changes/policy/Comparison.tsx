@@ -16,11 +16,10 @@ export function Comparison({ before, after }: { before: Quota; after: Quota }) {
   ];
   const old = new Map(rowsOf(before));
   // Usage has moved on since `before` was read, so both bars take it from the dry run.
-  const limit = Number(before.effective_limit);
-  const utilization =
-    limit > 0
-      ? Math.floor(((Number(after.used) + Number(after.held) + Number(after.accruing ?? 0)) * 10_000) / limit) / 100
-      : before.utilization;
+  const paidBefore = Number(before.credits?.paid_before ?? 0);
+  const limit = Number(before.effective_limit) - paidBefore;
+  const taken = Number(after.used) + Number(after.held) + Number(after.accruing ?? 0) - paidBefore;
+  const utilization = limit > 0 ? Math.floor((taken * 10_000) / limit) / 100 : before.utilization;
   const present = { ...summarize(before), used: after.used, held: after.held, utilization };
   const enforced = (after.enforcement ?? "enforce") === "enforce";
   return (

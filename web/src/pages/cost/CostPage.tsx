@@ -1,5 +1,5 @@
 import { ApiError } from "../../api/http";
-import { cost, invoice } from "../../api/reads";
+import { cost, costLines } from "../../api/reads";
 import type { CostProjection, CostRow } from "../../api/types";
 import { param, setParams } from "../../app/router";
 import { Columns } from "../../components/Columns";
@@ -13,7 +13,7 @@ import { toast } from "../../components/Toast";
 import { useQuery } from "../../hooks/useQuery";
 import { dateTime, words } from "../../lib/format";
 import { exactMoney } from "../../lib/money";
-import { saveInvoice } from "./invoice";
+import { exportStep, saveReport } from "./export";
 import { Prices } from "./Prices";
 import { chosenRange, nameOf, periodsOf, type Range, range, rangeOptions, stepOf } from "./range";
 
@@ -57,7 +57,7 @@ export function CostPage() {
 function Report({ scope, group, span }: { scope: string; group: string; span: Range }) {
   const report = useQuery([scope, group, span], (signal) => cost(scope, { ...span, by: group }, signal));
   const download = () => {
-    saveInvoice(scope, group, span).catch((error: unknown) => toast(ApiError.from(error).message));
+    saveReport(scope, group, span).catch((error: unknown) => toast(ApiError.from(error).message));
   };
   return (
     <Loaded query={report}>
@@ -75,10 +75,10 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
                 <button
                   type="button"
                   class="small"
-                  title="Exact figures by month, scope and resource"
+                  title={`Exact figures by ${exportStep(span)}, scope and resource`}
                   onClick={download}
                 >
-                  Invoice CSV
+                  Report CSV
                 </button>
               </>
             }
@@ -128,7 +128,7 @@ function Row({ row, total, isLink }: { row: CostRow; total: string; isLink: bool
 
 function OverTime({ scope, span }: { scope: string; span: Range }) {
   const step = stepOf(span);
-  const query = useQuery([scope, span], (signal) => invoice(scope, { ...span, group_by: [step] }, signal), {
+  const query = useQuery([scope, span], (signal) => costLines(scope, { ...span, group_by: [step] }, signal), {
     everyMs: 15_000,
   });
   const paid = query.data?.credits_paid;
@@ -162,7 +162,8 @@ function OverTime({ scope, span }: { scope: string; span: Range }) {
   );
 }
 
-function Projection({ period: { spent, projected, limit, end, hourly_cost } }: { period: CostProjection }) {
+function Projection({ period }: { period: CostProjection }) {
+  const { spent, projected, limit, end, hourly_cost, credit_balance, debt } = period;
   const over = Number(projected) > Number(limit);
   return (
     <div class="stats">
@@ -174,7 +175,9 @@ function Projection({ period: { spent, projected, limit, end, hourly_cost } }: {
         tone={over ? "danger" : undefined}
       />
       {Number(hourly_cost) > 0 && <Stat label="Live holds" value={<Money value={hourly_cost} />} unit="per hour" />}
-      <Stat label="Limit" value={<Money value={limit} />} />
+      {(limit || !credit_balance) && <Stat label="Limit" value={<Money value={limit} />} />}
+      {credit_balance && <Stat label="Credit balance" value={<Money value={credit_balance} />} />}
+      {Number(debt) > 0 && <Stat label="Debt" value={<Money value={debt} />} tone="danger" />}
       <Stat
         label="Period ends"
         value={end ? new Date(end).toLocaleDateString(undefined, { dateStyle: "medium" }) : "–"}

@@ -60,7 +60,7 @@ export function range(): Range {
   return { from_date: isDate(from) ? from : undefined, to_date: isDate(to) ? nextDay(to) : undefined, tz };
 }
 
-const lastDay = ({ to_date, tz }: Range) => (to_date ? isoDate(Date.parse(to_date) - DAY_MS) : today(tz));
+export const lastDay = ({ to_date, tz }: Range) => (to_date ? isoDate(Date.parse(to_date) - DAY_MS) : today(tz));
 
 export const stepOf = (span: Range) =>
   span.from_date && Date.parse(lastDay(span)) - Date.parse(span.from_date) < MOST_DAYS * DAY_MS ? "day" : "month";

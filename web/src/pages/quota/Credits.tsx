@@ -1,7 +1,7 @@
 import { credits } from "../../api/reads";
 import type { CreditBalance, QuotaName } from "../../api/types";
 import { may } from "../../auth/rights";
-import { VoidCreditDialog } from "../../changes/MoneyDialogs";
+import { ExtendCreditDialog, VoidCreditDialog } from "../../changes/MoneyDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Figure } from "../../components/Figure";
 import { Badge, Card, Table } from "../../components/Layout";
@@ -15,6 +15,7 @@ const COLUMNS = ["Name", "State", ">Priority", ...FIGURES.map((figure) => `>${wo
 
 export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalance; unit: string }) {
   const list = useList(name, credits(name), 10, { on: ["quota_changed", "usage_updated"] });
+  const mayChange = may("credits", parentOf(name.scope));
   const summary = (
     <>
       <span class="muted">
@@ -46,7 +47,10 @@ export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalan
                 ))}
                 <td>{credit.until && dateTime(credit.until)}</td>
                 <td>
-                  {may("credits", parentOf(name.scope)) && (credit.state === "pending" || Number(credit.left) > 0) && (
+                  {mayChange && credit.until && (credit.state === "pending" || credit.state === "active") && (
+                    <DialogButton dialog={<ExtendCreditDialog quota={name} name={credit.name} />}>Extend</DialogButton>
+                  )}{" "}
+                  {mayChange && (credit.state === "pending" || Number(credit.left) > 0) && (
                     <DialogButton dialog={<VoidCreditDialog quota={name} name={credit.name} />}>Void</DialogButton>
                   )}
                 </td>

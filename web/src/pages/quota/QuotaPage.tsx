@@ -39,6 +39,8 @@ function Details({ quota }: { quota: Quota }) {
   const usage = useLiveUsage(summarize(quota));
   const name = { scope: quota.scope, resource: quota.resource };
   const hasEvents = may("events", quota.scope);
+  // Its limit sums all top-ups, so only the balance says what is left.
+  const prepaid = quota.current_period ? undefined : quota.credits;
   const stat = (label: string, value: string | undefined) => (
     <Stat label={label} value={<Figure value={value} unit={quota.unit} />} unit={value && unitText(quota.unit)} />
   );
@@ -76,7 +78,7 @@ function Details({ quota }: { quota: Quota }) {
       )}
       <div class="stats">
         <div class="stat">
-          <span class="muted">Utilisation</span>
+          <span class="muted">Utilisation{quota.credits?.paid_before && " since top-up"}</span>
           <span class="meter">
             <strong>{percent(usage.utilization)}</strong>
             {usage.limit !== undefined && <Bar usage={usage} label="Utilisation" />}
@@ -86,9 +88,12 @@ function Details({ quota }: { quota: Quota }) {
         {stat("Held", usage.held)}
         {usage.limit === undefined ? (
           <Stat label="Effective limit" value={quota.limit === "inherit" ? "inherit" : "unlimited"} />
+        ) : prepaid ? (
+          stat("Credit balance", prepaid.balance)
         ) : (
           stat("Effective limit", usage.limit)
         )}
+        {Number(quota.credits?.debt) > 0 && stat("Debt", quota.credits?.debt)}
         {usage.limit === undefined && quota.rate ? (
           <Stat label="Rate" value={exactFigure(quota.rate, quota.unit)} />
         ) : (

@@ -1,0 +1,43 @@
+import { balances } from "../api/reads";
+import { filteredScope, ScopeFilter } from "../components/Fields";
+import { Figure } from "../components/Figure";
+import { Badge, Card, PageHeader, Table } from "../components/Layout";
+import { QuotaLink } from "../components/Links";
+import { List } from "../components/States";
+import { useList } from "../hooks/useList";
+import { dateTime } from "../lib/format";
+import { unitOf } from "../lib/money";
+
+export function BalancesPage() {
+  const scope = filteredScope("view");
+  const list = useList(scope, balances(scope), 50);
+  return (
+    <>
+      <PageHeader title="Balances" />
+      <div class="fields filters">
+        <ScopeFilter permission="view" />
+      </div>
+      <Card title="Credits and debts">
+        <List query={list} empty="No quota here has had a credit.">
+          {(items) => (
+            <Table class="stacked" columns={["Quota", ">Balance", ">Pinned", ">Debt", "Next expiry"]}>
+              {items.map((row) => (
+                <tr key={`${row.scope}:${row.resource}`}>
+                  <td class="name">
+                    <QuotaLink quota={row} row /> {Number(row.debt) > 0 && <Badge tone="danger">In debt</Badge>}
+                  </td>
+                  {[row.balance, row.pinned, row.debt].map((value, index) => (
+                    <td key={index} class="number">
+                      <Figure value={value} unit={unitOf(row.resource)} />
+                    </td>
+                  ))}
+                  <td class="muted">{row.expires_at ? dateTime(row.expires_at) : "–"}</td>
+                </tr>
+              ))}
+            </Table>
+          )}
+        </List>
+      </Card>
+    </>
+  );
+}
