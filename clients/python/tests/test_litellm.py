@@ -242,6 +242,8 @@ def test_unknown_use_costs_the_estimate_and_a_timeout_its_prompt(user: User) -> 
     user.ask("silent")
     user.ask("wait", timeout=0.5, status=408)
     user.assert_charged({("large", "input_tokens"): 2 * ESTIMATED_INPUT, ("large", "output_tokens"): 100})
+    charges = user.admin.call(rpc.Query.ListCharges, v1.ListChargesRequest(scope=user.scope)).charges
+    assert [charge.receipt.basis for charge in charges] == [v1.BASIS_ESTIMATED] * 2
 
 
 @full

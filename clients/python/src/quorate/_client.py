@@ -108,6 +108,7 @@ class AsyncClient:
         close: bool = False,
         force: bool = False,
         actual: bool = False,
+        estimated: bool = False,
         labels: Mapping[str, str] | None = None,
         **identity: Unpack[Identity],
     ) -> v1.CommitResponse:
@@ -116,6 +117,7 @@ class AsyncClient:
         request = v1.CommitRequest(
             hold_id=hold_id, lines=amounts, close=close, force=force, actual=actual, labels=labels, **identity
         )
+        request.estimated = estimated
         return await self.call(rpc.Ledger.Commit, request)
 
     async def release(self, hold_id: int, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:

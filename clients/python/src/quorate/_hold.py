@@ -72,18 +72,20 @@ class AsyncHold:
         close: bool = False,
         force: bool = False,
         actual: bool = False,
+        estimated: bool = False,
         labels: Mapping[str, str] | None = None,
     ) -> v1.CommitResponse:
         """Commits `lines`, or everything, and gives back the rest. What is committed outlives the block.
 
         With `actual`, the lines and `labels` are the real use of the held call. They are charged above limits too, and
-        after the hold has expired.
+        after the hold has expired. `estimated` marks them as an estimate on the statement.
         """
         if not self.granted:
             raise Fault("the ledger has not granted this hold", "NOT_GRANTED") from self.outage
         request = v1.CommitRequest(
             hold_id=self.id, lines=encode(v1.HoldAmount, lines), close=close, force=force, actual=actual, labels=labels
         )
+        request.estimated = estimated
         # If this commit fails, actual use can still be charged to an expired hold, but not to a released one.
         self._skip_release |= actual
         async with self._lock:

@@ -16,7 +16,7 @@ from .. import QuorateError
 from ._meter import Attempt, Meter
 from ._refusal import Refusal, answer_to, check_request
 from ._settings import Settings
-from ._tokens import Tokens, estimate, model_label, reported
+from ._tokens import Estimate, Tokens, estimate, model_label, reported
 
 METERED = ("acompletion", "atext_completion", "aembedding", "aresponses", "anthropic_messages")
 # A response waits so long for its settlement, so that the user's next call finds the unused estimate returned.
@@ -37,7 +37,7 @@ class Call:
 
     @property
     def prompt(self) -> Tokens:
-        return Tokens(self.attempt.estimate.input_tokens if self.attempt else 0)
+        return Estimate(self.attempt.estimate.input_tokens if self.attempt else 0)
 
 
 _request: ContextVar[tuple[Call, asyncio.Task[Any]] | None] = ContextVar("quorate_request", default=None)
@@ -154,7 +154,7 @@ class _PROXY_Quorate(CustomLogger):
     def _close(self, call: Call, used: Tokens | None) -> asyncio.Task[None] | None:
         """Charges the open attempt, if there is one. Unknown use costs the estimate."""
         attempt, call.attempt = call.attempt, None
-        return self._meter.settle(attempt, attempt.estimate if used is None else used) if attempt else None
+        return self._meter.settle(attempt, Estimate(*attempt.estimate) if used is None else used) if attempt else None
 
 
 def _has_hung_up(log: Any) -> bool:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from .. import AsyncClient, Fault, Line, OutcomeUnknown, QuorateError, Rejected, rpc, v1
 from .._amounts import encode
-from ._tokens import Tokens
+from ._tokens import Estimate, Tokens
 
 RETRY_SECONDS = 1
 
@@ -43,7 +43,8 @@ class Meter:
 
     def settle(self, attempt: Attempt, used: Tokens) -> asyncio.Task[None]:
         """In a task of its own, which outlasts a cancelled request and an outage."""
-        task = asyncio.create_task(self._settle(attempt.hold_id, _lines(attempt.scope, used)))
+        lines = _lines(attempt.scope, used)
+        task = asyncio.create_task(self._settle(attempt.hold_id, lines, isinstance(used, Estimate)))
         self._settlements.add(task)
         task.add_done_callback(self._settlements.discard)
         return task
@@ -59,22 +60,22 @@ class Meter:
             raise
         self._can_commit = True
 
-    async def _settle(self, hold_id: int, lines: list[Line]) -> None:
+    async def _settle(self, hold_id: int, lines: list[Line], estimated: bool) -> None:
         try:
-            await self._close(hold_id, lines)
+            await self._close(hold_id, lines, estimated)
         except (Rejected, asyncio.CancelledError) as error:
             if lines:
                 self._can_commit = False
                 amounts = " ".join(f"{line.scope}:{line.resource}={line.amount}" for line in lines)
                 logger.error("hold %d may not have been charged for %s: %r", hold_id, amounts, error)
 
-    async def _close(self, hold_id: int, lines: list[Line]) -> None:
+    async def _close(self, hold_id: int, lines: list[Line], estimated: bool) -> None:
         """A hold closes once, so a retry needs no request id, which a long outage would outlast."""
         maybe_closed = False
         while True:
             try:
                 if lines:
-                    for note in (await self._client.commit(hold_id, *lines, actual=True)).notes:
+                    for note in (await self._client.commit(hold_id, *lines, actual=True, estimated=estimated)).notes:
                         logger.warning("hold %d: %s", hold_id, note)
                 else:
                     await self._client.release(hold_id)
@@ -82,7 +83,11 @@ class Meter:
             except Rejected as error:
                 if maybe_closed and error.reason == "HOLD_CLOSED":
                     return
-                raise
+                if not estimated:
+                    raise
+                # Before cluster version 15 an estimate is charged without its mark.
+                estimated = False
+                continue
             except (Fault, OutcomeUnknown) as error:
                 maybe_closed |= isinstance(error, OutcomeUnknown)
                 if error.reason != "CIRCUIT_OPEN":

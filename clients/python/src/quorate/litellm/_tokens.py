@@ -23,6 +23,10 @@ class Tokens(NamedTuple):
     cached_tokens: int = 0
 
 
+class Estimate(Tokens):
+    """Amounts that no provider has reported."""
+
+
 def model_label(model: str) -> str:
     """The name in LiteLLM's price file, which has `azure/gpt-4o`, but `gpt-4o` for `openai/gpt-4o`."""
     return model if model in LISTED_MODELS else model.split("/", 1)[-1]
