@@ -13,7 +13,7 @@ use crate::load;
 const HOUR_MS: u64 = 3_600_000;
 
 /// What runs a program with its clock so far off: "+8 hours". Processes start without an environment.
-fn fudged(error: &str) -> [&str; 4] {
+pub fn fudged(error: &str) -> [&str; 4] {
     ["env", "PATH=/usr/local/bin:/usr/bin:/bin", "datefudge", error]
 }
 

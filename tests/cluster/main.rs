@@ -62,6 +62,7 @@ mod past;
 mod plans;
 mod process;
 mod proofs;
+mod quarter;
 mod race;
 mod reads;
 mod rules;

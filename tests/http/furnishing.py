@@ -15,6 +15,7 @@ class Tenant:
     schedule_id: int
     quota_id: str
     booking_id: int
+    charge_id: int
 
 
 def furnish(url, root):
@@ -68,7 +69,9 @@ def furnish(url, root):
     assert [result["reason"] for result in results if result["code"]] == ["DENIED"], results
     made = call("GET", f"{url}/api/v1/quotas", params={"scope": root, "resource": "memory_gb"}).json()["quotas"][0]
     booking_id = next(result["booking"]["booking_id"] for result in results if "booking" in result)
-    return Tenant(root, results[-2]["reserve"]["hold_id"], made["schedule"][0]["schedule_id"], made["id"], booking_id)
+    charge_id = next(result["consume"]["charge_id"] for result in results if "consume" in result)
+    hold_id = results[-2]["reserve"]["hold_id"]
+    return Tenant(root, hold_id, made["schedule"][0]["schedule_id"], made["id"], booking_id, charge_id)
 
 
 def valid_request(url, tenant, operation):
@@ -83,6 +86,8 @@ def valid_request(url, tenant, operation):
         "hold_key": root,
         "schedule_id": tenant.schedule_id,
         "booking_id": tenant.booking_id,
+        "charge_id": tenant.charge_id,
+        "number": "1",
         "name": "small",
         "node_id": 1,
     } | {
@@ -94,6 +99,7 @@ def valid_request(url, tenant, operation):
         "ResetQuota": {"resource": "api_calls"},
         "AddCredit": {"resource": "api_calls"},
         "VoidCredit": {"scope": f"{root}/ml", "resource": "gpu_hours"},
+        "AmendCredit": {"scope": f"{root}/ml", "resource": "gpu_hours"},
         "ListCredits": {"scope": f"{root}/ml"},
         "RotateApiKey": {"name": f"{root}-rotated"},
         "RevokeApiKey": {"name": f"{root}-revoked"},

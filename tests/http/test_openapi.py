@@ -29,8 +29,8 @@ EXCLUDED = {
     "MoveNode",
 }
 
-# These are tested, but cannot succeed on a formed cluster of one node, with authentication and without a provider.
-NEVER_SUCCEED = {"Initialize", "RemoveNode", "InitAuth", "ExchangeCode"}
+# These are tested, but cannot succeed on a new cluster of one node, with authentication and without a provider.
+NEVER_SUCCEED = {"Initialize", "RemoveNode", "InitAuth", "ExchangeCode", "GetStatement"}
 
 if os.environ.get("QUORATE_HTTP_FULL"):
     EFFORT = ["--phases=coverage,fuzzing", "--max-examples=15"]

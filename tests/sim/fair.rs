@@ -96,6 +96,8 @@ pub struct Fair {
     bookings: Vec<u64>,
     /// Those of them that repeat, until they are cancelled.
     series: Vec<u64>,
+    /// The last spend of [`SNACKS`].
+    charge: Option<u64>,
 }
 
 impl Fair {
@@ -168,6 +170,7 @@ impl Fair {
         match command {
             Command::Reserve(reserve) if reserve.lines[0].resource == SNACKS => self.orders.extend(granted),
             Command::Reserve(reserve) if reserve.lines[0].resource == RIDES => self.riders.extend(granted),
+            Command::Consume(spend) if spend.lines[0].resource == SNACKS => self.charge = granted,
             Command::CreateBooking(booking) => {
                 self.bookings.extend(granted);
                 self.series.extend(granted.filter(|_| booking.count > 0));
@@ -201,6 +204,14 @@ impl Fair {
         let hold_id = recent(random, &self.riders).filter(|_| random.random_ratio(1, 3))?;
         let if_unchanged = Some(Box::new(HoldCondition { revision: hold_id, ..Default::default() }));
         Some(Command::StartCost(StartCostRequest { hold_id, if_unchanged, ..Default::default() }))
+    }
+
+    /// Two refunds of the last spend by its id, for an invoiced fair. They need cluster version 15.
+    pub fn refunds(&mut self) -> Vec<Command> {
+        let Some(charge_id) = self.charge.take() else { return Vec::new() };
+        let refund = Command::Refund(RefundRequest { charge_id, ..Default::default() });
+        let enable = EnableInvoicesRequest { scope: FAIR.into(), ..Default::default() };
+        vec![refund.clone(), refund, Command::EnableInvoices(enable)]
     }
 
     /// The next command. `now` is in milliseconds since the Unix epoch.

@@ -130,7 +130,7 @@ impl Keeper {
         }
         let count = self.random.random_range(1..4);
         let mut commands: Vec<Command> = (0..count).map(|_| self.next(now_ms())).collect();
-        if let Some(fair) = &self.fair {
+        if let Some(fair) = &mut self.fair {
             commands.extend((0..count).map(|_| fair.next(&mut self.random, now_ms())));
             if self.has_garden {
                 commands.extend((0..count).map(|_| garden::next(&mut self.random)));
@@ -141,6 +141,7 @@ impl Keeper {
                     commands.extend(fair.extension(&mut self.random, now_ms()));
                     commands.iter_mut().for_each(|command| Fair::add_flags(&mut self.random, command));
                     commands.extend(fair.start(&mut self.random));
+                    commands.extend(fair.refunds());
                 }
             }
         }

@@ -4,6 +4,7 @@
 
 mod compliance;
 mod queue;
+mod receipts;
 
 use prost::Message as _;
 use quorate_codec::command::Message;

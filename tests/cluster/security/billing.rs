@@ -228,7 +228,7 @@ async fn credits_are_issued_from_above_spent_once_and_shown_everywhere() {
     billing.fails("credit add acme cost_usd 1 --name own", 6, "credits").await;
     billing.sees(&format!("{add} --preview"), &["added credit payment-1 of acme/ada:cost_usd=20"]).await;
     billing.sees(add, &["added: credit payment-1"]).await;
-    billing.sees(add, &["nothing to change"]).await;
+    billing.sees(&format!("{add} --until +9d"), &["nothing to change", "keeps the terms"]).await;
     while !live.next().await.contains(r#""change":"credit_added""#) {}
     billing.fails("credit add acme/ada cost_usd 21 --name payment-1", 4, "exists already").await;
     billing.fails("credit add acme/ada api_calls 1 --name calls", 4, "has none of api_calls").await;
@@ -249,7 +249,10 @@ async fn credits_are_issued_from_above_spent_once_and_shown_everywhere() {
         .sees("credit list acme/ada", &["payment-1 active 50 20 2 4 14 0 0", "trial active 1 3 3 0 0 0 0"])
         .await;
     gateway.sees("quota get acme/ada cost_usd", &["credit balance 18 paid by credits 5"]).await;
-    assert_eq!(gateway.http.get(QUOTA).await["credits"], json!({"balance": "18", "paid": "5", "debt": "0"}));
+    assert_eq!(
+        gateway.http.get(QUOTA).await["credits"],
+        json!({"balance": "18", "paid": "5", "debt": "0", "paid_before": ""})
+    );
     let scrape = admin.http.send("GET", "/metrics", "").await;
     let balances = scrape.text().lines().filter(|line| line.starts_with("quota_credit_balance"));
     assert_eq!(Vec::from_iter(balances.filter_map(|line| line.rsplit(' ').next())), ["18"]);
@@ -296,7 +299,16 @@ async fn a_tenant_sees_neither_the_credits_above_it_nor_the_items_beside_it() {
     let events = tenant.events("events?kinds=consumed&kinds=credit_added&kinds=price_listed").await;
     let [priced, direct] = &events[..] else { panic!("{events:?}") };
     assert_eq!(column(priced["itemization"]["items"].as_array().unwrap(), "quantity"), json!(["2"]));
-    assert_eq!(json!([priced["itemization"]["payments"], direct["itemization"]]), json!([[], null]));
+    assert_eq!(
+        json!([priced["itemization"]["payments"], direct["itemization"]["payments"]]),
+        json!([[], []])
+    );
+    for event in &events {
+        assert_eq!(
+            column(event["itemization"]["receipt"]["lines"].as_array().unwrap(), "postings"),
+            json!([[]])
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,15 +8,16 @@ use futures_util::future::join_all;
 use super::api::{Answer, RPCS, Way};
 use super::*;
 
-const ROLES: [&str; 7] = ["consumer", "viewer", "auditor", "manager", "admin", "gateway", "billing"];
+const ROLES: [&str; 8] =
+    ["consumer", "viewer", "auditor", "manager", "admin", "gateway", "billing", "accountant"];
 
 const OWN: &str = "org/own";
 const OTHER: &str = "org/other";
 const MISSING: &str = "org/missing";
 
 /// What makes a request one about a tenant.
-const OF_A_TENANT: [&str; 8] =
-    ["$TENANT", "$TEAM", "$LINE", "$HOLD", "$WAITER", "$OWN_KEY", "$BOOKING", "$API_KEY"];
+const OF_A_TENANT: [&str; 9] =
+    ["$TENANT", "$TEAM", "$LINE", "$HOLD", "$WAITER", "$OWN_KEY", "$BOOKING", "$API_KEY", "$CHARGE"];
 
 struct Row {
     name: String,
@@ -85,6 +86,7 @@ impl Place {
             ("$NUMBER", &self.number.to_string()),
             ("$HOLD", &self.hold.to_string()),
             ("$WAITER", &self.hold.to_string()),
+            ("$CHARGE", &self.hold.to_string()),
             ("$BOOKING", &self.booking.to_string()),
             ("$SCHEDULE", &self.schedule.to_string()),
         ];
@@ -108,7 +110,12 @@ impl Place {
             {"set_quota": {"scope": "$TEAM", "resource": "api_calls", "policy": {"limit": "100"}}},
             {"consume": {"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "5"}]}}
         ]"#;
-        const EXTRAS: [(&str, &str, &str); 12] = [
+        const EXTRAS: [(&str, &str, &str); 13] = [
+            (
+                "$CHARGE",
+                "Consume",
+                r#"{"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "1"}]}"#,
+            ),
             (
                 "$WAITER",
                 "Reserve",
@@ -154,6 +161,7 @@ impl Place {
             let made = if name == "$OWN_KEY" { holder } else { admin }.ok(rpc, place.fill(extra)).await;
             match name {
                 "$HOLD" | "$WAITER" => place.hold = number(&made["hold_id"]),
+                "$CHARGE" => place.hold = number(&made["charge_id"]),
                 "$BOOKING" => place.booking = number(&made["booking_id"]),
                 "$SCHEDULE" => {
                     let read =

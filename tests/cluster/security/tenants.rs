@@ -16,7 +16,8 @@ const JOBS: [&str; 3] = ["train", "serve", "test"];
 
 /// Revisions, times, the numbers of holds, bookings and scopes, and what is made of those or of chance.
 fn may_differ(field: &str) -> bool {
-    const FIELDS: [&str; 15] = [
+    const FIELDS: [&str; 16] = [
+        "charge_id",
         "hold_id",
         "hold_ids",
         "booking_id",
@@ -220,6 +221,8 @@ impl Tenant {
             "ListBookings",
             "ListPrices",
             "ListCredits",
+            "ListBalances",
+            "ListStatements",
             "ListApiKeys",
             "ListGrants",
             "GetOverview",

@@ -1,5 +1,5 @@
-//! S4, of money: a payment and a call each count once, no hold is granted beyond the credits or the cap, a lease lies
-//! in one window and is spent in full if it expires, and the invoice sums to the counter.
+//! S4, of money: a payment, a call and a refund each count once, no hold is granted beyond the credits or the cap, a
+//! lease lies in one window and is spent in full if it expires, and the invoice sums to the counter.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,10 +13,14 @@ pub fn check(events: &[Event]) -> Verdict {
     let number = |text: &str| text.parse::<u64>().expect("the gateway has whole amounts and no refunds");
     let (mut payments, mut calls, mut windows) =
         (BTreeSet::new(), BTreeSet::new(), BTreeMap::<u64, u64>::new());
-    let mut leases = BTreeMap::new();
+    let (mut leases, mut refunded) = (BTreeMap::new(), BTreeSet::new());
     let (mut issued, mut paid, mut invoiced) = (0, 0, 0);
     for event in events {
         let wrong = |problem: &str| Err(format!("revision {}: {problem}", event.revision));
+        let refund = event.itemization.as_ref().and_then(|it| it.refund.as_ref());
+        if refund.is_some_and(|it| it.charge_id != 0 && !refunded.insert(it.charge_id)) {
+            return wrong("a charge is refunded twice");
+        }
         let mut time = event.log_time_ms;
         // Before the test for a cost: a report may renew a lease without touching one.
         let lease = match &event.body {
