@@ -167,7 +167,13 @@ pub(super) fn charged(cost: &str, id: u64) -> String {
 pub(super) fn returned(returned: Option<&v1::Returned>) -> String {
     let Some(v1::Returned { lines, repayments }) = returned else { return String::new() };
     let repaid = repayments.iter().filter_map(|it| {
-        let (paid, end) = (it.payment.as_ref()?, if it.forfeited { ", which has ended" } else { "" });
+        let paid = it.payment.as_ref()?;
+        let end = match paid.payer() {
+            _ if !it.forfeited => "",
+            v1::Payer::Credit => " (forfeited: the credit has ended)",
+            v1::Payer::Debt => " (written off already)",
+            _ => " (of an earlier period)",
+        };
         let to = if paid.payer() == v1::Payer::Debt { "off" } else { "to" };
         Some(format!("\n    {} {} {to} {} of {}{end}", paid.amount, it.resource, payer(paid), it.scope))
     });

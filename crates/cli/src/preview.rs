@@ -36,7 +36,7 @@ impl Preview {
         if unchanged {
             // What would be said to have been done, without the word for it.
             let what = done.split_once(": ").map_or(done, |(_, what)| what);
-            return format!("nothing to change: {what} at revision {revision}{}", replayed(again));
+            return format!("nothing to change: {what} at revision {revision}{}{notes}", replayed(again));
         }
         if !self.preview {
             return format!("{done} at revision {revision}{}{notes}", replayed(again));

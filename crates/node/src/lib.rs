@@ -65,8 +65,10 @@ use quorate_engine::projection::runner::Progress;
 use quorate_engine::projection::{About, ProjectionError, usage};
 use quorate_engine::raft::{Faults, Member, NodeId, Peers, Raft};
 use quorate_engine::replica::epoch::SharedEpochs;
+use quorate_engine::replica::statements;
 use quorate_engine::replica::{Replica, StateGuard};
 use quorate_ledger as ledger;
+use quorate_ledger::money::StatementNumber;
 use quorate_ledger::{Command, LogTime, Outcome, Request, Revision, State};
 use quorate_proto::v1;
 use quorate_store::{Medium, StateStore};
@@ -581,13 +583,28 @@ impl Node {
         self.usage_retention
     }
 
-    /// Reads the state store, unless a snapshot replaces it meanwhile.
     #[doc(hidden)]
-    pub fn read_store<T>(&self, read: impl FnOnce(&dyn quorate_store::StateStore) -> Result<T, quorate_store::StoreError>) -> Result<T, Error> {
+    pub fn statement(&self, number: StatementNumber) -> Result<Option<v1::Statement>, Error> {
+        self.read_store(|store| statements::get(store, number))
+    }
+
+    /// The first statement from a month and a customer on.
+    #[doc(hidden)]
+    pub fn seek_statement(&self, from: statements::Position) -> Result<Option<v1::Statement>, Error> {
+        self.read_store(|store| statements::seek(store, from))
+    }
+
+    /// Reads the state store, unless a snapshot replaces it meanwhile.
+    fn read_store<T>(
+        &self,
+        read: impl FnOnce(&dyn quorate_store::StateStore) -> Result<T, quorate_store::StoreError>,
+    ) -> Result<T, Error> {
         let replica = &self.context.replica;
         let (generation, found) = (replica.generation(), read(&**replica.store()));
         if replica.is_replaced_since(generation) {
-            return Err(Error::unavailable("a snapshot is being installed here; ask another node or try again"));
+            return Err(Error::unavailable(
+                "a snapshot is being installed here; ask another node or try again",
+            ));
         }
         found.map_err(|error| self.context.broken("read the state", &error))
     }

@@ -73,6 +73,7 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
         BookRow::Lots(_, it) => Message::Lots(stored::Lots {
             kept: it.kept.iter().map(lot).collect(),
             dropped: it.dropped.as_deref().into_iter().map(lot).collect(),
+            needs_receipt: it.needs_receipt,
         }),
         BookRow::Claims(_, it) => Message::Claims(stored::Claims { claims: it.iter().map(claim).collect() }),
         BookRow::Debts(_, it) => Message::Debts(stored::Debts { debts: it.0.iter().map(debt).collect() }),
@@ -133,7 +134,11 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
         ),
         Message::Lots(it) => BookRow::Lots(
             place,
-            Lots { kept: each(&it.kept, lot)?, dropped: each(&it.dropped, lot)?.pop().map(Box::new) },
+            Lots {
+                kept: each(&it.kept, lot)?,
+                dropped: each(&it.dropped, lot)?.pop().map(Box::new),
+                needs_receipt: it.needs_receipt,
+            },
         ),
         Message::Claims(it) => BookRow::Claims(row.id, each(&it.claims, claim)?),
         Message::Debts(it) => BookRow::Debts(place, Debts(each(&it.debts, debt)?)),

@@ -96,3 +96,49 @@ impl Chain {
         Err(Corrupt::new(WHAT, format!("the stored statements are not those up to number {}", signed.number)))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_ledger::money::{MonthSums, Statement};
+
+    use super::*;
+
+    fn after(head: ChainHead, month: Month) -> Statement {
+        Statement {
+            number: head.number.next_in(0),
+            customer: ScopeId(1),
+            path: quorate_ledger::Path::parse("llm/ada").unwrap(),
+            ancestors: vec![ScopeId(0)],
+            month,
+            zone: "UTC".into(),
+            closed_at: 9,
+            sums: MonthSums {
+                window: month.window(None),
+                lines: Default::default(),
+                credits: Default::default(),
+            },
+            carried_in: Default::default(),
+            previous: head.hash,
+        }
+    }
+
+    #[test]
+    fn a_missing_or_altered_statement_breaks_the_chain() {
+        let first = after(ChainHead::default(), Month::parse("2026-11").unwrap());
+        let second = after(first.head(), first.month.next());
+        let check = |stored: &[&Statement], indexed: usize| {
+            let mut chain = Chain::default();
+            for it in stored {
+                chain.add(&key(it.number), &local::framed(&invoice::encode(it)))?;
+            }
+            for it in &stored[..indexed] {
+                chain.add(&index_key((it.month, it.customer)), &key(it.number))?;
+            }
+            chain.finish(second.head())
+        };
+        assert!(check(&[&first, &second], 2).is_ok());
+        assert!(check(&[&first, &second], 1).is_err());
+        assert!(check(&[&first], 1).is_err() && check(&[&second], 1).is_err());
+        assert!(check(&[&Statement { closed_at: 8, ..first.clone() }, &second], 2).is_err());
+    }
+}

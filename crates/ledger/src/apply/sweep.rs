@@ -40,7 +40,7 @@ impl Recorder<'_> {
         let mut charged = 0;
         while let Some(due) = self.state.next_due(self.now, charged) {
             if let Due::Credit(scope, ..) = due {
-                self.settle_before_credit(scope);
+                self.settle_before_credit(scope, hand_over);
             }
             charged += u64::from(matches!(due, Due::Billing(_) | Due::Exhaustion(..)));
             self.by_time(|cx| decide::due(cx, due));
@@ -113,11 +113,12 @@ impl Recorder<'_> {
     }
 
     /// Charges the accruals in the backlog that were due before a credit starts or expires.
-    fn settle_before_credit(&mut self, scope: ScopeId) {
+    fn settle_before_credit(&mut self, scope: ScopeId, hand_over: &mut dyn FnMut(&mut Vec<Event>)) {
         let time = self.state.effective_time(self.now);
         if self.state.has(rules::CHARGED_CREDITS) && self.state.has_backlog(time) {
             for hold in self.state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {
                 self.catch_up_to(hold, time);
+                hand_over(self.events);
             }
         }
     }
@@ -133,20 +134,24 @@ impl Recorder<'_> {
         }
     }
 
-    /// Charges the accruals below the scopes that a command moves, while their periods are still the old ones.
+    /// Charges the accruals below the scopes that a command gives other periods or another customer.
     #[inline]
     fn settle_moving(&mut self, action: &Action<'_>) {
         let moved = |action| {
-            if let Action::MoveScope(it) = action { Some(self.state.scope_at(&it.from)?.id) } else { None }
+            let path = match action {
+                Action::MoveScope(it) => &it.from,
+                Action::EnableInvoices(it) => &it.scope,
+                Action::DisableInvoices(path) => path,
+                _ => return None,
+            };
+            Some(self.state.scope_at(path)?.id)
         };
         let scopes: BTreeSet<_> = match *action {
             _ if self.state.money.billings().is_empty() || !self.state.has(rules::CHARGED_MOVES) => return,
             // With its renames, since a later part can move a scope by its new name.
             Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
-            Action::MoveScope(it) if it.from.parent() != it.to.parent() => {
-                moved(*action).into_iter().collect()
-            }
-            _ => return,
+            Action::MoveScope(it) if it.from.parent() == it.to.parent() => return,
+            _ => moved(*action).into_iter().collect(),
         };
         for scope in scopes {
             for hold in self.state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {

@@ -10,7 +10,7 @@ use crate::value::{Month, Zone, time_text};
 use crate::{Body, Decision, LogTime, Path, Rejection, Scope, ScopeId, State, refusal};
 
 /// Most scopes that one step of a closing visits.
-const MAX_VISITS: u32 = 16_384;
+const MAX_VISITS: usize = 16_384;
 
 /// A step ends once its statements and their lines are so many.
 const MAX_ITEMS: usize = 1_024;
@@ -37,10 +37,7 @@ pub(crate) fn enable(cx: Context<'_>, command: &EnableInvoices) -> Decided {
         return Err(refusal("INVOICES_ENABLED", problem));
     }
     if is_enrolled_above(state, scope) {
-        return Err(refusal(
-            NESTED,
-            format!("{path} belongs to a customer already, and customers cannot nest"),
-        ));
+        return Err(refusal(NESTED, format!("{path} is invoiced already, and customers cannot nest")));
     }
     check_no_customer(state, scope)?;
     let enrollment = Some(Enrollment { zone, each_child, since: cx.now });
@@ -83,12 +80,9 @@ struct Closing<'a> {
     items: usize,
 }
 
-/// Visits the scopes by number, which covers deleted customers too.
 pub(crate) fn close(cx: Context<'_>, command: &CloseInvoices) -> Decided {
     let state = cx.state;
     let top = command.scope.as_ref().map(|path| super::tree::found(state, path)).transpose()?.map(|it| it.id);
-    let single = top.filter(|top| state.is_customer(*top));
-    let (first, end) = single.map_or((command.cursor, state.tree.next_scope().0), |id| (id.0, id.0 + 1));
     let mut closing = Closing {
         cx,
         through: command.through,
@@ -97,10 +91,8 @@ pub(crate) fn close(cx: Context<'_>, command: &CloseInvoices) -> Decided {
         items: 0,
     };
     let mut next = None;
-    for id in (first..end).map(ScopeId) {
-        let is_within =
-            top.is_none_or(|top| state.home_of_customer(id).is_some_and(|it| state.is_within(it, top)));
-        if id.0 - first >= MAX_VISITS || is_within && !closing.customer(id)? {
+    for (visits, (id, is_within)) in state.customer_scan(top, command.cursor).enumerate() {
+        if visits >= MAX_VISITS || is_within && !closing.customer(id)? {
             next = Some(id.0);
             break;
         }
@@ -130,7 +122,8 @@ impl Closing<'_> {
             if now < end && self.through.is_none() {
                 return Ok(true);
             } else if now < end {
-                let problem = format!("{month} ends for {} at {}", statement.path, time_text(end));
+                let problem =
+                    format!("{month} has not ended: for {} it ends at {}", statement.path, time_text(end));
                 return Err(refusal("MONTH_NOT_ENDED", problem));
             } else if state.has_backlog(end) {
                 return Err(refusal(
@@ -151,6 +144,19 @@ impl Closing<'_> {
 }
 
 impl State {
+    /// The scopes from a number on, and whether each is within `top`. Unlike paths, numbers cover deleted customers.
+    #[doc(hidden)]
+    pub fn customer_scan(&self, top: Option<ScopeId>, cursor: u32) -> impl Iterator<Item = (ScopeId, bool)> {
+        let single = top.filter(|top| self.is_customer(*top));
+        let is_within = move |id| {
+            top.is_none_or(|top| self.home_of_customer(id).is_some_and(|it| self.is_within(it, top)))
+        };
+        single
+            .map_or(cursor..self.tree.next_scope().0, |id| id.0..id.0 + 1)
+            .map(ScopeId)
+            .map(move |id| (id, is_within(id)))
+    }
+
     /// A month as it stands, without a number.
     pub(crate) fn draft_statement(&self, id: ScopeId, customer: &Customer, month: Month) -> Statement {
         let ((path, ancestors), zone) = (self.whereabouts(id, customer), customer.zone.as_ref());

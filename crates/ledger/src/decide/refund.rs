@@ -18,6 +18,7 @@ use crate::{
     Body, Decision, Labels, LogTime, PackedHold, Place, Rejection, ResourceKind, State, refusal, rules,
 };
 
+const FORGOTTEN: &str = "CHARGE_FORGOTTEN";
 const TOO_LARGE: &str = "REFUND_TOO_LARGE";
 
 /// The parts chosen so far, and the lots without them.
@@ -104,7 +105,7 @@ fn parts_of(
         let problem = format!(
             "the earlier refunds of charge {id} are not on record: refund its amounts without the id"
         );
-        return Err(refusal("CHARGE_FORGOTTEN", problem));
+        return Err(refusal(FORGOTTEN, problem));
     }
     let mut rests = lines.clone();
     for rest in &mut rests {
@@ -170,9 +171,29 @@ fn unnamed(
         let (place, mut left) = ((scope.id, resource), Sum::from(amount));
         for source in sources(state, place, &labels, command.spent_at, lines) {
             if let Some(lot) = source {
+                let lots = choice.lots(lot.place());
+                if lots.needs_receipt
+                    && lots.source(lot).is_some_and(|(lot, is_kept)| !is_kept && !lot.line.size.is_zero())
+                {
+                    let problem = format!(
+                        "the payers of such old spends of {} are only on their receipts: refund with --charge",
+                        scope.path
+                    );
+                    return Err(refusal(FORGOTTEN, problem));
+                }
                 left -= choice.take_unnamed(lot, state.is_cost(resource), left, command.spent_at);
             } else {
                 let taken = state.sum(resource, state.spent_without_receipt(place).max(0)).draw(&mut left);
+                if !taken.is_zero()
+                    && state.is_cost(resource)
+                    && state.money.customer_of(&state.tree, scope.id).is_some()
+                {
+                    let problem = format!(
+                        "{taken} {COST} of {} has no receipt, so no statement would show its refund: add a credit",
+                        scope.path
+                    );
+                    return Err(refusal(FORGOTTEN, problem));
+                }
                 older.extend((!taken.is_zero()).then(|| (place, state.units(resource, taken))));
             }
             if left.is_zero() {
@@ -212,11 +233,21 @@ fn sources<'a>(
         .map(|lot| Some(&lot.line))
         .chain([None])
         .collect();
+    // A refund of `model=a` means the spends of just that label before those with `tier=fast` too.
+    let is_named_partly = |line: &ChargeLine| {
+        let named =
+            || line.labels.iter().filter(|(_, value)| !value.is_empty()).map(|(key, _)| labels.get(key));
+        named().any(|it| it.is_some()) && named().any(|it| it.is_none())
+    };
     sources.sort_by_key(|source| match source {
-        Some(it) => {
-            (has_own_line(it.resource), distance(it.times), Reverse(it.revisions.1), it.resource != budget)
-        }
-        None => (false, distance((0, older_until)), Reverse(0), false),
+        Some(it) => (
+            has_own_line(it.resource),
+            distance(it.times),
+            is_named_partly(it),
+            Reverse(it.revisions.1),
+            it.resource != budget,
+        ),
+        None => (false, distance((0, older_until)), true, Reverse(0), false),
     });
     sources
 }

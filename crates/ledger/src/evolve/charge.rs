@@ -211,8 +211,11 @@ impl State {
                     && !it.above_allowance().is_zero()
                     && line.billed.is_some_and(|to| self.is_within(it.place.0, to.customer))
             };
-            let own = line.postings.iter_mut().rev().filter(is_own);
-            if let Some(posting) = own.max_by_key(|it| (it.paid_by_credits(), it.above_allowance())) {
+            // A debt counts like a payment, since the next credit pays it. The highest scope wins a tie.
+            let own = line.postings.iter_mut().filter(is_own);
+            if let Some(posting) = own.max_by_key(|it| {
+                (self.money.has_wallet(it.place), it.above_allowance(), it.paid_by_credits())
+            }) {
                 posting.is_billed = true;
             }
             for Posting { place, payers, is_billed, .. } in &mut line.postings {

@@ -1,59 +1,17 @@
 //! Draws credits down and refills them as events are folded.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::time::Settled;
-use crate::event::{CreditChange, CreditEvent, Overrun};
+use crate::event::{CreditChange, CreditEvent, Overrun, Touched};
 use crate::money::{Accounting, BookKey, Credit, CreditPayment, Debts, Ending, NOT_REFILLED, Phase};
-use crate::state::{Due, RowKey};
+use crate::state::{Due, Position, RowKey};
 use crate::tree::{CreditMeter, Rule};
 use crate::value::MAX_TOTAL;
-use crate::{
-    Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, ScopeId, State, rules,
-};
+use crate::{Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, State, rules};
 
 /// A refund looks for spent credits among so many of the newest.
 const REFILLABLE: u32 = 256;
-
-/// A quota at one time, in units.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Position {
-    pub(super) meter: CreditMeter,
-    /// The limit with its rollover; `None` without a limit.
-    allowance: Option<i128>,
-    pub(super) used: i128,
-    /// With the cost that is accruing.
-    pub(super) held: i128,
-    /// The start of the period; 0 while the lifetime total counts.
-    pub(super) period: LogTime,
-}
-
-impl Position {
-    pub(super) fn owed(&self) -> i128 {
-        self.meter.debt + self.meter.arrears
-    }
-
-    /// Negative while some allowance is left.
-    pub(super) fn overage(&self) -> i128 {
-        self.allowance.map_or(-MAX_TOTAL, |allowance| self.used - self.meter.paid - allowance)
-    }
-
-    /// A move or a change of period can lower the counted use, which cancels no debt.
-    fn fit_to_use(&mut self) {
-        self.meter.paid = self.meter.paid.min(self.used);
-        if !self.meter.is_funded {
-            self.meter.debt = self.meter.debt.min(self.overage()).max(0);
-        }
-        let uncounted = (self.meter.debt + self.meter.paid - self.used).max(0);
-        self.meter.debt -= uncounted;
-        self.meter.arrears = (self.meter.arrears + uncounted).min(MAX_TOTAL);
-    }
-
-    fn held_above_allowance(&self) -> i128 {
-        (self.held + self.overage().min(0)).max(0)
-    }
-}
 
 impl Credit {
     /// `unreceipted` is the amount without a receipt that is still to pay.
@@ -93,25 +51,18 @@ pub(crate) struct Funded {
 }
 
 impl State {
-    pub(super) fn position(&self, (scope, resource): Place, at: LogTime) -> Position {
-        let Some(account) = self.account(scope, resource) else { return Position::default() };
-        let standing = self.standing(scope, account, at);
-        Position {
-            meter: account.quota.as_ref().and_then(|quota| quota.credits_at(at)).unwrap_or_default(),
-            allowance: standing.allowance.map(Amount::units),
-            used: standing.used.units(),
-            held: (standing.held.units() + standing.accruing.units()).min(MAX_TOTAL),
-            period: standing.period.map_or(0, |period| period.start),
-        }
-    }
-
     /// Before the event is folded.
     #[inline]
     pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<Funded> {
         let is_credit = matches!(event.body, Body::Credit(_));
         // Forced overage is debt even before the first credit.
-        let moves_debt =
-            (event.refunded.is_some() || !event.overruns().is_empty()) && self.has(rules::RECEIPTS);
+        let is_owing = |it: &Touched| {
+            self.resource(it.resource).kind == ResourceKind::Budget && self.may_owe((it.scope, it.resource))
+        };
+        let moves_debt = self.has(rules::RECEIPTS)
+            && (event.refunded.is_some()
+                || !event.overruns().is_empty()
+                || event.hold().is_some() && event.touched.iter().any(is_owing));
         if self.money.wallets().len() == 0 && !is_credit && !moves_debt {
             return Vec::new();
         }
@@ -183,8 +134,16 @@ impl State {
             total_change += burn.state.tree.units_of(place.1, touched.used_change);
         }
         if has_receipts {
-            burn.debts.reconcile(burn.sum(owed));
+            // Before the first credit, the meter also has the overage of forced holds, which is not spent yet.
+            let unspent = if is_funded {
+                0
+            } else {
+                (owed - burn.units(burn.debts.owed())).min(held).min(position.meter.debt).max(0)
+            };
+            burn.debts.reconcile(burn.sum(owed - unspent));
+            burn.position.meter.debt -= unspent;
             burn.repay(event.returned(), spent.max(0), accounting);
+            burn.position.meter.debt += unspent;
             let unreceipted = burn.debts.find(0).map(|debt| debt.owed).unwrap_or_default();
             burn.unreceipted = burn.units(unreceipted) - burn.position.meter.arrears;
         }
@@ -192,9 +151,10 @@ impl State {
             let spent_at = if let Body::Refunded { spent_at, .. } = body { *spent_at } else { at };
             burn.take_back((-spent).max(0), (spent - total_change).max(0), spent_at, at);
         }
+        let forced = burn.position.meter.debt;
         burn.position.fit_to_use();
-        // A late accrual, or overage before the first credit, has raised the meter already.
-        let (old_debt, old) =
+        // A late accrual has raised the meter already.
+        let (old_debt, mut old) =
             (burn.position.meter.debt, (burn.position.owed() - (position.owed() - owed).max(0)).max(0));
         let mut pins = 0;
         if is_funded {
@@ -202,12 +162,23 @@ impl State {
             let unpaid = burn.settle_pins(hold.or((freed > 0).then_some(0)), spent.max(0), freed);
             pins = burn.payments.len();
             burn.pay_debt(unpaid);
+        } else if has_receipts {
+            old = burn
+                .units(burn.debts.owed())
+                .min(old_debt)
+                .min(burn.position.overage() - spent.max(0))
+                .max(0);
+            burn.position.meter.debt = old_debt.min(old + spent.max(0));
         }
         if !is_enforced {
             burn.position.meter.debt = burn.position.meter.debt.min(old_debt);
         }
         if has_receipts {
             burn.name_payers(pins, old, accounting);
+            if !is_funded {
+                burn.position.meter.debt =
+                    forced.min(burn.position.meter.debt + burn.state.held_units(place));
+            }
         }
         let Burn { position, paid, .. } = burn;
         self.store_position(place, position, body);
@@ -315,22 +286,6 @@ impl State {
                 self.put_credit(place, number, Some(credit));
             }
         }
-    }
-
-    /// The units that holds pin, by the name of the credit.
-    #[doc(hidden)]
-    pub fn pins(&self, scope: ScopeId, resource: ResourceId, now: LogTime) -> BTreeMap<&str, i128> {
-        let mut needed = self.position((scope, resource), now).held_above_allowance();
-        let pins = self.open_credits((scope, resource)).map(|credit| {
-            let pinned = match credit.phase {
-                Phase::Pending => 0,
-                Phase::Active => needed.clamp(0, credit.unspent()),
-                Phase::Ended(_) => credit.unspent(),
-            };
-            needed -= pinned;
-            (&*credit.terms.name, pinned)
-        });
-        pins.collect()
     }
 
     pub(crate) fn put_credit(&mut self, (scope, resource): Place, number: u32, credit: Option<Credit>) {

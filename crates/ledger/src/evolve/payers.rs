@@ -4,13 +4,33 @@ use super::credit::Burn;
 use crate::money::{Accounting, BookKey, BookRow, ChargeLine, Phase, add_payment, take_last};
 use crate::outcome::{Payer, Repayment};
 use crate::state::RowKey;
+use crate::tree::places_at;
 use crate::value::Sum;
-use crate::{LogTime, Place, Quota, State};
+use crate::{LogTime, Place, Quota, ScopeId, State};
 
 impl State {
     /// Whether a quota has had credits, or has overage that its first credit would pay.
     pub(super) fn may_owe(&self, place: Place) -> bool {
         self.money.has_wallet(place) || self.quota_at(place).and_then(Quota::credit_meter).is_some()
+    }
+
+    /// A deleted scope leaves its spends to its parent without receipts. Their refund still refills a prepaid account.
+    pub(super) fn keep_refillable(&mut self, scope: ScopeId) {
+        let lots = self.money.lots().range(places_at(scope)).flat_map(|(_, lots)| &lots.kept);
+        let postings = lots
+            .flat_map(|lot| &lot.line.postings)
+            .filter(|it| self.is_within(scope, it.place.0) && self.position(it.place, self.time).period == 0);
+        let payments = postings.flat_map(|it| it.payers.iter().map(|payment| (it.place, payment.clone())));
+        for (place, (payer, amount)) in payments.collect::<Vec<_>>() {
+            if let Payer::Credit(name) = payer
+                && self.money.credit_named(place.0, place.1, &name).is_some_and(|it| it.period == 0)
+            {
+                let units = self.units(place.1, amount);
+                self.change_credit(place, self.money.credit_number(place, &name), |it| {
+                    it.refundable = it.spent.min(it.refundable + units);
+                });
+            }
+        }
     }
 
     /// The part of a refund that goes back to allowances. Credits and debts follow when their quota is settled.

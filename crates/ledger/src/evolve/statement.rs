@@ -62,6 +62,7 @@ impl State {
             let deleted = Some(self.whereabouts(id, &customer));
             self.put_customer(id, Customer { deleted, ..customer });
         }
+        self.keep_refillable(id);
         let lots = self.money.lots().range(places_at(id)).map(|(place, _)| BookKey::Lots(*place));
         for key in lots.chain([BookKey::Enrollment(id)]).collect::<Vec<_>>() {
             self.erase(RowKey::Book(key));

@@ -31,6 +31,8 @@ pub struct Lots {
     pub kept: Vec<Lot>,
     /// The sum of the dropped lots, at their lowest price and without postings.
     pub dropped: Option<Box<Lot>>,
+    /// Whether that sum has lost a credit, a debt or a customer, which only a receipt can name.
+    pub needs_receipt: bool,
 }
 
 /// Budget that a live hold has committed, for a resize to correct.
@@ -142,10 +144,12 @@ impl Lots {
     fn drop_oldest(&mut self) {
         let mut lot = self.kept.remove(0);
         lot.barred = if lot.has_served { lot.line.revisions.1 } else { 0 };
+        self.needs_receipt |= lot.line.postings.iter().any(|it| !it.above_allowance().is_zero());
         (lot.line.labels, lot.line.postings) = Default::default();
         let Some(dropped) = &mut self.dropped else { return self.dropped = Some(Box::new(lot)) };
         let customer = |line: &ChargeLine| line.billed.map(|billed| billed.customer);
-        dropped.line.billed.take_if(|billed| Some(billed.customer) != customer(&lot.line));
+        self.needs_receipt |= customer(&dropped.line) != customer(&lot.line);
+        dropped.line.billed = lot.line.billed;
         dropped.line.unit_price = dropped.line.unit_price.min(lot.line.unit_price);
         dropped.barred = dropped.barred.max(lot.barred);
         dropped.line.absorb(&lot.line);

@@ -130,14 +130,12 @@ impl MonthSums {
     }
 }
 
-impl Customer {
+impl Statement {
     /// Whether it carries more than a rounding difference.
     pub(crate) fn has_balance(&self) -> bool {
-        !self.carry.rounded(CENT_DECIMALS).is_zero()
+        !self.carried_out().rounded(CENT_DECIMALS).is_zero()
     }
-}
 
-impl Statement {
     fn balance(&self) -> Sum {
         self.sums.cost() - self.sums.credits + self.carried_in
     }

@@ -8,6 +8,7 @@ mod deadlines;
 mod epoch;
 mod money;
 mod old_reversal;
+mod position;
 mod reads;
 mod reversal;
 mod rows;
@@ -34,6 +35,7 @@ use crate::{
 };
 
 pub(crate) use self::old_reversal::*;
+pub(crate) use self::position::Position;
 pub use self::{changed::*, deadlines::*, epoch::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.

@@ -365,12 +365,15 @@ fn the_scripts_of_version_14_have_the_same_outcomes_at_13_and_the_newest() -> st
             .replace("cluster version 12 → 14", &format!("cluster version 12 → {newest}"));
         for other in [older, newer].into_iter().filter(|other| *other != script) {
             let output = goldenscript::generate(&mut Script::default(), &other)?;
-            if output != other { std::fs::write(format!("/tmp/d-{name}.golden"), &output)?; differing.push(*name); }
+            if output != other {
+                differing.push(*name);
+            }
             ran += 1;
         }
     }
     assert!(ran > 0);
-    assert_eq!(differing, [""]);
+    // Version 15 corrects their refunds; `receipts.golden` has the outcomes.
+    assert_eq!(differing, ["double_refunds", "credit_debt", "caps", "credits"]);
     Ok(())
 }
 

@@ -251,6 +251,16 @@ impl Run {
         }
     }
 
+    fn check_credits(&self) {
+        let Ledger { state, now, books, .. } = &self.ledger;
+        for (Figures { credits, .. }, (path, _)) in figures(state, *now).iter().zip(QUOTAS).skip(1) {
+            let open = state.open_statements(state.scope_at(&Path::parse(path).unwrap()).unwrap().id, *now);
+            let own = books.statements.iter().chain(&open).filter(|it| it.path.as_str() == path);
+            let spent = credits.iter().map(|credit| credit[0]).sum::<Decimal>();
+            assert_eq!(own.map(|it| it.sums.credits).sum::<Sum>(), spent.into(), "{path}");
+        }
+    }
+
     fn check_statements(&mut self) {
         self.ledger.now += 31 * DAY_MS;
         self.close();
@@ -274,7 +284,7 @@ impl Run {
                 );
                 owed += cost - due;
             }
-            assert_eq!(own.last().unwrap().carried_out(), owed.into(), "{own:#?}");
+            assert_eq!(own.last().unwrap().carried_out(), owed.into(), "{own:?}");
         }
     }
 }
@@ -305,6 +315,7 @@ fn every_charge_returns_its_cost_to_its_payers_and_statements_are_those_of_a_jou
         for _ in 0..if seed % 10 == 0 { 600 } else { 100 } {
             run.step();
             run.check_windows();
+            run.check_credits();
         }
         if seed % 2 == 1 {
             run.check_statements();
@@ -319,6 +330,39 @@ fn every_charge_returns_its_cost_to_its_payers_and_statements_are_those_of_a_jou
         }
         run.check_statements();
     }
+}
+
+#[test]
+fn a_dropped_lot_that_a_credit_paid_needs_its_receipt() {
+    let mut ledger = Ledger::at(NEWEST);
+    ledger.grant("scope o");
+    ledger.grant("quota o cost_usd 0");
+    for name in 0..33 {
+        ledger.grant(&format!("credit o cost_usd p{name} 1"));
+        ledger.grant("consume o@cost_usd=1");
+    }
+    assert!(format!("{:?}", ledger.ask("refund o@cost_usd=33")).contains("CHARGE_FORGOTTEN"));
+    ledger.grant("refund o@cost_usd=32");
+}
+
+#[test]
+fn a_customer_with_a_refund_to_carry_is_not_idle() {
+    let mut ledger = Ledger::at(NEWEST);
+    for line in [
+        "scope o",
+        "template paid cost_usd=unlimited",
+        "rule o all paid path=* auto_create=2",
+        "invoice enable o each_child",
+        "consume o/a@cost_usd=5",
+    ] {
+        ledger.grant(line);
+    }
+    ledger.now += 40 * 86_400_000;
+    ledger.grant("invoice close o");
+    let is_idle = |it: &Ledger| it.state.is_idle(&quorate_ledger::Path::parse("o/a").unwrap(), it.now);
+    assert!(is_idle(&ledger));
+    ledger.grant("refund o/a@cost_usd=5");
+    assert!(!is_idle(&ledger));
 }
 
 #[test]

@@ -86,6 +86,7 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
             | Row::Key(..)
             | Row::HoldKey(..)
             | Row::Unsettled(..) => {}
+            Row::Book(row) if matches!(**row, quorate_ledger::money::BookRow::Floor(..)) => {}
             Row::Price(..)
             | Row::Billing(..)
             | Row::Booking(_)

@@ -36,7 +36,8 @@ struct Rank(Reverse<u64>, ScopeId, ResourceId);
 impl Rank {
     /// `None` without a utilization.
     fn of(scope: &Scope, account: &Account, standing: &Standing) -> Option<Self> {
-        let share = match (standing.taken().units(), standing.limit?.units()) {
+        let (taken, limit) = standing.since_top_up();
+        let share = match (taken.units(), limit?.units()) {
             (0, 0) => return None,
             (_, 0) => 1.0,
             (taken, limit) => taken as f64 / limit as f64,
@@ -271,8 +272,8 @@ fn entry(state: &State, sight: &Sight, scope: &Scope, now: LogTime) -> v1::TreeE
     v1::TreeEntry { scope: Some(view::scope(scope)), quotas, quotas_omitted }
 }
 
-/// Used, held, taken and the limit at the tops of a subtree.
-type Sums = (Sum, Sum, Sum, Option<Sum>);
+/// Used, held, taken, paid before the last top-up, and the limit at the tops of a subtree.
+type Sums = (Sum, Sum, Sum, Sum, Option<Sum>);
 
 fn totals(
     state: &State,
@@ -285,11 +286,12 @@ fn totals(
         for account in top.accounts() {
             let standing = state.standing(top.id, account, now);
             let zero = Sum::default();
-            let (used, held, taken, limit) =
-                sums.entry(account.resource).or_insert((zero, zero, zero, Some(zero)));
+            let (used, held, taken, before, limit) =
+                sums.entry(account.resource).or_insert((zero, zero, zero, zero, Some(zero)));
             *used += standing.used;
             *held += standing.held;
             *taken += standing.taken();
+            *before += standing.taken().saturating_sub(standing.since_top_up().0);
             *limit = limit.zip(standing.limit).map(|(sum, more)| [sum, more.into()].into_iter().sum());
         }
     };
@@ -301,13 +303,15 @@ fn totals(
     for id in quotas.keys() {
         sums.entry(*id).or_default();
     }
-    let total = |(id, (used, held, taken, limit)): (ResourceId, Sums)| v1::ResourceTotal {
+    let total = |(id, (used, held, taken, before, limit)): (ResourceId, Sums)| v1::ResourceTotal {
         resource: state.resource(id).name.to_string(),
         unit: state.resource(id).unit.clone(),
         used: used.to_string(),
         held: held.to_string(),
         limit: limit.map(|limit| limit.to_string()),
-        utilization: limit.and_then(|limit| summary::percent(taken.approximate(), limit.approximate())),
+        utilization: limit.and_then(|limit| {
+            summary::percent((taken - before).approximate(), (limit - before).approximate())
+        }),
         quotas: quotas.get(&id).copied().unwrap_or(0),
     };
     Ok(sums.into_iter().take(MAX_TOTALS).map(total).collect())

@@ -81,6 +81,8 @@ pub(crate) struct QuotaContext {
     /// What the lifetime total of an event has beyond the use of the current period.
     pub spent_before: Decimal,
     pub accruing: Decimal,
+    /// The use that credits paid before the last top-up.
+    pub paid_before: Decimal,
 }
 
 impl Service {
@@ -101,6 +103,8 @@ impl Service {
             unit: resource.map(|id| state.resource(id).unit.clone()).unwrap_or_default(),
             limit: counted.and_then(|(_, standing)| Some(standing.limit?.number())),
             accruing: counted.map_or(Decimal::ZERO, |(_, standing)| standing.accruing.number()),
+            paid_before: counted
+                .map_or(Decimal::ZERO, |(_, it)| it.taken().number() - it.since_top_up().0.number()),
             spent_before: counted
                 .map_or(Decimal::ZERO, |(lifetime, standing)| lifetime.number() - standing.used.number()),
         }

@@ -142,7 +142,8 @@ fn row(
 
 /// How much of its limit is taken; `None` without a limit or when it is 0.
 fn utilisation(standing: &Standing) -> Option<Decimal> {
-    let share = standing.taken().number().checked_div(standing.limit?.number())?;
+    let (taken, limit) = standing.since_top_up();
+    let share = taken.number().checked_div(limit?.number())?;
     Some(share.trunc_with_scale(UTILISATION_DIGITS))
 }
 

@@ -3,7 +3,7 @@
 use crate::automation::{Candidate, Source};
 use crate::command::DeleteScope;
 use crate::decide::{self, Context, Decided, tree};
-use crate::money::Customer;
+use crate::money::Statement;
 use crate::tree::Account;
 use crate::{Labels, LogTime, Path, Scope, State, refusal, rules};
 
@@ -37,7 +37,7 @@ impl State {
         } else if self.wallets_at(id).next().is_some() {
             Some("had credits")
         } else if self.money.enrollments().contains_key(&id)
-            || self.money.customers().get(&id).is_some_and(Customer::has_balance)
+            || self.open_statements(id, now).last().is_some_and(Statement::has_balance)
         {
             Some("invoices of its own, or a balance to carry")
         } else if self.money.prices_at(id).next().is_some()

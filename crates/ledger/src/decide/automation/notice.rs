@@ -25,7 +25,7 @@ impl State {
         let standing =
             resource.and_then(|id| scope.account(id)).map(|account| self.standing(scope.id, account, now));
         let (taken, limit) =
-            (standing.map(|standing| standing.taken()), standing.and_then(|standing| standing.limit));
+            standing.map(|it| it.since_top_up()).map_or((None, None), |it| (Some(it.0), it.1));
         let utilization = taken.zip(limit).map_or_else(String::new, |(taken, limit)| {
             match (taken.units(), limit.units()) {
                 (1.., 0) => "100".into(),

@@ -102,7 +102,7 @@ impl<'a> Permit<'a> {
             Action::AmendCredit(it) => self.above(Permission::Credits, &it.credit.scope),
             Action::EnableInvoices(it) => self.enroll(&it.scope, it.each_child),
             Action::DisableInvoices(path) => self.disenroll(path),
-            Action::CloseInvoices(it) => self.rights.require(Permission::Invoices, it.scope.as_ref()),
+            Action::CloseInvoices(it) => self.close(it.scope.as_ref()),
             Action::RegisterResource(_)
             | Action::UpdateResource(_)
             | Action::DeleteResource(_)

@@ -36,6 +36,14 @@ impl Permit<'_> {
         }
     }
 
+    pub(super) fn close(self, path: Option<&Path>) -> Allowed {
+        match path.and_then(|path| self.state.scope_at(path)).filter(|scope| self.state.is_customer(scope.id))
+        {
+            Some(customer) => self.above(Permission::Invoices, &customer.path),
+            None => self.rights.require(Permission::Invoices, path),
+        }
+    }
+
     pub(super) fn disenroll(self, path: &Path) -> Allowed {
         let enrollment =
             self.state.scope_at(path).and_then(|scope| self.state.money.enrollments().get(&scope.id));

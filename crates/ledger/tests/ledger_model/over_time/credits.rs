@@ -32,6 +32,8 @@ struct Credit {
 
 #[derive(Default)]
 struct Oracle {
+    /// The payer of each spent unit, oldest first. Cluster version 15 refunds by it.
+    payers: Vec<Payer>,
     limit: u64,
     cap: u64,
     allowance: u64,
@@ -47,6 +49,13 @@ struct Oracle {
     holds: BTreeMap<u64, (u64, u64)>,
     expired: BTreeSet<u64>,
     tally: Tally,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Payer {
+    Allowance,
+    Credit(usize),
+    Debt,
 }
 
 impl Oracle {
@@ -108,6 +117,7 @@ impl Oracle {
         for at in self.in_burn_order(|credit| credit.is_active) {
             while self.credits[at].unspent > 0 && self.old_debt + self.debt > 0 {
                 self.take_unit(at, self.old_debt == 0);
+                *self.payers.iter_mut().find(|it| **it == Payer::Debt).unwrap() = Payer::Credit(at);
                 if self.old_debt > 0 {
                     self.old_debt -= 1;
                     self.tally.count("old debt is paid");
@@ -121,6 +131,7 @@ impl Oracle {
     fn spend(&mut self, units: u64, hold: Option<u64>) {
         self.in_period += units;
         self.in_window += units;
+        let first = self.payers.len();
         for rest in (1..=units).rev() {
             let is_pinned = |at: &usize| {
                 self.credits[*at].unspent > 0 && hold.is_some_and(|id| self.credits[*at].heirs.contains(&id))
@@ -128,10 +139,36 @@ impl Oracle {
             match self.ended.iter().copied().find(is_pinned) {
                 Some(at) if rest + self.held() > self.allowance => {
                     self.take_unit(at, true);
+                    self.payers.push(Payer::Credit(at));
                     self.tally.count("a pin is spent");
                 }
-                _ if self.allowance > 0 => self.allowance -= 1,
-                _ => self.debt += 1,
+                _ if self.allowance > 0 => {
+                    self.allowance -= 1;
+                    self.payers.insert(first, Payer::Allowance);
+                }
+                _ => {
+                    self.debt += 1;
+                    self.payers.push(Payer::Debt);
+                }
+            }
+        }
+        self.settle();
+    }
+
+    fn repay_payers(&mut self, units: u64) {
+        self.in_window = self.in_window.saturating_sub(units);
+        for _ in 0..units {
+            let is_of_period = self.in_period > 0;
+            *if is_of_period { &mut self.in_period } else { &mut self.in_earlier_periods } -= 1;
+            match self.payers.pop().unwrap() {
+                Payer::Allowance => self.allowance += u64::from(is_of_period),
+                Payer::Debt if is_of_period => self.debt -= 1,
+                Payer::Debt => self.old_debt -= 1,
+                Payer::Credit(at) => {
+                    let credit = &mut self.credits[at];
+                    credit.spent -= 1;
+                    *if credit.is_active { &mut credit.unspent } else { &mut credit.lost } += 1;
+                }
             }
         }
         self.settle();
@@ -221,7 +258,7 @@ fn issue(run: &mut Run, oracle: &mut Oracle) {
 }
 
 fn step(run: &mut Run, oracle: &mut Oracle) {
-    let units = run.upto(9);
+    let (units, has_receipts) = (run.upto(9), run.state.version() > 14);
     let lines = amounts(SCOPE, CALLS, units);
     match run.upto(20) {
         1 | 2 => issue(run, oracle),
@@ -274,11 +311,15 @@ fn step(run: &mut Run, oracle: &mut Oracle) {
                 oracle.spend(units, None);
             }
         }
+        14 | 15 if has_receipts && units <= oracle.in_period + oracle.in_earlier_periods => {
+            run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
+            oracle.repay_payers(units);
+        }
         14 if units <= oracle.in_period => {
             run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
             oracle.refund(units);
         }
-        14..=18 if oracle.in_period == 0 && units <= oracle.in_earlier_periods => {
+        14..=18 if !has_receipts && oracle.in_period == 0 && units <= oracle.in_earlier_periods => {
             run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
             oracle.refund_earlier(units);
         }

@@ -47,9 +47,12 @@ impl Service {
         command: &mut Command,
         deadline: Instant,
     ) -> Lookup {
+        // Half of the time stays for the ledger, which answers a retry without the archive.
+        let deadline = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
         for named in command.named_charges_mut() {
             match self.event_of_charge(named.id, deadline).await {
-                Ok(event) => named.recorded = event.and_then(|event| event.charge(named.id)),
+                Ok(Some(event)) => named.recorded = event.charge(named.id),
+                Ok(None) => break,
                 Err(error) if error.kind == ErrorKind::Unavailable => {
                     return Lookup(Some(Error::new(
                         ErrorKind::Untried,

@@ -1,7 +1,6 @@
 //! Statements as CSV. The rows of a statement add up to its amount due.
 
 use quorate_describe::escape::csv_cell;
-use quorate_describe::utc;
 use quorate_ledger::value::Sum;
 use quorate_proto::v1::{Basis, Statement, StatementFormat, StatementLine};
 
@@ -35,16 +34,16 @@ const FOCUS: &[Column] = &[
     ("BillingAccountId", |row| row.statement.customer_id.to_string()),
     ("BillingAccountName", |row| row.statement.scope.clone()),
     ("BillingCurrency", |_| "USD".into()),
-    ("BillingPeriodEnd", |row| utc(row.statement.end_ms)),
-    ("BillingPeriodStart", |row| utc(row.statement.start_ms)),
+    ("BillingPeriodEnd", |row| time_text(row.statement.end_ms)),
+    ("BillingPeriodStart", |row| time_text(row.statement.start_ms)),
     ("ChargeCategory", |row| row.category.into()),
     ("ChargeClass", |row| if row.line.adjusts.is_empty() { "" } else { "Correction" }.into()),
     ("ChargeDescription", |row| {
         format!("{} {} {}", row.kind, row.line.resource, row.labels()).trim_end().into()
     }),
     ("ChargeFrequency", |row| if row.category == USAGE { "Usage-Based" } else { "One-Time" }.into()),
-    ("ChargePeriodEnd", |row| utc(row.statement.end_ms)),
-    ("ChargePeriodStart", |row| utc(row.statement.start_ms)),
+    ("ChargePeriodEnd", |row| time_text(row.statement.end_ms)),
+    ("ChargePeriodStart", |row| time_text(row.statement.start_ms)),
     ("#ConsumedQuantity", |row| row.pricing().0),
     ("ConsumedUnit", |row| row.pricing().1),
     ("#ContractedCost", |row| row.line.cost.clone()),
@@ -70,6 +69,11 @@ const FOCUS: &[Column] = &[
     ("x_Adjusts", |row| row.line.adjusts.clone()),
     ("x_Kind", |row| row.kind.into()),
 ];
+
+/// FOCUS has no fractions of a second.
+fn time_text(ms: u64) -> String {
+    quorate_describe::utc(ms).replace(".000Z", "Z")
+}
 
 const USAGE: &str = "Usage";
 

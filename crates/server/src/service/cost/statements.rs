@@ -1,7 +1,6 @@
 //! Reads of statements, and of the months that are still open.
 
 use quorate_codec::invoice;
-use quorate_engine::replica::statements;
 use quorate_ledger::money::StatementNumber;
 use quorate_ledger::value::Month;
 use quorate_ledger::{Malformed, Path, Rejection, ScopeId, State};
@@ -25,7 +24,7 @@ fn is_seen(state: &State, caller: &Caller, statement: &v1::Statement) -> bool {
     caller.sight.confined().is_none() || owners(state, statement).any(|path| caller.sight.sees(path.as_str()))
 }
 
-fn parse_token(token: &str) -> Option<statements::Position> {
+fn parse_token(token: &str) -> Option<(Month, ScopeId)> {
     let (month, customer) = token.split_once('/')?;
     Some((Month::parse(month).ok()?, ScopeId(customer.parse().ok()?)))
 }
@@ -39,7 +38,7 @@ impl Service {
         let number =
             StatementNumber::parse(&request.number).map_err(|problem| Malformed::new("number", problem))?;
         let revision = self.wanted(caller, request.read).await?.revision;
-        let stored = self.node.read_store(|store| statements::get(store, number))?;
+        let stored = self.node.statement(number)?;
         let Some(statement) = stored.filter(|it| is_seen(&self.node.state(), caller, it)) else {
             let violations = vec![format!("there is no statement {number}; see: quorate invoice list")];
             let unknown = Rejection::PreconditionFailed { reason: UNKNOWN_STATEMENT.into(), violations };
@@ -72,21 +71,23 @@ impl Service {
         month: Option<Month>,
     ) -> Result<(Vec<v1::Statement>, String), Failure> {
         let (now, state, mut found, mut bytes) = (self.now_ms(), self.node.state(), Vec::new(), 0);
-        let mut scopes = page::scopes(&state, &request.scope, &request.page_token)?.enumerate().peekable();
-        while let Some((seen, scope)) = scopes.next() {
-            for open in state
-                .open_statements(scope.id, now)
-                .iter()
-                .filter(|it| month.is_none_or(|month| month == it.month))
+        let top = page::scopes(&state, &request.scope, "")?.next().filter(|_| !request.scope.is_empty());
+        let cursor = match request.page_token.as_str() {
+            "" => 0,
+            token => token.parse().map_err(|_| page::strange_token())?,
+        };
+        for (seen, (id, is_within)) in state.customer_scan(top.map(|it| it.id), cursor).enumerate() {
+            let open = if is_within { state.open_statements(id, now) } else { Vec::new() };
+            if seen >= page::MOST_LOOKED_AT
+                || !open.is_empty() && (found.len() >= size || bytes >= PAGE_BYTES)
             {
-                let open = invoice::encode_open(open);
+                return Ok((found, id.0.to_string()));
+            }
+            for open in
+                open.iter().filter(|it| month.is_none_or(|month| month == it.month)).map(invoice::encode_open)
+            {
                 bytes += size::of(&open);
                 found.push(open);
-            }
-            if (found.len() >= size || bytes >= PAGE_BYTES || seen >= page::MOST_LOOKED_AT)
-                && scopes.peek().is_some()
-            {
-                return Ok((found, scope.path.to_string()));
             }
         }
         Ok((found, String::new()))
@@ -110,7 +111,7 @@ impl Service {
         };
         let (mut found, mut bytes) = (Vec::new(), 0);
         for seen in 0.. {
-            let Some(statement) = self.node.read_store(|store| statements::seek(store, next))? else { break };
+            let Some(statement) = self.node.seek_statement(next)? else { break };
             let Some(month) =
                 Month::parse(&statement.month).ok().filter(|it| only.is_none_or(|only| only == *it))
             else {

@@ -35,9 +35,10 @@ fn crossed(service: &Service, touched: &v1::Touched) -> Option<u32> {
         return None;
     }
     let context = service.quota_context(&touched.scope, &touched.resource);
-    let limit = context.limit?;
-    let after =
-        number(&touched.used).saturating_sub(context.spent_before).saturating_add(number(&touched.held));
+    let limit = context.limit? - context.paid_before;
+    let after = number(&touched.used)
+        .saturating_sub(context.spent_before + context.paid_before)
+        .saturating_add(number(&touched.held));
     let has_reached =
         |taken, threshold: u32| percent(taken, limit).is_some_and(|share| share >= f64::from(threshold));
     let before = after.saturating_sub(change);

@@ -163,5 +163,5 @@ pub(super) fn add_limit(service: &Service, message: &mut rest::LiveMessage) {
     let taken = used.saturating_add(held).saturating_add(context.accruing);
     data.limit = Some(number::write(limit));
     data.available = Some(number::write(limit.saturating_sub(taken).max(Decimal::ZERO)));
-    data.utilization = percent(taken, limit);
+    data.utilization = percent((taken - context.paid_before).max(Decimal::ZERO), limit - context.paid_before);
 }
