@@ -258,7 +258,7 @@ async fn each_statement_of_a_quarter_equals_the_journal() {
 
     it.next_month("03-03T09:00");
     assert!(
-        it.close(6).await.contains("llm/red,2041-02,estimate,2041-01,tokens,model=large,9000,0.0000025,")
+        it.close(5).await.contains("llm/red,2041-02,estimate,2041-01,tokens,model=large,9000,0.0000025,")
     );
     it.site.restore(&backup, "03-04T09:00").await;
     it.site.each_node_has(&it.statements).await;

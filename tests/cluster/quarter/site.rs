@@ -21,10 +21,7 @@ impl Site {
     pub async fn new(plan: &str) -> Self {
         let (cluster, directory) = (Cluster::of_three().await, Directory::new());
         let mut site = Self { cluster, directory, offset: String::new(), tokens: BTreeMap::new() };
-        let archive = format!("\n[archive]\ndestination = {:?}\ninterval_ms = 1000\n", site.file("archive"));
-        for node in &site.cluster.nodes {
-            fs::write(&node.config, fs::read_to_string(&node.config).unwrap() + &archive).unwrap();
-        }
+        site.configure_archive();
         site.restart_on("01-10T12:00");
         site.key("admin", "auth init").await;
         fs::write(site.file("plan.yaml"), plan).unwrap();
@@ -33,6 +30,13 @@ impl Site {
             site.key(role, &format!("auth key create {role} --role {role} --scope llm")).await;
         }
         site
+    }
+
+    fn configure_archive(&self) {
+        let archive = format!("\n[archive]\ndestination = {:?}\ninterval_ms = 1000\n", self.file("archive"));
+        for node in &self.cluster.nodes {
+            fs::write(&node.config, fs::read_to_string(&node.config).unwrap() + &archive).unwrap();
+        }
     }
 
     pub async fn key(&mut self, name: &'static str, words: &str) {
@@ -102,10 +106,11 @@ impl Site {
     pub async fn restore(&mut self, backup: &str, date: &str) {
         let source =
             format!("{backup} --events {} --to-revision {}", self.file("archive"), self.archived().await);
-        drop(renew(&mut self.cluster, &[1, 2, 3]));
+        drop(renew(&mut self.cluster, &[4, 5, 6]));
         for node in &self.cluster.nodes {
             self.json("admin", &format!("backup restore {source} --config {}", node.config.display())).await;
         }
+        self.configure_archive();
         self.restart_on(date);
     }
 }
