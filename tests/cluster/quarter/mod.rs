@@ -195,7 +195,8 @@ impl Quarter {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_statement_of_a_quarter_equals_the_journal() {
+#[ignore = "needs datefudge; scripts/check.sh runs it"]
+async fn with_tools_each_statement_of_a_quarter_equals_the_journal() {
     let (journal, users, prices, statements) = Default::default();
     let (site, random) = (Site::new(PLAN).await, StdRng::seed_from_u64(1));
     let mut it = Quarter { site, journal, random, users, prices, statements };

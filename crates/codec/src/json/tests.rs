@@ -183,6 +183,7 @@ fn nearly_all_fields_are_known() {
     assert_eq!(
         other,
         BTreeSet::from([
+            "ancestor_ids",
             "below",
             "booking_ids",
             "broken_booking_ids",
