@@ -11,9 +11,9 @@ use crate::tree::Place;
 use crate::value::Sum;
 
 impl Event {
-    /// The money in its answer. `plain_id` names a spend that is its own receipt.
+    /// The money in its answer. `plain_id` names a spend that is its own receipt, and is `None` before version 15.
     #[doc(hidden)]
-    pub fn charging(&self, plain_id: impl FnOnce() -> Option<ChargeId>) -> Charging {
+    pub fn charging(&self, plain_id: impl Fn() -> Option<ChargeId>) -> Charging {
         let body = self.body.plain();
         let is_spend =
             matches!(body, Body::Consumed(_) | Body::Committed { .. } | Body::LeaseReported { .. });
@@ -24,7 +24,7 @@ impl Event {
             _ => None,
         };
         let cost = root.map(|root| root.used_change.normalize()).filter(|change| !change.is_zero());
-        Charging { cost, charge_id, returned: self.returned() }
+        Charging { cost, charge_id, returned: self.returned().filter(|_| plain_id().is_some()) }
     }
 
     fn returned(&self) -> Option<Box<Returned>> {

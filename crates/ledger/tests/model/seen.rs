@@ -81,17 +81,17 @@ pub fn seen(state: &State, rows: &[Row]) -> (World, Counters) {
                 let retired = Touches { sequence: history.sequence, version: history.version };
                 world.retired_below.insert(at.map(|scope| scope.0), retired);
             }
-            Row::PathHistory(..)
+            // Forced overage has receipts, which the laws of refunds check.
+            Row::Book(_)
+            | Row::PathHistory(..)
             | Row::Request(..)
             | Row::Key(..)
             | Row::HoldKey(..)
             | Row::Unsettled(..) => {}
-            Row::Book(row) if matches!(**row, quorate_ledger::money::BookRow::Floor(..)) => {}
             Row::Price(..)
             | Row::Billing(..)
             | Row::Booking(_)
             | Row::Lots(..)
-            | Row::Book(_)
             | Row::Receipt(..)
             | Row::PriceEntry(..)
             | Row::Credit(..) => {
@@ -207,7 +207,7 @@ pub fn variant(debug: &impl std::fmt::Debug) -> String {
 
 /// What an event says, as far as the model says it, too.
 pub fn happened_of(event: &Event) -> (String, Happened) {
-    let drains = match &event.body {
+    let drains = match event.body.plain() {
         Body::QuotaSet { drain, .. }
         | Body::QuotaScheduled { drain, .. }
         | Body::ScheduleCancelled { drain, .. }
@@ -216,7 +216,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
         Body::TransferReturned { from, to, .. } => from.iter().chain(to).map(|side| side.drain).collect(),
         _ => Vec::new(),
     };
-    let overruns: &[Overrun] = match &event.body {
+    let overruns: &[Overrun] = match event.body.plain() {
         Body::Reserved(reserved) => &reserved.overruns,
         Body::Consumed(spend) => &spend.overruns,
         Body::Committed { overruns, .. }
@@ -224,7 +224,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
         | Body::ScopeMoved { overruns, .. } => overruns,
         _ => &[],
     };
-    let refused = match &event.body {
+    let refused = match event.body.plain() {
         Body::Rejected { rejection, .. } | Body::ScheduleFailed { rejection, .. } => {
             Some(without_texts((**rejection).clone()))
         }
@@ -239,7 +239,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
         overruns: overruns.iter().map(|overrun| (overrun.blocking.clone(), overrun.reason)).collect(),
         refused,
     };
-    (variant(&event.body), happened)
+    (variant(event.body.plain()), happened)
 }
 
 /// A rejection without its texts for people.

@@ -22,7 +22,6 @@ struct Credit {
     until: u64,
     unspent: u64,
     spent: u64,
-    spent_in_period: u64,
     lost: u64,
     is_active: bool,
     is_voided: bool,
@@ -32,7 +31,7 @@ struct Credit {
 
 #[derive(Default)]
 struct Oracle {
-    /// The payer of each spent unit, oldest first. Cluster version 15 refunds by it.
+    /// The payer of each spent unit, oldest first.
     payers: Vec<Payer>,
     limit: u64,
     cap: u64,
@@ -94,11 +93,10 @@ impl Oracle {
         pins
     }
 
-    fn take_unit(&mut self, at: usize, is_of_period: bool) {
+    fn take_unit(&mut self, at: usize) {
         let credit = &mut self.credits[at];
         credit.unspent -= 1;
         credit.spent += 1;
-        credit.spent_in_period += u64::from(is_of_period);
     }
 
     /// After each change, ended credits lose the pins that no heir needs, and active ones pay the debt.
@@ -116,7 +114,7 @@ impl Oracle {
         }
         for at in self.in_burn_order(|credit| credit.is_active) {
             while self.credits[at].unspent > 0 && self.old_debt + self.debt > 0 {
-                self.take_unit(at, self.old_debt == 0);
+                self.take_unit(at);
                 *self.payers.iter_mut().find(|it| **it == Payer::Debt).unwrap() = Payer::Credit(at);
                 if self.old_debt > 0 {
                     self.old_debt -= 1;
@@ -138,7 +136,7 @@ impl Oracle {
             };
             match self.ended.iter().copied().find(is_pinned) {
                 Some(at) if rest + self.held() > self.allowance => {
-                    self.take_unit(at, true);
+                    self.take_unit(at);
                     self.payers.push(Payer::Credit(at));
                     self.tally.count("a pin is spent");
                 }
@@ -155,7 +153,7 @@ impl Oracle {
         self.settle();
     }
 
-    fn repay_payers(&mut self, units: u64) {
+    fn refund(&mut self, units: u64) {
         self.in_window = self.in_window.saturating_sub(units);
         for _ in 0..units {
             let is_of_period = self.in_period > 0;
@@ -163,40 +161,18 @@ impl Oracle {
             match self.payers.pop().unwrap() {
                 Payer::Allowance => self.allowance += u64::from(is_of_period),
                 Payer::Debt if is_of_period => self.debt -= 1,
-                Payer::Debt => self.old_debt -= 1,
+                Payer::Debt => {
+                    self.old_debt -= 1;
+                    self.tally.count("old debt is refunded");
+                }
                 Payer::Credit(at) => {
                     let credit = &mut self.credits[at];
                     credit.spent -= 1;
                     *if credit.is_active { &mut credit.unspent } else { &mut credit.lost } += 1;
-                }
-            }
-        }
-        self.settle();
-    }
-
-    fn refund(&mut self, units: u64) {
-        self.in_period -= units;
-        self.in_window = self.in_window.saturating_sub(units);
-        for _ in 0..units {
-            match self.in_burn_order(|credit| credit.spent_in_period > 0).pop() {
-                _ if self.debt > 0 => self.debt -= 1,
-                Some(at) => {
-                    let credit = &mut self.credits[at];
-                    credit.spent -= 1;
-                    credit.spent_in_period -= 1;
-                    *if credit.is_active { &mut credit.unspent } else { &mut credit.lost } += 1;
                     self.tally.count(format!("refilled, active {}", credit.is_active));
                 }
-                None => self.allowance += 1,
             }
         }
-        self.settle();
-    }
-
-    fn refund_earlier(&mut self, units: u64) {
-        self.tally.count(format!("earlier use is refunded, owed {}", self.old_debt > 0));
-        self.in_earlier_periods -= units;
-        self.old_debt = self.old_debt.saturating_sub(units);
         self.settle();
     }
 
@@ -217,7 +193,6 @@ impl Oracle {
             self.old_debt += self.debt;
             self.in_earlier_periods += self.in_period;
             (self.allowance, self.in_period, self.debt) = (self.limit, 0, 0);
-            self.credits.iter_mut().for_each(|credit| credit.spent_in_period = 0);
         }
         if (now - START).is_multiple_of(WINDOW_MS) {
             self.in_window = 0;
@@ -258,7 +233,7 @@ fn issue(run: &mut Run, oracle: &mut Oracle) {
 }
 
 fn step(run: &mut Run, oracle: &mut Oracle) {
-    let (units, has_receipts) = (run.upto(9), run.state.version() > 14);
+    let units = run.upto(9);
     let lines = amounts(SCOPE, CALLS, units);
     match run.upto(20) {
         1 | 2 => issue(run, oracle),
@@ -311,17 +286,9 @@ fn step(run: &mut Run, oracle: &mut Oracle) {
                 oracle.spend(units, None);
             }
         }
-        14 | 15 if has_receipts && units <= oracle.in_period + oracle.in_earlier_periods => {
-            run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
-            oracle.repay_payers(units);
-        }
-        14 if units <= oracle.in_period => {
+        14 | 15 if units <= oracle.in_period + oracle.in_earlier_periods => {
             run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
             oracle.refund(units);
-        }
-        14..=18 if !has_receipts && oracle.in_period == 0 && units <= oracle.in_earlier_periods => {
-            run.must(Message::Refund(v1::RefundRequest { lines, ..Default::default() }));
-            oracle.refund_earlier(units);
         }
         _ => {
             run.now += 1_000;
@@ -377,7 +344,7 @@ fn credits_are_spent_pinned_and_refilled_as_if_unit_by_unit() {
         "a pin is lost",
         "a pin is spent",
         "old debt is paid",
-        "earlier use is refunded, owed true",
+        "old debt is refunded",
         "refilled, active true",
         "refilled, active false",
         "actual use, late true",
