@@ -5,7 +5,7 @@ set -euo pipefail
 
 usage() {
     cat <<'END'
-usage: scripts/sim.sh [--seeds N] [--first S] [--minutes M] [--twice N]
+usage: scripts/sim.sh [--seeds N] [--first S] [--minutes M] [--twice N] [--optimised]
        scripts/sim.sh --seed S [--trace FILE]
        scripts/sim.sh --replay S
 
@@ -13,6 +13,7 @@ usage: scripts/sim.sh [--seeds N] [--first S] [--minutes M] [--twice N]
   --first S     the first of them (0)
   --minutes M   stop after so many minutes; without --seeds, as many seeds as fit into them
   --twice N     run the first N twice: the traces must be the same bytes
+  --optimised   use an optimised build, which pays off from about 60 seeds
   --seed S      run one seed, and say what it was like
   --trace FILE  write its trace there
   --replay S    run one seed that has failed, keep its trace in ./sim-S.trace, and show the end of it
@@ -23,7 +24,7 @@ command that shows it again, and when 40 seeds or more have not met every fault.
 END
 }
 
-seeds='' first='' minutes='' twice='' seed='' trace='' replay=''
+seeds='' first='' minutes='' twice='' seed='' trace='' replay='' profile=test
 whole() {
     if ! [[ $2 =~ ^[0-9]+$ ]]; then
         printf 'sim.sh: %s takes a whole number, not %q\n' "$1" "$2" >&2
@@ -33,6 +34,7 @@ whole() {
 while (($#)); do
     case $1 in
         -h | --help) usage; exit 0 ;;
+        --optimised) profile=sweep; shift ;;
         --seeds | --first | --minutes | --twice | --seed | --replay | --trace)
             if (($# < 2)); then
                 printf 'sim.sh: %s needs a value; see scripts/sim.sh --help\n' "$1" >&2
@@ -56,7 +58,7 @@ cd "$QUORATE_ROOT"
 set_up_quick
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
-if ! cargo test --workspace --test sim --no-run 2>"$log"; then
+if ! cargo test --profile "$profile" --workspace --test sim --no-run 2>"$log"; then
     cat "$log" >&2
     die "the simulation cannot be built"
 fi

@@ -49,7 +49,7 @@ long_runs() {
     QUORATE_EXTREME_SEED=$seed QUORATE_EXTREME_COMMANDS=10000000 \
         nice -n 10 cargo test --locked --workspace --test ledger_model -- extremes:: || code=$?
     # With those of the suites: 200 seeds, 20 of them twice.
-    nice -n 10 scripts/sim.sh --first "$seed" --seeds 192 --twice 18 || code=$?
+    nice -n 10 scripts/sim.sh --optimised --first "$seed" --seeds 192 --twice 18 || code=$?
     return "$code"
 }
 
