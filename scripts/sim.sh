@@ -13,7 +13,7 @@ usage: scripts/sim.sh [--seeds N] [--first S] [--minutes M] [--twice N] [--optim
   --first S     the first of them (0)
   --minutes M   stop after so many minutes; without --seeds, as many seeds as fit into them
   --twice N     run the first N twice: the traces must be the same bytes
-  --optimised   use an optimised build, which pays off from about 60 seeds
+  --optimised   use an optimised build, in which a seed takes half as long; a cold one pays off from 150 seeds
   --seed S      run one seed, and say what it was like
   --trace FILE  write its trace there
   --replay S    run one seed that has failed, keep its trace in ./sim-S.trace, and show the end of it
