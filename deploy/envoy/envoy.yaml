@@ -15,14 +15,26 @@ static_resources:
                 normalize_path: true
                 merge_slashes: true
                 path_with_escaped_slashes_action: REJECT_REQUEST
+                # A request that reached no backend used no tokens.
+                local_reply_config:
+                  mappers:
+                    - filter: {response_flag_filter: {flags: [UF, UH, UO]}}
+                      headers_to_add: [{header: {key: x-tokens-used, value: "0"}}]
                 route_config:
                   virtual_hosts:
                     - name: api
                       domains: ["*"]
                       routes:
                         - match: {prefix: /llm/}
-                          route: {cluster: backend, timeout: 600s}
+                          route: {cluster: backend, timeout: 600s, idle_timeout: 600s}
+                          metadata: {filter_metadata: {tokens: {estimate: &estimate "1000"}}}
+                          # 64 MiB, for JSON responses too.
+                          request_body_buffer_limit: 67108864
                           typed_per_filter_config:
+                            request_options: &enabled {"@type": type.googleapis.com/envoy.config.route.v3.FilterConfig, config: {}}
+                            tokens: *enabled
+                            json_usage: *enabled
+                            sse_usage: *enabled
                             envoy.filters.http.ratelimit:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
                               rate_limits:
@@ -34,13 +46,13 @@ static_resources:
                                 - actions:
                                     - generic_key: {descriptor_key: meter, descriptor_value: estimate}
                                     - *tenant
-                                  hits_addend: {number: &estimate "1000"}
-                                # After the response: the backend's count corrects the estimate, which stands without one.
+                                  hits_addend: {number: *estimate}
+                                # After the response: the count of tokens.lua corrects the estimate.
                                 - actions:
                                     - generic_key: {descriptor_key: meter, descriptor_value: tokens}
                                     - *tenant
                                     - generic_key: {descriptor_key: estimate, descriptor_value: *estimate}
-                                  hits_addend: {format: "%RESP(x-tokens-used)%"}
+                                  hits_addend: {format: "%DYNAMIC_METADATA(quorate:tokens)%"}
                                   apply_on_stream_done: true
                         - match: {prefix: /}
                           route:
@@ -73,6 +85,90 @@ static_resources:
                             num_retries: 8
                             # Envoy also takes max_interval as the timeout of each try.
                             retry_back_off: {base_interval: 0.005s, max_interval: 3s}
+                  # After the rate limit filter, so that only admitted requests are buffered and corrected.
+                  - name: request_options
+                    disabled: true
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.json_to_metadata.v3.JsonToMetadata
+                      request_rules:
+                        # Backends read JSON under other content types too.
+                        allow_content_types_regex: {regex: "(?i)(application|text)/.*"}
+                        allow_empty_content_type: true
+                        rules:
+                          - selectors: [{key: stream}]
+                            on_present: {metadata_namespace: quorate, key: stream}
+                            on_missing: &no_stream {metadata_namespace: quorate, key: stream, value: false}
+                            on_error: *no_stream
+                          - selectors: [{key: stream_options}, {key: include_usage}]
+                            on_present: {metadata_namespace: quorate, key: include_usage}
+                          - selectors: [{key: background}]
+                            on_present: {metadata_namespace: quorate, key: background}
+                  # Responses pass the filters from the last to the first, so the script sees what the next two found.
+                  - name: tokens
+                    disabled: true
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code: {filename: deploy/envoy/tokens.lua}
+                  - name: json_usage
+                    disabled: true
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.json_to_metadata.v3.JsonToMetadata
+                      response_rules:
+                        allow_content_types_regex: {regex: "(?i)application/json *(;.*)?"}
+                        rules:
+                          - &total
+                            selectors: [{key: usage}, {key: total_tokens}]
+                            on_present: {metadata_namespace: quorate, key: total, type: NUMBER}
+                          - &input
+                            selectors: [{key: usage}, {key: input_tokens}]
+                            on_present: {metadata_namespace: quorate, key: input, type: NUMBER}
+                          - &output
+                            selectors: [{key: usage}, {key: output_tokens}]
+                            on_present: {metadata_namespace: quorate, key: output, type: NUMBER}
+                          - &cache_write
+                            selectors: [{key: usage}, {key: cache_creation_input_tokens}]
+                            on_present: {metadata_namespace: quorate, key: cache_write, type: NUMBER}
+                          - &cache_read
+                            selectors: [{key: usage}, {key: cache_read_input_tokens}]
+                            on_present: {metadata_namespace: quorate, key: cache_read, type: NUMBER}
+                  - name: sse_usage
+                    disabled: true
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.sse_to_metadata.v3.SseToMetadata
+                      response_rules:
+                        # No limit: response.completed repeats the whole output, images included.
+                        max_event_size: 0
+                        content_parser:
+                          name: envoy.content_parsers.json
+                          typed_config:
+                            "@type": type.googleapis.com/envoy.extensions.content_parsers.json.v3.JsonContentParser
+                            rules:
+                              - rule: *total
+                              - rule: *input
+                              - rule: *output
+                              - rule: *cache_write
+                              - rule: *cache_read
+                              # OpenAI's responses.
+                              - rule:
+                                  selectors: [{key: response}, {key: usage}, {key: total_tokens}]
+                                  on_present: {metadata_namespace: quorate, key: total, type: NUMBER}
+                              # Anthropic's message_start.
+                              - rule:
+                                  selectors: [{key: message}, {key: usage}, {key: input_tokens}]
+                                  on_present: {metadata_namespace: quorate, key: start_input, type: NUMBER}
+                              - rule:
+                                  selectors: [{key: message}, {key: usage}, {key: cache_creation_input_tokens}]
+                                  on_present: {metadata_namespace: quorate, key: start_cache_write, type: NUMBER}
+                              - rule:
+                                  selectors: [{key: message}, {key: usage}, {key: cache_read_input_tokens}]
+                                  on_present: {metadata_namespace: quorate, key: start_cache_read, type: NUMBER}
+                              # Failures.
+                              - rule:
+                                  selectors: [{key: error}, {key: message}]
+                                  on_present: {metadata_namespace: quorate, key: error, value: true}
+                              - rule:
+                                  selectors: [{key: response}, {key: error}, {key: message}]
+                                  on_present: {metadata_namespace: quorate, key: error, value: true}
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router

@@ -1,14 +1,16 @@
 """A real Envoy on loopback with the shipped configuration, and a backend behind it."""
 
+import gzip
 import itertools
 import json
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPResponse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import yaml
 from harness import PATIENCE, ROOT, TOOLS, eventually, running
@@ -18,11 +20,52 @@ RULES = (ROOT / "deploy/envoy/rules.toml").read_text()
 ESTIMATE = 1000
 
 
+@dataclass
+class Reply:
+    """A model's answer: a JSON object, or a list of server-sent events."""
+
+    body: dict[str, Any] | list[Any]
+    status: int = 200
+    headers: dict[str, str] = field(default_factory=dict)
+    ending: Literal["complete", "hang", "reset"] = "complete"
+
+    def encode(self) -> bytes:
+        if isinstance(self.body, dict):
+            return json.dumps(self.body).encode()
+        return "".join(f"data: {event if event == '[DONE]' else json.dumps(event)}\n\n" for event in self.body).encode()
+
+
 class Backend(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    server: "BackendServer"
+
+    def do_POST(self) -> None:
+        self.server.received = self.rfile.read(int(self.headers.get("content-length", 0)))
+        reply = self.server.reply
+        kind = "application/json" if isinstance(reply.body, dict) else "text/event-stream"
+        body, headers = reply.encode(), {"content-type": f"{kind}; charset=utf-8", "transfer-encoding": "chunked"}
+        if "gzip" in self.headers.get("accept-encoding", "gzip"):
+            body, headers["content-encoding"] = gzip.compress(body), "gzip"
+        self.send_response(reply.status)
+        for name, value in (headers | reply.headers).items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.close_connection = reply.ending != "complete"
+        with suppress(ConnectionError):
+            # Chunks end within events.
+            size = len(body) // 20 + 1
+            for chunk in (body[start : start + size] for start in range(0, len(body), size)):
+                self.wfile.write(b"%x\r\n%b\r\n" % (len(chunk), chunk))
+            if reply.ending == "complete":
+                self.wfile.write(b"0\r\n\r\n")
+            elif reply.ending == "hang":
+                self.rfile.read()
 
     def do_GET(self) -> None:
-        """A path ends with the tokens to report, `stream` or `hang`."""
+        """Outside /llm/v1/, a path ends with the tokens to report, `stream` or `hang`."""
+        if self.path.startswith("/llm/v1/"):
+            self.do_POST()
+            return
         ending = self.path.rsplit("/", 1)[1]
         if ending == "hang":
             self.rfile.read()
@@ -43,13 +86,15 @@ class Backend(BaseHTTPRequestHandler):
 
 class BackendServer(ThreadingHTTPServer):
     request_queue_size = 128
+    reply: Reply
+    received: bytes
 
 
 class Envoy:
     """Only the ports differ from deploy/envoy/envoy.yaml, unless a test changes `routes`, `filter` or `cluster`."""
 
     def __init__(self, nodes: Nodes, stack: ExitStack) -> None:
-        backend = stack.enter_context(BackendServer(("127.0.0.1", 0), Backend))
+        self.backend = backend = stack.enter_context(BackendServer(("127.0.0.1", 0), Backend))
         threading.Thread(target=backend.serve_forever, args=[0.01]).start()
         stack.callback(backend.shutdown)
         self.address = free_address(stack)
@@ -61,7 +106,7 @@ class Envoy:
         for port, address in addresses.items():
             assert f"port_value: {port}}}" in text
             text = text.replace(f"port_value: {port}}}", f"port_value: {address.split(':')[1]}}}")
-        self.config = yaml.safe_load(text)
+        self.config = yaml.safe_load(text.replace("filename: deploy/", f"filename: {ROOT}/deploy/"))
         resources = self.config["static_resources"]
         manager = resources["listeners"][0]["filter_chains"][0]["filters"][0]["typed_config"]
         self.routes = manager["route_config"]["virtual_hosts"][0]["routes"]
