@@ -226,3 +226,62 @@ async fn a_table_sets_keeps_and_clears_caps_and_the_rate_refund() {
         assert_eq!(json!([policy["caps"], policy["tz"], policy["rate_refund"]]), *expected, "{cells}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
+    let (_cluster, shell) = with_tokens().await;
+    import(&shell, "Price per 1,000 calls\nresource,model,price\napi_calls,search,0.40", "").await;
+    assert_eq!(amounts(&shell, "search").await, json!(["0.0004"]));
+    import(&shell, "model_name,model_id,input/1M\nLarge,large,2", "").await;
+    assert_eq!(amounts(&shell, "large").await, json!(["0.000002"]));
+    let harmless = "model,input/1M,source,mode,score,effective_from,deprecated\nlarge,2,page,chat,88,2020-01-01,2099-01-01";
+    assert_eq!(import(&shell, harmless, "").await.0, 0);
+    for (text, said, flags) in [
+        (
+            "model,input/1M,effective_from\nlarge,2,2099-06-01",
+            "--ignore 'effective_from'",
+            "--ignore effective_from",
+        ),
+        ("model,input/1M,validUntil\nlarge,2,2020-06-01", "is an end", "--ignore validUntil"),
+        ("sku,input/1M,output/1M\nlarge,2,", "--column 'sku=model'", "--column sku=model"),
+        ("model,in/1K\nlarge,0.002", "--column", "--column in/1K=input"),
+        ("model,input,basis\nlarge,0.002,per 1K", "--column 'basis=per'", "--column basis=per"),
+        ("model,input\nlarge,0.002\nAll prices per 1000 tokens", "line 3 says", "--per thousand"),
+        ("Per 100 tokens\nmodel,input\nlarge,2", "line 1 says", "--per million --ignore titles"),
+        ("Prices in EUR\nmodel,input/1M\nlarge,2", "is not USD", "--ignore titles"),
+        ("Effective June 1, 2099\nmodel,input/1M\nlarge,2", "later date", "--ignore titles"),
+    ] {
+        shell.failure(&format!("price import -f {}", save(&shell, "list.csv", text)), 2, &[said]).await;
+        assert_eq!(import(&shell, text, &format!(" {flags}")).await.0, 0, "{text}");
+    }
+    let large =
+        save(&shell, "large.csv", format!("model,input,output\n{}", "m,inherit,inherit\n".repeat(100_001)));
+    shell
+        .failure(&format!("price import -f {large}"), 2, &[":100002: there are more prices than the limit"])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_of_quotas_is_read_by_the_meaning_of_its_columns() {
+    let (_cluster, shell) = single().await;
+    let rows = "p;vcpus;8\np/a;vcpus;8;4;;user-1;2 more in May\np/a;cost_usd;300;;20/day,100/week,5/month,model=azure/large";
+    let file = save(&shell, "quotas.csv", format!("Team;resource;limit;guaranteed;cap;lead;note\n{rows}"));
+    shell.failure(&format!("apply -f {file}"), 2, &["--column THEIRS=scope"]).await;
+    shell
+        .failure(&format!("apply -f {file} --column team=scope --column tema=soft"), 2, &["no table has"])
+        .await;
+    let applied = shell.run(&format!("apply -f {file} --column team=scope")).await;
+    assert!(applied.code == Some(0) && applied.stderr.contains("ignored columns: lead, note"), "{applied:?}");
+    assert_eq!(policy(&shell, "p/a vcpus").await["guarantee"], "4");
+    let both = json!([["20/day", "100/week"], ["5/month,model=azure/large"]]);
+    for (cell, expected) in
+        [("", both.clone()), ("9/day", json!([["9/day"], both[1]])), ("none", json!([[], []]))]
+    {
+        let file = save(&shell, "caps.csv", format!("scope,resource,limit,caps\np/a,cost_usd,300,{cell}"));
+        apply(&shell, &file).await;
+        let policy = policy(&shell, "p/a cost_usd").await;
+        assert_eq!(json!([policy["caps"], policy["label_caps"]]), expected);
+    }
+    let daily = save(&shell, "daily.csv", "scope,resource,limit,Daily cap\np/a,cost_usd,300,20");
+    shell.failure(&format!("apply -f {daily}"), 2, &["--ignore 'Daily cap'"]).await;
+}

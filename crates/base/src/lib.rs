@@ -1,8 +1,8 @@
 //! Small parts that several crates share. They know nothing of quotas, and use no other crate of the workspace.
 //!
 //! `clock`, `rng` and `net` are the seams where the simulation plugs in: start there. `long_work` keeps CPU-heavy work
-//! from delaying heartbeats, and `panics` keeps a bug in a read from ending the node. `text_file` and `values` parse
-//! user input. `planted` lists the known bugs that the simulation must catch.
+//! from delaying heartbeats, and `panics` keeps a bug in a read from ending the node. `text_file`, `table` and `values`
+//! parse user input. `planted` lists the known bugs that the simulation must catch.
 
 #![forbid(unsafe_code)]
 #![warn(unreachable_pub, clippy::unwrap_used)]
@@ -24,6 +24,8 @@ pub mod read_pool;
 #[cfg(feature = "runtime")]
 pub mod rng;
 
+#[cfg(feature = "text")]
+pub mod table;
 #[cfg(feature = "text")]
 pub mod text_file;
 #[cfg(feature = "text")]

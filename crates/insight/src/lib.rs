@@ -1,6 +1,6 @@
 //! Advice from a series of values. It uses floats, and never decides a command.
 //!
-//! It uses no other crate of the workspace. Start with `forecast`.
+//! Of the workspace it uses only the CSV reader of `quorate-base`. Start with `forecast`.
 //!
 //! | file | subject |
 //! |---|---|

@@ -1,6 +1,8 @@
 //! Dates as spreadsheets format them: `1/31/2026`, `31.01.2026 09:00`, `Jan 31, 2026`.
 
+use jiff::Timestamp;
 use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
 
 use super::problem::excerpt;
 
@@ -53,4 +55,16 @@ fn read(cell: &str, dates: &[&str]) -> Option<DateTime> {
     let formats = dates.iter().flat_map(|date| TIMES.map(|time| format!("{date}{time}")));
     // `%Y` also reads two digits.
     formats.filter_map(|format| DateTime::strptime(format, &text).ok()).find(|time| time.year() >= 1000)
+}
+
+/// Whether any reading of a date lies ahead, in UTC; `None` if the cell is no date.
+pub(super) fn is_future(cell: &str) -> Option<bool> {
+    let now = Timestamp::now();
+    if let Ok(time) = cell.parse::<Timestamp>() {
+        return Some(time > now);
+    }
+    let readings =
+        [cell.parse().ok(), read(cell, &DAY_FIRST), read(cell, &MONTH_FIRST), read(cell, &UNAMBIGUOUS)];
+    let month = || format!("{cell}-01").parse().ok().or_else(|| read(&format!("1 {cell}"), &UNAMBIGUOUS));
+    Some(readings.into_iter().flatten().max().or_else(month)? > TimeZone::UTC.to_datetime(now))
 }

@@ -121,13 +121,13 @@ fn a_batch_may_be_lines_an_array_indented_or_yaml() {
 /// Each row as `LINE SCOPE RESOURCE SETTING=VALUE…`.
 fn rows(text: &str) -> Result<Vec<String>, String> {
     let mut rows = Vec::new();
-    let read = table::read(text, &mut Vec::new(), |row| {
+    let read = table::read(text, &Default::default(), &mut Vec::new(), |row| {
         let policy: Vec<_> =
             row.policy.iter().map(|(name, node)| format!("{name}={}", node.text().unwrap())).collect();
         rows.push(format!("{} {} {} {}", row.at.line, row.scope, row.resource, policy.join(" ")));
         Ok(())
     });
-    read.map(|()| rows).map_err(in_words)
+    read.map(|_| rows).map_err(in_words)
 }
 
 #[test]

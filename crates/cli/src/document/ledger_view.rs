@@ -239,6 +239,7 @@ fn inherit_settings(
         count_denials,
         autoscale,
         caps,
+        label_caps,
         rate_refund,
         guarantee,
         lend,
@@ -261,7 +262,8 @@ fn inherit_settings(
     let no_period = policy.period.is_empty();
     keep(&mut policy.anchor, anchor, has(13) || no_period);
     keep(&mut policy.caps, caps, has(22));
-    keep(&mut policy.tz, tz, has(14) || no_period && policy.caps.is_empty());
+    keep(&mut policy.label_caps, label_caps, has(28));
+    keep(&mut policy.tz, tz, has(14) || no_period && policy.caps.is_empty() && policy.label_caps.is_empty());
     keep(&mut policy.rollover, rollover, has(16) || no_period);
     keep(&mut policy.carry_overage, carry_overage, has(17) || no_period);
     keep(&mut policy.rate, rate, has(18));

@@ -26,6 +26,9 @@ pub(super) const ALIASED_BYTES: usize = 32 << 20;
 /// Resources, templates, scopes and quotas of a plan.
 pub(super) const PLAN_ITEMS: usize = 1_000_000;
 
+/// Prices of one table, and as many skipped cells.
+pub(super) const PRICES: usize = 200_000;
+
 /// Keys and values that the aliases of a file of this size may repeat.
 pub(super) fn aliased_values(file_bytes: usize) -> usize {
     (500_000 + 10 * file_bytes).min(5_000_000)

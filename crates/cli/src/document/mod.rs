@@ -17,6 +17,7 @@
 //! | `merge` | one plan from several documents; the place of what the server refuses |
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
+//! | `sheet` | the header and the columns of a CSV of quotas or prices |
 //! | `quota_scopes` | the scopes of a `ResourceQuota` |
 //! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
 //! | `prices` | the files of `price import` |
@@ -41,6 +42,7 @@ mod prices;
 mod problem;
 mod quota_scopes;
 mod read;
+mod sheet;
 mod source_map;
 mod syntax;
 mod table;
@@ -72,6 +74,7 @@ pub(super) use self::plan_files::{LoadedPlan, PlanFiles, note};
 pub(super) use self::prices::PriceFile;
 use self::problem::Problem;
 use self::read::Encoder;
+pub(super) use self::sheet::renaming;
 use self::source_map::SourceMap;
 use self::tree::Documents;
 pub(super) use self::write::{json, yaml};

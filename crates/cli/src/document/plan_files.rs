@@ -17,6 +17,7 @@ use super::manifest::{HardLimit, Manifests};
 use super::merge::{Places, canonical};
 use super::problem::{Position, Problem};
 use super::read::{Encoder, expected, nothing_in_it};
+use super::sheet::ColumnArgs;
 use super::source_map::Mark;
 use super::table::Row;
 use super::tree::{Documents, Node, Value};
@@ -39,6 +40,8 @@ pub(crate) struct PlanFiles {
     /// The scope below which the namespaces of manifests and the scopes of a CSV lie
     #[arg(long, value_name = "SCOPE")]
     under: Option<String>,
+    #[command(flatten)]
+    columns: ColumnArgs,
 }
 
 /// A plan, and where its parts stand in the files.
@@ -54,12 +57,18 @@ impl PlanFiles {
     /// Reads the files. Only for tables and manifests is the ledger asked what it has.
     pub(crate) async fn load(&self, client: &Client) -> Result<LoadedPlan, Failure> {
         let mut loader = Loader::new(self.under.as_deref())?;
+        for name in
+            self.columns.renamed.iter().flat_map(|(theirs, ours)| [theirs, ours]).chain(&self.columns.ignored)
+        {
+            loader.digest = sha256(&[&loader.digest, name.as_bytes()]);
+        }
         let extensions = [&folder::DOCUMENTS[..], &folder::TABLES].concat();
         for path in &self.file {
             for file in folder::files(path, &extensions, self.recursive)? {
-                loader.file(&file, file != *path)?;
+                loader.file(&file, file != *path, &self.columns)?;
             }
         }
+        self.columns.check_used(&loader.headings)?;
         if loader.encoder.documents == 0 && loader.hard_limits.is_empty() {
             let names: Vec<_> = self.file.iter().map(|file| super::name_of(file)).collect();
             let problem = "there is no ResourceQuota in it with a limit to import";
@@ -111,7 +120,9 @@ struct Loader {
     scopes: FieldDescriptor,
     encoder: Encoder,
     rows: Rows,
-    /// Of `--under` and the files so far.
+    /// Of all tables.
+    headings: Vec<String>,
+    /// Of the options and the files so far.
     digest: [u8; 32],
     /// By file. They wait until the ledger's resources are known.
     hard_limits: Vec<(String, Vec<HardLimit>)>,
@@ -129,10 +140,10 @@ impl Loader {
         let scopes = plan.get_field_by_name("scopes").expect("a plan has scopes");
         let (encoder, rows) = (Encoder::default(), Rows::default());
         let digest = sha256(&[under.as_deref().unwrap_or_default().as_bytes()]);
-        Ok(Self { under, plan, scopes, encoder, rows, digest, hard_limits: Vec::new() })
+        Ok(Self { under, plan, scopes, encoder, rows, digest, headings: Vec::new(), hard_limits: Vec::new() })
     }
 
-    fn file(&mut self, file: &Path, is_of_folder: bool) -> Result<(), Failure> {
+    fn file(&mut self, file: &Path, is_of_folder: bool, columns: &ColumnArgs) -> Result<(), Failure> {
         let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
         self.digest = sha256(&[&self.digest, &bytes]);
         let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
@@ -145,7 +156,8 @@ impl Loader {
                 notes.push(nothing_in_it());
                 Ok(())
             }
-            true => table::read(&text, &mut notes, |row| self.add_row(row)),
+            true => table::read(&text, columns, &mut notes, |row| self.add_row(row))
+                .map(|header| self.headings.extend(header)),
             false => self.documents(&name, &text, &mut notes),
         };
         for problem in notes.iter().take(MOST_NOTES) {

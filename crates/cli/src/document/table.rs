@@ -1,20 +1,22 @@
 //! A CSV of scope, resource and limit, as spreadsheets save it.
 
 use std::collections::HashMap;
-use std::io::Read as _;
 use std::path::Path;
 
+use quorate_base::table::{declared_separator, heading};
 use quorate_base::text_file::closest;
+use quorate_base::values::duration;
 use rust_decimal::Decimal;
 
 use super::cell_amount::Notation;
-use super::cell_date::DateOrder;
+use super::cell_date::{DateOrder, is_future};
 use super::problem::{Position, Problem, excerpt};
+use super::sheet::{ColumnArgs, Doubt, Sheet, check_text, has_word, is_amount, is_total, separators};
 use super::tree::{Node, Value};
 use crate::arguments;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 34] = [
+const COLUMNS: [&str; 35] = [
     "scope",
     "resource",
     "limit",
@@ -36,6 +38,7 @@ const COLUMNS: [&str; 34] = [
     "rate_burst",
     "rate_refund",
     "caps",
+    "label_caps",
     "carry_overage",
     "count_denials",
     "autoscale",
@@ -53,7 +56,9 @@ const COLUMNS: [&str; 34] = [
 const REQUIRED: usize = 3;
 /// Read only beside `guarantee`: older tables may have a `weight` or a `notice` with another meaning.
 const SHARING: [&str; 4] = ["guarantee", "lend", "weight", "notice"];
-const SYNONYMS: [(&str, &str); 8] = [
+const SYNONYMS: [(&str, &str); 10] = [
+    ("guaranteed", "guarantee"),
+    ("cap", "caps"),
     ("path", "scope"),
     ("scope_path", "scope"),
     ("resource_name", "resource"),
@@ -86,20 +91,12 @@ const DURATIONS: [(&str, &str); 4] = [
     ("default_ttl", "default_ttl_ms"),
     ("max_ttl", "max_ttl_ms"),
 ];
-const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
-pub(super) const SEPARATORS: [u8; 3] = *b",;\t";
 
 /// A file that begins with one of these keys is YAML, whatever its comments look like.
 const YAML_KEYS: [&str; 9] =
     ["scopes", "prices", "rules", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
 
-/// The header is looked for in so many lines.
-const TITLE_LINES: usize = 50;
-
-/// Longer than any row, and a bound on the memory of its cells.
-const LINE_BYTES: usize = 1 << 20;
 const TOTALS_ROW: &str = "skipped a totals row";
-const TOO_LONG: &str = "the row is longer than the limit of 1 MiB; is a closing quote missing?";
 
 /// A quota that a row or a manifest sets. Its policy has only the settings that were given.
 pub(super) struct Row {
@@ -132,54 +129,8 @@ pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
     let is_yaml =
         first.contains(": ") || first.contains(":\t") || first.contains("\":") || first.ends_with(':');
     !first.starts_with(['{', '[', '-', '%'])
-        && (find_header(&start, &SEPARATORS, is_header).is_some()
+        && (Sheet::find(&start, &ColumnArgs::default(), is_required).is_some()
             || !is_yaml && first.contains([',', ';', '\t']))
-}
-
-/// The rows that are not empty, with their lines and trimmed cells.
-pub(super) fn records(
-    text: &str,
-    separator: u8,
-) -> impl Iterator<Item = Result<(Position, Vec<String>), Problem>> {
-    let mut builder = csv::ReaderBuilder::new();
-    let input = text.as_bytes().take(0);
-    let mut reader = builder.has_headers(false).flexible(true).delimiter(separator).from_reader(input);
-    let cell = |cell: &str| {
-        // After padding, the parser takes quotes for text.
-        let trimmed = cell.trim();
-        let padded = trimmed.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-        padded.filter(|_| cell.starts_with(' ')).unwrap_or(trimmed).trim().to_owned()
-    };
-    let mut record = csv::ByteRecord::new();
-    let rows = std::iter::from_fn(move || {
-        // Quoted line breaks could make one row of the whole file, so the parser gets only a little more than a row.
-        reader.get_mut().set_limit(2 * LINE_BYTES as u64);
-        let is_read = reader
-            .read_byte_record(&mut record)
-            .expect("the text is in memory, and rows may have any length");
-        if !is_read {
-            // Blank lines alone can use up the limit too.
-            let is_cut =
-                std::mem::take(reader.get_mut().get_mut()).iter().any(|byte| !byte.is_ascii_whitespace());
-            return is_cut.then(|| Err(Position::new(reader.position().line(), 0).problem(TOO_LONG)));
-        }
-        let start = record.position().expect("a record that was read has a position");
-        // That position is before the blank lines that the parser skipped.
-        let rest = &text.as_bytes()[usize::try_from(start.byte()).expect("the text is in memory")..];
-        let blank = rest.iter().take_while(|byte| **byte == b'\n').count() as u64;
-        let at = Position::new(start.line() + blank, 0);
-        Some(match reader.position().byte() - start.byte() > LINE_BYTES as u64 + 1 {
-            true => Err(at.problem(TOO_LONG)),
-            false => {
-                Ok((at, record.iter().map(|bytes| cell(&String::from_utf8_lossy(bytes))).collect::<Vec<_>>()))
-            }
-        })
-    });
-    rows.filter(|row| !row.as_ref().is_ok_and(|(_, cells)| cells.iter().all(String::is_empty)))
-}
-
-pub(super) fn heading(cell: &str) -> String {
-    cell.to_lowercase().replace([' ', '-'], "_")
 }
 
 fn column(cell: &str) -> Option<&'static str> {
@@ -188,82 +139,50 @@ fn column(cell: &str) -> Option<&'static str> {
     synonym.or_else(|| COLUMNS.into_iter().find(|column| *column == name))
 }
 
-/// Two required names make a header, so that a missing third can be reported.
-fn is_header(cells: &[String]) -> bool {
-    COLUMNS[..REQUIRED].iter().filter(|name| cells.iter().any(|cell| column(cell) == Some(name))).count() >= 2
+/// Only these mark a header.
+fn is_required(cell: &str) -> bool {
+    column(cell).is_some_and(|name| COLUMNS[..REQUIRED].contains(&name))
 }
 
-/// The separator of a first line `sep=;`.
-pub(super) fn declared_separator(text: &str) -> Option<u8> {
-    match text.lines().next()?.trim_matches(['"', ' ']).as_bytes() {
-        [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator, ..] if separator.is_ascii() => {
-            Some(*separator)
-        }
-        _ => None,
-    }
-}
-
-pub(super) fn find_header(
-    text: &str,
-    separators: &[u8],
-    is_header: impl Fn(&[String]) -> bool,
-) -> Option<(u8, Position, Vec<String>)> {
-    let end = text.match_indices('\n').nth(TITLE_LINES).map_or(text.len(), |(end, _)| end);
-    separators.iter().find_map(|&separator| {
-        let (at, cells) =
-            records(&text[..end], separator).map_while(Result::ok).find(|(_, cells)| is_header(cells))?;
-        Some((separator, at, cells))
-    })
-}
-
-struct Layout {
-    separator: u8,
-    /// The header, or the `sep=` line; the rows are below.
-    skipped_lines: u32,
-    columns: Vec<Option<&'static str>>,
+struct Layout<'a> {
+    sheet: Sheet<'a>,
+    width: usize,
     /// The columns that are read, with their positions: a header may have thousands of others.
     known: Vec<(usize, &'static str)>,
-    has_header: bool,
 }
 
-impl Layout {
-    fn new(separator: u8, skipped_lines: u32, columns: Vec<Option<&'static str>>, has_header: bool) -> Self {
-        let known = columns.iter().enumerate().filter_map(|(index, name)| Some((index, (*name)?))).collect();
-        Self { separator, skipped_lines, columns, known, has_header }
-    }
-
-    fn of(text: &str, notes: &mut Vec<Problem>) -> Result<Self, Problem> {
-        let declared = declared_separator(text);
-        let separators = if declared.is_some() { declared.as_slice() } else { &SEPARATORS };
-        if let Some((separator, at, cells)) = find_header(text, separators, is_header) {
-            let columns = header(at, &cells, notes)?;
-            return Ok(Self::new(separator, at.line, columns, true));
+impl<'a> Layout<'a> {
+    fn of(text: &'a str, options: &'a ColumnArgs, notes: &mut Vec<Problem>) -> Result<Self, Problem> {
+        if let Some(sheet) = Sheet::find(text, options, is_required) {
+            return Ok(Self { known: columns(&sheet, notes)?, width: sheet.header.len(), sheet });
         }
-        let skipped_lines = u32::from(declared.is_some());
+        let at = Position::new(declared_separator(text).is_some(), 0);
         // Commas last: they may be decimal commas.
-        let layout = separators.iter().rev().find_map(|&separator| {
-            let (_, cells) =
-                records(text, separator).map_while(Result::ok).find(|(at, _)| at.line > skipped_lines)?;
-            let mut columns = vec![None; cells.iter().take_while(|cell| cell.is_empty()).count()];
-            columns.extend(COLUMNS[..REQUIRED].iter().copied().map(Some));
-            (cells.len() >= columns.len()).then(|| Self::new(separator, skipped_lines, columns, false))
+        let layout = separators(text).into_iter().rev().find_map(|separator| {
+            let sheet = Sheet { text, separator, at, header: Vec::new(), options };
+            let (_, cells) = sheet.body().next()?;
+            let first = cells.iter().take_while(|cell| cell.is_empty()).count();
+            let width = first + REQUIRED;
+            // A first row without a limit is a header with other names.
+            let limit = cells.get(width - 1)?;
+            let is_row = limit.contains(|c: char| c.is_ascii_digit())
+                || limit.is_empty()
+                || has_word(limit, &["unlimited", "inherit"]);
+            is_row.then(|| Self { sheet, width, known: (first..width).zip(COLUMNS).collect() })
         });
-        layout.ok_or_else(|| {
-            Position::new(1, 0)
-                .problem("expected the columns scope, resource and limit, with or without a header")
-        })
+        let problem = "expected the columns scope, resource and limit, with or without a header; name others with --column THEIRS=OURS";
+        layout.ok_or_else(|| Position::new(1, 0).problem(problem))
     }
 
-    fn cell<'a>(&self, cells: &'a [String], column: &str) -> &'a str {
+    fn cell<'c>(&self, cells: &'c [String], column: &str) -> &'c str {
         let index = self.known.iter().find(|(_, name)| *name == column);
         index.and_then(|(index, _)| cells.get(*index)).map_or("", String::as_str)
     }
 
-    fn notation(&self, text: &str) -> (Notation, DateOrder) {
+    fn notation(&self) -> (Notation, DateOrder) {
         let mut dates = DateOrder::default();
-        let mut notation = Notation::new(self.separator);
-        let rows = records(text, self.separator).map_while(Result::ok);
-        for (_, cells) in rows.filter(|(at, _)| at.line > self.skipped_lines) {
+        let mut notation = Notation::new(self.sheet.separator);
+        for (_, cells) in self.sheet.body() {
             dates.observe(self.cell(&cells, "anchor"));
             let columns = AMOUNTS.into_iter().chain(["autoscale", "autoscale_step"]);
             columns
@@ -285,7 +204,7 @@ impl Layout {
     }
 
     fn check_width(&self, at: Position, cells: &[String]) -> Result<(), Problem> {
-        let width = self.columns.len();
+        let width = self.width;
         if cells.len() <= width {
             return Ok(());
         }
@@ -295,7 +214,8 @@ impl Layout {
                 .is_some_and(|whole| whole.len() == 3 && whole.bytes().all(|byte| byte.is_ascii_digit()))
         };
         let after_limit = self.known.iter().find(|(_, name)| *name == "limit").map_or(0, |(at, _)| at + 1);
-        let may_be_split = self.separator == b',' && self.has_header && is_group(&cells[after_limit]);
+        let may_be_split =
+            self.sheet.separator == b',' && !self.sheet.header.is_empty() && is_group(&cells[after_limit]);
         if may_be_split || cells[width..].iter().any(|cell| !cell.is_empty()) {
             return Err(at.problem(format!(
                 "the row has {} cells, and the table {width} columns: write numbers without commas (1000, 0.5), \
@@ -315,7 +235,7 @@ impl Layout {
                 .next()
                 .is_some_and(|whole| whole.len() == 3 && whole.starts_with('0') && is_digits(whole))
         };
-        match next.filter(is_group).filter(|_| self.separator == b',' && (1..=3).contains(&cell.len()) && is_digits(cell)) {
+        match next.filter(is_group).filter(|_| self.sheet.separator == b',' && (1..=3).contains(&cell.len()) && is_digits(cell)) {
             Some(next) => Err(at.problem(format!(
                 "{cell},{next} may be one number or two cells: write {cell}{next}, or move the next column elsewhere"
             ))),
@@ -333,6 +253,7 @@ impl Layout {
         self.check_width(at, cells)?;
         let mut row = Row { at, scope: String::new(), resource: String::new(), policy: Vec::new() };
         let mut autoscale = Vec::new();
+        let [mut plain_caps, mut label_caps]: [Option<Vec<Node>>; 2] = [None, None];
         for &(index, name) in &self.known {
             let cell = cells.get(index).map_or("", String::as_str);
             let is_none = cell.eq_ignore_ascii_case("none");
@@ -362,10 +283,19 @@ impl Layout {
                     let amount = notation.amount(at, cell).map_err(|problem| problem.under(name))?;
                     row.policy.push((name, Node::from_text(at, &amount)));
                 }
-                ("caps", _) => {
-                    let caps = caps(at, if is_none { "" } else { cell }, notation)
-                        .map_err(|problem| problem.under(name))?;
-                    row.policy.push((name, Node { at, value: Value::List(caps.into()) }));
+                ("caps" | "label_caps", _) if is_none => {
+                    label_caps.get_or_insert_default();
+                    plain_caps = (name == "caps").then(Vec::new).or(plain_caps);
+                }
+                ("caps" | "label_caps", _) => {
+                    for cap in caps(at, cell, notation).map_err(|problem| problem.under(name))? {
+                        let kind = if cap.contains('=') || name != "caps" {
+                            &mut label_caps
+                        } else {
+                            &mut plain_caps
+                        };
+                        kind.get_or_insert_default().push(Node::from_text(at, &cap));
+                    }
                 }
                 ("anchor", _) => {
                     let date = dates.iso(cell).map_err(|problem| at.problem(problem).under(name))?;
@@ -374,6 +304,9 @@ impl Layout {
                 _ => row.policy.push((name, Node::from_text(at, cell))),
             }
         }
+        for (name, caps) in [("caps", plain_caps), ("label_caps", label_caps)] {
+            row.policy.extend(caps.map(|caps| (name, Node { at, value: Value::List(caps.into()) })));
+        }
         if !autoscale.is_empty() {
             row.policy.push(("autoscale", Node::from_entries(at, autoscale)));
         }
@@ -381,17 +314,22 @@ impl Layout {
     }
 }
 
-/// `20/day; 100/week`. A comma or a space separates caps only after a window, since amounts may have them too.
-fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<Node>, Problem> {
-    const BETWEEN: [char; 3] = [',', ';', ' '];
+/// `20/day; 5/month,model=large`. A comma or a space separates caps only after a window, since amounts may have them too.
+fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<String>, Problem> {
+    fn word(text: &str) -> (&str, &str) {
+        const BETWEEN: [char; 4] = [',', ';', ' ', '\n'];
+        let (word, rest) = text.split_once(BETWEEN).unwrap_or((text, ""));
+        (word, rest.trim_start_matches(BETWEEN))
+    }
     let mut caps = Vec::new();
     while !cell.is_empty() {
-        let (amount, rest) = cell
-            .split_once('/')
-            .ok_or_else(|| at.problem(format!("\"{}\" is no cap like 20/day", excerpt(cell))))?;
-        let (window, rest) = rest.trim().split_once(BETWEEN).unwrap_or((rest.trim(), ""));
-        caps.push(Node::from_text(at, &format!("{}/{window}", notation.amount(at, amount.trim())?)));
-        cell = rest.trim_start_matches(BETWEEN);
+        let no_cap = || format!("\"{}\" is no cap like 20/day; --ignore leaves a column out", excerpt(cell));
+        let (amount, rest) = cell.split_once('/').ok_or_else(|| at.problem(no_cap()))?;
+        let (window, rest) = word(rest.trim());
+        let (selector, rest) = Some(word(rest)).filter(|it| it.0.contains('=')).unwrap_or(("", rest));
+        let comma = if selector.is_empty() { "" } else { "," };
+        caps.push(format!("{}/{window}{comma}{selector}", notation.amount(at, amount.trim())?));
+        cell = rest;
     }
     Ok(caps)
 }
@@ -416,90 +354,74 @@ fn autoscale_fields(
     })
 }
 
-fn header(
-    at: Position,
-    cells: &[String],
-    notes: &mut Vec<Problem>,
-) -> Result<Vec<Option<&'static str>>, Problem> {
-    let has_guarantees = cells.iter().any(|cell| column(cell) == Some("guarantee"));
-    let is_read = |name: &&str| has_guarantees || !SHARING.contains(name);
-    let columns: Vec<_> = cells.iter().map(|cell| column(cell).filter(is_read)).collect();
-    let mut ignored = Vec::new();
-    for (index, cell) in cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
-        if columns[index].is_some() {
-            if columns[..index].contains(&columns[index]) {
-                return Err(at.problem("is a second column of that meaning: keep one").under(cell));
-            }
-            continue;
-        }
-        // Tables from before caps may have a column like `cap` or `maps`, which stays ignored.
-        let missing = COLUMNS.into_iter().filter(|name| *name != "caps" && !columns.contains(&Some(name)));
-        if let Some(name) = closest(&heading(cell), missing.filter(is_read)) {
-            return Err(at.problem(format!("is no known column; did you mean {name}?")).under(cell));
-        }
-        if ["unit", "units"].contains(&heading(cell).as_str()) {
-            let problem =
-                "a column of units is not read: remove it, and write units in the amounts, as in 16GB";
-            return Err(at.problem(problem).under(cell));
-        }
-        let hint = if column(cell).is_some() { " (read only beside a column guarantee)" } else { "" };
-        ignored.push(format!("{}{hint}", excerpt(cell)));
+fn columns(sheet: &Sheet<'_>, notes: &mut Vec<Problem>) -> Result<Vec<(usize, &'static str)>, Problem> {
+    let (mut known, mut unread) =
+        sheet.columns(column, |cell| u8::from(!["cap", "guaranteed"].contains(&&*heading(cell))))?;
+    let has_guarantees = known.iter().any(|(_, name)| *name == "guarantee");
+    let is_read = |name: &str| has_guarantees || !SHARING[1..].contains(&name);
+    let is_dropped = |(index, name): &mut (usize, &str)| {
+        !is_read(name) && sheet.options.new_name(&sheet.header[*index]).is_none()
+    };
+    unread.extend(known.extract_if(.., is_dropped).map(|(index, _)| index));
+    unread.sort_unstable();
+    let missing: Vec<_> =
+        COLUMNS.into_iter().filter(|name| is_read(name) && known.iter().all(|it| it.1 != *name)).collect();
+    sheet.check_unread(&unread, |cell| doubt(cell, &missing))?;
+    if let Some(name) = missing.iter().find(|name| is_required(name)) {
+        let remedy = format!("it needs scope, resource and limit; name one with --column THEIRS={name}");
+        return Err(sheet.at.problem(format!("the header has no column {name}: {remedy}")));
     }
-    if let Some(name) = COLUMNS[..REQUIRED].iter().find(|name| !columns.contains(&Some(name))) {
-        return Err(
-            at.problem(format!("the header has no column {name}: it needs scope, resource and limit"))
-        );
-    }
-    if !ignored.is_empty() {
-        notes.push(at.problem(format!("ignored columns: {}", ignored.join(", "))));
-    }
-    Ok(columns)
+    let ignored = unread.iter().map(|index| &sheet.header[*index]).map(|cell| {
+        let is_unshared = column(cell).is_some_and(|name| !is_read(name));
+        excerpt(cell) + if is_unshared { " (read only beside a column guarantee)" } else { "" }
+    });
+    let ignored = ignored.collect::<Vec<_>>().join(", ");
+    notes.extend((!ignored.is_empty()).then(|| sheet.at.problem(format!("ignored columns: {ignored}"))));
+    Ok(known)
 }
 
-/// Whether a cell is the label of a row of sums: `Total`, `Grand total:`.
-pub(super) fn is_total(cell: &str) -> bool {
-    TOTALS.iter().any(|total| total.eq_ignore_ascii_case(cell.trim_end_matches(':')))
+/// A similar heading alone is no doubt: `note` is no `notice` unless it has a duration.
+fn doubt(cell: &str, missing: &[&'static str]) -> Option<Doubt> {
+    if ["unit", "units", "uom", "limit_unit", "unit_of_measure"].contains(&&*heading(cell)) {
+        let problem =
+            "is in a column of units, which is not read: write units in the amounts, as in 16GB, and"
+                .to_owned();
+        return Some(Doubt { matters: |_| true, problem, meaning: None });
+    }
+    let words = ["guarantee", "guaranteed", "cap", "caps", "soft", "burst", "rollover"].into_iter();
+    if let Some(name) =
+        words.filter(|word| has_word(cell, &[word])).filter_map(column).find(|name| missing.contains(name))
+    {
+        return Some(Doubt::near(name, is_amount));
+    }
+    let name = closest(&heading(cell), missing.iter().copied())?;
+    Some(Doubt::near(
+        name,
+        match name {
+            "rate" | "caps" => |cell| is_amount(cell) && cell.matches('/').count() != 2 && cell.contains('/'),
+            "grace" | "notice" => |cell| duration::parse(cell).is_ok(),
+            "anchor" => |cell| is_future(cell).is_some(),
+            "tz" => |cell| jiff::tz::TimeZone::get(cell).is_ok(),
+            _ if AMOUNTS.contains(&name) => is_amount,
+            _ => |_| true,
+        },
+    ))
 }
 
-pub(super) fn check_text(text: &str) -> Result<(), Problem> {
-    if text.trim().is_empty() {
-        return Err(super::read::nothing_in_it());
-    }
-    if let Some(problem) = super::syntax::pasted(text) {
-        return Err(problem);
-    }
-    if let Some(index) = text.lines().position(|line| line.len() > LINE_BYTES) {
-        return Err(Position::new(index + 1, 0).problem(TOO_LONG));
-    }
-    Ok(())
-}
-
-pub(super) fn check_closed(text: &str, at: Position, cells: &[String]) -> Result<(), Problem> {
-    // The parser lets an open quote swallow the rest of the file.
-    if cells.last().is_some_and(|cell| cell.contains('\n') && text.trim_end().ends_with(cell.as_str())) {
-        return Err(at.problem("the closing quote of a cell is missing"));
-    }
-    Ok(())
-}
-
-/// Hands out the rows of a table.
+/// Hands out the rows of a table, and returns its header.
 pub(super) fn read(
     text: &str,
+    options: &ColumnArgs,
     notes: &mut Vec<Problem>,
     mut take: impl FnMut(Row) -> Result<(), Problem>,
-) -> Result<(), Problem> {
+) -> Result<Vec<String>, Problem> {
     check_text(text)?;
-    let layout = Layout::of(text, notes)?;
-    let separator = layout.separator;
-    let ((notation, dates), mut sums) = (layout.notation(text), HashMap::<String, Decimal>::new());
-    let (mut rows, mut header) = (0, None);
-    for record in records(text, separator) {
+    let layout = Layout::of(text, options, notes)?;
+    let ((notation, dates), mut sums) = (layout.notation(), HashMap::<String, Decimal>::new());
+    let mut rows = 0;
+    for record in layout.sheet.rows() {
         let (at, cells) = record?;
-        check_closed(text, at, &cells)?;
-        // Concatenated tables repeat the header.
-        if at.line == layout.skipped_lines {
-            header = Some(cells);
-        } else if at.line > layout.skipped_lines && header.as_ref() != Some(&cells) {
+        if at.line > layout.sheet.at.line {
             if let Some(why) = layout.skips(&cells) {
                 notes.push(at.problem(why));
                 continue;
@@ -522,14 +444,12 @@ pub(super) fn read(
             *sum = sum.saturating_add(limit.unwrap_or_default());
             take(row)?;
             rows += 1;
-        } else if at.line < layout.skipped_lines
-            && cells.iter().filter(|cell| !cell.is_empty()).count() >= REQUIRED
-        {
+        } else if cells.iter().filter(|cell| !cell.is_empty()).count() >= REQUIRED {
             notes.push(at.problem("skipped a row above the header"));
         }
     }
     if rows == 0 {
-        return Err(Position::new(layout.skipped_lines, 0).problem("the table has no rows below its header"));
+        return Err(layout.sheet.at.problem("the table has no rows below its header"));
     }
-    Ok(())
+    Ok(layout.sheet.header)
 }

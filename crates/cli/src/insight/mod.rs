@@ -17,6 +17,7 @@ use quorate_insight::{anomalies, forecast, series, table as csv};
 use serde_json::json;
 
 use self::quotas::{Span, Target};
+use super::document::renaming;
 use super::output::{Output, fields, table};
 use super::times::{span, utc};
 use super::{Context, Failure};
@@ -82,6 +83,12 @@ struct Source {
     /// Its heading, or its number from 1 [default: the only one with numbers, or "value"]
     #[arg(long, value_name = "COLUMN", requires = "csv", conflicts_with = "scope")]
     value_column: Option<String>,
+    /// Read a column as the time or the value, like 'GPUs used=value'; may be repeated
+    #[arg(long = "column", value_name = "THEIRS=OURS", value_parser = renaming, requires = "csv", conflicts_with = "scope")]
+    renamed: Vec<(String, String)>,
+    /// Leave this column out; may be repeated
+    #[arg(long = "ignore", value_name = "COLUMN", requires = "csv", conflicts_with = "scope")]
+    ignored: Vec<String>,
     /// Read only this series: a heading, a label of rows, or COLUMN=LABEL; may be repeated
     #[arg(long, value_name = "NAME", requires = "csv", conflicts_with = "scope")]
     series: Vec<String>,
@@ -138,9 +145,22 @@ impl Source {
     }
 
     fn read(&self) -> Result<csv::Table, Failure> {
+        let (mut time_column, mut value_column) = (self.time_column.clone(), self.value_column.clone());
+        for (theirs, ours) in &self.renamed {
+            match ours.to_lowercase().as_str() {
+                "time" if time_column.is_none() => time_column = Some(theirs.clone()),
+                "value" if value_column.is_none() => value_column = Some(theirs.clone()),
+                _ => {
+                    return Err(Failure::Usage(format!(
+                        "--column {theirs}={ours}: a series has one time and one value"
+                    )));
+                }
+            }
+        }
         let options = csv::Options {
-            time_column: self.time_column.clone(),
-            value_column: self.value_column.clone(),
+            time_column,
+            value_column,
+            ignored: self.ignored.clone(),
             series: self.series.clone(),
             combine: self.sum.then_some(csv::Combine::Sum).or(self.mean.then_some(csv::Combine::Mean)),
             date_order: self.date_order.map(|order| match order {

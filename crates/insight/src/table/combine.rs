@@ -1,5 +1,7 @@
 //! One series from the values that share a time.
 
+use std::collections::{HashMap, HashSet};
+
 use super::layout::{Layout, Row};
 use super::listed;
 use super::selection::Selection;
@@ -52,6 +54,37 @@ pub(super) fn single(
     Ok(values.iter().map(|(_, sample)| *sample).collect())
 }
 
+/// Groups series that are scraped at one interval but at different offsets. `None` for any other values.
+fn rounds<'v, 'a>(selection: &Selection<'_>, values: &'v Values<'a>) -> Option<Vec<&'v Values<'a>>> {
+    const DAY_MS: u64 = 86_400_000;
+    let series = |row: &'a Row| selection.labels.iter().map(|column| row.cell(*column)).collect::<Vec<_>>();
+    let mut last = HashMap::new();
+    let mut steps: Vec<_> = values
+        .iter()
+        .filter_map(|(row, it)| Some(it.time_ms - last.insert(series(row), it.time_ms)?))
+        .collect();
+    steps.sort_unstable();
+    let step = *steps.get(steps.len() / 2)?;
+    let slack = step / 10;
+    let is_regular = steps.iter().filter(|it| it.abs_diff(step) <= slack).count() * 4 >= steps.len() * 3;
+    // Dates are never staggered, although a label such as the weekday repeats as regularly.
+    let is_offset =
+        |pair: &Values<'_>| (1..DAY_MS.min(step / 2 + 1)).contains(&(pair[1].1.time_ms - pair[0].1.time_ms));
+    if last.len() < 2 || !is_regular || !values.windows(2).any(is_offset) {
+        return None;
+    }
+    let (mut rounds, mut rest) = (Vec::new(), values);
+    while let [(_, first), ..] = rest {
+        let mut seen = HashSet::new();
+        let round = rest
+            .iter()
+            .take_while(|(row, it)| it.time_ms - first.time_ms < step && seen.insert(series(row)))
+            .count();
+        rounds.extend(rest.split_off(..round));
+    }
+    Some(rounds)
+}
+
 impl Combine {
     pub(super) fn apply(
         self,
@@ -77,6 +110,11 @@ impl Combine {
                 format!("rows that have the time of another: {repeated}; a forecast averages them")
             }));
             groups = rows;
+        } else if let Some(rounds) = rounds(selection, values) {
+            warnings.push(format!(
+                "the series are sampled at different moments; the values of each round are {verb}"
+            ));
+            groups = rounds;
         }
         for &column in &selection.labels {
             let name = layout.name(column).to_lowercase();

@@ -1,12 +1,13 @@
 //! Where in a file the times and the values stand.
 
+use std::borrow::Borrow;
+
+use quorate_base::table::{self, TITLE_ROWS, Unreadable, heading};
+
 use super::{Options, listed, numbers, times};
 
 /// The first of those that find the data wins: a file with semicolons may have decimal commas.
 const SEPARATORS: [u8; 4] = *b";\t|,";
-
-/// The data begins within so many rows.
-const TITLE_ROWS: usize = 50;
 
 /// A header of times has so many; a title may have two.
 const LEAST_DATES: usize = 3;
@@ -59,27 +60,21 @@ impl Row {
 }
 
 /// Those that are not empty and no comment.
-fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
-    let mut builder = csv::ReaderBuilder::new();
-    let reader = builder.has_headers(false).flexible(true).delimiter(separator).from_reader(text.as_bytes());
-    let row = |record: csv::Result<csv::StringRecord>| {
-        let record = record.expect("the text is in memory and UTF-8, and rows may have any length");
-        let start = record.position().expect("a record that was read has a position");
-        // That position is before the blank lines that the parser skipped.
-        let rest = &text.as_bytes()[usize::try_from(start.byte()).expect("the text is in memory")..];
-        let line = start.line() + rest.iter().take_while(|byte| **byte == b'\n').count() as u64;
-        // After padding, the parser takes quotes for text. A spreadsheet marks text with ' or =.
-        let cell =
-            |cell: &str| cell.trim().trim_start_matches(['\'', '=']).trim_matches('"').trim().to_owned();
-        Row { line, cells: record.iter().map(cell).collect() }
-    };
-    reader.into_records().map(row).filter(|row| row.width() > 0 && !row.cell(0).starts_with('#'))
+fn rows(text: &str, separator: u8) -> impl Iterator<Item = Result<Row, Unreadable>> {
+    // A spreadsheet marks text with ' or =.
+    let cell = |cell: &String| cell.trim_start_matches(['\'', '=']).trim_matches('"').trim().to_owned();
+    let rows = table::rows(text, separator)
+        .map(move |row| row.map(|(line, cells)| Row { line, cells: cells.iter().map(cell).collect() }));
+    rows.filter(|row| !row.as_ref().is_ok_and(|row| row.width() == 0 || row.cell(0).starts_with('#')))
 }
 
 /// The columns as rows, if the times are in the header, as cost explorers and pivot tables have them.
 fn transposed(text: &str, separator: u8) -> Option<Vec<Row>> {
-    let start = rows(text, separator).take(TITLE_ROWS).position(|row| row.dates() >= LEAST_DATES)?;
-    let table: Vec<Row> = rows(text, separator).skip(start).collect();
+    let start = rows(text, separator)
+        .map_while(Result::ok)
+        .take(TITLE_ROWS)
+        .position(|row| row.dates() >= LEAST_DATES)?;
+    let table: Vec<Row> = rows(text, separator).skip(start).collect::<Result<_, _>>().ok()?;
     let width = table[0].width();
     // Short rows under a long header must not multiply the size of the file.
     let is_wide = table.get(1)?.dates() == 0 && width.saturating_mul(table.len()) <= text.len();
@@ -94,11 +89,13 @@ fn transposed(text: &str, separator: u8) -> Option<Vec<Row>> {
 }
 
 /// The first row with its time where most have theirs: a sum above the data may look like a serial date.
-fn first_data(rows: &[Row]) -> Option<usize> {
-    let times: Vec<_> =
-        rows.iter().take(TITLE_ROWS).map(|row| row.time_column().filter(|_| row.is_data())).collect();
-    let data = (0..times.len()).filter(|at| times[*at].is_some());
-    data.min_by_key(|at| times.iter().filter(|time| **time != times[*at]).count())
+fn first_data(rows: impl Iterator<Item = impl Borrow<Row>>) -> Option<usize> {
+    let kinds = rows.map(|row| (row.borrow().time_column(), row.borrow().is_data())).enumerate();
+    // A series may begin with any number of times without a value.
+    let head: Vec<_> =
+        kinds.filter(|(_, (time, is_data))| *is_data || time.is_none()).take(TITLE_ROWS).collect();
+    let data = head.iter().filter(|(_, (_, is_data))| *is_data);
+    Some(data.min_by_key(|(_, kind)| head.iter().filter(|(_, other)| other != kind).count())?.0)
 }
 
 /// The last title, unless that is a row of sums or units below the headings.
@@ -128,30 +125,44 @@ impl Layout {
         let table = |separator| {
             let columns = transposed(text, separator);
             let is_transposed = columns.is_some();
-            let head = || first_data(&rows(text, separator).take(TITLE_ROWS).collect::<Vec<_>>());
-            let start = columns.as_deref().map_or_else(head, first_data)?;
+            let head = || first_data(rows(text, separator).map_while(Result::ok));
+            let start = columns.as_deref().map_or_else(head, |rows| first_data(rows.iter()))?;
             Some((
                 separator,
                 is_transposed,
                 start,
-                columns.unwrap_or_else(|| rows(text, separator).collect()),
+                columns.map_or_else(|| rows(text, separator).collect(), Ok),
             ))
         };
-        let (separator, is_transposed, start, mut titles) = SEPARATORS.into_iter().find_map(table).ok_or(
+        let mut separators = table::declared_separator(text).into_iter().chain(SEPARATORS);
+        let (separator, is_transposed, start, titles) = separators.find_map(table).ok_or(
             "no row has a time and a number; write rows like 2026-01-31T12:00:00Z,42, with an offset for any zone but UTC",
         )?;
+        let mut titles: Vec<Row> = titles.map_err(|error: Unreadable| error.to_string())?;
         let time = titles[start].time_column().expect("it is data");
         // Values may be missing at first.
         let is_title = |row: &Row| times::Written::parse(row.cell(time)).is_none();
         let rows = titles.split_off(titles[..start].iter().rposition(is_title).map_or(0, |last| last + 1));
         let header = header(titles, time);
         let mut layout = Self { separator, rows, header, time, clock: None, is_transposed };
+        layout.ignore(&options.ignored)?;
         if let Some(name) = &options.time_column {
             layout.time = layout.column(name)?;
         }
         layout.clock = Some(layout.time + 1).filter(|next| times::is_clock(layout.rows[0].cell(*next)));
         layout.check_widths()?;
         Ok(layout)
+    }
+
+    fn ignore(&mut self, names: &[String]) -> Result<(), String> {
+        for column in names.iter().flat_map(|name| self.column(name)).collect::<Vec<_>>() {
+            let rows = self.header.iter_mut().chain(&mut self.rows);
+            rows.filter_map(|row| row.cells.get_mut(column)).for_each(String::clear);
+            if column == self.time {
+                self.time = self.rows[0].time_column().ok_or("the only column with times is ignored")?;
+            }
+        }
+        Ok(())
     }
 
     /// Its heading, or else its number from 1.
@@ -162,7 +173,7 @@ impl Layout {
     }
 
     fn columns(&self) -> std::ops::Range<usize> {
-        0..self.header.iter().chain(self.rows.iter().take(TITLE_ROWS)).map(Row::width).max().unwrap_or(0)
+        0..self.header.iter().chain(&self.rows).map(Row::width).max().unwrap_or(0)
     }
 
     pub(super) fn names(&self, columns: impl Iterator<Item = usize>) -> String {
@@ -170,7 +181,7 @@ impl Layout {
     }
 
     pub(super) fn column(&self, name: &str) -> Result<usize, String> {
-        let named = self.columns().find(|column| self.name(*column).eq_ignore_ascii_case(name));
+        let named = self.columns().find(|column| heading(&self.name(*column)) == heading(name));
         named
             .or_else(|| self.columns().find(|column| (column + 1).to_string() == name))
             .ok_or_else(|| format!("there is no column {name:?}; there are {}", self.names(self.columns())))

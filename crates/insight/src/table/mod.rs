@@ -22,6 +22,7 @@ pub struct Options {
     /// A heading, or a number from 1.
     pub time_column: Option<String>,
     pub value_column: Option<String>,
+    pub ignored: Vec<String>,
     /// Headings of columns, or labels of rows as `LABEL` or `COLUMN=LABEL`; all series if empty.
     pub series: Vec<String>,
     pub combine: Option<Combine>,

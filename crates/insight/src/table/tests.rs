@@ -181,3 +181,30 @@ fn ids_are_not_added_up_and_a_late_or_staggered_series_is_noticed() {
     let staggered = read(&rows(|at| if at % 2 == 0 { "a,1" } else { "b,9" }), &Options::default());
     assert!(staggered.expect("it is read").warnings[0].contains("--series"));
 }
+
+#[test]
+fn staggered_series_are_added_up_by_round() {
+    let round = |hour: u64| {
+        [(0, "a"), (7_000, "b"), (19_000, "c")]
+            .map(|(ms, host)| format!("{},{host},40\n", AT + hour * 3_600_000 + ms))
+    };
+    let text: String = (0..4).flat_map(round).collect();
+    assert_eq!(values(&text, &[], Some(Combine::Sum)), [120.0; 4]);
+    let weekdays: String =
+        (0..21).map(|day| format!("{},day-{},1\n", AT + day * 86_400_000, day % 7)).collect();
+    assert_eq!(values(&weekdays, &[], Some(Combine::Sum)), [1.0; 21]);
+}
+
+#[test]
+fn a_series_may_begin_late_and_a_column_may_be_ignored() {
+    let empty: String = (1..=60).rev().map(|before| format!("{},\n", AT - before * 1_000)).collect();
+    for header in ["", "Time,Value\n"] {
+        assert_eq!(plain(&format!("{header}{empty}{AT},5\n")), [(AT, 5.0)]);
+    }
+    let options =
+        Options { ignored: vec!["exported".to_owned(), "account id".to_owned()], ..Options::default() };
+    assert_eq!(
+        samples("Exported,t,Account ID,cost\n2025-01-01,2024-02-13 14:30,7,1\n", &options),
+        [(AT, 1.0)]
+    );
+}

@@ -1,12 +1,15 @@
 //! The headings and units of a table of prices, as price lists spell them: `Input ($/1M tokens)`.
 
+use quorate_base::table::heading;
+use quorate_base::text_file::closest;
 use quorate_client::v1;
 use quorate_ledger::money::COST;
 
+use crate::document::sheet::{Doubt, has_word, is_amount};
 use crate::price::unit::Per;
 
 /// The headings that a misspelled one is compared with.
-pub(super) const HEADINGS: [&str; 10] = [
+const HEADINGS: [&str; 10] = [
     "resource",
     "price",
     "model",
@@ -49,12 +52,13 @@ impl Column {
         let all = words(heading);
         Some(match all.join("_").as_str() {
             "resource" | "resource_name" => Self::Resource,
-            "per" | "unit" | "units" => Self::Per,
+            "per" | "unit" | "units" | "uom" | "pricing_unit" | "price_unit" | "billing_unit"
+            | "unit_of_measure" => Self::Per,
             "model" | "model_name" | "model_id" => Self::Label("model".to_owned()),
             "labels" | "label" => Self::Labels,
             "scope" | "path" => Self::Scope,
             "into" => Self::Into,
-            "currency" => Self::Currency,
+            "currency" | "currency_code" => Self::Currency,
             name if resource(name).is_some() => Self::Price(resource(name), None),
             _ => {
                 let (per, mut rest) = split_unit(&all);
@@ -74,6 +78,48 @@ impl Column {
             }
         })
     }
+}
+
+/// Requests carry the id of a model, not its display name.
+pub(super) fn rank(cell: &str) -> u8 {
+    match heading(cell).as_str() {
+        "model_name" => 0,
+        "model_id" => 2,
+        _ => 1,
+    }
+}
+
+/// A similar heading alone is no doubt: `source` is no `resource` where the columns name the resources.
+pub(super) fn doubt(cell: &str, read: &[(usize, Column)], resources: &[v1::Resource]) -> Option<Doubt> {
+    let has = |wanted: &dyn Fn(&Column) -> bool| read.iter().any(|(_, column)| wanted(column));
+    let is_wide = has(&|it| matches!(it, Column::Price(Some(_), _)));
+    let is_missing = |name: &&str| match Column::of(name, resources) {
+        Some(Column::Resource | Column::Price(None, _)) if is_wide => false,
+        Some(Column::Price(of, _)) => !has(&|it| matches!(it, Column::Price(other, _) if *other == of)),
+        column => !has(&|it| Some(it) == column.as_ref()),
+    };
+    let is_text: fn(&str) -> bool = |cell| !is_amount(cell);
+    if let Some(name) = closest(&heading(cell), HEADINGS.into_iter().filter(is_missing)) {
+        return Some(Doubt::near(
+            name,
+            match Column::of(name, resources)? {
+                Column::Price(..) => is_amount,
+                Column::Labels => |cell| cell.contains('='),
+                _ => is_text,
+            },
+        ));
+    }
+    if has_word(cell, &["quantity", "qty"])
+        || ["unit_size", "package_size", "per_units"].contains(&&*heading(cell))
+    {
+        return Some(Doubt::near("per", |cell| cell != "1"));
+    }
+    // Without a label, a model's price would apply to every request.
+    let is_unlabelled = !has(&|it| matches!(it, Column::Label(_) | Column::Labels));
+    let may_name_model = has_word(cell, &["model", "engine", "deployment", "llm"])
+        || is_wide && !has(&|it| *it == Column::Scope);
+    let is_id = ["api_name", "api_id", "api_model", "api_model_name", "slug"].contains(&&*heading(cell));
+    (is_unlabelled && may_name_model || is_id).then(|| Doubt::near("model", is_text))
 }
 
 /// A text that is only a unit: `million`, `1K tokens`.

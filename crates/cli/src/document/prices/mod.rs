@@ -2,6 +2,7 @@
 
 mod columns;
 mod litellm;
+mod remarks;
 mod table;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use quorate_client::v1;
 use super::plan_files::{LoadedPlan, note, text_of};
 use super::problem::Position;
 use super::read::Encoder;
+use super::sheet::ColumnArgs;
 use super::tree::Node;
 use super::{bytes_of, merge, name_of};
 use crate::output::descriptor;
@@ -33,6 +35,8 @@ pub(crate) struct PriceFile {
     /// The unit of the prices of a CSV that name none
     #[arg(long, value_enum, value_name = "UNIT")]
     per: Option<Per>,
+    #[command(flatten)]
+    columns: ColumnArgs,
     /// Name every entry in the notes, not only the first five
     #[arg(long)]
     show_skipped: bool,
@@ -41,6 +45,7 @@ pub(crate) struct PriceFile {
 /// The content of a file.
 #[derive(Default)]
 struct Import {
+    header: Vec<String>,
     prices: Vec<(Position, v1::PlannedPrice)>,
     /// The entries that each remark concerns.
     notes: BTreeMap<&'static str, Vec<String>>,
@@ -58,9 +63,13 @@ impl PriceFile {
         let (is_table, mut notes) = (!bytes.trim_ascii_start().starts_with(b"{"), Vec::new());
         let text = text_of(&self.file, bytes, is_table, &mut notes)?;
         notes.iter().for_each(|problem| note(&problem.in_file(&name).to_string()));
-        let import =
-            if is_table { table::read(&text, resources, self.per) } else { litellm::read(&text, resources) };
-        let Import { prices, notes } = import.map_err(|problem| problem.in_file(&name))?;
+        let import = if is_table {
+            table::read(&text, resources, self.per, &self.columns)
+        } else {
+            litellm::read(&text, resources)
+        };
+        let Import { prices, notes, header } = import.map_err(|problem| problem.in_file(&name))?;
+        self.columns.check_used(&header)?;
         for (remark, entries) in &notes {
             let shown = if self.show_skipped { entries.len() } else { entries.len().min(MOST_NAMED) };
             let more = match entries.len() - shown {
@@ -75,11 +84,11 @@ impl PriceFile {
         let field = descriptor::<v1::Plan>()?.get_field_by_name("prices").expect("a plan has prices");
         let mut encoder = Encoder::default();
         encoder.map.enter_file(&name);
-        for (at, price) in &prices {
+        for (at, price) in prices {
             // As documents of their own, rows may repeat a price but not contradict it.
             encoder.documents += 1;
             encoder
-                .top_level_item(&field, &self.node(*at, price))
+                .top_level_item(&field, &self.node(at, &price))
                 .map_err(|problem| problem.in_file(&name))?;
         }
         let (plan, places) = merge::merge(encoder).map_err(|(file, problem)| problem.in_file(&file))?;

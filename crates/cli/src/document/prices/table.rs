@@ -1,65 +1,92 @@
 //! A CSV of prices, with a row for each price or a column for each resource.
 
-use quorate_base::text_file::closest;
 use quorate_client::v1;
 
 use super::Import;
-use super::columns::{Column, HEADINGS, unit};
+use super::columns::{Column, doubt, rank, unit};
+use super::remarks::{DefaultUnit, default_unit, units_in};
 use crate::arguments;
 use crate::document::cell_amount::Notation;
+use crate::document::limits::PRICES;
 use crate::document::problem::{Position, Problem, excerpt};
-use crate::document::table::{
-    SEPARATORS, check_closed, check_text, declared_separator, find_header, heading, is_total, records,
-};
+use crate::document::sheet::{ColumnArgs, Sheet, check_text, is_blank, is_total};
 use crate::price::unit::{MILLION, Per, cost_decimals, decimal};
 
-const NO_HEADER: &str = "expected a header with resource and price, or with model and a column for each resource, such as input_tokens";
+const NO_HEADER: &str = "expected a header with resource and price, or with model and a column for each resource, such as input_tokens; name others with --column THEIRS=OURS";
 const NO_UNIT: &str = "the price has no unit: add --per million or --per unit, or a column \"per\"";
-const NO_PRICE: [&str; 6] = ["", "-", "–", "—", "n/a", "na"];
 
 struct Table {
     header: Vec<String>,
     /// The columns that are read, with their positions.
     columns: Vec<(usize, Column)>,
+    unread: Vec<usize>,
     notation: Notation,
-    per: Option<Per>,
+    per: DefaultUnit,
     decimals: u32,
 }
 
-pub(super) fn read(text: &str, resources: &[v1::Resource], per: Option<Per>) -> Result<Import, Problem> {
+pub(super) fn read(
+    text: &str,
+    resources: &[v1::Resource],
+    per: Option<Per>,
+    options: &ColumnArgs,
+) -> Result<Import, Problem> {
     check_text(text)?;
-    let columns = |cells: &[String]| -> Vec<_> {
-        cells
-            .iter()
-            .enumerate()
-            .filter_map(|(index, cell)| Some((index, Column::of(cell, resources)?)))
-            .collect()
-    };
-    let declared = declared_separator(text);
-    let separators = if declared.is_some() { declared.as_slice() } else { &SEPARATORS };
-    let (separator, start, header) = find_header(text, separators, |cells| columns(cells).len() >= 2)
+    let sheet = Sheet::find(text, options, |cell| Column::of(cell, resources).is_some())
         .ok_or_else(|| Position::new(1, 0).problem(NO_HEADER))?;
-    let (notation, decimals) = (Notation::new(separator), cost_decimals(resources));
-    let (mut table, mut import) =
-        (Table { columns: columns(&header), header, notation, per, decimals }, Import::default());
-    table.check_header(start, &mut import)?;
-    for (_, cells) in records(text, separator).map_while(Result::ok).filter(|(at, _)| at.line > start.line) {
-        let prices = table.columns.iter().filter(|(_, column)| matches!(column, Column::Price(..)));
-        prices.filter_map(|(index, _)| cells.get(*index)).for_each(|cell| table.notation.observe(cell));
+    let (mut columns, unread) = sheet.columns(|cell| Column::of(cell, resources), rank)?;
+    sheet.check_unread(&unread, |cell| doubt(cell, &columns, resources))?;
+    let has = |wanted: fn(&Column) -> bool| columns.iter().any(|(_, column)| wanted(column));
+    let is_wide = has(|column| matches!(column, Column::Price(Some(_), _)));
+    if [has(|it| *it == Column::Resource), has(|it| matches!(it, Column::Price(None, _)))] != [!is_wide; 2] {
+        return Err(sheet.at.problem(NO_HEADER));
     }
-    for record in records(text, separator) {
+    let mut priced = Vec::new();
+    for (index, column) in &mut columns {
+        if let Column::Price(_, per) = column {
+            // A renamed column keeps the unit of its heading.
+            let named = units_in(&sheet.header[*index]).pop().filter(|_| per.is_none());
+            let unknown = || {
+                sheet.at.problem("has a unit that no price can have: convert it").under(&sheet.header[*index])
+            };
+            *per = named.map(|it| it.ok_or_else(unknown)).transpose()?.or(*per);
+            priced.push(*index);
+        }
+    }
+    let mut notation = Notation::new(sheet.separator);
+    for (_, cells) in sheet.body().take(PRICES) {
+        priced.iter().filter_map(|index| cells.get(*index)).for_each(|cell| notation.observe(cell));
+    }
+    let is_remark = |cells: &[String]| {
+        cells[0].starts_with("# ") || cells.iter().filter(|cell| !cell.is_empty()).count() == 1
+    };
+    let per = default_unit(&sheet, per, is_remark)?;
+    let mut import = Import { header: sheet.header.clone(), ..Import::default() };
+    unread.iter().for_each(|index| import.note("ignored columns", excerpt(&sheet.header[*index])));
+    let table = Table {
+        header: sheet.header.clone(),
+        columns,
+        unread,
+        notation,
+        per,
+        decimals: cost_decimals(resources),
+    };
+    for record in sheet.rows() {
         let (at, cells) = record?;
-        check_closed(text, at, &cells)?;
         let mut filled = cells.iter().filter(|cell| !cell.is_empty());
-        if at.line < start.line {
+        if at.line < sheet.at.line {
             if filled.count() >= table.columns.len() {
                 import.note("skipped the rows above the header", line(at));
             }
-        } else if cells != table.header {
-            match filled.next().is_some_and(|first| first.starts_with("# ") || is_total(first)) {
-                true => import.note("skipped comments and totals", line(at)),
-                false => table.add_row(at, &cells, &mut import)?,
-            }
+        } else if filled.next().is_some_and(|first| first.starts_with("# ") || is_total(first)) {
+            import.note("skipped comments and totals", line(at));
+        } else {
+            table.add_row(at, &cells, &mut import)?;
+        }
+        if import.notes.values().map(Vec::len).fold(import.prices.len(), usize::max) > PRICES {
+            return Err(
+                at.problem(format!("there are more prices than the limit of {PRICES}: split the file"))
+            );
         }
     }
     Ok(import)
@@ -74,35 +101,6 @@ fn unit_of(text: &str) -> Result<Per, String> {
 }
 
 impl Table {
-    fn check_header(&self, at: Position, import: &mut Import) -> Result<(), Problem> {
-        for (count, (index, column)) in self.columns.iter().enumerate() {
-            if self.columns[..count].iter().any(|(_, earlier)| earlier == column) {
-                return Err(at
-                    .problem("is a second column of that meaning: keep one")
-                    .under(&self.header[*index]));
-            }
-        }
-        let is_read = |index| self.columns.binary_search_by_key(&index, |(index, _)| *index).is_ok();
-        let missing =
-            HEADINGS.into_iter().filter(|name| self.header.iter().all(|cell| heading(cell) != *name));
-        let missing: Vec<_> = missing.collect();
-        for (_, cell) in
-            self.header.iter().enumerate().filter(|(index, cell)| !cell.is_empty() && !is_read(*index))
-        {
-            if let Some(name) = closest(&heading(cell), missing.iter().copied()) {
-                return Err(at.problem(format!("is no known column; did you mean {name}?")).under(cell));
-            }
-            import.note("ignored columns", excerpt(cell));
-        }
-        let has = |wanted: fn(&Column) -> bool| self.columns.iter().any(|(_, column)| wanted(column));
-        let is_wide = has(|column| matches!(column, Column::Price(Some(_), _)));
-        let long = [
-            has(|column| *column == Column::Resource),
-            has(|column| matches!(column, Column::Price(None, _))),
-        ];
-        if long == [!is_wide; 2] { Ok(()) } else { Err(at.problem(NO_HEADER)) }
-    }
-
     fn add_row(&self, at: Position, cells: &[String], import: &mut Import) -> Result<(), Problem> {
         // A split number pushes even an empty last cell beyond the header.
         let is_digits = |cell: &String| !cell.is_empty() && cell.bytes().all(|byte| byte.is_ascii_digit());
@@ -119,7 +117,7 @@ impl Table {
             let (cell, heading) = (cells.get(*index).map_or("", String::as_str), &self.header[*index]);
             let wrong = |problem: String| at.problem(problem).under(heading);
             match column {
-                Column::Price(..) if NO_PRICE.contains(&&*cell.to_lowercase()) => {
+                Column::Price(..) if is_blank(cell) => {
                     import.note(
                         "skipped the cells without a price",
                         format!("{} in {}", excerpt(heading), line(at)),
@@ -151,11 +149,24 @@ impl Table {
                 resource: resource.as_ref().unwrap_or(&row.resource).clone(),
                 ..row.clone()
             };
-            self.set_amount(&mut price, cell, [of_column, per])
+            self.set_amount(&mut price, cell, [of_column, per], cells)
                 .map_err(|problem| at.problem(problem).under(heading))?;
             import.prices.push((at, price));
         }
         Ok(())
+    }
+
+    /// Unless an ignored cell of the row names another.
+    fn default_unit(&self, row: &[String]) -> DefaultUnit {
+        let default = self.per.clone()?;
+        let differs = |cell: &String| units_in(cell).iter().any(|per| per.is_none() || *per != default);
+        let Some(&index) = self.unread.iter().find(|index| row.get(**index).is_some_and(differs)) else {
+            return Ok(default);
+        };
+        let (name, cell) = (excerpt(&self.header[index]), excerpt(&row[index]));
+        Err(format!(
+            "the price has no unit of its own, and {name} says \"{cell}\": give --column '{name}=per' or --ignore '{name}'"
+        ))
     }
 
     /// `units` are those that the column and the row name.
@@ -164,6 +175,7 @@ impl Table {
         price: &mut v1::PlannedPrice,
         cell: &str,
         units: [Option<Per>; 2],
+        row: &[String],
     ) -> Result<(), String> {
         if price.resource.is_empty() {
             return Err("the row names no resource".to_owned());
@@ -180,7 +192,7 @@ impl Table {
         let amount = decimal(number.strip_suffix("USD").unwrap_or(&number))
             .ok_or_else(|| format!("\"{}\" is no price like 2.50 or $2.50", excerpt(cell)))?;
         let mut named = units.into_iter().flatten().chain(own.map(unit_of).transpose()?);
-        let per = match named.next().or(self.per) {
+        let per = match named.next().map_or_else(|| self.default_unit(row), |per| Ok(Some(per)))? {
             // Tokens are quoted per million as often as not.
             None if price.resource.ends_with("tokens") && !amount.is_zero() => return Err(NO_UNIT.to_owned()),
             per => per.unwrap_or(Per::Unit),
