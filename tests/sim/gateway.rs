@@ -1,4 +1,4 @@
-//! The keeper's commands of cluster version 14: a prepaid account with a cap, a refunding rate, prices by label and leases.
+//! The keeper's commands on a prepaid account with caps, a refunding rate, prices by label, reported cost and leases.
 
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::*;
@@ -11,6 +11,7 @@ use crate::quotas::amount;
 pub const GATEWAY: &str = "gateway";
 pub const COST: &str = "cost_usd";
 pub const CAP: u64 = 20;
+pub const MODEL_CAP: u64 = 10;
 /// It divides a day, so windows begin at its multiples.
 pub const WINDOW_MS: u64 = 2_000;
 
@@ -47,11 +48,20 @@ pub fn opening() -> Vec<Command> {
     vec![
         Command::RegisterResource(RegisterResourceRequest { resource: Some(tokens), ..Default::default() }),
         Command::CreateScope(CreateScopeRequest { path: GATEWAY.into(), ..Default::default() }),
-        set(COST, 0, Policy { caps: vec![format!("{CAP}/{WINDOW_MS}ms")], ..Default::default() }),
+        set(
+            COST,
+            0,
+            Policy {
+                caps: vec![format!("{CAP}/{WINDOW_MS}ms")],
+                label_caps: vec![format!("{MODEL_CAP}/{WINDOW_MS}ms,model=*")],
+                ..Default::default()
+            },
+        ),
         set(TOKENS, 1_000_000, Policy { rate: "10/1s".into(), rate_refund: true, ..Default::default() }),
         Command::SetPrice(of_model(MODELS[0])),
         Command::SetPrice(of_model(MODELS[1])),
         Command::SetPrice(price("required")),
+        Command::SetPrice(SetPriceRequest { resource: COST.into(), ..price("100%") }),
     ]
 }
 
@@ -83,6 +93,7 @@ pub fn lease(random: &mut SmallRng, leases: &[u64]) -> Command {
 pub fn next(random: &mut SmallRng, calls: &[u64], now: u64) -> Command {
     let (scope, units) = (GATEWAY.to_owned(), random.random_range(0..6u64));
     let labels = [("model".to_owned(), MODELS[random.random_range(0..MODELS.len())].to_owned())];
+    let cost = if units % 2 == 1 { "2".to_owned() } else { String::new() };
     // Names repeat, as the webhooks of payments do.
     let name = format!("payment-{}", now / 1_000 - units);
     let call = calls.iter().rev().nth(random.random_range(0..2));
@@ -107,11 +118,13 @@ pub fn next(random: &mut SmallRng, calls: &[u64], now: u64) -> Command {
             lines: vec![HoldAmount { scope, resource: TOKENS.into(), amount: units.to_string() }],
             labels: labels.into(),
             actual: true,
+            cost,
             ..Default::default()
         }),
         _ => Command::Reserve(ReserveRequest {
             lines: vec![Line { scope, resource: TOKENS.into(), amount: "3".into(), ..Default::default() }],
             labels: labels.into(),
+            cost,
             ttl_ms: Some(random.random_range(200..2_000)),
             ..Default::default()
         }),

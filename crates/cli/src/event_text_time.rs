@@ -115,7 +115,12 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
 
 fn price_text(set: &v1::PriceSet, is_listed: bool) -> String {
     let v1::PriceSet { resource: priced, budget, scope, amount, labels, .. } = set;
-    let change = if is_listed && labels.is_empty() {
+    let change = if priced == budget {
+        format!(
+            "set the markup to {}",
+            amount.as_ref().map_or("inherit".to_owned(), |percent| format!("{percent}%"))
+        )
+    } else if is_listed && labels.is_empty() {
         format!("made a price of {priced} {}", if amount.is_some() { "required" } else { "optional" })
     } else {
         let labels: String = labels.iter().map(|(key, value)| format!(" {key}={value}")).collect();

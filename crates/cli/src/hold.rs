@@ -73,6 +73,9 @@ pub struct CommitArgs {
     /// expired, and close it
     #[arg(long, requires = "lines", conflicts_with_all = ["keep_rest", "force"])]
     actual: bool,
+    /// With --actual: the cost that you computed; it replaces the prices where `quorate price markup` applies
+    #[arg(long, value_name = "USD", value_parser = arguments::amount, requires = "actual")]
+    cost: Option<String>,
     /// With --actual: mark the charge as an estimate
     #[arg(long, requires = "actual")]
     estimated: bool,
@@ -171,7 +174,7 @@ pub struct ListHoldsArgs {
 
 impl CommitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, keep_rest, close, force, actual, estimated, labels, preview } = self;
+        let Self { name, lines, keep_rest, close, force, actual, cost, estimated, labels, preview } = self;
         let (hold_id, hold_key, hold) = name.parts();
         let message = v1::CommitRequest {
             hold_id,
@@ -181,6 +184,7 @@ impl CommitArgs {
             force,
             actual,
             estimated,
+            cost: cost.unwrap_or_default(),
             labels: arguments::labels(labels).map_err(Failure::Usage)?,
             r#final: keep_rest.then_some(false),
             validate_only: preview.is_wanted(),

@@ -54,7 +54,7 @@ pub(super) struct PolicyArgs {
     )]
     allow_transfer: Option<bool>,
     #[command(flatten)]
-    time: TimeArgs,
+    pub(super) time: TimeArgs,
     #[command(flatten)]
     sharing: SharingArgs,
 }
@@ -198,6 +198,7 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "rate" => text(&policy.rate),
             "rate_burst" => text(&policy.rate_burst),
             "caps" => text(&policy.caps.join(" ")),
+            "label_caps" => text(&policy.label_caps.join(" ")),
             "rate_refund" => Some(policy.rate_refund.to_string()),
             "guarantee" => text(&policy.guarantee),
             "lend" => text(&policy.lend),
@@ -297,7 +298,7 @@ pub(super) mod tests {
     fn the_names_in_the_mask_are_fields_of_the_policy() {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
                      --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
-                     --rate none --count-denials --cap none --rate-refund --guarantee none --weight 2 --notice 0s";
+                     --rate none --count-denials --cap 1/day,a=b --cap none --rate-refund --guarantee none --weight 2 --notice 0s";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::output::descriptor::<v1::Policy>().expect("described");

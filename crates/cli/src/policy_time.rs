@@ -29,7 +29,8 @@ pub(super) struct TimeArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
     carry_overage: Option<bool>,
-    /// A further window on a budget, such as 20/day; up to four, which replace all earlier ones; or 'none'
+    /// A further window on a budget, such as 20/day; on one label, 5/month,model=large; or on each of its values,
+    /// '2/day,session=*'. They replace the earlier caps of their kind, and 'none' clears both kinds
     #[arg(long = "cap", value_name = "AMOUNT/WINDOW")]
     caps: Vec<String>,
     /// A token bucket that refills by so much, such as 100/1s; or 'none'
@@ -53,12 +54,19 @@ fn text_or_none(text: &str) -> Result<String, Infallible> {
 }
 
 impl TimeArgs {
+    /// Beside label caps, `none` clears only the plain ones.
+    pub(super) fn clears_caps(&self) -> bool {
+        let plain: Vec<_> = self.caps.iter().filter(|cap| !cap.contains('=')).collect();
+        matches!(plain[..], [only] if only.eq_ignore_ascii_case("none"))
+    }
+
     /// A policy with these fields alone. Adds the names of those that were said to `fields`.
     pub(super) fn policy(self, fields: &mut Vec<String>) -> v1::Policy {
         // What depends on a period or a rate goes with it.
         let no_period = self.period.as_deref() == Some("");
         let no_rate = self.rate.as_deref() == Some("");
-        let no_caps = matches!(&self.caps[..], [only] if only.eq_ignore_ascii_case("none"));
+        let no_caps = self.clears_caps();
+        let (label_caps, caps): (Vec<_>, Vec<_>) = self.caps.into_iter().partition(|cap| cap.contains('='));
         let said = [
             ("period", self.period.is_some()),
             ("anchor", no_period || self.anchor.is_some()),
@@ -68,7 +76,8 @@ impl TimeArgs {
             ("rate", self.rate.is_some()),
             ("rate_burst", no_rate || self.rate_burst.is_some()),
             ("count_denials", self.count_denials.is_some()),
-            ("caps", !self.caps.is_empty()),
+            ("caps", !caps.is_empty()),
+            ("label_caps", !label_caps.is_empty()),
             // The ledger clears it with the rate: naming it would need cluster version 14.
             ("rate_refund", self.rate_refund.is_some()),
         ];
@@ -82,7 +91,8 @@ impl TimeArgs {
             rate: self.rate.unwrap_or_default(),
             rate_burst: self.rate_burst.unwrap_or_default(),
             count_denials: self.count_denials.unwrap_or_default(),
-            caps: if no_caps { Vec::new() } else { self.caps },
+            caps: if no_caps { Vec::new() } else { caps },
+            label_caps,
             rate_refund: self.rate_refund.unwrap_or_default(),
             ..Default::default()
         }
@@ -112,7 +122,8 @@ pub(super) fn rate_text(policy: &v1::Policy) -> Option<String> {
 
 /// "5/hour 20/day", with the zone unless a period shows it; none without a cap.
 pub(super) fn caps_text(policy: &v1::Policy) -> Option<String> {
-    let v1::Policy { caps, period, tz, tz_rule, .. } = policy;
+    let v1::Policy { caps, label_caps, period, tz, tz_rule, .. } = policy;
+    let caps = [&caps[..], label_caps].concat();
     let zone = if period.is_empty() && !tz.is_empty() {
         format!(" (tz {tz}, rule {tz_rule})")
     } else {

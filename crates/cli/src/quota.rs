@@ -4,6 +4,8 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
+use quorate_ledger::tree::PolicyField;
+use quorate_ledger::value::rules::LABEL_CAPS;
 
 use super::automation::autoscale::AutoscaleArgs;
 use super::booking::ids_text;
@@ -228,6 +230,7 @@ impl SetArgs {
                 "LIMIT is missing: write `quota set {scope} {resource} unlimited …` for no limit, or add --patch to keep the rest of an existing quota"
             )));
         }
+        let clears_caps = policy.time.clears_caps();
         let (policy, mut fields) = policy.policy(limit);
         fields.extend(autoscale.is_given().then(|| "autoscale".to_owned()));
         if patch && fields.is_empty() {
@@ -239,12 +242,20 @@ impl SetArgs {
             true => format!("changed: {scope} {resource} in {what}"),
             false => format!("set: {scope} {resource} to {what}"),
         };
+        let mut mask = patch.then_some(fields);
+        // Only a mask clears label caps, and an older cluster would reject their name.
+        if clears_caps
+            && LABEL_CAPS.holds_at(context.client.get_time(v1::GetTimeRequest {}).await?.cluster_version)
+        {
+            let whole = || PolicyField::named().map(|(_, name)| name.to_owned()).collect();
+            mask.get_or_insert_with(whole).push("label_caps".to_owned());
+        }
         let message = v1::SetQuotaRequest {
             force,
             scope,
             resource,
             policy: Some(policy),
-            update_mask: patch.then_some(quorate_proto::FieldMask { paths: fields }),
+            update_mask: mask.map(|paths| quorate_proto::FieldMask { paths }),
             effective_at_ms,
             effective_from_now_ms: context.distance_of(at),
             if_version: guard.if_version,

@@ -114,7 +114,8 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
         said("lifetime total", Some(period.lifetime_used.clone()));
     }
     said("caps", caps_text(policy));
-    for v1::CapWindow { window, used, available, end_ms, .. } in &quota.caps {
+    for cap @ v1::CapWindow { used, available, end_ms, .. } in quota.caps.iter().chain(&quota.label_caps) {
+        let window = window_text(cap);
         let end = utc_and_distance(*end_ms, now_ms);
         said("window", Some(format!("{window}: used {used}, available {available}, ends {end}")));
     }
@@ -291,7 +292,11 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     let period = quota.period.as_ref().filter(|period| period.end_ms > 0);
     notes.extend(period.map(|period| format!("period turns {}", distance(period.end_ms, now_ms))));
     notes.extend(
-        quota.caps.iter().map(|cap| format!("{} left of {}/{}", cap.available, cap.limit, cap.window)),
+        quota
+            .caps
+            .iter()
+            .chain(&quota.label_caps)
+            .map(|cap| format!("{} left of {}/{}", cap.available, cap.limit, window_text(cap))),
     );
     if let Some(credits) = &quota.credits {
         notes.push(format!("credit balance {}", credits.balance));
@@ -314,6 +319,18 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     }
     notes.extend(quota.lasting_limit.as_ref().map(|limit| format!("lasting limit {limit}")));
     notes.join("; ")
+}
+
+/// "day", "month,model=large", or with the fullest counter "day,session=* (most: s-1)".
+fn window_text(v1::CapWindow { window, selector, value, available, limit, .. }: &v1::CapWindow) -> String {
+    let fullest = match value.as_str() {
+        _ if selector.is_empty() => return window.clone(),
+        _ if !selector.ends_with("=*") || available == limit => return format!("{window},{selector}"),
+        "" => "requests without the label",
+        "*" => "the values that share a counter",
+        value => value,
+    };
+    format!("{window},{selector} (most: {fullest})")
 }
 
 #[cfg(test)]

@@ -74,6 +74,9 @@ pub struct ReserveArgs {
     #[arg(long, requires = "ttl",
         conflicts_with_all = ["force", "booking", "wait", "priority", "preemptible", "lasting", "defer_cost"])]
     lease: bool,
+    /// Your estimate of the cost; it replaces the prices where `quorate price markup` applies
+    #[arg(long, value_name = "USD", value_parser = arguments::amount)]
+    cost: Option<String>,
     /// What it is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
@@ -146,6 +149,7 @@ impl ReserveArgs {
             lasting: self.lasting,
             defer_cost: self.defer_cost,
             lease: self.lease,
+            cost: self.cost.unwrap_or_default(),
             job: self.job,
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,
@@ -210,6 +214,9 @@ pub(super) fn granted(
     let v1::ReserveResponse { hold_id, revision, replayed: again, .. } = response;
     let what = if response.ttl_ms > 0 { "lease" } else { "hold" };
     let mut text = format!("{how}: {what} {hold_id} at revision {revision}{until}{}", replayed(*again));
+    if !response.held_cost.is_empty() {
+        text.push_str(&format!("\n  held: {} cost_usd", response.held_cost));
+    }
     for (line, got) in asked.iter().zip(&response.granted) {
         text.push_str(&format!("\n  {}:{}={got} of {}", line.scope, line.resource, line.amount));
     }

@@ -47,6 +47,9 @@ struct Changes {
     /// How long smaller requests may overtake the head of a queue
     #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse)]
     backfill_window: Option<u64>,
+    /// How many values of a label get a counter of their own in one window of a cap
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::CapValues.range()))]
+    cap_values: Option<u64>,
 }
 
 fn key_window(text: &str) -> Result<u64, String> {
@@ -70,6 +73,7 @@ impl SettingsArgs {
             booking_horizon,
             waiter_limit,
             backfill_window,
+            cap_values,
         } = self.changes;
         Some(v1::ClusterSettings {
             request_capacity,
@@ -81,6 +85,7 @@ impl SettingsArgs {
             booking_horizon_ms: booking_horizon,
             waiter_limit,
             backfill_window_ms: backfill_window,
+            cap_values,
         })
         .filter(|asked| *asked != v1::ClusterSettings::default())
     }
@@ -123,6 +128,7 @@ fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
         booking_horizon_ms,
         waiter_limit,
         backfill_window_ms,
+        cap_values,
     } = settings.copied().unwrap_or_default();
     let all = [
         ("request-capacity", request_capacity.map(|count| count.to_string())),
@@ -134,6 +140,7 @@ fn rows(settings: Option<&v1::ClusterSettings>) -> Vec<(&'static str, String)> {
         ("booking-horizon", booking_horizon_ms.map(span_text)),
         ("waiter-limit", waiter_limit.map(|count| count.to_string())),
         ("backfill-window", backfill_window_ms.map(span_text)),
+        ("cap-values", cap_values.map(|count| count.to_string())),
     ];
     all.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }

@@ -40,6 +40,9 @@ pub struct ConsumeArgs {
     /// Of late use, for the price and the date: 2026-11-21T12:00:00Z, or how long ago like 2h
     #[arg(long, value_name = "TIME")]
     used_at: Option<Bound>,
+    /// The cost that you computed; it replaces the prices where `quorate price markup` applies
+    #[arg(long, value_name = "USD", value_parser = arguments::amount)]
+    cost: Option<String>,
     /// Mark the charge as an estimate
     #[arg(long)]
     estimated: bool,
@@ -89,7 +92,8 @@ async fn past(context: &mut Context<'_>, flag: &str, time: Option<Bound>) -> Res
 
 impl ConsumeArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { spend: Spend { lines, job, consumer, labels }, force, used_at, estimated, preview } = self;
+        let Self { spend: Spend { lines, job, consumer, labels }, force, used_at, cost, estimated, preview } =
+            self;
         let done = format!("consumed: {}", lines_text(&lines));
         let labels = arguments::labels(labels).map_err(Failure::Usage)?;
         let validate_only = preview.is_wanted();
@@ -101,6 +105,7 @@ impl ConsumeArgs {
             force,
             used_at_ms: past(context, "--used-at", used_at).await?,
             estimated,
+            cost: cost.unwrap_or_default(),
             validate_only,
             ..Default::default()
         };

@@ -3,7 +3,7 @@
 use quorate_ledger::event::Itemization;
 use quorate_ledger::money::{
     Billing, BillingLine, Charged, CostKey, Costing, CreditPayment, HOUR, LineItem, PriceEntry, PriceKey,
-    PriceStep,
+    PriceStep, Reported,
 };
 use quorate_ledger::state::Row;
 use quorate_ledger::value::MAX_HOURLY;
@@ -18,7 +18,7 @@ use super::{Corrupt, charge, number};
 
 const WHAT: &str = "a cost";
 
-fn decode_number(text: &str) -> Result<Decimal, Corrupt> {
+pub(crate) fn decode_number(text: &str) -> Result<Decimal, Corrupt> {
     number::parse("amount", text).map_err(Corrupt::from_malformed(WHAT))
 }
 
@@ -163,6 +163,10 @@ pub(super) fn encode_itemization(itemization: &Itemization) -> v1::Itemization {
         hold_id: itemization.actual_of.unwrap_or_default(),
         spent_at_ms: itemization.spent_at.unwrap_or_default(),
         basis: itemization.basis as i32,
+        reported: itemization
+            .reported
+            .as_ref()
+            .map(|it| v1::ReportedCost { base: number::write(it.base), markup: number::write(it.markup) }),
         receipt: itemization.receipt.as_ref().map(|it| charge::encode_receipt(it).into()),
         refund: itemization.refunded.as_ref().map(|it| charge::encode_refund(it).into()),
     }
@@ -184,11 +188,18 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemizatio
             amount: decode_number(&payment.amount)?,
         })
     };
+    let reported = |it: &v1::ReportedCost| {
+        Ok::<_, Corrupt>(Box::new(Reported {
+            base: decode_number(&it.base)?,
+            markup: decode_number(&it.markup)?,
+        }))
+    };
     Ok(Itemization {
         items: message.items.iter().map(item).collect::<Result<_, Corrupt>>()?,
         payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
         actual_of: Some(message.hold_id).filter(|id| *id > 0),
         scheduled: None,
+        reported: message.reported.as_ref().map(reported).transpose()?,
         basis: charge::decode_basis(message.basis)?,
         receipt: message.receipt.as_deref().map(charge::decode_receipt).transpose()?,
         refunded: message.refund.as_deref().map(charge::decode_refund).transpose()?,

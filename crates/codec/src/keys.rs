@@ -120,6 +120,16 @@ fn automation(key: EntryKey) -> Vec<u8> {
 
 fn book(key: BookKey) -> Vec<u8> {
     let (kind, id, scope, last) = crate::rows::books::key_parts(key);
+    if let BookKey::CapCounter((.., slot)) = key {
+        return [
+            &[kind][..],
+            &scope.to_be_bytes(),
+            &last.to_be_bytes(),
+            &id.to_be_bytes(),
+            &slot.to_be_bytes(),
+        ]
+        .concat();
+    }
     [&[kind][..], &id.to_be_bytes(), &scope.to_be_bytes(), &last.to_be_bytes()].concat()
 }
 

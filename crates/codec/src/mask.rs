@@ -54,6 +54,7 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::RateBurst => policy.rate_burst.clone_from(&said.rate_burst),
             PolicyField::CountDenials => policy.count_denials = said.count_denials,
             PolicyField::Caps => policy.caps.clone_from(&said.caps),
+            PolicyField::LabelCaps => policy.label_caps.clone_from(&said.label_caps),
             PolicyField::RateRefund => policy.rate_refund = said.rate_refund,
             PolicyField::Guarantee => policy.guarantee.clone_from(&said.guarantee),
             PolicyField::Lend => policy.lend.clone_from(&said.lend),

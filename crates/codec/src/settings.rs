@@ -14,6 +14,7 @@ fn field(message: &mut v1::ClusterSettings, setting: Setting) -> &mut Option<u64
         Setting::HoldLimit => &mut message.hold_limit,
         Setting::AccrualBatch => &mut message.accrual_batch,
         Setting::BookingHorizon => &mut message.booking_horizon_ms,
+        Setting::CapValues => &mut message.cap_values,
         Setting::WaiterLimit => &mut message.waiter_limit,
         Setting::BackfillWindow => &mut message.backfill_window_ms,
     }

@@ -1,7 +1,9 @@
 //! The period, the rate and the guarantee of a policy, and the meters of a quota.
 
 use quorate_ledger::command::NewPolicy;
-use quorate_ledger::tree::{Bucket, Cap, CapUse, Meter, Pacing, PeriodUse, Rate, Sharing, Timing};
+use quorate_ledger::tree::{
+    Bucket, Cap, CapSelector, CapUse, LabelCap, Meter, Pacing, PeriodUse, Rate, Sharing, Timing,
+};
 use quorate_ledger::value::{Anchor, Every, MAX_DEFICIT, Window, Zone, parse_span, span_text};
 use quorate_ledger::{Malformed, ResourceId};
 use quorate_proto::storage::v1 as storage;
@@ -45,23 +47,35 @@ pub(super) fn decode(field: &str, message: &v1::Policy) -> Result<Timing<Decimal
     })
 }
 
+fn decode_cap_text(field: &str, text: &str) -> Result<Cap<Decimal>, Malformed> {
+    let malformed = |problem| Malformed::new(field, problem);
+    if text.contains('=') {
+        return Err(malformed(format!("is {text:?}, and a cap with a label belongs in label_caps")));
+    }
+    let (amount, every) =
+        text.split_once('/').ok_or_else(|| malformed(format!("is {text:?}, not a cap like 20/day")))?;
+    Ok(Cap {
+        amount: number::parse(field, amount)?,
+        every: Every::parse(every).map_err(|problem| malformed(format!("has a window that {problem}")))?,
+    })
+}
+
 pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<Decimal>, Malformed> {
-    let cap = |(at, text): (usize, &String)| {
-        let field = format!("{field}.caps[{at}]");
-        let (amount, every) = text
-            .split_once('/')
-            .ok_or_else(|| Malformed::new(&field, format!("is {text:?}, not a cap like 20/day")))?;
-        Ok(Cap {
-            amount: number::parse(&field, amount)?,
-            every: Every::parse(every)
-                .map_err(|problem| Malformed::new(&field, format!("has a window that {problem}")))?,
-        })
+    let cap = |(at, text): (usize, &String)| decode_cap_text(&format!("{field}.caps[{at}]"), text);
+    let label_cap = |(at, text): (usize, &String)| {
+        let field = format!("{field}.label_caps[{at}]");
+        let unlabelled = || format!("is {text:?}, not like \"5/month,model=large\"; quote it in a YAML list");
+        let (cap, selector) = text.split_once(',').ok_or_else(|| Malformed::new(&field, unlabelled()))?;
+        let selector = CapSelector::parse(selector)
+            .map_err(|problem| Malformed::new(&field, format!("has a selector that {problem}")))?;
+        Ok(LabelCap { cap: decode_cap_text(&field, cap)?, selector })
     };
     let decimal = |name: &str, text: &str| {
         said(text).map(|text| number::parse_of(|| format!("{field}.{name}"), text)).transpose()
     };
     Ok(Pacing {
         caps: message.caps.iter().enumerate().map(cap).collect::<Result<_, Malformed>>()?,
+        label_caps: message.label_caps.iter().enumerate().map(label_cap).collect::<Result<_, Malformed>>()?,
         rate_refund: message.rate_refund,
         sharing: Sharing {
             guarantee: decimal("guarantee", &message.guarantee)?,
@@ -84,6 +98,7 @@ pub(super) fn encode_zone(zone: Option<&Zone>) -> (String, String) {
 /// A policy with these fields alone.
 pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy {
     let (tz, tz_rule) = encode_zone(timing.zone.as_ref());
+    let cap = |cap: &Cap<Decimal>| format!("{}/{}", number::write(cap.amount), cap.every);
     let rate = |Rate { amount, per_ms }| format!("{}/{}", number::write(amount), span_text(per_ms));
     v1::Policy {
         period: timing.period.map(|every| every.to_string()).unwrap_or_default(),
@@ -95,7 +110,8 @@ pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy
         rate: timing.rate.map(rate).unwrap_or_default(),
         rate_burst: timing.rate_burst.map(number::write).unwrap_or_default(),
         count_denials: timing.count_denials,
-        caps: pacing.caps.iter().map(|cap| format!("{}/{}", number::write(cap.amount), cap.every)).collect(),
+        caps: pacing.caps.iter().map(cap).collect(),
+        label_caps: pacing.label_caps.iter().map(|it| format!("{},{}", cap(&it.cap), it.selector)).collect(),
         rate_refund: pacing.rate_refund,
         guarantee: pacing.sharing.guarantee.map(number::write).unwrap_or_default(),
         lend: pacing.sharing.lend.map(number::write).unwrap_or_default(),

@@ -105,8 +105,10 @@ pub fn quota_for(
                 used: current.used.to_string(),
                 available: amount(room),
                 end_ms: current.window.end,
+                ..Default::default()
             })
             .collect(),
+        label_caps: state.label_cap_meters((scope.id, account.resource), now).map(label_cap).collect(),
         credits: quota.credits_at(now).filter(|credits| credits.is_funded).map(|credits| v1::CreditBalance {
             balance: amount(credits.balance),
             paid: amount(credits.paid),
@@ -349,5 +351,20 @@ pub fn drift(state: &State, drift: &Drift) -> v1::Drift {
         applied_version: drift.applied,
         current_version: drift.current,
         quotas: quotas.collect(),
+    }
+}
+
+fn label_cap(meter: quorate_ledger::state::LabelCapMeter<'_>) -> v1::CapWindow {
+    let ((value, reading), cap, selector) = (meter.tightest(), meter.of.cap, &meter.of.selector);
+    let is_shared = selector.is_per_value() && reading.room < cap.amount.units();
+    v1::CapWindow {
+        window: cap.every.to_string(),
+        limit: cap.amount.to_string(),
+        used: reading.used.to_string(),
+        available: cap.amount.total(reading.room).to_string(),
+        end_ms: meter.current.window.end,
+        selector: selector.to_string(),
+        value: value.unwrap_or(if is_shared { "*" } else { "" }).to_owned(),
+        values: meter.values(),
     }
 }

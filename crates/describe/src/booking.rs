@@ -30,7 +30,9 @@ pub(super) fn refusal(refusal: &v1::rejection::Unbookable) -> Vec<String> {
 pub(super) fn of_denial(blocking: &v1::Blocking) -> String {
     match (blocking.period_ends_at_ms, blocking.booked_at_ms) {
         (0, 0) => String::new(),
-        (end, 0) if blocking.rule() == v1::Rule::Cap => format!("; the window ends at {}", utc(end)),
+        (end, 0) if matches!(blocking.rule(), v1::Rule::Cap | v1::Rule::LabelCap) => {
+            format!("; the window ends at {}", utc(end))
+        }
         (end, 0) => format!("; the period turns at {}", utc(end)),
         (_, at) => format!(
             "; booked at {}{}: a shorter time to live may fit",

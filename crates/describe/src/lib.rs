@@ -309,14 +309,15 @@ pub fn is_hidden(blocking: &v1::Blocking) -> bool {
 }
 
 fn numbers(blocking: &v1::Blocking) -> String {
-    let v1::Blocking { scope, resource, limit, used, held, requested, window, .. } = blocking;
+    let v1::Blocking { scope, resource, limit, used, held, requested, window, selector, .. } = blocking;
     let rule = rule_text(blocking.rule());
     if is_hidden(blocking) {
         return format!("{scope}  {resource}  {rule}, requested {requested}");
     }
+    let comma = if selector.is_empty() { "" } else { "," };
     let per = if window.is_empty() { "" } else { "/" };
     format!(
-        "{scope}  {resource}  {rule} {limit}{per}{window}, used {used}, held {held}, requested {requested}"
+        "{scope}  {resource}  {rule} {limit}{per}{window}{comma}{selector}, used {used}, held {held}, requested {requested}"
     )
 }
 
@@ -350,6 +351,7 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::SoftLimit => "soft limit",
         v1::Rule::PeriodLimit => "period limit",
         v1::Rule::Cap => "cap",
+        v1::Rule::LabelCap => "label cap",
         v1::Rule::Rate => "rate burst",
         v1::Rule::Booked => "unbooked limit",
         v1::Rule::Guaranteed => "limit for firm holds",

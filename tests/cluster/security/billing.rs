@@ -345,3 +345,65 @@ async fn version_13_has_none_of_it() {
     let roles = shell.answer("auth role list").await;
     assert!(!roles.contains("gateway") && !roles.contains("credits"), "{roles}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reported_cost_is_charged_with_a_markup_that_tenants_do_not_see() {
+    let (cluster, admin, gateway) = priced(1).await;
+    let viewer = admin.key(&cluster, "admin", "acme").await;
+    assert_eq!(
+        gateway.json("reserve acme/ada:api_calls=1 --cost 7 --label model=small --ttl 1ms").await["held_cost"],
+        ""
+    );
+    admin.json("price markup 12.5% --scope acme").await;
+    for _ in 0..2 {
+        assert_eq!(
+            gateway.json("reserve acme/ada:api_calls=900 --cost 4 --key call").await["held_cost"],
+            "4.5"
+        );
+    }
+    let commit = "commit --hold-key call --actual acme/ada:api_calls=3";
+    gateway.fails(commit, 4, "--cost").await;
+    gateway.sees(&format!("{commit} --cost 1.6e-3"), &["charge: 0.0018 cost_usd"]).await;
+    viewer.sees("cost report acme --csv", &["acme/ada,0.0018"]).await;
+    admin.sees("export", &["12.5%"]).await;
+    for (user, sees) in [(&admin, true), (&viewer, false)] {
+        let events = json!(user.events("events?scope=acme").await).to_string();
+        let prices = user.json("price list --scope acme").await.to_string();
+        assert_eq!(
+            [events.contains("\"0.0016\""), events.contains("\"12.5"), prices.contains("12.5%")],
+            [sees; 3]
+        );
+    }
+    admin.json("price markup inherit --scope acme").await;
+    gateway.fails("consume acme/ada:api_calls=1 --cost 1", 4, "requires a price").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn label_caps_are_named_in_denials_and_stay_until_they_are_cleared() {
+    let (_cluster, admin, gateway) = priced(1).await;
+    let set = "quota set acme/ada cost_usd 10 --cap 3/7001d,model=large --cap 3/7001d,model=small --cap 2/7001d,session=*";
+    admin.json(set).await;
+    gateway.hold("acme/ada:api_calls=2 --label session=one").await;
+    gateway
+        .fails("consume acme/ada:api_calls=1 --label model=large --label session=one", 3, "2/7001d,session=*")
+        .await;
+    gateway.fails("consume acme/ada:api_calls=2 --label model=small", 3, "3/7001d,model=small").await;
+    gateway.sees("quota get acme/ada cost_usd", &["session=* (most: one): used 0, available 0"]).await;
+    let check =
+        json!({"scope": "acme/ada", "resource": "cost_usd", "amount": "0.5", "labels": {"model": "small"}});
+    assert_eq!(
+        gateway.http.send("POST", "/api/v1/allocations/check", check).await.expect(200)["available"],
+        "1"
+    );
+    let count = async || admin.http.get(QUOTA).await["label_caps"].as_array().unwrap().len();
+    admin.json("quota set acme/ada cost_usd 20 --cap 9/day").await;
+    admin.http.send("PUT", QUOTA, json!({"limit": 30})).await.expect(200);
+    assert_eq!(count().await, 3);
+    admin.http.send("PUT", QUOTA, json!({"limit": 30, "label_caps": []})).await.expect(200);
+    assert_eq!(count().await, 0);
+    for clearing in ["--patch --cap none", "10 --cap none"] {
+        admin.json(set).await;
+        admin.json(&format!("quota set acme/ada cost_usd {clearing}")).await;
+        assert_eq!(count().await, 0);
+    }
+}

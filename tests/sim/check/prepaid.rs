@@ -1,4 +1,4 @@
-//! S4, of money: a payment, a call and a refund each count once, no hold is granted beyond the credits or the cap, a
+//! S4, of money: a payment, a call and a refund each count once, no hold is granted beyond the credits or a cap, a
 //! lease lies in one window and is spent in full if it expires, and the invoice sums to the counter.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,13 +7,14 @@ use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
 
 use super::Verdict;
-use crate::gateway::{CAP, COST, GATEWAY, WINDOW_MS};
+use crate::gateway::{CAP, COST, GATEWAY, MODEL_CAP, WINDOW_MS};
 
 pub fn check(events: &[Event]) -> Verdict {
     let number = |text: &str| text.parse::<u64>().expect("the gateway has whole amounts and no refunds");
     let (mut payments, mut calls, mut windows) =
         (BTreeSet::new(), BTreeSet::new(), BTreeMap::<u64, u64>::new());
     let (mut leases, mut refunded) = (BTreeMap::new(), BTreeSet::new());
+    let mut by_model = BTreeMap::<_, u64>::new();
     let (mut issued, mut paid, mut invoiced) = (0, 0, 0);
     for event in events {
         let wrong = |problem: &str| Err(format!("revision {}: {problem}", event.revision));
@@ -56,6 +57,12 @@ pub fn check(events: &[Event]) -> Verdict {
             }
             _ => {}
         }
+        let labels = match &event.body {
+            Some(Body::Reserved(it)) => Some(&it.labels),
+            Some(Body::Consumed(it)) => Some(&it.labels),
+            _ => event.cost.as_ref().map(|it| &it.labels),
+        };
+        let of_model = by_model.entry((time / WINDOW_MS, labels.and_then(|it| it.get("model")))).or_default();
         let in_window = windows.entry(time / WINDOW_MS).or_default();
         if let Some(itemization) = &event.itemization {
             if itemization.hold_id != 0 && !calls.insert(itemization.hold_id) {
@@ -63,7 +70,10 @@ pub fn check(events: &[Event]) -> Verdict {
             }
             let charged: u64 =
                 itemization.items.iter().map(|item| number(&item.quantity) * number(&item.unit_price)).sum();
+            let reported = itemization.reported.as_ref().filter(|_| itemization.hold_id != 0);
+            let charged = charged + reported.map_or(0, |it| 2 * number(&it.base));
             invoiced += charged;
+            *of_model += charged;
             *in_window += charged;
             paid += itemization.payments.iter().map(|payment| number(&payment.amount)).sum::<u64>();
         }
@@ -76,6 +86,9 @@ pub fn check(events: &[Event]) -> Verdict {
                 return wrong("a hold lacks credits");
             }
             Some(Body::Reserved(_)) if *in_window + held > CAP => return wrong("a hold exceeds the cap"),
+            Some(Body::Reserved(_)) if *of_model + cost.held_change.parse().unwrap_or(0) > MODEL_CAP => {
+                return wrong("a hold exceeds the cap of its model");
+            }
             _ => {}
         }
         if invoiced != used || paid > used.min(issued) {

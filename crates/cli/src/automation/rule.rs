@@ -55,7 +55,8 @@ pub struct PutArgs {
     /// The highest wins
     #[arg(long, value_name = "N", default_value_t = 0)]
     priority: u32,
-    /// Let a first reserve or spend make a child of --scope, up to CAP children; 1000 without a number
+    /// Let a first reserve or spend make a child of --scope, or with --path '*/*' a grandchild, up to CAP children
+    /// of each scope; 1000 without a number
     #[arg(long, value_name = "CAP", num_args = 0..=1, default_missing_value = DEFAULT_CAP)]
     auto_create: Option<u32>,
     #[command(flatten)]

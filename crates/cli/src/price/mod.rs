@@ -1,5 +1,6 @@
 //! The verbs of prices.
 
+mod markup;
 pub(super) mod unit;
 
 use std::collections::BTreeMap;
@@ -9,6 +10,7 @@ use quorate_client::{Client, v1};
 use rust_decimal::Decimal;
 use unicode_normalization::UnicodeNormalization as _;
 
+use self::markup::MarkupArgs;
 use self::unit::{MILLION, Per, decimal, rounding_warning};
 use super::document::PriceFile;
 use super::output::{name_warnings, one_line, table};
@@ -26,6 +28,8 @@ pub enum PriceCommand {
     List(ListPricesArgs),
     /// Reject requests to which no price applies, such as those for an unknown model
     Require(RequirePriceArgs),
+    /// Charge the cost that a gateway reports, with this markup, in place of the prices
+    Markup(MarkupArgs),
     /// Set the prices of a CSV or of LiteLLM's price file
     Import(ImportPricesArgs),
 }
@@ -114,6 +118,7 @@ impl PriceCommand {
         match self {
             Self::Set(SetPriceArgs { preview, .. })
             | Self::Require(RequirePriceArgs { preview, .. })
+            | Self::Markup(MarkupArgs { preview, .. })
             | Self::Import(ImportPricesArgs { preview, .. }) => !preview.is_wanted(),
             Self::List(_) => false,
         }
@@ -124,6 +129,7 @@ impl PriceCommand {
             Self::Set(arguments) => arguments.run(context).await,
             Self::Require(arguments) => arguments.run(context).await,
             Self::Import(arguments) => Box::pin(arguments.run(context)).await,
+            Self::Markup(arguments) => arguments.run(context).await,
             Self::List(arguments) => arguments.run(context).await,
         }
     }
@@ -249,6 +255,7 @@ fn row(price: &v1::Price, has_labels: bool) -> Vec<String> {
     let is_tiny =
         |amount: &Decimal| !price.labels.is_empty() && !amount.is_zero() && *amount < Decimal::new(1, 3);
     let (amount, per) = match (price.required, decimal(price.amount()).filter(is_tiny)) {
+        _ if !price.markup.is_empty() => (price.markup.clone(), "reported cost"),
         (Some(required), _) => (if required { "required" } else { "optional" }.to_owned(), "-"),
         (None, Some(amount)) => ((amount * MILLION).normalize().to_string(), "million"),
         (None, None) => (

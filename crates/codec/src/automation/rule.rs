@@ -26,11 +26,12 @@ pub(super) fn decode_definition(message: &v1::AssignmentRule) -> Result<Assignme
         priority: message.priority,
         auto_create: message.auto_create,
     };
-    let is_deeper = message.pattern.split('/').filter(|segment| *segment != "**").count() > 1;
+    let is_deeper = message.pattern.split('/').filter(|segment| *segment != "**").count() > 1
+        && !rule.creates_grandchildren();
     if rule.auto_create > 0 && (is_deeper || rule.selector.unmet(&Default::default()).is_some()) {
         return Err(Malformed::new(
             "auto_create",
-            "makes direct children without labels, which this rule would not match",
+            "makes children without labels, or grandchildren under a path like */*, which this rule would not match",
         ));
     }
     Ok(rule)

@@ -48,7 +48,7 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
         confirm_release: message.confirm_release,
     };
     let is_shared = message.wait_ms.is_some() || scheduling != Scheduling::default();
-    match (message.booking_id, is_shared) {
+    let command = match (message.booking_id, is_shared) {
         (0, false) if message.lease => reserve.into_lease().map(Command::Reserve),
         _ if message.lease => {
             Err(Malformed::new("lease", "does not go with a booking, waiting, a priority or preemption"))
@@ -62,7 +62,16 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
             "booking_id",
             "is for a reservation that does not wait, has no priority and is not preemptible",
         )),
-    }
+    };
+    with_cost(command?, &message.cost)
+}
+
+pub(super) fn with_cost(command: Command, cost: &str) -> Result<Command, Malformed> {
+    if cost.is_empty() { Ok(command) } else { command.with_cost(number::parse("cost", cost)?) }
+}
+
+pub(super) fn encode_cost(cost: Option<&rust_decimal::Decimal>) -> String {
+    cost.copied().map(number::write).unwrap_or_default()
 }
 
 pub(super) fn encode_shared(command: &ReserveShared) -> v1::ReserveRequest {
@@ -94,6 +103,7 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
         lasting: command.flags.lasting,
         defer_cost: command.flags.defer_cost,
         lease: command.flags.lease,
+        cost: encode_cost(command.cost.as_deref()),
         job: text(tags.and_then(|tags| tags.job.as_ref())),
         consumer: text(tags.and_then(|tags| tags.consumer.as_ref())),
         labels: tags.map(|tags| encode_labels(&tags.labels)).unwrap_or_default(),
@@ -130,8 +140,9 @@ pub(super) fn commit(message: v1::CommitRequest) -> Result<Command, Malformed> {
     if !message.labels.is_empty() {
         return Err(Malformed::new("labels", "are for a commit of actual use: set actual (--actual)"));
     }
-    if message.estimated {
-        return Err(Malformed::new("estimated", "is for a commit of actual use: set actual (--actual)"));
+    if message.estimated || !message.cost.is_empty() {
+        let field = if message.estimated { "estimated" } else { "cost" };
+        return Err(Malformed::new(field, "is for a commit of actual use: set actual (--actual)"));
     }
     let commit = Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true))?;
     match message.close {
@@ -153,7 +164,7 @@ fn actual(message: v1::CommitRequest) -> Result<Command, Malformed> {
     let mut command =
         CommitActual::new(message.hold_id, lines(&message.lines)?, labels("labels", message.labels)?)?;
     command.is_estimate = message.estimated;
-    Ok(Command::CommitActual(Box::new(command)))
+    with_cost(Command::CommitActual(Box::new(command)), &message.cost)
 }
 
 pub(super) fn encode_actual(command: &CommitActual) -> v1::CommitRequest {
@@ -162,6 +173,7 @@ pub(super) fn encode_actual(command: &CommitActual) -> v1::CommitRequest {
         lines: encode_lines(&command.lines),
         actual: true,
         estimated: command.is_estimate,
+        cost: encode_cost(command.cost.as_deref()),
         labels: encode_labels(&command.labels),
         ..Default::default()
     }

@@ -47,6 +47,9 @@ pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
         message.number(16, reserve.flags.lasting);
         message.number(17, reserve.flags.defer_cost);
         message.number(18, reserve.flags.lease);
+        if let Some(cost) = &reserve.cost {
+            message.decimal(19, **cost);
+        }
     });
 }
 

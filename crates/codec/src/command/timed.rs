@@ -4,11 +4,12 @@ use quorate_ledger::command::{
     Consume, CountDenials, CreateBooking, NamedCharge, Refund, Repeat, ResetQuota, SetPrice,
 };
 use quorate_ledger::hold::Tags;
+use quorate_ledger::money::COST;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::{Command, Malformed};
 use quorate_proto::v1;
 
-use super::hold::{encode_lines, lines};
+use super::hold::{encode_cost, encode_lines, lines, with_cost};
 use super::{encode_labels, labels, name, path, time};
 use crate::hold::encode_tags;
 use crate::{charge, number, timing};
@@ -21,7 +22,7 @@ pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Command, Malformed>
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let mut command = Consume::new(lines(&message.lines)?, tags, message.force)?;
     (command.used_at, command.is_estimate) = (time(message.used_at_ms), message.estimated);
-    Ok(Command::Consume(command))
+    with_cost(Command::Consume(command), &message.cost)
 }
 
 pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
@@ -34,6 +35,7 @@ pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
         force: command.force,
         used_at_ms: command.used_at.unwrap_or_default(),
         estimated: command.is_estimate,
+        cost: encode_cost(command.cost.as_deref()),
         ..Default::default()
     }
 }
@@ -97,7 +99,30 @@ pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Command, Malfor
     price(message).map(Box::new).map(Command::SetPrice)
 }
 
+fn markup(message: &v1::SetPriceRequest) -> Result<SetPrice, Malformed> {
+    if message.resource != COST
+        || !["", COST].contains(&&*message.into)
+        || message.per_hour
+        || message.per_million
+        || !message.labels.is_empty()
+    {
+        return Err(Malformed::new(
+            "amount",
+            format!("is a markup, which is of {COST} and has no labels or unit"),
+        ));
+    }
+    let percent =
+        message.amount.strip_suffix('%').map(|it| number::parse("amount", it.trim_end())).transpose()?;
+    let scope = (!message.scope.is_empty()).then(|| path("scope", &message.scope)).transpose()?;
+    SetPrice::markup(scope, percent, time(message.effective_at_ms))
+}
+
 pub(crate) fn price(message: &v1::SetPriceRequest) -> Result<SetPrice, Malformed> {
+    if message.amount.ends_with('%')
+        || message.resource == COST && message.amount.eq_ignore_ascii_case(INHERIT)
+    {
+        return markup(message);
+    }
     let (amount, is_requirement) = match message.amount.to_ascii_lowercase().as_str() {
         INHERIT => (None, false),
         OPTIONAL => (None, true),
@@ -127,6 +152,7 @@ pub(crate) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
         scope: command.scope.as_ref().map(ToString::to_string).unwrap_or_default(),
         into: command.into.to_string(),
         amount: match (&command.entry, command.amount) {
+            (_, percent) if command.is_markup() => percent.map_or(INHERIT.into(), |it| format!("{it}%")),
             (Some(labels), amount) if labels.is_empty() => amount.map_or(OPTIONAL, |_| REQUIRED).to_owned(),
             (_, amount) => amount.map_or_else(|| INHERIT.to_owned(), number::write),
         },

@@ -1,7 +1,8 @@
-//! The rows of receipts and statements.
+//! The rows of receipts, statements and label caps.
 
 use quorate_ledger::money::{
-    BookKey, BookRow, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, Lot, Lots, Reversed, Size,
+    BookKey, BookRow, CapCounter, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, Lot, Lots, Pending,
+    Reversed, Size,
 };
 use quorate_ledger::value::Month;
 use quorate_ledger::{ResourceId, ScopeId};
@@ -13,7 +14,7 @@ use super::WHAT;
 use crate::charge::{self, decode_sum, each, encode_line, encode_sum};
 use crate::rejection::decode_path;
 use crate::timing::{decode_zone, encode_zone};
-use crate::{Corrupt, array, invoice, required};
+use crate::{Corrupt, array, cost, invoice, number, required};
 
 /// The kind of a row, and the parts of its key in their order: a hold or a revision, a scope, and a resource or a month.
 pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
@@ -27,6 +28,8 @@ pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
         BookKey::Enrollment(scope) => (7, 0, scope.0, 0),
         BookKey::Customer(scope) => (8, 0, scope.0, 0),
         BookKey::Month((scope, month)) => (9, 0, scope.0, month.0),
+        BookKey::Markup(hold) => (10, hold, 0, 0),
+        BookKey::CapCounter(((scope, resource), cap, _)) => (11, cap, scope.0, resource.0),
     }
 }
 
@@ -93,6 +96,17 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
                 ancestor_ids: it.deleted.iter().flat_map(|(_, above)| above).map(|scope| scope.0).collect(),
             })
         }
+        BookRow::Markup(_, percent) => Message::Markup(number::write(*percent)),
+        BookRow::CapCounter((.., slot), it) => Message::CapCounter(stored::CapCounter {
+            slot: *slot,
+            value: it.value.to_string(),
+            first_revision: it.window,
+            used: encode_sum(it.used),
+            values: it.values,
+            held: encode_sum(it.pending.held),
+            hourly: encode_sum(it.pending.hourly),
+            offset: if it.pending.offset == [0; 32] { Vec::new() } else { it.pending.offset.into() },
+        }),
         BookRow::Month(_, it) => Message::Month(invoice::encode_sums(it).into()),
     };
     let (_, id, scope_id, resource_id) = key_parts(row.key());
@@ -157,6 +171,16 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
                 deleted: path.map(|path| (path, it.ancestor_ids.into_iter().map(ScopeId).collect())),
             };
             BookRow::Customer(scope, customer)
+        }
+        Message::Markup(percent) => BookRow::Markup(row.id, cost::decode_number(&percent)?),
+        Message::CapCounter(it) => {
+            let offset = if it.offset.is_empty() { [0; 32] } else { array(&it.offset, WHAT, "an offset")? };
+            let pending = Pending { held: decode_sum(&it.held)?, hourly: decode_sum(&it.hourly)?, offset };
+            let (value, window, used) = (it.value.into(), it.first_revision, decode_sum(&it.used)?);
+            BookRow::CapCounter(
+                (place, row.id, it.slot),
+                CapCounter { value, window, used, values: it.values, pending },
+            )
         }
         Message::Month(it) => {
             let month = charge::decode_month(&Month(row.resource_id).to_string())?;

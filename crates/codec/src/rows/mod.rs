@@ -457,7 +457,7 @@ fn decode_quota(
     };
     let policy = policy::decode(&required(row.policy, WHAT, "policy")?, resource, decimals)?;
     let meter = row.meter.map(|meter| timing::decode_meter(meter, resource, decimals)).transpose()?;
-    if row.caps.len() != policy.pacing().caps.len() {
+    if row.caps.len() != policy.pacing().all_caps().count() {
         return Err(Corrupt::new(WHAT, "the windows of a quota do not match its caps"));
     }
     let mut quota =

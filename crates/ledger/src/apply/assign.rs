@@ -187,18 +187,25 @@ impl Recorder<'_> {
         if !unknown.is_empty() {
             return Err(Rejection::UnknownResources(unknown));
         }
-        for (parent, cap) in &caps {
-            if parent.children.len() + caps.iter().filter(|(other, _)| other.id == parent.id).count()
-                > *cap as usize
-            {
+        // A parent sorts before its children.
+        let mut new = BTreeMap::new();
+        for (path, (_, cap)) in missing.into_iter().zip(caps) {
+            new.extend(
+                path.parent().filter(|parent| state.scope_at(parent).is_none()).map(|parent| (parent, cap)),
+            );
+            new.insert(path.clone(), cap);
+        }
+        let parents: Vec<_> = new.keys().filter_map(Path::parent).collect();
+        for (parent, cap) in parents.iter().zip(new.values()) {
+            let children = state.scope_at(parent).map_or(0, |parent| parent.children.len());
+            if children + parents.iter().filter(|other| *other == parent).count() > *cap as usize {
                 let violation = format!(
-                    "{} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule",
-                    parent.path
+                    "{parent} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule"
                 );
                 return Err(refusal("AUTO_CREATE_LIMIT", violation));
             }
         }
-        for path in missing {
+        for path in new.keys() {
             self.record(self.creation(path).expect("it was decided just now"));
             self.assign(self.state.id_of(path));
         }

@@ -51,6 +51,8 @@ impl<'a> Operation<'a> {
             | Action::DeleteScope(DeleteScope { path, .. })
             | Action::EnableInvoices(EnableInvoices { scope: path, .. })
             | Action::DeleteIdleScope(path) => Cost::Subtree(path),
+            // A new label cap counts the holds below.
+            Action::SetQuota(set) if !set.policy.pacing.label_caps.is_empty() => Cost::Ledger,
             // A higher limit fits what lies below already.
             Action::AdjustQuota(adjust) if adjust.delta.is_sign_positive() => Cost::Small,
             Action::SetQuota(SetQuota { scope, resource, .. })

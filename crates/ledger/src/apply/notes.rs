@@ -118,7 +118,9 @@ impl State {
                     &format!("has the hold, and was charged instead of {}", named.scope),
                 );
             }
-            if !self.lacks_price(line.scope, line.resource, &spend.labels, event.time) {
+            if event.reported.is_some()
+                || !self.lacks_price(line.scope, line.resource, &spend.labels, event.time)
+            {
                 continue;
             }
             let mut items = event.items.iter();
@@ -235,10 +237,12 @@ impl State {
 }
 
 fn replaces_policy(action: &Action<'_>, event: &FlatEvent<'_>) -> bool {
-    matches!(
-        part_of(action, event),
-        Action::SetQuota(SetQuota { fields: None, .. }) | Action::ApplyTemplate(_)
-    )
+    match part_of(action, event) {
+        Action::SetQuota(SetQuota { fields, .. }) => {
+            fields.as_ref().is_none_or(|it| *it == PolicyField::each())
+        }
+        action => matches!(action, Action::ApplyTemplate(_)),
+    }
 }
 
 /// A batch has one event for each of its commands.

@@ -20,6 +20,21 @@ pub struct AssignmentRule {
     pub auto_create: u32,
 }
 
+impl AssignmentRule {
+    /// Whether it auto-creates `team/user`, and the team with it.
+    #[doc(hidden)]
+    pub fn creates_grandchildren(&self) -> bool {
+        let pattern = self.pattern.as_str();
+        self.auto_create > 0 && pattern.split('/').count() == 2 && !pattern.contains("**")
+    }
+
+    /// The most scopes that it auto-creates.
+    pub(crate) fn most_created(&self) -> u64 {
+        let children = u64::from(self.auto_create);
+        if self.creates_grandchildren() { children * (children + 1) } else { children }
+    }
+}
+
 type Rule = Placed<AssignmentRule>;
 
 /// A scope as rules see it. It need not exist yet.

@@ -40,6 +40,8 @@ pub struct Reserve {
     pub tags: Option<Arc<Tags>>,
     #[doc(hidden)]
     pub flags: HoldFlags,
+    #[doc(hidden)]
+    pub cost: Option<Box<Decimal>>,
 }
 
 /// One part of a reservation.
@@ -115,7 +117,7 @@ impl Reserve {
             }
         }
         let tags = tags.filter(|tags| **tags != Tags::default());
-        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default() })
+        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default(), cost: None })
     }
 
     #[doc(hidden)]
@@ -197,12 +199,20 @@ pub struct CommitActual {
     pub labels: Labels,
     #[doc(hidden)]
     pub is_estimate: bool,
+    #[doc(hidden)]
+    pub cost: Option<Box<Decimal>>,
 }
 
 impl CommitActual {
     pub fn new(hold: HoldId, lines: Vec<HoldAmount>, labels: Labels) -> Result<Self, Malformed> {
         check_count(lines.len())?;
-        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)?, labels, is_estimate: false })
+        Ok(Self {
+            hold,
+            lines: check_lines_by(lines, check_amount_or_zero)?,
+            labels,
+            is_estimate: false,
+            cost: None,
+        })
     }
 }
 

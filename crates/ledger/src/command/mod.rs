@@ -16,6 +16,7 @@ mod operation;
 mod plan;
 mod policy;
 mod queue;
+mod reported;
 mod request;
 mod resource;
 mod spend;

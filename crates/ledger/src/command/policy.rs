@@ -320,6 +320,7 @@ impl TransferQuota {
 /// The first cluster version that has all of these policies.
 pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
     let since = |policy: &NewPolicy| match policy {
+        _ if !policy.pacing.label_caps.is_empty() => 15,
         _ if !policy.pacing.is_empty() => 14,
         _ if policy.timing != Timing::NONE => 13,
         _ => version::OLDEST,
@@ -330,6 +331,7 @@ pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Versio
 impl SetQuota {
     pub(crate) fn since(&self) -> Version {
         let of_mask = match self.fields.iter().flatten().max() {
+            Some(PolicyField::LabelCaps) => 15,
             Some(field) if *field >= PolicyField::Caps => 14,
             Some(field) if *field >= PolicyField::Period => 13,
             _ => version::OLDEST,

@@ -24,6 +24,8 @@ pub struct Consume {
     pub used_at: Option<LogTime>,
     #[doc(hidden)]
     pub is_estimate: bool,
+    #[doc(hidden)]
+    pub cost: Option<Box<Decimal>>,
 }
 
 impl Consume {
@@ -35,6 +37,7 @@ impl Consume {
             force,
             used_at: None,
             is_estimate: false,
+            cost: None,
         })
     }
 }
@@ -147,8 +150,9 @@ impl SetPrice {
             price.scale() > budget.decimals.into()
                 || entry.is_some() && price.scale() > 4 && *price < Decimal::ONE
         };
-        let per_million =
-            price.filter(is_fine).and_then(|price| price.checked_mul(10u32.pow(MILLION).into()));
+        let per_million = price
+            .filter(|price| resource != budget && is_fine(price))
+            .and_then(|price| price.checked_mul(10u32.pow(MILLION).into()));
         Self {
             resource: resource.name.clone(),
             scope,

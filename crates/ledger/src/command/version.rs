@@ -92,22 +92,33 @@ impl Command {
     /// The first cluster version that has it.
     pub fn since(&self) -> Version {
         let by_fields = match self {
+            Self::Reserve(reserve) if reserve.cost.is_some() => 15,
             Self::Reserve(reserve) if reserve.flags.any() => 14,
             Self::ReserveBooked(booked) if booked.reserve.flags.any() => 14,
             Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => 14,
             Self::Resize(resize) if resize.has_zero() => 13,
             Self::MoveScope(moved) if moved.from.parent().is_none() => 13,
+            Self::SetPrice(price) if price.is_markup() => 15,
             Self::SetPrice(price) if price.per_million || price.entry.is_some() => 14,
             Self::Conditional(conditional) if conditional.epoch_id.is_some() => 15,
+            Self::Conditional(conditional) => conditional.command.since(),
             Self::RecordOperation(operation) if operation.is_of_archive() => 15,
-            Self::Consume(consume) if consume.used_at.is_some() || consume.is_estimate => 15,
-            Self::CommitActual(actual) if actual.is_estimate => 15,
+            Self::Consume(it) if it.used_at.is_some() || it.is_estimate || it.cost.is_some() => 15,
+            Self::CommitActual(actual) if actual.is_estimate || actual.cost.is_some() => 15,
             Self::Refund(refund) if refund.charge.is_some() => 15,
             Self::SetQuota(set) => set.since(),
             Self::PutTemplate(template) => command::since(template.quotas.iter().map(|quota| &quota.policy)),
             Self::ApplyPlan(plan) => plan.since(),
             Self::ApplyAndPrune(command) => command.plan.since(),
-            Self::ApplyWithGrants(plan) if plan.supplement().size() > 0 || plan.names_issuer() => 14,
+            Self::ApplyWithGrants(plan)
+                if plan.supplement().prices.iter().any(command::SetPrice::is_markup)
+                    || plan.rules().iter().any(|(_, rule)| rule.creates_grandchildren()) =>
+            {
+                15
+            }
+            Self::ApplyWithGrants(plan) if plan.supplement().size() > 0 || plan.names_issuer() => {
+                plan.plan().since().max(14)
+            }
             Self::ApplyWithGrants(plan) => plan.plan().since(),
             Self::Forced(forced) if matches!(forced.command(), Self::ApplyTemplate(_)) => 14,
             Self::Forced(forced) => forced.command().since(),
@@ -125,6 +136,7 @@ impl Command {
                 _ => OLDEST,
             },
             Self::Automation(change) => match &**change {
+                AutomationChange::PutRule(_, rule) if rule.creates_grandchildren() => 15,
                 AutomationChange::PutAlert(
                     _,
                     Alert { kind: AlertKind::Balance | AlertKind::Overdue, .. },
@@ -156,6 +168,17 @@ impl Command {
             }
             Self::Resize(command) if command.has_zero() => ("resizing a line to 0".to_owned(), self.since()),
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
+                if self.since() > 14 =>
+            {
+                ("a label cap".to_owned(), self.since())
+            }
+            Self::ApplyWithGrants(it) if self.since() > it.plan().since().max(14) => {
+                ("a markup, or auto-creating two levels".to_owned(), self.since())
+            }
+            Self::Automation(_) if self.since() > 14 => ("auto-creating two levels".to_owned(), self.since()),
+            Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
+            Self::Reserve(it) if it.cost.is_some() => ("a reported cost".to_owned(), self.since()),
+            Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
                 if self.since() > 13 =>
             {
                 ("a guarantee, a weight, a notice, a cap or a rate refund".to_owned(), self.since())
@@ -164,7 +187,7 @@ impl Command {
                 ("committing a line of 0".to_owned(), self.since())
             }
             Self::Consume(_) | Self::CommitActual(_) if self.since() > 14 => {
-                ("late use or an estimate".to_owned(), self.since())
+                ("late use, an estimate or a reported cost".to_owned(), self.since())
             }
             Self::Refund(_) if self.since() > 14 => ("refunding a charge by its id".to_owned(), self.since()),
             Self::Access(_) if self.since() > 14 => ("the permission invoices".to_owned(), self.since()),

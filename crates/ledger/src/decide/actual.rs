@@ -8,7 +8,7 @@ use super::admission::{self, Step};
 use super::lines::{Found, find_lines_of_kind};
 use super::settle::closed;
 use super::spend::{basis, changes, spend};
-use super::{Context, Decided, lease};
+use super::{Context, Decided, lease, reported};
 use crate::command::{CommitActual, HoldAmount};
 use crate::hold::Tags;
 use crate::{Body, Decision, HoldId, HoldLine, HoldState, Rejection, ResourceKind, State, refusal};
@@ -34,6 +34,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         );
         return Err(refusal("SCOPE_NOT_HELD", problem));
     }
+    let reported = reported::add_line(state, &mut lines, command.cost.as_deref(), Some(id), cx.now)?;
     lines.retain(|line| !line.amount.is_zero());
     let held = call.tags.as_deref().cloned().unwrap_or_default();
     let tags = Arc::new(Tags { labels: held.labels.overlaid(&command.labels), ..held });
@@ -53,6 +54,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         booking: state.booking_of(id),
         tags: Some(&tags),
         is_actual: true,
+        reports_cost: reported.is_some(),
         fallback_labels: Some(&held.labels).filter(|labels| **labels != tags.labels),
         ..Step::new(state, &all)
     };
@@ -65,6 +67,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
     Ok(Decision {
         cost: admitted.cost,
         actual_of: Some(id),
+        reported,
         basis: basis(command.is_estimate),
         ..Decision::new(body, admitted.touched)
     })

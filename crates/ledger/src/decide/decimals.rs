@@ -153,7 +153,7 @@ impl Finer<'_> {
             [policy.effective(), terms.soft, terms.burst, policy.sharing().guarantee, policy.sharing().lend]
                 .into_iter()
                 .flatten();
-        let caps = policy.pacing().caps.iter().map(|cap| cap.amount);
+        let caps = policy.pacing().all_caps().map(|cap| cap.amount);
         self.too_large(amounts.chain(caps).chain(policy.timing().amounts())).or_else(|| {
             if !policy.timing().map(|amount| self.amount(amount)).is_countable() {
                 return Some(self.overflows("a rate"));

@@ -71,7 +71,7 @@ impl<'a> Budget<'a> {
             .flat_map(|resource| state.path_up(self.scope).filter_map(move |scope| scope.quota(resource)));
         let boundaries = quotas.flat_map(|quota| {
             let period = quota.period_at(now).map(|period| period.end);
-            quota.caps_at(now).map(|(_, current)| current.window.end).chain(period)
+            quota.all_caps_at(now).map(|(_, current)| current.window.end).chain(period)
         });
         let tariff = state.tariff_for(&self.labels);
         let month = state.money.billed_at(&state.tree, self.scope, now).map(|(_, end)| end);
@@ -99,7 +99,10 @@ impl<'a> Budget<'a> {
         let state = self.cx.state;
         let leases = state.holds.lease_count((self.scope, self.resource)) + new_leases;
         let share = |resource| {
-            let room = rooms(self.cx, self.scope, resource).map(|(_, room)| room).min();
+            let by_label = state
+                .path_up(self.scope)
+                .filter_map(|it| state.label_cap_room((it.id, resource), &self.labels, self.cx.now));
+            let room = rooms(self.cx, self.scope, resource).map(|(_, room)| room).chain(by_label).min();
             room.map_or(i128::MAX, |room| room.max(0) / (2 * leases.max(1) as i128))
         };
         let units = wanted.min(share(self.resource));

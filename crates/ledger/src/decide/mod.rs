@@ -21,6 +21,7 @@ pub(crate) mod quota;
 pub(crate) mod reclaim;
 mod refund;
 pub(crate) mod renewals;
+mod reported;
 pub(crate) mod reserve;
 mod settings;
 pub(crate) mod settle;

@@ -108,6 +108,7 @@ pub(super) fn check_priced(
     let labels = step.labels();
     let unpriced = step.changes.iter().filter(|(scope, resource, change)| {
         change.growth() > 0
+            && !step.is_unpriced(cx.state)
             && cx.state.has_price_list(*resource)
             && !charges.iter().any(|charge| (charge.key.scope, charge.key.priced) == (*scope, *resource))
             && (cx.state.lacks_price(*scope, *resource, &labels, step.used_at.unwrap_or(cx.now))
@@ -153,7 +154,7 @@ pub(crate) fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> 
     if budget.kind == ResourceKind::Capacity {
         return wrong("into", format!("is {}, a capacity: only budgets are charged", budget.name));
     }
-    match command.amount.map(|amount| Amount::new(amount, budget.decimals)) {
+    match command.amount.filter(|_| !key.is_markup()).map(|amount| Amount::new(amount, budget.decimals)) {
         Some(Err(error)) => wrong(
             "amount",
             format!("{error}; it is in {0}, see: quorate resource update {0} --help", budget.name),

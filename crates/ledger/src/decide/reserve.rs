@@ -9,7 +9,7 @@ use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
 use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::quota::transfer::most;
-use super::{Context, Decided, booking, lease, quota_name};
+use super::{Context, Decided, booking, lease, quota_name, reported};
 use crate::command::{Line, Mode, Reservation, Reserve};
 use crate::event::Reserved;
 use crate::outcome::Mismatch;
@@ -27,6 +27,7 @@ pub(crate) fn reserve(
     let (state, Reservation { terms, booking, scheduling, .. }) = (cx.state, reservation);
     let Reserve { commit, flags, mode, .. } = *terms;
     let mut lines = find_reserved(state, terms.lines())?;
+    let reported = reported::add_line(state, &mut lines, terms.cost.as_deref(), None, cx.now)?;
     let asked = NewHold::of(&lines, commit);
     let step = &mut Step {
         booking: booking.map(|id| booking::open(cx, id, &asked.lines)).transpose()?,
@@ -34,6 +35,7 @@ pub(crate) fn reserve(
         preemptible: scheduling.preemptible,
         waiter,
         new_flags: Some(flags),
+        reports_cost: reported.is_some(),
         after: &asked.lines,
         ..Step::new(state, &asked.changes)
     };
@@ -80,6 +82,7 @@ pub(crate) fn reserve(
         flags,
         scheduling,
         queued,
+        reported,
         ..Decision::new(Body::Reserved(reserved), touched)
     })
 }
@@ -97,7 +100,9 @@ pub(super) fn check_open(state: &State, step: &Step<'_>) -> Result<(), Rejection
         let unbooked = step.changes.iter().filter(|(scope, resource, _)| {
             !promised.iter().any(|line| line.resource == *resource && state.is_within(*scope, line.scope))
         });
-        check_governed(state, unbooked.map(|(scope, resource, _)| (state.scope(*scope), *resource)))?;
+        // Like a price, a reported cost needs no quota.
+        let asked = unbooked.filter(|(_, resource, _)| !step.reports_cost || !state.is_cost(*resource));
+        check_governed(state, asked.map(|(scope, resource, _)| (state.scope(*scope), *resource)))?;
     }
     check_locks(state, &step.charges)
 }

@@ -11,7 +11,7 @@ use super::admission::overflow::uncountable;
 use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::reserve::{expiry, quota_of};
-use super::{Context, Decided, actual, lease, queue, quota_name, refund, unchanged};
+use super::{Context, Decided, actual, lease, queue, quota_name, refund, reported, unchanged};
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::HoldFlags;
@@ -58,6 +58,7 @@ impl Part {
 }
 
 pub(crate) fn settle(cx: Context<'_>, id: HoldId, settlement: Settlement<'_>) -> Decided {
+    reported::check_settlement(cx.state, id, settlement)?;
     match settlement {
         Settlement::Commit { commit: command, close } => commit(cx, id, command, close),
         Settlement::Actual(command) => actual::commit(cx, id, command),

@@ -9,7 +9,7 @@ use super::admission::{self, Step};
 use super::lines::{Found, event_line, find_lines_of_kind};
 use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
-use super::{Context, Decided, find, unchanged};
+use super::{Context, Decided, find, reported, unchanged};
 use crate::command::{Consume, CountDenials, ResetQuota};
 use crate::event::{Overrun, Spend};
 use crate::hold::{Origin, Tags};
@@ -19,16 +19,22 @@ use crate::value::time_text;
 use crate::{Body, Decision, HoldLine, LogTime, ResourceKind, malformed};
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
-    let lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
+    let mut lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
+    let priced_at = command.used_at.unwrap_or(cx.now);
+    let reported = reported::add_line(cx.state, &mut lines, command.cost.as_deref(), None, priced_at)?;
+    let reports_cost = reported.is_some();
+    let priced = if reports_cost { &[] } else { &lines[..] };
     let changes: SmallVec<[_; 2]> = changes(&lines).collect();
-    let used_at = command.used_at.map(|time| check_late(cx, command, &lines, time)).transpose()?;
-    let step = &mut Step { tags: command.tags.as_ref(), used_at, ..Step::new(cx.state, &changes) };
+    let used_at = command.used_at.map(|time| check_late(cx, command, priced, time)).transpose()?;
+    let step =
+        &mut Step { tags: command.tags.as_ref(), used_at, reports_cost, ..Step::new(cx.state, &changes) };
     check_open(cx.state, step)?;
     let admitted = admission::admit(cx, step, Admission::new(cx.now, command.force))?;
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
     Ok(Decision {
         cost: admitted.cost,
         spent_at: used_at,
+        reported,
         basis: basis(command.is_estimate),
         ..Decision::new(body, admitted.touched)
     })

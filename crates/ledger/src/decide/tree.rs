@@ -134,7 +134,8 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
         check_below_another(state, scope, parent)?;
     }
     let admission = Admission { metering: Metering::moving(cx.now), ..Admission::new(cx.now, command.force) };
-    let admitted = admission::admit(cx, &mut Step { charges, is_move: true, ..Step::default() }, admission)?;
+    let step = &mut Step { charges, moved: Some(scope.id), ..Step::default() };
+    let admitted = admission::admit(cx, step, admission)?;
     if scope.parent != Some(parent.id) && state.money.prices().keys().any(|key| key.scope.is_some()) {
         let tariff = Tariff { moved: Some((scope.id, parent.id)), ..state.tariff() };
         overflow::check_repricing(cx, tariff, Some(scope.id), |_| true)?;

@@ -17,13 +17,17 @@ impl Event {
         let body = self.body.plain();
         let is_spend =
             matches!(body, Body::Consumed(_) | Body::Committed { .. } | Body::LeaseReported { .. });
-        let root = self.touched.iter().find(|touched| is_spend && touched.name.as_str() == COST);
+        let root = self.touched.iter().find(|touched| touched.name.as_str() == COST);
         let charge_id = match (self.body.itemization().and_then(|it| it.receipt.as_ref()), body) {
             (Some(receipt), _) => Some(receipt.id),
             (None, Body::Consumed(spend)) if !spend.lines.is_empty() => plain_id(),
             _ => None,
         };
-        let cost = root.map(|root| root.used_change.normalize()).filter(|change| !change.is_zero());
+        let cost = if is_spend {
+            root.map(|root| root.used_change.normalize()).filter(|change| !change.is_zero())
+        } else {
+            self.flat().reported.map(|_| root.map(|root| root.held_change.normalize()).unwrap_or_default())
+        };
         Charging { cost, charge_id, returned: self.returned().filter(|_| plain_id().is_some()) }
     }
 

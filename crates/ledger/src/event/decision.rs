@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use super::{Annotated, Body, Cause, Event, Overrun, Part, Scheduled, Touched};
 use crate::hold::{BookingId, HoldFlags};
-use crate::money::{Accounting, Basis, ChargeLine, Costing, CreditPayment, LineItem, Receipt, Refunded};
+use crate::money::{
+    Accounting, Basis, ChargeLine, Costing, CreditPayment, LineItem, Receipt, Refunded, Reported,
+};
 use crate::pool::Scheduling;
 use crate::{HoldId, LogTime, Revision};
 
@@ -31,6 +33,7 @@ pub(crate) struct Decision {
     pub(crate) spent_at: Option<LogTime>,
     pub(crate) basis: Basis,
     pub(crate) refunded: Option<Box<Refunded>>,
+    pub(crate) reported: Option<Box<Reported>>,
 }
 
 pub(crate) type ItemizedCost = Box<(Costing, Vec<LineItem>)>;
@@ -51,6 +54,7 @@ impl Decision {
             spent_at: None,
             basis: Basis::Measured,
             refunded: None,
+            reported: None,
         }
     }
 
@@ -70,6 +74,7 @@ impl Decision {
             || actual_of.is_some()
             || basis != Basis::Measured
             || self.refunded.is_some()
+            || self.reported.is_some()
             || spent_at.is_some() && cause != Cause::Time;
         if is_itemized || self.cost.is_some() || booking.is_some() || !self.broken.is_empty() {
             let (cost, items) = self.cost.take().map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
@@ -85,6 +90,7 @@ impl Decision {
                     spent_at,
                     basis,
                     refunded: self.refunded.take(),
+                    reported: self.reported.take(),
                     ..Itemization::default()
                 };
                 self.body = Body::Itemized(Box::new((self.body.take(), itemization)));
@@ -115,6 +121,7 @@ pub(crate) struct FlatEvent<'a> {
     pub(crate) spent_at: Option<LogTime>,
     pub(crate) basis: Basis,
     pub(crate) refunded: Option<&'a Refunded>,
+    pub(crate) reported: Option<&'a Reported>,
     /// Whether any field after `touched` is set.
     pub(crate) has_extras: bool,
 }
@@ -143,6 +150,7 @@ impl Event {
             spent_at: itemization.and_then(|it| it.spent_at),
             basis: itemization.map(|it| it.basis).unwrap_or_default(),
             refunded: itemization.and_then(|it| it.refunded.as_deref()),
+            reported: itemization.and_then(|it| it.reported.as_deref()),
             has_extras: annotated.is_some(),
         }
     }
@@ -205,6 +213,7 @@ pub struct Itemization {
     pub basis: Basis,
     pub receipt: Option<Receipt>,
     pub refunded: Option<Box<Refunded>>,
+    pub reported: Option<Box<Reported>>,
 }
 
 impl Body {

@@ -77,6 +77,7 @@ impl State {
                     });
                 }
             }
+            self.count_charge(part, is_named.then(|| self.labels_of(event)).as_ref(), -1, now);
             if self.money.lots().contains_key(&part.place()) {
                 self.mark(RowKey::Book(BookKey::Lots(part.place())));
                 self.money.lots_mut(part.place()).debit(part, is_named);
@@ -159,6 +160,9 @@ impl State {
             {
                 line.postings.extend(self.posting(place, size, metering.at, counted_at));
             }
+            if !self.money.cap_counters().is_empty() {
+                self.count_new_charge(&mut line, &self.labels_of(event), metering.at);
+            }
             lines.push(line);
         }
         let is_plain = |line: &ChargeLine| {
@@ -171,6 +175,7 @@ impl State {
         let is_bare = event.cost.is_none()
             && event.basis == Basis::Measured
             && event.spent_at.is_none()
+            && event.reported.is_none()
             && lines.iter().all(is_plain);
         let (id, since) =
             (self.charge_id(event.revision), spends.accrued_since.map_or(date, |since| since.min(date)));
@@ -179,7 +184,7 @@ impl State {
 
     fn labels_of(&self, event: &FlatEvent<'_>) -> Labels {
         match (event.body, event.cost) {
-            (Body::Consumed(spend), _) => spend.labels.clone(),
+            (Body::Consumed(spend) | Body::Refunded { spend, .. }, _) => spend.labels.clone(),
             (_, Some(cost)) => cost.labels.clone(),
             _ => event.hold().and_then(|id| Some(self.live_hold(id)?.labels())).unwrap_or_default(),
         }
@@ -196,6 +201,8 @@ impl State {
             });
             counting = windows(self);
         }
+        counting.sort_unstable();
+        counting.dedup();
         (!counting.is_empty() || self.may_owe(place)).then(|| {
             let payers = vec![(Payer::Allowance, size.of(of_cost))];
             Posting { place, of_cost, windows: counting, payers, is_billed: false }

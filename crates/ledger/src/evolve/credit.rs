@@ -6,7 +6,7 @@ use super::time::Settled;
 use crate::event::{CreditChange, CreditEvent, Overrun, Touched};
 use crate::money::{Accounting, BookKey, Credit, CreditPayment, Debts, Ending, NOT_REFILLED, Phase};
 use crate::state::{Due, Position, RowKey};
-use crate::tree::{CreditMeter, Rule};
+use crate::tree::CreditMeter;
 use crate::value::MAX_TOTAL;
 use crate::{Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, State, rules};
 
@@ -80,7 +80,7 @@ impl State {
         let (counted, now) = (self.resource(resource), self.time);
         if !self.has(rules::OVERAGE_DEBT)
             || counted.kind != ResourceKind::Budget
-            || matches!(blocking.rule, Rule::Rate | Rule::Cap)
+            || blocking.rule.is_pacing()
             || self.money.has_wallet((scope, resource))
         {
             return;

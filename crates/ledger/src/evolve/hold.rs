@@ -4,6 +4,7 @@ use quorate_base::planted::{Bug, planted};
 
 use crate::event::{EventLine, HoldAfter, Reserved};
 use crate::hold::{Closing, HoldLines, Unsettled};
+use crate::money::{BookKey, BookRow};
 use crate::pool::PoolKey;
 use crate::state::{Row, RowKey};
 use crate::{FlatEvent, Hold, HoldId, HoldLine, HoldState, PackedHold, ResourceKind, ScopeId, State, rules};
@@ -25,6 +26,9 @@ impl State {
             actor,
             tags: reserved.tags.clone(),
         });
+        if let Some(reported) = event.reported {
+            self.write_book(BookRow::Markup(reserved.hold, reported.markup));
+        }
         self.add_hold_key(reserved.hold, event);
         self.count_overruns(&reserved.overruns);
     }
@@ -65,6 +69,15 @@ impl State {
         self.erase(RowKey::Pool(PoolKey::Preemptible(id)));
         self.erase(RowKey::Pool(PoolKey::Flags(id)));
         self.remember_closed(id, closed, within);
+        self.forget_markup(id);
+    }
+
+    /// Once no actual use can be committed for a hold.
+    #[inline]
+    fn forget_markup(&mut self, id: HoldId) {
+        if self.money.markups().contains_key(&id) && self.holds.unsettled.get(id).is_none() {
+            self.erase(RowKey::Book(BookKey::Markup(id)));
+        }
     }
 
     pub(crate) fn remember_closed(&mut self, id: HoldId, closed: HoldState, within: Option<ScopeId>) {
@@ -122,6 +135,7 @@ impl State {
             if !hold.scopes.is_empty() {
                 self.holds.unsettled.insert(id, hold);
             }
+            self.forget_markup(id);
         }
     }
 
@@ -146,6 +160,7 @@ impl State {
         }
         if let Some(oldest) = self.holds.unsettled.next_evicted() {
             self.erase(RowKey::Unsettled(oldest));
+            self.forget_markup(oldest);
         }
         self.write(Row::Unsettled(id, unsettled));
     }
@@ -153,6 +168,7 @@ impl State {
     /// A repeat is then told that the hold is committed, and so that the call was charged.
     pub(crate) fn settle_late(&mut self, id: HoldId) {
         self.erase(RowKey::Unsettled(id));
+        self.forget_markup(id);
         if let Some(&closing) = self.closing(id) {
             self.mark(RowKey::Closed(closing.revision));
             self.holds.closed.insert(Closing { state: HoldState::Committed, ..closing }, None);

@@ -13,6 +13,7 @@ mod billing;
 mod charge;
 mod credit;
 mod hold;
+mod label_caps;
 pub(crate) mod loading;
 mod numbers;
 mod old_lots;
@@ -94,8 +95,11 @@ impl State {
         let spends = self.spends_of(event);
         self.turn_before_backlog(event, metering.at);
         let funded = self.funded_by(event, metering.at);
+        let recounted = self.recounted_holds(event);
+        recounted.iter().for_each(|hold| self.count_hold(*hold, -1, |_, _| true));
         self.fold_body(event, metering.at);
         self.fold_billing_and_draw(event);
+        recounted.iter().for_each(|hold| self.count_hold(*hold, 1, |_, _| true));
         event.refunded.into_iter().for_each(|refunded| self.take_back(event, refunded));
         for touched in event.touched {
             self.touch(touched, floors, metering, &settled, spends.as_ref().map(|spends| &spends.reversal));

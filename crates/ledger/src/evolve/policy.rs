@@ -14,7 +14,7 @@ impl State {
             Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
                 if policy.timing().period.is_some()
                     && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
-                    || !policy.pacing().caps.is_empty()
+                    || policy.pacing().has_caps()
                         && previous.as_ref().is_none_or(|before| before.with_limit(policy.limit) != *policy)
                 {
                     self.settle_within(*scope, *resource, at);
@@ -96,6 +96,7 @@ impl State {
         change: impl FnOnce(&mut Account),
     ) {
         let (before, keeps_rollover) = (self.promise(scope, resource), self.has(rules::KEPT_ROLLOVER));
+        let caps = self.label_cap_ids((scope, resource));
         self.change_account(scope, resource, |account| {
             // The periods that have ended did so under the policy as it was.
             account.quota.iter_mut().for_each(|quota| quota.turn(at));
@@ -103,6 +104,7 @@ impl State {
             account.quota.iter_mut().filter(|_| keeps_rollover).for_each(Quota::keep_rollover);
         });
         self.replace_promise(scope, resource, &before);
+        self.replace_counters((scope, resource), &caps, &self.label_cap_ids((scope, resource)));
     }
 
     pub(crate) fn change_quota(

@@ -65,6 +65,7 @@ impl State {
             self.mark(RowKey::Account(id, resource));
             self.erase(RowKey::Lots(id, resource));
             self.drop_wallet((id, resource));
+            self.replace_counters((id, resource), &self.label_cap_ids((id, resource)), &[]);
         }
         self.drop_prices(self.money.prices_at(id).collect());
         self.mark(RowKey::Scope(id));

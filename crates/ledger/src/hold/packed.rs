@@ -114,7 +114,8 @@ impl PackedHold {
         self.expires_at.is_some_and(|end| now >= end.get())
     }
 
-    pub(crate) fn labels(&self) -> Labels {
+    #[doc(hidden)]
+    pub fn labels(&self) -> Labels {
         Labels::from_packed(self.tags().labels)
     }
 

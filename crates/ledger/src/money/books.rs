@@ -1,8 +1,12 @@
-//! The tables of receipts and statements, as rows.
+//! The tables of receipts, statements and label caps, as rows.
 
 use std::collections::BTreeMap;
 
-use super::{ChainHead, Claim, Customer, Debts, Enrollment, Lots, Money, MonthSums, Reversed};
+use rust_decimal::Decimal;
+
+use super::{
+    CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, MonthSums, Reversed,
+};
 use crate::value::Month;
 use crate::{HoldId, Place, Revision, ScopeId};
 
@@ -60,6 +64,9 @@ tables! {
     enrollments: Enrollment(ScopeId, Enrollment),
     customers: Customer(ScopeId, Customer),
     months: Month((ScopeId, Month), MonthSums),
+    /// Of a live or unsettled hold with a reported cost.
+    markups: Markup(HoldId, Decimal),
+    cap_counters: CapCounter(CounterKey, CapCounter),
 }
 
 impl Money {

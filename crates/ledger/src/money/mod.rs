@@ -2,9 +2,11 @@
 
 mod billing;
 mod books;
+mod cap_counter;
 mod credit;
 mod debt;
 mod lots;
+mod markup;
 mod old_lots;
 mod price;
 mod price_list;
@@ -16,8 +18,8 @@ use std::collections::BTreeMap;
 use crate::{HoldId, Place};
 
 pub use self::{
-    billing::*, books::*, credit::*, debt::*, lots::*, old_lots::*, price::*, price_list::*, receipt::*,
-    statement::*,
+    billing::*, books::*, cap_counter::*, credit::*, debt::*, lots::*, markup::*, old_lots::*, price::*,
+    price_list::*, receipt::*, statement::*,
 };
 
 #[derive(Debug, Clone, Default)]

@@ -11,7 +11,7 @@ use crate::value::Sum;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Charging {
-    /// The `cost_usd` of a spend or a commit.
+    /// The `cost_usd` of a spend or a commit, or the reported cost that a reservation holds.
     pub cost: Option<Decimal>,
     pub charge_id: Option<u64>,
     pub returned: Option<Box<Returned>>,

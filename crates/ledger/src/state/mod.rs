@@ -6,6 +6,7 @@ mod access;
 mod changed;
 mod deadlines;
 mod epoch;
+mod label_caps;
 mod money;
 mod old_reversal;
 mod position;
@@ -36,7 +37,7 @@ use crate::{
 
 pub(crate) use self::old_reversal::*;
 pub(crate) use self::position::Position;
-pub use self::{changed::*, deadlines::*, epoch::*, rows::*};
+pub use self::{changed::*, deadlines::*, epoch::*, label_caps::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]

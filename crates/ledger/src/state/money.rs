@@ -76,7 +76,9 @@ impl State {
         labels: &Labels,
         now: LogTime,
     ) -> bool {
-        let Some(budget) = self.tree.last_resource(COST) else { return false };
+        let Some(budget) = self.tree.last_resource(COST).filter(|cost| *cost != resource) else {
+            return false;
+        };
         let requires = |scope| {
             let steps = self.price_steps(PriceKey { resource, scope, budget }, Some(&Labels::default()));
             step_at(steps, now).is_some_and(|step| step.amount.is_some())

@@ -115,12 +115,10 @@ impl State {
     }
 
     /// The units of a reversal that leave an account's total and stay in one of its caps.
-    pub(crate) fn kept_by_cap(&self, reversal: &Reversal, place: Place, cap_ms: u64, now: LogTime) -> i128 {
+    pub(crate) fn kept_by_cap(&self, reversal: &Reversal, place: Place, cap: WindowId, now: LogTime) -> i128 {
         let kept = reversal.parts.iter().filter(|part| {
             let postings = part.postings.iter().filter(|posting| posting.place == place);
-            postings
-                .flat_map(|posting| self.running_windows(posting, now))
-                .all(|window| window.cap_ms != cap_ms)
+            postings.flat_map(|posting| self.running_windows(posting, now)).all(|window| window != cap)
         });
         kept.flat_map(|part| self.totals_of(part)).filter(|it| it.0 == place).map(|it| it.1).sum()
     }

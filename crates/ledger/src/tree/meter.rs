@@ -333,7 +333,7 @@ impl Quota {
     pub(crate) fn set_policy(&mut self, policy: Policy, now: LogTime, zero: Amount, version: Version) {
         self.turn(now);
         let tokens = self.tokens_at(now);
-        let caps: Vec<_> = self.caps_at(now).collect();
+        let caps: Vec<_> = self.policy.pacing().cap_ids().zip(self.all_caps_at(now).map(|it| it.1)).collect();
         let before = std::mem::replace(&mut self.policy, policy);
         self.start_caps(now, &caps);
         let (old, new) = (before.timing(), self.policy.timing());

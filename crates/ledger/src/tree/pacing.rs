@@ -1,6 +1,6 @@
 //! Caps, which are further windows on a budget, and rate refunds.
 
-use super::{Metering, Quota, Sharing};
+use super::{LabelCap, MAX_LABEL_CAPS, Metering, Quota, Sharing};
 use crate::value::{Calendar, Every, Window};
 use crate::{Amount, LogTime, Malformed, Revision};
 
@@ -18,6 +18,8 @@ pub struct Cap<A> {
 pub struct Pacing<A> {
     /// Shortest window first.
     pub caps: Vec<Cap<A>>,
+    /// By selector and window.
+    pub label_caps: Vec<LabelCap<A>>,
     /// Whether the unused part of a hold returns to the token bucket.
     pub rate_refund: bool,
     pub sharing: Sharing<A>,
@@ -25,20 +27,37 @@ pub struct Pacing<A> {
 
 impl<A> Default for Pacing<A> {
     fn default() -> Self {
-        Self { caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE }
+        Self { caps: Vec::new(), label_caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE }
     }
 }
 
 impl<A: Copy> Pacing<A> {
     pub fn is_empty(&self) -> bool {
-        self.caps.is_empty() && !self.rate_refund && self.sharing.first_field().is_none()
+        !self.has_caps() && !self.rate_refund && self.sharing.first_field().is_none()
+    }
+
+    pub(crate) fn has_caps(&self) -> bool {
+        !self.caps.is_empty() || !self.label_caps.is_empty()
+    }
+
+    /// The plain caps and then the label caps, as a quota stores their windows.
+    pub fn all_caps(&self) -> impl Iterator<Item = Cap<A>> {
+        self.caps.iter().copied().chain(self.label_caps.iter().map(|it| it.cap))
+    }
+
+    /// In the order of [`Self::all_caps`].
+    pub(crate) fn cap_ids(&self) -> impl Iterator<Item = u64> {
+        self.caps.iter().map(|cap| cap.every.mean_ms()).chain(self.label_caps.iter().map(LabelCap::id))
     }
 
     pub fn try_map<B, E>(&self, convert: impl Fn(&str, A) -> Result<B, E>) -> Result<Pacing<B>, E> {
-        let caps =
-            self.caps.iter().map(|cap| Ok(Cap { amount: convert("caps", cap.amount)?, every: cap.every }));
+        let cap = |field, cap: Cap<A>| Ok(Cap { amount: convert(field, cap.amount)?, every: cap.every });
+        let label_cap = |it: &LabelCap<A>| {
+            Ok(LabelCap { cap: cap("label_caps", it.cap)?, selector: it.selector.clone() })
+        };
         Ok(Pacing {
-            caps: caps.collect::<Result<_, E>>()?,
+            caps: self.caps.iter().map(|it| cap("caps", *it)).collect::<Result<_, E>>()?,
+            label_caps: self.label_caps.iter().map(label_cap).collect::<Result<_, E>>()?,
             rate_refund: self.rate_refund,
             sharing: self.sharing.try_map(&convert)?,
         })
@@ -52,16 +71,21 @@ impl<A: Copy> Pacing<A> {
     /// Sorts the caps, so that equal policies have equal encodings.
     pub(crate) fn checked(mut self, prefix: &str) -> Result<Self, Malformed> {
         self.sharing = self.sharing.checked(prefix)?;
-        let field = format!("{prefix}caps");
-        if self.caps.len() > MAX_CAPS {
-            return Err(Malformed::new(
-                field,
-                format!("has {}; at most {MAX_CAPS} are allowed", self.caps.len()),
-            ));
+        let malformed = |field, problem| Err(Malformed::new(format!("{prefix}{field}"), problem));
+        for (field, count, most) in
+            [("caps", self.caps.len(), MAX_CAPS), ("label_caps", self.label_caps.len(), MAX_LABEL_CAPS)]
+        {
+            if count > most {
+                return malformed(field, format!("has {count}; at most {most} are allowed"));
+            }
+        }
+        self.label_caps.sort_by_key(|it| (it.selector.clone(), it.cap.every.mean_ms()));
+        if let Some([it, _]) = self.label_caps.windows(2).find(|pair| pair[0].id() == pair[1].id()) {
+            return malformed("label_caps", format!("has two per {} on {}", it.cap.every, it.selector));
         }
         self.caps.sort_by_key(|cap| cap.every.mean_ms());
         match self.caps.windows(2).find(|pair| pair[0].every.mean_ms() == pair[1].every.mean_ms()) {
-            Some(pair) => Err(Malformed::new(field, format!("has two per {}", pair[0].every))),
+            Some(pair) => malformed("caps", format!("has two per {}", pair[0].every)),
             None => Ok(self),
         }
     }
@@ -78,16 +102,21 @@ pub struct CapUse {
 }
 
 impl Quota {
-    /// Each cap with the window that runs at a time.
+    /// Each plain cap with the window that runs at a time.
     #[doc(hidden)]
     pub fn caps_at(&self, now: LogTime) -> impl Iterator<Item = (Cap<Amount>, CapUse)> {
-        self.policy.pacing().caps.iter().zip(self.cap_uses()).map(move |(cap, stored)| {
+        self.all_caps_at(now).take(self.policy.pacing().caps.len())
+    }
+
+    /// The same, followed by the label caps.
+    pub(crate) fn all_caps_at(&self, now: LogTime) -> impl Iterator<Item = (Cap<Amount>, CapUse)> {
+        self.policy.pacing().all_caps().zip(self.cap_uses()).map(move |(cap, stored)| {
             let fresh = || CapUse {
                 window: self.window(cap.every, now),
                 used: cap.amount.clamped(0),
                 first_spend: 0,
             };
-            (*cap, if now < stored.window.end { *stored } else { fresh() })
+            (cap, if now < stored.window.end { *stored } else { fresh() })
         })
     }
 
@@ -95,10 +124,10 @@ impl Quota {
         Calendar::new(every, None, self.policy.timing().zone.as_ref()).period_at(now)
     }
 
-    /// Starts the caps of the policy. One with the window of a `kept` cap takes over its use.
-    pub(crate) fn start_caps(&mut self, now: LogTime, kept: &[(Cap<Amount>, CapUse)]) {
-        let start = |cap: &Cap<Amount>| {
-            let old = kept.iter().find(|(old, _)| old.every.mean_ms() == cap.every.mean_ms());
+    /// Starts the caps of the policy. One with the id of a `kept` cap takes over its use.
+    pub(crate) fn start_caps(&mut self, now: LogTime, kept: &[(u64, CapUse)]) {
+        let start = |(id, cap): (u64, Cap<Amount>)| {
+            let old = kept.iter().find(|(old, _)| *old == id);
             let (start, used) =
                 old.map_or((now, cap.amount.clamped(0)), |(_, old)| (old.window.start, old.used));
             CapUse {
@@ -107,15 +136,29 @@ impl Quota {
                 first_spend: old.map_or(0, |(_, old)| old.first_spend),
             }
         };
-        self.set_cap_uses(self.policy.pacing().caps.iter().map(start).collect());
+        let pacing = self.policy.pacing();
+        self.set_cap_uses(pacing.cap_ids().zip(pacing.all_caps()).map(start).collect());
     }
 
     pub(crate) fn count_in_caps(&mut self, metering: Metering, change: i128) {
         let spent_at = if change < 0 { metering.reversed_from } else { metering.spent_at };
-        let count = |(_, CapUse { window, used, first_spend }): (_, CapUse)| {
-            let change = if spent_at.is_some_and(|time| time >= window.start) { change } else { 0 };
-            CapUse { window, used: used.total(used.units() + change), first_spend }
-        };
-        self.set_cap_uses(self.caps_at(metering.at).map(count).collect());
+        let plain = self.policy.pacing().caps.len();
+        self.add_to_caps(metering.at, change, |index, _, it| {
+            index < plain && spent_at.is_some_and(|time| time >= it.window.start)
+        });
+    }
+
+    /// Adds units to the running windows that are chosen from [`Self::all_caps_at`].
+    pub(crate) fn add_to_caps(
+        &mut self,
+        now: LogTime,
+        units: i128,
+        is_chosen: impl Fn(usize, Cap<Amount>, CapUse) -> bool,
+    ) {
+        let caps = self.all_caps_at(now).enumerate().map(|(index, (cap, it))| {
+            let units = if is_chosen(index, cap, it) { units } else { 0 };
+            CapUse { used: it.used.total(it.used.units() + units), ..it }
+        });
+        self.set_cap_uses(caps.collect());
     }
 }

@@ -65,7 +65,8 @@ struct AllTerms {
 }
 
 static NO_TIMING: Timing<Amount> = Timing::NONE;
-static NO_PACING: Pacing<Amount> = Pacing { caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE };
+static NO_PACING: Pacing<Amount> =
+    Pacing { caps: Vec::new(), label_caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE };
 
 /// What a policy may say besides its limit. The default says nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -173,6 +174,7 @@ impl Policy {
                 PolicyField::MaxTtl => terms.max_ttl_ms = from.max_ttl_ms,
                 PolicyField::AllowTransfer => terms.allow_transfer = from.allow_transfer,
                 PolicyField::Caps => pacing.caps.clone_from(&new.pacing().caps),
+                PolicyField::LabelCaps => pacing.label_caps.clone_from(&new.pacing().label_caps),
                 PolicyField::RateRefund => pacing.rate_refund = new.pacing().rate_refund,
                 PolicyField::Guarantee => pacing.sharing.guarantee = new.sharing().guarantee,
                 PolicyField::Lend => pacing.sharing.lend = new.sharing().lend,
@@ -231,6 +233,7 @@ pub enum PolicyField {
     Lend,
     Weight,
     Notice,
+    LabelCaps,
 }
 
 impl PolicyField {
@@ -284,7 +287,13 @@ impl PolicyField {
             (Self::Lend, "lend"),
             (Self::Weight, "weight"),
             (Self::Notice, "notice_ms"),
+            (Self::LabelCaps, "label_caps"),
         ])
+    }
+
+    /// The mask that replaces a policy, its label caps included.
+    pub(crate) fn each() -> Vec<Self> {
+        Self::named().map(|(field, _)| field).collect()
     }
 }
 
@@ -728,4 +737,14 @@ pub enum Rule {
     LendingLimit,
     /// Room that is kept for a waiter.
     Earmarked,
+    /// A cap on the use with one label.
+    LabelCap,
+}
+
+impl Rule {
+    /// Whether it is a rate or a cap, which bounds use beside the limit.
+    #[doc(hidden)]
+    pub fn is_pacing(self) -> bool {
+        matches!(self, Self::Rate | Self::Cap | Self::LabelCap)
+    }
 }

@@ -131,7 +131,7 @@ impl Timing<Amount> {
     pub(crate) fn check(&self, pacing: &Pacing<Amount>) -> Result<(), Malformed> {
         let of_period = [
             ("anchor", self.anchor.is_some()),
-            ("tz", self.zone.is_some() && pacing.caps.is_empty()),
+            ("tz", self.zone.is_some() && !pacing.has_caps()),
             ("rollover", self.rollover.is_some()),
             ("carry_overage", self.carry_overage),
         ];

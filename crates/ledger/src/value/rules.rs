@@ -97,6 +97,8 @@ pub(crate) const FALLBACK_PRICES: Since = Since(15);
 pub(crate) const INVOICE_ROLES: Since = Since(15);
 /// The policy's limit rolls over beneath an unlimited override.
 pub(crate) const KEPT_ROLLOVER: Since = Since(15);
+/// Policies have label caps.
+pub const LABEL_CAPS: Since = Since(15);
 /// Charges have receipts, by which refunds repay their payers.
 pub const RECEIPTS: Since = Since(15);
 /// Utilization leaves out the credits that were spent before the last top-up.

@@ -33,6 +33,8 @@ pub enum Setting {
     WaiterLimit,
     /// How long smaller requests may overtake the head of a queue, in milliseconds.
     BackfillWindow,
+    /// How many values of a label get a counter of their own in one window of a cap.
+    CapValues,
 }
 
 /// A default is a rule: it never changes within a cluster version.
@@ -55,6 +57,7 @@ impl Setting {
         Self::BookingHorizon,
         Self::WaiterLimit,
         Self::BackfillWindow,
+        Self::CapValues,
     ];
 
     #[inline]
@@ -67,6 +70,7 @@ impl Setting {
             Self::HoldLimit => ("hold_limit", 0, 0, 1_000_000_000),
             Self::AccrualBatch => ("accrual_batch", 1, 8_192, 1_000_000_000),
             Self::BookingHorizon => ("booking_horizon_ms", 0, 0, 36_600 * DAY_MS),
+            Self::CapValues => ("cap_values", 1, 1_000, 100_000),
             Self::WaiterLimit => ("waiter_limit", 1, 10_000, 1_000_000_000),
             Self::BackfillWindow => ("backfill_window_ms", 0, 300_000, 36_600 * DAY_MS),
         };
@@ -82,6 +86,7 @@ impl Setting {
             | Self::BookingHorizon
             | Self::WaiterLimit
             | Self::BackfillWindow => 14,
+            Self::CapValues => 15,
             _ => 13,
         }
     }

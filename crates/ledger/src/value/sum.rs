@@ -14,7 +14,7 @@ const MAX_WHOLE_DIGITS: usize = 39;
 
 /// A signed fixed-point number.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Sum(I256);
+pub struct Sum(pub(crate) I256);
 
 impl Sum {
     pub const ZERO: Self = Self(I256::ZERO);

@@ -72,8 +72,19 @@ impl Arguments {
 
     /// A mistake in a script must not go unnoticed.
     pub fn check_keys(&self, known: &[&str]) -> Result<()> {
-        let common =
-            ["as", "id", "made", "named", "key", "hold_key", "if_unchanged", "if_hold", "if_key", "if_epoch"];
+        let common = [
+            "as",
+            "id",
+            "made",
+            "named",
+            "key",
+            "hold_key",
+            "if_unchanged",
+            "if_hold",
+            "if_key",
+            "if_epoch",
+            "cost",
+        ];
         let is_known = |key: &str| {
             known.contains(&key)
                 || common.contains(&key)

@@ -69,7 +69,8 @@ kinds! {
         VersionMismatch TemplateVersionMismatch SequenceMismatch SchemaConflict ScheduleConflict
         TransferNotAllowed TtlTooLong LimitConflict BelowUse Denied Uncountable RequestIdReused
         RequestIdExpired PreconditionFailed Unbookable PartFailed;
-    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden Cap Guaranteed LendingLimit Earmarked;
+    Rule: HardLimit BurstLimit BurstEnded SoftLimit PeriodLimit Rate Booked Hidden Cap Guaranteed LendingLimit Earmarked
+        LabelCap;
     Body: ScopeCreated ScopeUpdated ScopeMoved ScopeDeleted ResourceRegistered ResourceUpdated ResourceDeleted QuotaSet QuotaDeleted
         QuotaLocked QuotaUnlocked QuotaScheduled ScheduleCancelled ScheduleFailed OverrideSwitched ClockEnded
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired

@@ -25,7 +25,7 @@
 //! delete_resource NAME
 //! update_resource NAME DECIMALS
 //! settings [request_capacity=N] [key_window=DURATION] [key_capacity=N] [scope_limit=N] [hold_limit=N] [accrual_batch=N]
-//!     [booking_horizon=DURATION] [waiter_limit=N] [backfill_window=DURATION]
+//!     [booking_horizon=DURATION] [waiter_limit=N] [backfill_window=DURATION] [cap_values=N]
 //! quota PATH RESOURCE LIMIT [TERM …] [effective_in=DURATION] [if_version=N]
 //! patch PATH RESOURCE [limit=LIMIT] [TERM …] [effective_in=DURATION] [if_version=N]
 //! adjust PATH RESOURCE AMOUNT [if_version=N]              "-5" is quoted
@@ -56,6 +56,7 @@
 //! count_denials                     what the leader sends of the denials that have no events
 //! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
 //!   [per_million] [label.KEY=VALUE …]; price RESOURCE required|optional [scope=PATH]
+//! markup PERCENT|inherit [scope=PATH] [at=DURATION_ahead]; reserve, commit and consume take [cost=AMOUNT]
 //! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]
 //! void PATH RESOURCE NAME [amount=AMOUNT]; extend PATH RESOURCE NAME [until_in=DURATION]
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
@@ -80,7 +81,7 @@
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
-//! caps="AMOUNT/WINDOW,…" rate_refund=true|false guarantee= lend= weight= notice=
+//! caps="AMOUNT/WINDOW,…" label_caps="AMOUNT/WINDOW,KEY=VALUE;…" rate_refund=true|false guarantee= lend= weight= notice=
 //! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
@@ -128,6 +129,7 @@ mod coverage;
 mod driver;
 mod escalation;
 mod journal;
+mod label_caps;
 mod much;
 mod parse;
 mod parse_access;
@@ -328,6 +330,9 @@ scripts! {
     a_line_of_zero_can_be_committed: "zero_lines",
     the_unused_part_of_a_hold_returns_its_tokens: "rate_refunds",
     a_cap_is_a_further_window: "caps",
+    a_label_cap_counts_one_label_or_each_value: "label_caps",
+    a_reported_cost_replaces_prices_under_a_markup: "reported_cost",
+    one_rule_creates_a_team_and_its_user: "auto_create_nested",
     nesting_compares_only_like_periods: "period_nesting",
     credits_are_spent_once_after_the_allowance: "credits",
     holds_pin_credits_and_overage_is_debt: "credit_pins",

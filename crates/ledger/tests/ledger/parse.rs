@@ -18,7 +18,7 @@ use super::{Result, parse_access, parse_automation, parse_time};
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 25] = [
+const TERMS: [(&str, PolicyField); 26] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -39,6 +39,7 @@ const TERMS: [(&str, PolicyField); 25] = [
     ("count_denials", PolicyField::CountDenials),
     ("autoscale", PolicyField::Autoscale),
     ("caps", PolicyField::Caps),
+    ("label_caps", PolicyField::LabelCaps),
     ("rate_refund", PolicyField::RateRefund),
     ("guarantee", PolicyField::Guarantee),
     ("lend", PolicyField::Lend),
@@ -53,7 +54,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" | "report" => {
             let (revision, other) = (arguments.number("if_unchanged")?, arguments.number("if_hold")?);
             let epoch_id = arguments.number("if_epoch")?;
-            Ok(hold(name, arguments)?.and_then(|mut command| {
+            Ok(with_cost(hold(name, arguments)?, arguments)?.and_then(|mut command| {
                 if let Some(revision) = revision {
                     let key =
                         arguments.key("if_key").map(|key| idempotency::key("if_key", key)).transpose()?;
@@ -70,7 +71,8 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 )?)))
             }))
         }
-        "consume" | "refund" => parse_time::spend(name, arguments, now),
+        "consume" | "refund" => with_cost(parse_time::spend(name, arguments, now)?, arguments),
+        "markup" => parse_time::markup(arguments, now),
         "init_auth" | "api_key" | "rotate_key" | "revoke_key" | "grant" | "revoke" | "role"
         | "delete_role" => Ok(Ok(Command::Access(Box::new(parse_access::change(name, arguments, now)?)))),
         "rule" | "delete_rule" | "alert" | "delete_alert" | "silence" | "test_alert" | "advance"
@@ -95,6 +97,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 "booking_horizon",
                 "waiter_limit",
                 "backfill_window",
+                "cap_values",
             ])?;
             let values = [
                 (Setting::RequestCapacity, arguments.number("request_capacity")?),
@@ -104,6 +107,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 (Setting::HoldLimit, arguments.number("hold_limit")?),
                 (Setting::AccrualBatch, arguments.number("accrual_batch")?),
                 (Setting::BookingHorizon, arguments.key("booking_horizon").map(duration).transpose()?),
+                (Setting::CapValues, arguments.number("cap_values")?),
                 (Setting::WaiterLimit, arguments.number("waiter_limit")?),
                 (Setting::BackfillWindow, arguments.duration("backfill_window")?),
             ];
@@ -145,6 +149,11 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         }
         _ => Ok(quota(name, arguments, now)?.and_then(|command| forced(command, arguments))),
     }
+}
+
+fn with_cost(command: Made<Command>, arguments: &Arguments) -> Result<Made<Command>> {
+    let Some(cost) = arguments.key("cost").map(decimal).transpose()? else { return Ok(command) };
+    Ok(command.and_then(|command| command.with_cost(cost)))
 }
 
 /// With force, if the script says so.

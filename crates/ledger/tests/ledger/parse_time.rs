@@ -1,6 +1,6 @@
 //! What scripts say of periods, rates, caps, spends, credits, prices and bookings.
 
-use quorate_ledger::tree::{Cap, Pacing, Rate, Sharing, Timing};
+use quorate_ledger::tree::{Cap, CapSelector, LabelCap, Pacing, Rate, Sharing, Timing};
 use quorate_ledger::value::{Anchor, Every, Month, Zone};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
@@ -42,13 +42,22 @@ pub fn timing(arguments: &Arguments) -> Result<Timing<Decimal>> {
 }
 
 pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
-    let cap = |text: &str| {
+    let cap = |text: &str| -> Result<_> {
         let (amount, every) = text.split_once('/').ok_or("a cap is like 20/day")?;
         Ok(Cap { amount: decimal(amount)?, every: Every::parse(every)? })
     };
     let said = |key: &str| arguments.key(key).filter(|value| *value != "none");
     let caps = said("caps").unwrap_or("").split_terminator(',');
+    let label_cap = |text: &str| {
+        let (head, selector) = text.split_once(',').ok_or("a label cap is like 20/day,model=large")?;
+        Ok(LabelCap { cap: cap(head)?, selector: CapSelector::parse(selector)? })
+    };
     Ok(Pacing {
+        label_caps: said("label_caps")
+            .unwrap_or("")
+            .split_terminator(';')
+            .map(label_cap)
+            .collect::<Result<_>>()?,
         caps: caps.map(cap).collect::<Result<_>>()?,
         rate_refund: arguments.key("rate_refund") == Some("true"),
         sharing: Sharing {
@@ -139,6 +148,16 @@ pub fn price(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
         price.entry = (is_requirement || !labels.is_empty()).then_some(labels);
         Command::SetPrice(price.into())
     }))
+}
+
+pub fn markup(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    arguments.check_keys(&["scope", "at"])?;
+    let markup = command::SetPrice::markup(
+        arguments.key("scope").map(Path::parse).transpose()?,
+        Some(arguments.word(0)?).filter(|word| *word != "inherit").map(decimal).transpose()?,
+        arguments.key("at").map(|text| off(text, now)).transpose()?,
+    );
+    Ok(markup.map(Box::new).map(Command::SetPrice))
 }
 
 pub fn booking(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {

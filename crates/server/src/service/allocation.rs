@@ -9,12 +9,12 @@ use quorate_describe as describe;
 use quorate_ledger as ledger;
 use quorate_ledger::outcome::{Blocking, QuotaName, Rejection};
 use quorate_ledger::tree::Rule;
-use quorate_ledger::{LogTime, Malformed, Name, Path, State};
+use quorate_ledger::{Amount, Labels, LogTime, Malformed, Name, Path, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
 use super::access::Sight;
-use super::command::CommandResult;
+use super::command::{Asking, CommandResult};
 use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::rates::quotas_on;
@@ -62,7 +62,8 @@ impl Service {
         let namer = lines.namer();
         let reserve = v1::ReserveRequest {
             lines: lines.lines,
-            commit: request.ttl_ms.is_none(),
+            commit: request.ttl_ms.is_none() && request.cost.is_empty(),
+            cost: request.cost,
             ttl_ms: request.ttl_ms,
             job: request.job,
             consumer: request.consumer,
@@ -100,7 +101,7 @@ impl Service {
             Units::atomic().convert(&self.node.state(), &mut message)?;
         }
         let Message::Reserve(v1::ReserveRequest { lines, .. }) = &message else { unreachable!("made above") };
-        let lines = lines.clone();
+        let (lines, asking) = (lines.clone(), &Asking::of(&message));
         // The replica's time stands still between entries, while buckets refill and periods turn.
         let is_stale = !super::read::is_linearizable(read);
         let time = if is_stale && self.any_is_metered(&lines) { time.max(self.now_ms()) } else { time };
@@ -111,6 +112,7 @@ impl Service {
             reason: Arc::clone(&caller.reason),
             command: command::decode(message)?,
         };
+
         let look = |state: &State, applied: &ledger::Applied, revision| {
             let mut verdict = applied.outcomes.first().expect("it has one outcome").verdict.clone();
             caller.sight.verdict(&mut verdict);
@@ -126,6 +128,7 @@ impl Service {
                     state,
                     &caller.sight,
                     line,
+                    &asking.labels,
                     granted,
                     preemptible,
                     time.max(state.time()),
@@ -151,12 +154,8 @@ impl Service {
                 response.explanation = format!("fits{}", warnings.collect::<String>());
             }
             Err(rejection) => {
-                let failure = self.explained(
-                    caller,
-                    Failure::rejected(rejection, revision, false),
-                    holders,
-                    &Default::default(),
-                );
+                let failure =
+                    self.explained(caller, Failure::rejected(rejection, revision, false), holders, asking);
                 let denial = failure.rejection().filter(describe::is_denial).ok_or(failure)?;
                 response.explanation = describe::sentence(&denial);
                 response.rejection = Some(denial);
@@ -171,6 +170,7 @@ fn available(
     state: &State,
     sight: &Sight,
     line: &v1::Line,
+    labels: &Labels,
     granted: &[v1::Line],
     preemptible: bool,
     now: LogTime,
@@ -182,7 +182,10 @@ fn available(
         .filter_map(|other| Some((Path::parse(&other.scope).ok()?, other.amount.parse().ok()?)))
         .collect();
     let rooms = state.path_up(scope.id).filter(|level| sight.sees(level.path.as_str())).filter_map(|level| {
-        let left = room(state, level, resource, now)?.number();
+        let by_label = state
+            .label_cap_room((level.id, resource), labels, now)
+            .map(|units| Amount::zero(state.resource(resource).decimals).total(units));
+        let left = room(state, level, resource, now).into_iter().chain(by_label).min()?.number();
         let below = taken.iter().filter(|(path, _)| path.is_within(&level.path));
         Some(below.fold(left, |sum, (_, amount)| sum.saturating_add(*amount)))
     });

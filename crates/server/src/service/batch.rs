@@ -191,7 +191,7 @@ impl Service {
         let bytes = share(asked.len());
         let mut explained = 0;
         let mut results = Results::with_capacity(asked.len(), self.node.epochs().get().hold_offset());
-        for Read { tag, holders, extended, answer } in asked {
+        for Read { tag, holders, asking, answer } in asked {
             let done = answer.map_err(|failure| *failure).and_then(|shape| {
                 let (position, outcome) = decided.next().expect("every request has a result");
                 Ok((
@@ -205,14 +205,14 @@ impl Service {
                     explained += 1;
                     results.add(&response::not_done(
                         tag,
-                        &self.explained(caller, failure, holders, &extended),
+                        &self.explained(caller, failure, holders, &asking),
                         bytes,
                     ));
                 }
                 Err(failure) => {
                     results.add(&response::not_done(
                         tag,
-                        &self.explained(caller, failure, 0, &extended),
+                        &self.explained(caller, failure, 0, &asking),
                         bytes,
                     ));
                 }
@@ -293,7 +293,7 @@ impl Service {
         };
         let failed = index as usize;
         let failure = Failure::Rejected { rejection, holders: Vec::new(), revision, replayed };
-        let failure = self.explained(caller, failure, asked[failed].holders, &asked[failed].extended);
+        let failure = self.explained(caller, failure, asked[failed].holders, &asked[failed].asking);
         let result = |(position, asked): (usize, &Asked)| {
             if position == failed {
                 response::not_done(asked.tag, &failure, share(1))
@@ -436,7 +436,7 @@ struct Each {
 struct Read {
     tag: u64,
     holders: usize,
-    extended: single::Extended,
+    asking: single::Asking,
     /// How it is answered, unless it is malformed.
     answer: Result<response::Shape, Box<Failure>>,
 }
@@ -478,12 +478,19 @@ impl Each {
         converted: Result<(), Failure>,
         prefix: fn(usize) -> String,
     ) {
-        let mut extended = single::Extended::default();
+        let mut asking = single::Asking::default();
         let (tag, holders, request) = match sent {
-            Sent::Plain { tag, request } => (tag, 0, converted.map(|()| request)),
+            Sent::Plain { tag, request } => {
+                if let quorate_ledger::Command::Reserve(reserve) = &request.request.command
+                    && let Some(tags) = &reserve.tags
+                {
+                    asking.labels = tags.labels.clone();
+                }
+                (tag, 0, converted.map(|()| request))
+            }
             Sent::Message(message) => {
-                let Asked { tag, holders, extended: hold } = Asked::of(&message);
-                extended = hold;
+                let Asked { tag, holders, asking: hold } = Asked::of(&message);
+                asking = hold;
                 (tag, holders, request(caller, message.command, converted, || prefix(self.asked.len())))
             }
         };
@@ -492,7 +499,7 @@ impl Each {
             self.requests.push(request);
             shape
         });
-        self.asked.push(Read { tag, holders, extended, answer });
+        self.asked.push(Read { tag, holders, asking, answer });
     }
 }
 
@@ -512,7 +519,7 @@ struct Asked {
     tag: u64,
     /// How many holders it wants to be told of.
     holders: usize,
-    extended: single::Extended,
+    asking: single::Asking,
 }
 
 impl Asked {
@@ -521,7 +528,7 @@ impl Asked {
         Self {
             tag: message.tag,
             holders,
-            extended: message.command.as_ref().map(single::Extended::of).unwrap_or_default(),
+            asking: message.command.as_ref().map(single::Asking::of).unwrap_or_default(),
         }
     }
 }

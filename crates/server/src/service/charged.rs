@@ -25,7 +25,7 @@ pub(super) fn has_charge(command: &Command) -> bool {
             true
         }
         Command::ReportLease(_) | Command::Refund(_) | Command::Resize(_) => true,
-        Command::Reserve(reserve) => reserve.commit,
+        Command::Reserve(reserve) => reserve.commit || reserve.cost.is_some(),
         Command::Keyed(keyed) => has_charge(keyed.command()),
         Command::ByHoldKey(by_key) => has_charge(by_key.command()),
         Command::Forced(forced) => has_charge(forced.command()),

@@ -14,7 +14,9 @@ use quorate_ledger::command::{LEADER_ONLY, NO_UPGRADE_IN_BATCH, Subject};
 use quorate_ledger::outcome::Blocking;
 use quorate_ledger::query::Holder;
 use quorate_ledger::tree::Rule;
-use quorate_ledger::{Command, Grant, Granted, Malformed, Outcome, Rejection, RequestId, Revision, State};
+use quorate_ledger::{
+    Command, Grant, Granted, Labels, Malformed, Outcome, Rejection, RequestId, Revision, State,
+};
 use quorate_proto::v1;
 
 use super::access::IssuedKey;
@@ -112,11 +114,11 @@ impl Service {
     async fn decide(&self, caller: &Caller, mut message: Message) -> Result<CommandResult, Failure> {
         let holders = holders_asked(&message);
         self.convert(caller, &mut message).await?;
-        let extended = Extended::of(&message);
+        let asking = Asking::of(&message);
         let request = request(caller, message)?;
         self.decide_prepared(caller, request)
             .await
-            .map_err(|failure| self.explained(caller, failure, holders, &extended))
+            .map_err(|failure| self.explained(caller, failure, holders, &asking))
     }
 
     /// Has a decoded command decided.
@@ -145,10 +147,11 @@ impl Service {
         caller: &Caller,
         failure: Failure,
         holders: usize,
-        extended: &Extended,
+        asking: &Asking,
     ) -> Failure {
-        let is_timed =
-            |blocking: &Blocking| matches!(blocking.rule, Rule::PeriodLimit | Rule::Cap | Rule::Booked);
+        let is_timed = |blocking: &Blocking| {
+            matches!(blocking.rule, Rule::PeriodLimit | Rule::Cap | Rule::LabelCap | Rule::Booked)
+        };
         let Failure::Rejected { rejection, .. } = &failure else { return failure };
         if holders == 0
             && !matches!(&**rejection, Rejection::Denied(blocking) if blocking.iter().any(is_timed))
@@ -161,7 +164,10 @@ impl Service {
         let now = self.node.log_time();
         aside_if(scans, || {
             let state = self.node.state();
-            explain(&state, &caller.session.rights, failure, holders, now, extended.expiry(&state, caller))
+            let hold = asking.hold(&state, caller);
+            let expiry = hold.and_then(|hold| Some(hold.expires_at?.get()));
+            let labels = hold.map_or_else(|| asking.labels.clone(), ledger::PackedHold::labels);
+            explain(&state, &caller.session.rights, failure, holders, now, expiry, &labels)
         })
     }
 
@@ -174,10 +180,10 @@ impl Service {
             id => Some(command::request_id(id)?),
         };
         self.convert(caller, &mut message).await?;
-        let extended = Extended::of(&message);
+        let asking = Asking::of(&message);
         let command = command::decode(message)?;
         let seen = self.look(caller, id, command).await;
-        seen.map_err(|failure| self.explained(caller, failure, holders, &extended))
+        seen.map_err(|failure| self.explained(caller, failure, holders, &asking))
     }
 
     /// What a decoded command would do now.
@@ -324,28 +330,42 @@ pub(super) fn holders_asked(message: &Message) -> usize {
     }
 }
 
-/// The hold that a command would keep for longer, by id or by key.
+/// The hold that a command would keep for longer, or the labels of a new request.
 #[derive(Default)]
-pub(super) struct Extended(ledger::HoldId, String);
+pub(super) struct Asking {
+    hold_id: ledger::HoldId,
+    hold_key: String,
+    pub(super) labels: Labels,
+}
 
-impl Extended {
+impl Asking {
     pub(super) fn of(message: &Message) -> Self {
         match message {
             Message::Renew(v1::RenewRequest { hold_id, hold_key, .. })
             | Message::Commit(v1::CommitRequest { hold_id, hold_key, .. }) => {
-                Self(*hold_id, hold_key.clone())
+                Self { hold_id: *hold_id, hold_key: hold_key.clone(), ..Self::default() }
+            }
+            Message::Reserve(v1::ReserveRequest { labels, .. })
+            | Message::Consume(v1::ConsumeRequest { labels, .. })
+                if !labels.is_empty() =>
+            {
+                let mut pairs: Vec<_> = labels.iter().map(|(key, value)| (&**key, &**value)).collect();
+                Self {
+                    labels: Labels::from_pairs("labels", &mut pairs).unwrap_or_default(),
+                    ..Self::default()
+                }
             }
             _ => Self::default(),
         }
     }
 
-    fn expiry(&self, state: &State, caller: &Caller) -> Option<ledger::LogTime> {
+    fn hold<'a>(&self, state: &'a State, caller: &Caller) -> Option<&'a ledger::PackedHold> {
         let by_key = || {
-            let mut key = quorate_codec::idempotency::key("hold_key", &self.1).ok()?;
+            let mut key = quorate_codec::idempotency::key("hold_key", &self.hold_key).ok()?;
             key.own(&caller.session.identity());
             state.live_hold(state.hold_with_key(&key, state.time()).ok()?)
         };
-        Some(state.live_hold(self.0).or_else(by_key)?.expires_at?.get())
+        state.live_hold(self.hold_id).or_else(by_key)
     }
 }
 
@@ -356,6 +376,7 @@ pub(super) fn explain(
     count: usize,
     now: ledger::LogTime,
     expiry: Option<ledger::LogTime>,
+    labels: &Labels,
 ) -> Failure {
     let Failure::Rejected { rejection, revision, replayed, .. } = failure else {
         return failure;
@@ -365,7 +386,7 @@ pub(super) fn explain(
             let explanation = |(position, blocking): (_, &Blocking)| {
                 let is_told = position < MAX_EXPLAINED
                     && rights.at(blocking.quota.scope.as_str()).has(Permission::View);
-                explanation(state, blocking, if is_told { count } else { 0 }, now, expiry)
+                explanation(state, blocking, if is_told { count } else { 0 }, now, expiry, labels)
             };
             let all = || blocking.iter().enumerate().map_while(explanation).collect::<Vec<_>>();
             // The denial is decided, so after a panic it is told without them.
@@ -383,6 +404,7 @@ fn explanation(
     holders: usize,
     now: ledger::LogTime,
     expiry: Option<ledger::LogTime>,
+    labels: &Labels,
 ) -> Option<Explanation> {
     let (scope, resource) =
         (state.scope_at(&blocking.quota.scope)?, state.resource_id(&blocking.quota.resource)?);
@@ -403,6 +425,24 @@ fn explanation(
             if let Some((cap, current)) = closest {
                 explanation.window = cap.every.to_string();
                 explanation.period_ends_at_ms = blocking.fits_at.unwrap_or(current.window.end);
+            }
+        }
+        Rule::LabelCap => {
+            let caps = state
+                .label_cap_meters((scope.id, resource), now)
+                .filter(|it| it.of.cap.amount.number() == blocking.limit);
+            let counting = caps.filter_map(|meter| Some((meter, meter.reading(labels)?)));
+            let closest = counting.min_by_key(|(meter, reading)| {
+                (
+                    blocking.fits_at != Some(meter.current.window.end),
+                    (reading.used.number(), reading.pending.number()) != (blocking.used, blocking.held),
+                    reading.room,
+                )
+            });
+            if let Some((meter, _)) = closest {
+                explanation.window = meter.of.cap.every.to_string();
+                explanation.selector = meter.of.selector.to_string();
+                explanation.period_ends_at_ms = blocking.fits_at.unwrap_or(meter.current.window.end);
             }
         }
         Rule::Booked => {

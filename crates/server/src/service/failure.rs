@@ -48,6 +48,7 @@ pub(crate) struct Explanation {
     pub period_ends_at_ms: u64,
     /// Of a cap.
     pub window: String,
+    pub selector: String,
     /// When bookings are in the way, and which.
     pub booked: (u64, Vec<u64>),
 }
@@ -141,6 +142,7 @@ impl Failure {
             for (blocking, holders) in denied.blocking.iter_mut().zip(holders) {
                 blocking.largest_holders.clone_from(&holders.holders);
                 blocking.window.clone_from(&holders.window);
+                blocking.selector.clone_from(&holders.selector);
                 blocking.period_ends_at_ms = holders.period_ends_at_ms;
                 (blocking.booked_at_ms, blocking.booking_ids) = holders.booked.clone();
             }
@@ -160,6 +162,7 @@ impl Failure {
                 if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
                     for (blocking, explanation) in denied.blocking.iter_mut().zip(holders) {
                         blocking.window.clone_from(&explanation.window);
+                        blocking.selector.clone_from(&explanation.selector);
                     }
                 }
                 // Text is longer than the message that it describes, so the rest would be cut anyway.

@@ -44,7 +44,9 @@ fn steps(
 
 fn encode(state: &State, (key, entry, _): Position, step: &PriceStep, is_current: bool) -> v1::Price {
     let mut price = view::price(state, key, step, is_current);
-    if let Some(index) = entry.checked_sub(1) {
+    if key.is_markup() {
+        price.markup = price.amount.take().map_or("inherit".into(), |percent| percent + "%");
+    } else if let Some(index) = entry.checked_sub(1) {
         let labels = &state.price_entries(key)[index].labels;
         price.labels = labels.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
         price.required = labels.is_empty().then(|| price.amount.take().is_some());
@@ -72,6 +74,7 @@ impl Service {
         let passes = |key: &PriceKey| {
             let set_at = key.scope.map(|scope| &state.scope(scope).path);
             resource.is_none_or(|id| id == key.resource)
+                && !(key.is_markup() && caller.sight.confined().is_some())
                 && set_at
                     .zip(within.as_ref())
                     .is_none_or(|(at, path)| at.is_within(path) || path.is_within(at))

@@ -153,7 +153,9 @@ impl Service {
         let obstacle = state.obstacle(waiter, now).and_then(|mut rejection| {
             sight.rejection(&mut rejection);
             let failure = Failure::rejected(Box::new(rejection), revision, false);
-            super::command::explain(&state, &caller.session.rights, failure, 0, now, None).rejection()
+            let labels = waiter.terms.tags.as_ref().map(|tags| tags.labels.clone()).unwrap_or_default();
+            super::command::explain(&state, &caller.session.rights, failure, 0, now, None, &labels)
+                .rejection()
         });
         let seen = state.victims_of(id).filter(|victim| sight.sees_hold(&state, *victim));
         let mut victims = seen

@@ -112,6 +112,7 @@ impl From<CommandResult> for v1::ReserveResponse {
         let (warnings, warnings_omitted) = done.warnings();
         Self {
             hold_id,
+            held_cost: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             charge_id: done.charge_id(),
             notes: done.notes(),
             revision: done.revision,

@@ -14,6 +14,10 @@ use super::{Caller, Failure, Service};
 const ROUNDS: u8 = 3;
 
 impl Service {
+    pub(crate) fn cluster_version(&self) -> quorate_ledger::value::version::Version {
+        self.node.state().version()
+    }
+
     pub(super) async fn initialize(
         &self,
         caller: &Caller,

@@ -24,7 +24,7 @@ use crate::decide::quota::policy::resolve;
 use crate::decide::{self, Context};
 use crate::event::{AutomationEvent, Part};
 use crate::outcome::{MAX_NOTES, Note};
-use crate::tree::{ChildPolicy, Transfer};
+use crate::tree::{ChildPolicy, PolicyField, Transfer};
 use crate::value::Setting;
 use crate::{
     Amount, Body, Cause, Command, Decision, Event, Limit, LogTime, Malformed, Name, Path, Policy, Rejection,
@@ -384,7 +384,11 @@ impl Parts<'_> {
             scope: found.path.clone(),
             resource: self.state.resource(resource).name.clone(),
             policy: as_said(&now),
-            fields: None,
+            // A document declares its label caps too.
+            fields: found
+                .quota(resource)
+                .filter(|it| !it.policy.pacing().label_caps.is_empty())
+                .map(|_| PolicyField::each()),
             effective_at: None,
             if_version: None,
         };

@@ -306,6 +306,9 @@ fn budget_flows(
     amount: Amount,
     time: LogTime,
 ) -> Vec<Flow> {
+    if step.is_unpriced(state) {
+        return Vec::new();
+    }
     let tariff = state.tariff_for(labels);
     let mut flows = tariff.flows(scope, priced, amount, time);
     if flows.is_empty()
@@ -366,9 +369,9 @@ fn next_boundary(cx: Context<'_>, lines: &[BillingLine], since: LogTime) -> Opti
         .filter(|line| !line.hourly.is_zero())
         .flat_map(|line| cx.state.path_up(line.key.scope).filter_map(|scope| scope.quota(line.key.budget)));
     let of_caps = |quota: &Quota| {
-        let oldest =
-            cx.now.saturating_sub(PAST_PERIODS * quota.policy.pacing().caps.first()?.every.mean_ms());
-        quota.caps_at(since.max(oldest)).map(|(_, current)| current.window.end).min()
+        let shortest = quota.policy.pacing().all_caps().map(|cap| cap.every.mean_ms()).min()?;
+        let oldest = cx.now.saturating_sub(PAST_PERIODS * shortest);
+        quota.all_caps_at(since.max(oldest)).map(|(_, current)| current.window.end).min()
     };
     let of_period = |quota: &Quota| {
         let oldest = cx.now.saturating_sub(PAST_PERIODS * quota.policy.timing().period?.mean_ms());

@@ -201,7 +201,7 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
         return Vec::new();
     }
     let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));
-    intrusions(cx, if step.is_move { arrivals.collect() } else { jumps_of(cx.state, step) })
+    intrusions(cx, if step.moved.is_some() { arrivals.collect() } else { jumps_of(cx.state, step) })
 }
 
 /// By how much a step changes what is taken over time, where something is booked.

@@ -8,8 +8,8 @@ use super::explain;
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason, Touched};
 use crate::outcome::Blocking;
-use crate::state::Reversal;
-use crate::tree::{Account, Clocks, Enforcement, Metering, Rule};
+use crate::state::{CapReading, Reversal};
+use crate::tree::{Account, Clocks, Enforcement, Metering, Rule, WindowId};
 use crate::value::{CENTURY_HOURS, MAX_DEFICIT, Width, number_of};
 use crate::{Amount, HoldId, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
 
@@ -339,27 +339,40 @@ pub(super) fn over_caps(
         account.into_iter().flat_map(move |account| cx.state.cap_rooms(charge.scope.id, account, cx.now));
     // A correction makes room only in the window that counted it.
     let rooms = rooms.map(move |(cap, current, room)| {
-        let kept =
-            |it| cx.state.kept_by_cap(it, (charge.scope.id, charge.resource), cap.every.mean_ms(), cx.now);
+        let kept = |it| {
+            cx.state.kept_by_cap(it, (charge.scope.id, charge.resource), WindowId::of(cap, current), cx.now)
+        };
         (cap, current, room, reversal.map_or(asked, |it| charge.change.growth() + kept(it)))
     });
     rooms.filter(|(.., room, asked)| *asked > 0.max(*room)).map(move |(cap, current, room, asked)| {
-        let (limit, held) = (cap.amount, charge.counters(cx.state).1);
-        let blocking = Blocking {
-            quota: quota_name(cx.state, charge.scope, charge.resource),
-            rule: Rule::Cap,
-            limit: limit.number(),
-            used: current.used.number(),
-            held: charge.taken(cx).1.number(),
-            requested: limit
-                .total(if charge.change.accrues() { charge.change.growth() } else { asked })
-                .number(),
-            shortfall: limit.total(asked - room).number(),
-            waiting_can_help: asked <= limit.units(),
-            fits_at: (held.units() + asked <= limit.units()).then_some(current.window.end),
-        };
-        enforced(charge, quota, admission, blocking)
+        let reading = CapReading { used: current.used, pending: charge.taken(cx).1, room };
+        let cap = (Rule::Cap, cap.amount, current.window.end);
+        over_cap(cx, charge, quota, admission, cap, (reading, charge.counters(cx.state).1), asked)
     })
+}
+
+/// `carried` is the amount that the next window begins with.
+pub(super) fn over_cap(
+    cx: Context<'_>,
+    charge: &Charge<'_>,
+    quota: &Quota,
+    admission: Admission,
+    (rule, limit, end): (Rule, Amount, LogTime),
+    (reading, carried): (CapReading, Amount),
+    asked: i128,
+) -> Over {
+    let blocking = Blocking {
+        quota: quota_name(cx.state, charge.scope, charge.resource),
+        rule,
+        limit: limit.number(),
+        used: reading.used.number(),
+        held: reading.pending.number(),
+        requested: limit.total(if charge.change.accrues() { charge.change.growth() } else { asked }).number(),
+        shortfall: limit.total(asked - reading.room).number(),
+        waiting_can_help: asked <= limit.units(),
+        fits_at: (carried.units() + asked <= limit.units()).then_some(end),
+    };
+    enforced(charge, quota, admission, blocking)
 }
 
 /// Whether a charge lacks tokens.

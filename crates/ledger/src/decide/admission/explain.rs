@@ -58,15 +58,13 @@ pub(super) fn with_times(
     denied: Vec<(&Charge<'_>, Blocking)>,
     admission: Admission,
 ) -> Vec<Blocking> {
-    if !admission.explains
-        || denied.iter().all(|(_, blocking)| matches!(blocking.rule, Rule::Rate | Rule::Cap))
-    {
+    if !admission.explains || denied.iter().all(|(_, blocking)| blocking.rule.is_pacing()) {
         return denied.into_iter().map(|(_, blocking)| blocking).collect();
     }
     let hold = admission.hold;
     let expiries = Expiries::of(cx, &denied, hold);
     let told = denied.into_iter().map(|(charge, blocking)| {
-        if matches!(blocking.rule, Rule::Rate | Rule::Cap) {
+        if blocking.rule.is_pacing() {
             return blocking;
         }
         let asked = charge.asked(admission);

@@ -5,6 +5,7 @@ pub(super) mod booked;
 pub(super) mod charge;
 mod explain;
 pub(super) mod firm;
+mod label_caps;
 pub(super) mod overflow;
 pub(crate) mod shared;
 
@@ -42,6 +43,8 @@ pub(super) struct Step<'a> {
     pub(super) reversal: Option<&'a Reversal>,
     /// Whether it records use that has happened, which neither a lock nor a missing price refuses.
     pub(super) is_actual: bool,
+    /// Whether one of its lines is a reported cost.
+    pub(super) reports_cost: bool,
     /// They price a spend for which the labels of `tags` lack a required price.
     pub(super) fallback_labels: Option<&'a Labels>,
     /// The time whose prices late use pays.
@@ -51,8 +54,8 @@ pub(super) struct Step<'a> {
     pub(super) waiter: Option<&'a Waiter>,
     /// `None` keeps those of `before`.
     pub(super) new_flags: Option<HoldFlags>,
-    /// A move of a scope has charges, and no lines.
-    pub(super) is_move: bool,
+    /// The scope of a move, which has charges and no lines.
+    pub(super) moved: Option<ScopeId>,
     /// Of an accrual, which only charges a hold up to this time.
     pub(super) accrues_until: Option<LogTime>,
 }
@@ -75,6 +78,11 @@ impl<'a> Step<'a> {
 
     pub(super) fn labels(&self) -> Labels {
         self.tags.map(|tags| tags.labels.clone()).or_else(|| Some(self.before?.labels())).unwrap_or_default()
+    }
+
+    /// Whether a reported cost replaces the prices of its budgets.
+    pub(super) fn is_unpriced(&self, state: &State) -> bool {
+        self.reports_cost || self.before.is_some_and(|hold| state.money.markups().contains_key(&hold.id))
     }
 
     pub(super) fn flags(&self, state: &State) -> HoldFlags {
@@ -107,7 +115,11 @@ pub(super) fn admit<'a>(
     }
 
     // Cost: further charges, on budgets.
-    let cost = bill::add_cost(cx, step, admission)?;
+    let has_label_caps = !cx.state.money.cap_counters().is_empty();
+    let mut cost = bill::add_cost(cx, step, admission)?;
+    if has_label_caps && cost.is_none() {
+        cost = label_caps::recorded_labels(step);
+    }
 
     // Limits, caps and rates, at each account.
     let (mut touched, mut findings) = (Vec::with_capacity(step.charges.len()), Findings::default());
@@ -131,6 +143,9 @@ pub(super) fn admit<'a>(
             if quota.policy.has_terms() && admission.metering.takes_tokens {
                 findings.add(charge, charge::over_rate(cx, charge, quota, admission));
             }
+        }
+        if has_label_caps && admission.is_checked {
+            label_caps::check(cx, step, charge, admission, |over| findings.add(charge, Some(over)));
         }
         if charge.change.used != 0 || charge.change.held != 0 || reversal.is_some() {
             touched.push(after);

@@ -65,7 +65,8 @@ impl State {
         } else if quota.tokens_at(now).is_some_and(|tokens| !tokens.has(tokens.burst.units())) {
             Some("a token bucket that is not full")
         } else if periods.any(|period| !period.used.is_zero() || !period.rolled_over.is_zero())
-            || quota.caps_at(now).any(|(_, cap)| !cap.used.is_zero())
+            || quota.all_caps_at(now).any(|(_, cap)| !cap.used.is_zero())
+            || self.label_cap_meters((scope.id, account.resource), now).any(|meter| meter.values() > 0)
             || has_limit && !self.standing(scope.id, account, now).used.is_zero()
         {
             Some("use or rollover that still counts")
@@ -74,13 +75,16 @@ impl State {
         }
     }
 
-    /// The parent of a path and its cap on children, if it auto-creates a scope there.
+    /// The nearest existing ancestor of a path and the cap on children, if a rule auto-creates a scope there.
     #[doc(hidden)]
     pub fn auto_create_cap(&self, path: &Path) -> Option<(&Scope, u32)> {
-        let parent = self.scope_at(&path.parent()?)?;
-        let (kind, labels) = (&decide::tree::default_kind(self, parent.id, path)?, &Labels::default());
-        let rules = self.matching_rules(Candidate { parent: Some(parent.id), path, kind, labels });
-        let cap = rules.filter(|rule| rule.scope == parent.id).map(|rule| rule.value.auto_create).max()?;
-        (cap > 0).then_some((parent, cap))
+        let parent = path.parent()?;
+        let nearest = self.scope_at(&parent).or_else(|| self.scope_at(&parent.parent()?))?;
+        let (kind, labels) = (&decide::tree::default_kind(self, nearest.id, path)?, &Labels::default());
+        let rules = self.matching_rules(Candidate { parent: Some(nearest.id), path, kind, labels });
+        let creating =
+            rules.filter(|rule| self.scope(rule.scope).path == parent || rule.value.creates_grandchildren());
+        let cap = creating.map(|rule| rule.value.auto_create).max()?;
+        (cap > 0).then_some((nearest, cap))
     }
 }

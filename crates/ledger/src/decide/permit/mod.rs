@@ -216,6 +216,9 @@ impl<'a> Permit<'a> {
         if command.flags.lease {
             self.at(Permission::Settle, scopes())?;
         }
+        if command.cost.is_some() {
+            self.at(Permission::Actuals, scopes())?;
+        }
         // A cost that is never started evades every budget.
         if command.mode == Mode::Force || command.flags.defer_cost {
             self.at(Permission::Force, scopes())?;
@@ -226,7 +229,7 @@ impl<'a> Permit<'a> {
 
     pub(crate) fn consume(self, command: &Consume) -> Allowed {
         self.amounts(Permission::Reserve, &command.lines)?;
-        if command.used_at.is_some() {
+        if command.used_at.is_some() || command.cost.is_some() {
             self.amounts(Permission::Actuals, &command.lines)?;
         }
         if command.force { self.amounts(Permission::Force, &command.lines) } else { Ok(()) }

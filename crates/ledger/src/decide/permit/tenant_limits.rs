@@ -60,23 +60,27 @@ impl<'a> Permit<'a> {
         }
         match event {
             AutomationEvent::RulePut(_, rule) if rule.auto_create > 0 => {
-                self.auto_create(&named.scope, rule.auto_create)
+                self.auto_create(&named.scope, rule.most_created())
             }
             _ => Ok(()),
         }
     }
 
     /// A tenant's caps on auto-created scopes count against its limit of scopes, since no command makes those.
-    fn auto_create(self, parent: &Path, cap: u32) -> Allowed {
+    fn auto_create(self, parent: &Path, cap: u64) -> Allowed {
         let rights = self.rights.narrowed(Permissions::of(&[Permission::Scopes]));
         let Some(root) = self.tenant_scope(&rights, parent) else { return Ok(()) };
         let most = self.state.subtree(root.id).map(|scope| {
-            let caps = self.state.rules_at(scope.id).map(|rule| rule.value.auto_create);
+            let caps = self.state.rules_at(scope.id).map(|rule| rule.value.most_created());
             let cap = caps.chain((scope.path == *parent).then_some(cap)).max().unwrap_or_default();
-            u64::from(cap).max(scope.children.len() as u64)
+            cap.max(scope.children.len() as u64)
         });
         let limit = self.state.settings().get(Setting::ScopeLimit);
-        if most.sum::<u64>() < limit { Ok(()) } else { Err(too_many_scopes(&root.path, limit)) }
+        if most.fold(0, u64::saturating_add) < limit {
+            Ok(())
+        } else {
+            Err(too_many_scopes(&root.path, limit))
+        }
     }
 
     pub(super) fn check_scope_limit(self, action: &Action<'_>) -> Allowed {

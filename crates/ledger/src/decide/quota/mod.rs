@@ -26,7 +26,7 @@ use crate::{
 };
 
 pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
-    let SetQuota { policy: new, fields, .. } = command;
+    let (new, fields) = (&command.policy, &mask(cx.state, command));
     let new = match cx.state.resource_id(&command.resource) {
         Some(resource) if fields.is_some() => Some(policy::at_scale(cx.state, resource, new)),
         Some(resource) => Some(policy::resolve(cx.state, resource, new)),
@@ -58,6 +58,18 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
         }
         None => change_policy(cx, scope, resource, after),
     }
+}
+
+/// A whole policy without label caps keeps those of its quota, since older clients cannot repeat them.
+fn mask(state: &State, command: &SetQuota) -> Option<Vec<PolicyField>> {
+    command.fields.clone().or_else(|| {
+        let quota = state.scope_at(&command.scope)?.quota(state.resource_id(&command.resource)?)?;
+        let keeps =
+            command.policy.pacing.label_caps.is_empty() && !quota.policy.pacing().label_caps.is_empty();
+        keeps.then(|| {
+            PolicyField::each().into_iter().filter(|field| *field != PolicyField::LabelCaps).collect()
+        })
+    })
 }
 
 pub(crate) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {

@@ -39,6 +39,7 @@ pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> 
     let of_budgets = [
         ("period", timing.period.is_some()),
         ("caps", !pacing.caps.is_empty()),
+        ("label_caps", !pacing.label_caps.is_empty()),
         ("rate_refund", pacing.rate_refund),
     ];
     if let Some((field, _)) =

@@ -56,6 +56,9 @@ pub fn itemized(output: &mut String, state: &State, event: &Event) -> Result<()>
         let name = &state.resource(item.key.priced).name;
         writeln!(output, "    {} {name} × {} = {}", item.quantity, item.unit_price, item.cost)?;
     }
+    if let Some(reported) = &itemization.reported {
+        writeln!(output, "    reported {} + {}%", reported.base, reported.markup)?;
+    }
     for payment in &itemization.payments {
         writeln!(
             output,

@@ -212,6 +212,13 @@ fn policy_text(policy: &Policy) -> String {
     said.extend(terms.allow_transfer.then(|| "children may transfer".into()));
     said.extend(over_time::timing(policy.timing()));
     said.extend(policy.pacing().caps.iter().map(|cap| format!("cap {}/{}", cap.amount, cap.every)));
+    said.extend(
+        policy
+            .pacing()
+            .label_caps
+            .iter()
+            .map(|it| format!("cap {}/{},{}", it.cap.amount, it.cap.every, it.selector)),
+    );
     said.extend(policy.pacing().rate_refund.then(|| "refunds tokens".into()));
     said.extend(sharing::terms(policy.sharing()));
     said.extend(policy.autoscale().map(automation::autoscale));

@@ -181,6 +181,7 @@ pub fn blocked(line: &Blocking) -> String {
         Rule::BurstEnded => format!("limit {} (burst ended)", line.limit),
         Rule::PeriodLimit => format!("period limit {}", line.limit),
         Rule::Rate => format!("rate with a burst of {}", line.limit),
+        Rule::LabelCap => format!("label cap {}", line.limit),
         Rule::Cap => format!("cap {}", line.limit),
         Rule::Booked => format!("limit {} beside bookings", line.limit),
         Rule::Guaranteed => format!("limit {} beside guarantees", line.limit),

@@ -13,7 +13,7 @@ use quorate_ledger::pool::Scheduling;
 use quorate_ledger::tree::{ChildPolicy, PolicyField, Schema};
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::value::{Setting, Settings};
-use quorate_ledger::{Command, HoldId, HoldState, Name, Resource, ResourceKind};
+use quorate_ledger::{Command, HoldId, HoldState, Malformed, Name, Resource, ResourceKind};
 use rand::RngExt;
 
 use super::values::Draw;
@@ -78,7 +78,10 @@ kinds! { d;
     };
     ApplyPlan, 3 => d.plan()?;
     ApplyAndPrune, 1 => command::ApplyAndPrune { plan: d.plan()?, keep_unnamed: Default::default() }.into();
-    Reserve, 30 => if d.chance(20) { d.lease()? } else { d.reserve()? };
+    Reserve, 30 => if d.chance(20) { d.lease()? } else {
+        let reserve = Command::Reserve(d.reserve()?);
+        payload!(Reserve, d.with_cost(reserve))
+    };
     Commit, 6 => d.commit()?;
     Release, 4 => {
         let (hold, lines) = d.hold();
@@ -92,7 +95,7 @@ kinds! { d;
     Consume, 10 => {
         let mut consume = command::Consume::new(d.lines(ResourceKind::Budget), d.tags(), d.chance(40)).ok()?;
         (consume.used_at, consume.is_estimate) = (d.maybe(10, Draw::time), d.chance(5));
-        consume
+        payload!(Consume, d.with_cost(Command::Consume(consume)))
     };
     Refund, 12 => match d.any(d.books.charges.keys().copied().rev().take(12)).filter(|_| d.chance(40)) {
         Some(id) => {
@@ -113,7 +116,10 @@ kinds! { d;
         command::CloseInvoices { scope: d.maybe(70, Draw::path), through, cursor: d.pick(&[0, 0, 2, u32::MAX]) }.into()
     };
     CommitAndClose, 3 => d.commit()?;
-    CommitActual, 6 => d.commit_actual()?.into();
+    CommitActual, 6 => {
+        let commit = Command::CommitActual(d.commit_actual()?.into());
+        payload!(CommitActual, d.with_cost(commit))
+    };
     AddCredit, 10 => d.credit().and_then(|credit| d.add_credit(credit))?.into();
     VoidCredit, 3 => d.credit()?.into();
     ResetQuota, 2 => command::ResetQuota { scope: d.path(), resource: d.resource(), if_version: d.version() };
@@ -384,7 +390,25 @@ impl Draw<'_> {
         command::AddCredit { credit, amount, priority, from, until }.checked().ok()
     }
 
+    fn with_cost(&mut self, command: Command) -> Result<Command, Malformed> {
+        if self.state.version() < 15 || self.chance(70) {
+            return Ok(command);
+        }
+        let unit = self.resource();
+        command.clone().with_cost(self.amount(&unit)).or(Ok(command))
+    }
+
     fn set_price(&mut self) -> Option<command::SetPrice> {
+        if self.state.version() > 14 && self.chance(15) {
+            let percent =
+                self.maybe(90, |draw| rust_decimal::Decimal::new(draw.pick(&[0, 1, 1_000_000_000]), 4));
+            return command::SetPrice::markup(
+                self.maybe(50, Self::path),
+                percent,
+                self.maybe(30, Self::time),
+            )
+            .ok();
+        }
         let resource = self.resource();
         let per_hour = self.state.resource(self.state.resource_id(&resource)?).kind == ResourceKind::Capacity;
         let into = if per_hour && self.chance(50) { self.resource() } else { self.name(&["cost_usd"]) };

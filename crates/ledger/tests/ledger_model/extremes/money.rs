@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_ledger::event::{OverrunReason, Touched};
 use quorate_ledger::money::Phase;
-use quorate_ledger::{Body, Event, LogTime, State};
+use quorate_ledger::{Body, Event, Labels, LogTime, State};
 
 use super::laws::{Place, units};
 
@@ -27,10 +27,61 @@ pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut
     let unforced = unforced(event);
     unforced.iter().for_each(|touched| check_room(state, event, touched));
     fold(state);
+    check_label_caps(state, event);
     for place in wallets(state) {
         check_wallet(state, place, event.time);
         if !matches!(event.body, Body::ResourceUpdated(_)) {
             assert_eq!(spent(state, place), expected.remove(&place).unwrap_or(0), "{event:#?}");
+        }
+    }
+}
+
+/// The holds that a label cap counts are those below it with its label, and a grant leaves it within its amount.
+fn check_label_caps(state: &State, event: &Event) {
+    let granted = match event.body.plain() {
+        Body::Reserved(reserved) => {
+            reserved.tags.as_ref().map(|tags| tags.labels.clone()).unwrap_or_default()
+        }
+        Body::Consumed(spend) => spend.labels.clone(),
+        _ => Labels::default(),
+    };
+    let gold = Labels::from_pairs("", &mut [("tier", "gold")]).unwrap();
+    for touched in &event.touched {
+        let is_below = |scope, resource| {
+            resource == touched.resource && state.path_up(scope).any(|it| it.id == touched.scope)
+        };
+        for meter in state.label_cap_meters((touched.scope, touched.resource), event.time) {
+            let selector = &meter.of.selector;
+            let (mut held, mut accrues) = (0, false);
+            for hold in state
+                .live_holds_from(0)
+                .filter(|it| selector.value_in(&it.labels()) == selector.value_in(&gold))
+            {
+                held += hold
+                    .lines
+                    .iter()
+                    .filter(|it| is_below(it.scope, it.resource))
+                    .map(|it| it.held.units())
+                    .sum::<i128>();
+                for line in state
+                    .billing(hold.id)
+                    .iter()
+                    .flat_map(|it| &it.lines)
+                    .filter(|it| is_below(it.key.scope, it.key.budget))
+                {
+                    (held, accrues) = (held + line.held.units(), accrues || !line.hourly.is_zero());
+                }
+            }
+            let pending = meter.reading(&gold).unwrap().pending.units();
+            assert!(
+                pending == held || accrues && pending > held,
+                "{selector} counts {pending} of {held}: {event:#?}"
+            );
+            if !unforced(event).is_empty()
+                && state.scope(touched.scope).quota(touched.resource).unwrap().is_enforced()
+            {
+                assert!(meter.reading(&granted).is_none_or(|it| it.room >= 0), "over {selector}: {event:#?}");
+            }
         }
     }
 }

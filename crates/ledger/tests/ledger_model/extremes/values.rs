@@ -2,7 +2,8 @@
 
 use quorate_ledger::command::{NewLimit, NewPolicy};
 use quorate_ledger::tree::{
-    Account, Autoscale, Cap, Enforcement, OnReduce, Pacing, Rate, Sharing, Step, Timing,
+    Account, Autoscale, Cap, CapSelector, Enforcement, LabelCap, OnReduce, Pacing, Rate, Sharing, Step,
+    Timing,
 };
 use quorate_ledger::value::{Anchor, Every, MAX_AMOUNT, MAX_DURATION_MS, Zone};
 use quorate_ledger::{Amount, Labels, LogTime, Name, Path, ResourceKind, State};
@@ -180,6 +181,12 @@ impl Draw<'_> {
         if self.state.version() > 13 && self.is_budget(resource) {
             let cap = |draw: &mut Self| Some(Cap { amount: draw.amount(resource), every: draw.every() });
             policy.pacing.caps = self.term(|draw| draw.some(cap)).unwrap_or_default();
+            if self.state.version() > 14 && self.chance(30) {
+                policy.pacing.label_caps = self.some(|draw| {
+                    let selector = CapSelector::parse(draw.pick(&["tier=*", "tier=gold", "model=*"])).ok()?;
+                    Some(LabelCap { cap: cap(draw)?, selector })
+                });
+            }
             policy.pacing.rate_refund = policy.timing.rate.is_some() && self.chance(50);
         } else if self.state.version() > 13 && self.chance(50) {
             policy.pacing.sharing = self.sharing(resource, amounts[0]);

@@ -2,8 +2,10 @@
 
 use quorate_codec::event::names_scope;
 use quorate_codec::rejection;
+use quorate_ledger::money::COST;
 use quorate_proto::v1;
 use quorate_proto::v1::access_changed::Change;
+use quorate_proto::v1::batch_command::Command;
 use quorate_proto::v1::event::Body;
 
 use super::Sight;
@@ -13,6 +15,22 @@ fn keep_lines(lines: &mut Vec<v1::ChargeLine>, seen: &[u32]) -> bool {
     lines.retain(|line| seen.contains(&line.scope_id));
     lines.iter_mut().for_each(|line| line.postings.retain(|posting| seen.contains(&posting.scope_id)));
     !lines.is_empty()
+}
+
+/// An attached receipt has the payers above the subtree too. A reported cost and a markup show the operator's margin.
+fn redact_command(command: &mut Command) {
+    match command {
+        Command::Refund(refund) => refund.charge = None,
+        Command::Reserve(v1::ReserveRequest { cost, .. })
+        | Command::Commit(v1::CommitRequest { cost, .. })
+        | Command::Consume(v1::ConsumeRequest { cost, .. }) => cost.clear(),
+        Command::SetPrice(price) if price.resource == COST => price.amount.clear(),
+        Command::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
+        | Command::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
+            plan.prices.retain(|price| price.resource != COST)
+        }
+        _ => {}
+    }
 }
 
 impl Sight {
@@ -84,14 +102,9 @@ impl Sight {
         if is_own_command {
             (event.command, event.batch) = (asked.command, asked.batch);
         }
-        // An attached receipt has the payers above the subtree too.
-        for part in
-            event.command.iter_mut().chain(event.batch.iter_mut().flat_map(|batch| &mut batch.commands))
-        {
-            if let Some(v1::batch_command::Command::Refund(refund)) = &mut part.command {
-                refund.charge = None;
-            }
-        }
+        let parts =
+            event.command.iter_mut().chain(event.batch.iter_mut().flat_map(|batch| &mut batch.commands));
+        parts.filter_map(|part| part.command.as_mut()).for_each(redact_command);
         event.touched.retain(|touched| self.sees(&touched.scope));
         let seen: Vec<u32> = event.touched.iter().map(|touched| touched.scope_id).collect();
         if let Some(cost) = &mut event.cost {
@@ -101,6 +114,7 @@ impl Sight {
                 .for_each(|billing| billing.lines.retain(|line| seen.contains(&line.scope_id)));
         }
         if let Some(itemization) = &mut event.itemization {
+            itemization.reported = None;
             itemization.items.retain(|item| seen.contains(&item.scope_id));
             itemization.payments.retain(|payment| seen.contains(&payment.scope_id));
             itemization.receipt.take_if(|receipt| !keep_lines(&mut receipt.lines, &seen));
@@ -190,6 +204,7 @@ impl Sight {
             }
             Body::StatementsIssued(closed) => closed.statements.retain(|it| self.sees(&it.scope)),
             Body::DenialsCounted(counted) => counted.counts.retain(|count| self.sees(&count.scope)),
+            Body::PriceListed(set) if set.resource == COST => return false,
             Body::PriceSet(set) | Body::PriceListed(set) => {
                 set.zero_limits.retain(|quota| self.sees(&quota.scope));
             }

@@ -96,9 +96,8 @@ impl Sight {
     fn blocking(&self, blocking: &mut Blocking) {
         if !self.sees_quota(&blocking.quota) {
             // Otherwise it is when somebody else's hold expires.
-            let fits_at = blocking
-                .fits_at
-                .filter(|_| matches!(blocking.rule, Rule::Rate | Rule::PeriodLimit | Rule::Cap));
+            let fits_at =
+                blocking.fits_at.filter(|_| blocking.rule.is_pacing() || blocking.rule == Rule::PeriodLimit);
             let waiting_can_help = blocking.waiting_can_help;
             // A tenant needs this rule to know that a preemptible request would fit.
             let rule = if blocking.rule == Rule::Guaranteed { Rule::Guaranteed } else { Rule::Hidden };

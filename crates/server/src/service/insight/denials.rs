@@ -42,7 +42,7 @@ fn blocking<'a>(rejection: &'a v1::Rejection, subject: &Subject) -> Option<&'a v
         Reason::Denied(denied) => denied.blocking.iter().find(|it| {
             it.scope == subject.path.as_str()
                 && it.resource == subject.resource.name.as_str()
-                && !matches!(it.rule(), v1::Rule::Rate | v1::Rule::Cap)
+                && !matches!(it.rule(), v1::Rule::Rate | v1::Rule::Cap | v1::Rule::LabelCap)
         }),
         _ => None,
     }
@@ -66,7 +66,8 @@ impl Service {
         for (kind, count) in counts {
             let denied = all.entry((kind.scope, kind.resource)).or_default();
             denied.count += count.count;
-            if ![v1::Rule::Rate, v1::Rule::Cap].map(i32::from).contains(&kind.rule.into()) {
+            if ![v1::Rule::Rate, v1::Rule::Cap, v1::Rule::LabelCap].map(i32::from).contains(&kind.rule.into())
+            {
                 denied.last = denied.last.max(Some(count.last));
             }
         }

@@ -30,6 +30,8 @@ struct Sample {
     credits: Option<[Amount; 2]>,
     /// The room under the tightest cap.
     cap_room: Option<Amount>,
+    /// The selector, the window and the least room of each label cap.
+    label_caps: Vec<(String, String, Amount)>,
     share: Option<Share>,
     waiters: usize,
 }
@@ -74,6 +76,16 @@ pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> 
                 period_end: standing.period.map(|period| period.end).filter(|end| *end < LogTime::MAX),
                 credits: credits.map(|meter| [meter.balance, meter.debt + meter.arrears].map(amount)),
                 cap_room: state.cap_rooms(id, account, now).map(|(.., room)| amount(room)).min(),
+                label_caps: state
+                    .label_cap_meters((id, account.resource), now)
+                    .map(|it| {
+                        (
+                            it.of.selector.to_string(),
+                            it.of.cap.every.to_string(),
+                            amount(it.tightest().1.room),
+                        )
+                    })
+                    .collect(),
                 share: state.pool_share(id, account.resource),
                 waiters: state.queue_depth(id),
             });
@@ -109,6 +121,9 @@ impl Selection {
         let help = "When the current period turns, in seconds since the Unix epoch.";
         let period_ends = gauges(registry, "quota_period_end_timestamp_seconds", help, &LABELS);
         let caps = gauges(registry, "quota_cap_available", "The room under the tightest cap.", &LABELS);
+        let help = "The room under a label cap; of a cap on each value, the least.";
+        let names = [&LABELS[..], &["selector", "window"]].concat();
+        let label_caps = gauges(registry, "quota_label_cap_available", help, &names);
         let balances =
             gauges(registry, "quota_credit_balance", "Unspent credits, pinned ones included.", &LABELS);
         let debts = gauges(registry, "quota_credit_debt", "Overage that the next credit pays.", &LABELS);
@@ -129,6 +144,9 @@ impl Selection {
             }
             if let Some(room) = sample.cap_room {
                 caps.with_label_values(&labels).set(float(room));
+            }
+            for (selector, window, room) in &sample.label_caps {
+                label_caps.with_label_values(&[&labels[..], &[selector, window]].concat()).set(float(*room));
             }
             if let Some([balance, debt]) = sample.credits {
                 balances.with_label_values(&labels).set(float(balance));

@@ -219,21 +219,21 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
     let mut found = Found(Vec::new());
     match message {
         Message::Reserve(request) => {
+            found.amount(&mut request.cost, Some(COST), || "cost".to_owned());
             for (at, v1::Line { resource, amount, minimum, .. }) in request.lines.iter_mut().enumerate() {
                 found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
                 found.amount(minimum, Some(resource), || format!("lines[{at}].minimum"));
             }
         }
-        Message::Commit(v1::CommitRequest { lines, .. })
-        | Message::Release(v1::ReleaseRequest { lines, .. })
-        | Message::Consume(v1::ConsumeRequest { lines, .. })
+        Message::Commit(v1::CommitRequest { lines, cost, .. })
+        | Message::Consume(v1::ConsumeRequest { lines, cost, .. }) => {
+            found.lines(lines);
+            found.amount(cost, Some(COST), || "cost".to_owned());
+        }
+        Message::Release(v1::ReleaseRequest { lines, .. })
         | Message::Refund(v1::RefundRequest { lines, .. })
         | Message::CreateBooking(v1::CreateBookingRequest { lines, .. })
-        | Message::Resize(v1::ResizeRequest { lines, .. }) => {
-            for (at, v1::HoldAmount { resource, amount, .. }) in lines.iter_mut().enumerate() {
-                found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
-            }
-        }
+        | Message::Resize(v1::ResizeRequest { lines, .. }) => found.lines(lines),
         Message::SetQuota(request) => {
             let v1::SetQuotaRequest { resource, policy, .. } = &mut **request;
             found.policy(policy, resource, String::new);
@@ -291,8 +291,16 @@ impl<'a> Found<'a> {
         }
     }
 
+    fn lines(&mut self, lines: &'a mut [v1::HoldAmount]) {
+        for (at, v1::HoldAmount { resource, amount, .. }) in lines.iter_mut().enumerate() {
+            self.amount(amount, Some(resource), || format!("lines[{at}].amount"));
+        }
+    }
+
     fn price(&mut self, amount: &'a mut String, into: &'a str, prefix: impl Fn() -> String) {
-        if !["inherit", "required", "optional"].iter().any(|word| amount.eq_ignore_ascii_case(word)) {
+        if !amount.ends_with('%')
+            && !["inherit", "required", "optional"].iter().any(|word| amount.eq_ignore_ascii_case(word))
+        {
             self.amount(amount, Some(if into.is_empty() { COST } else { into }), || {
                 format!("{}amount", prefix())
             });
@@ -316,6 +324,7 @@ impl<'a> Found<'a> {
             rate_burst,
             autoscale,
             caps,
+            label_caps,
             guarantee,
             lend,
             weight,
@@ -335,9 +344,11 @@ impl<'a> Found<'a> {
         self.amount(rate_burst, Some(resource), || format!("{}policy.rate_burst", prefix()));
         let length = rate.rfind('/').unwrap_or(0);
         self.prefix(rate, length, Some(resource), || format!("{}policy.rate", prefix()));
-        for (at, cap) in caps.iter_mut().enumerate() {
-            let length = cap.rfind('/').unwrap_or(0);
-            self.prefix(cap, length, Some(resource), || format!("{}policy.caps[{at}]", prefix()));
+        for (name, caps) in [("caps", caps), ("label_caps", label_caps)] {
+            for (at, cap) in caps.iter_mut().enumerate() {
+                let length = cap.find('/').unwrap_or(0);
+                self.prefix(cap, length, Some(resource), || format!("{}policy.{name}[{at}]", prefix()));
+            }
         }
         self.limit(limit, resource, || format!("{}policy.", prefix()));
         self.amount(soft, Some(resource), || format!("{}policy.soft", prefix()));

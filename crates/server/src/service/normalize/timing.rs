@@ -44,31 +44,42 @@ fn quotas(quotas: &mut [v1::ResourcePolicy], prefix: impl Fn() -> String) -> Res
         .try_for_each(|(at, quota)| policy(&mut quota.policy, true, || format!("{}quotas[{at}].", prefix())))
 }
 
+fn cap(text: &str) -> Result<String, String> {
+    let Some((amount, window)) = text.rsplit_once('/') else { return Ok(text.to_owned()) };
+    // A unit alone, as in a rate. "m" is left out: it may mean a month.
+    let window = match &*window.trim().to_ascii_lowercase() {
+        "s" | "sec" | "second" => "1s",
+        "min" | "minute" => "1m",
+        "h" => "hour",
+        "d" => "day",
+        "w" => "week",
+        _ => window.trim(),
+    };
+    let window = length(window).map_err(|problem| format!("has a window that {problem}"))?;
+    Ok(format!("{}/{window}", amount.trim()))
+}
+
 /// `has_zone`: whether the request says which zone the quota has afterwards.
 fn policy(
     policy: &mut Option<v1::Policy>,
     has_zone: bool,
     prefix: impl Fn() -> String,
 ) -> Result<(), Malformed> {
-    let Some(v1::Policy { period, anchor, tz, tz_rule, rate, caps, .. }) = policy else { return Ok(()) };
+    let Some(v1::Policy { period, anchor, tz, tz_rule, rate, caps, label_caps, .. }) = policy else {
+        return Ok(());
+    };
     let malformed =
         |field: &str, problem: String| Malformed::new(format!("{}policy.{field}", prefix()), problem);
     zone(tz, tz_rule).map_err(|problem| malformed("tz", problem))?;
     *period = length(period).map_err(|problem| malformed("period", problem))?;
-    for (at, cap) in caps.iter_mut().enumerate() {
-        let Some((amount, window)) = cap.rsplit_once('/') else { continue };
-        // A unit alone, as in a rate. "m" is left out: it may mean a month.
-        let window = match &*window.trim().to_ascii_lowercase() {
-            "s" | "sec" | "second" => "1s",
-            "min" | "minute" => "1m",
-            "h" => "hour",
-            "d" => "day",
-            "w" => "week",
-            _ => window.trim(),
-        };
-        let window = length(window)
-            .map_err(|problem| malformed(&format!("caps[{at}]"), format!("has a window that {problem}")))?;
-        *cap = format!("{}/{window}", amount.trim());
+    for (at, text) in caps.iter_mut().enumerate().filter(|(_, text)| !text.contains('=')) {
+        *text = cap(text).map_err(|problem| malformed(&format!("caps[{at}]"), problem))?;
+    }
+    for (at, text) in label_caps.iter_mut().enumerate() {
+        let Some((head, value)) = text.split_once('=') else { continue };
+        let Some((head, key)) = head.rsplit_once(',') else { continue };
+        let head = cap(head).map_err(|problem| malformed(&format!("label_caps[{at}]"), problem))?;
+        *text = format!("{head},{}={}", key.trim(), super::text::nfc(value.trim()));
     }
     if let Ok(instant) = anchor.parse::<Timestamp>() {
         if !has_zone {

@@ -44,6 +44,7 @@ pub(super) async fn create(call: Call) -> Answer {
         lasting: asked.lasting,
         defer_cost: asked.defer_cost,
         lease: false,
+        cost: asked.cost,
         if_unchanged: None,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;

@@ -7,6 +7,8 @@
 use axum::http::header;
 use prost_reflect::{DynamicMessage, ReflectMessage as _};
 use quorate_ledger::Malformed;
+use quorate_ledger::tree::PolicyField;
+use quorate_ledger::value::rules;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::{FieldMask, v1};
 
@@ -215,7 +217,11 @@ async fn change(call: &Call, usual: v1::SetQuotaRequest, first_burst: Option<v1:
 
 pub(super) async fn replace(call: Call) -> Answer {
     let policy = Some(whole_policy_of(&call)?);
-    change(&call, v1::SetQuotaRequest { policy, ..command_of(&call)? }, None).await
+    // Only a mask clears label caps.
+    let has_label_caps = policy_of(&call).1.iter().any(|field| field == "label_caps");
+    let update_mask = (has_label_caps && rules::LABEL_CAPS.holds_at(call.service().cluster_version()))
+        .then(|| FieldMask { paths: PolicyField::named().map(|(_, name)| name.to_owned()).collect() });
+    change(&call, v1::SetQuotaRequest { policy, update_mask, ..command_of(&call)? }, None).await
 }
 
 pub(super) async fn update(call: Call) -> Answer {
