@@ -17,8 +17,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/../env.sh"
 shift
 
 cd "$QUORATE_ROOT/clients/python"
+read -ra lowest < <(grep '^dependencies' pyproject.toml | grep -o '[a-z-]*>=[0-9.]*' | tr '>' = | xargs)
 # Another checkout may have other requirements.
-cache=$CARGO_TARGET_DIR/clients/python-$({ python3 --version && cat requirements.txt; } | sha256sum | cut -c 1-16)
+cache=$CARGO_TARGET_DIR/clients/python-$({ python3 -V && echo "${lowest[@]}" && cat requirements.txt; } | sha256sum | cut -c 1-16)
 tools=$cache/tools/bin
 export LITELLM_VENV
 LITELLM_VENV=$cache/litellm-$(sha256sum <requirements-litellm.txt | cut -c 1-16)
@@ -32,6 +33,7 @@ mkdir -p "$cache"
         echo "Installing the tools of the Python client"
         python3 -m venv --clear "$cache/tools" || die "this needs Python 3.11 with venv (Debian: python3-venv)"
         "$tools/pip" download --only-binary :all: --dest "$cache/wheels" --requirement requirements.txt
+        "$tools/pip" download --only-binary :all: --dest "$cache/wheels" "${lowest[@]}"
         "$tools/pip" install "${offline[@]}" --requirement requirements.txt
         touch "$cache/installed"
     fi
@@ -47,6 +49,7 @@ mkdir -p "$cache"
 "$QUORATE_ROOT/scripts/clients/vendor.sh" --check
 rm -rf dist
 "$tools/hatchling" build --target wheel
+"$tools/pip" --python "$LITELLM_VENV/bin/python" install --dry-run --no-index dist/*.whl 'litellm[proxy,proxy-runtime]'
 "$tools/ruff" check --no-cache . ../conformance
 "$tools/ruff" format --no-cache --check --quiet . ../conformance
 "$tools/mypy" --strict --cache-dir "$cache/mypy" src examples generate.py ../conformance
@@ -57,5 +60,6 @@ python3 -m venv --without-pip "$empty"
 # From a copy of the sources alone, as a user without the checkout would.
 mkdir "$empty/source"
 tar -c --exclude=./{dist,src/quorate/v1,src/quorate/rpc.py} . | tar -x -C "$empty/source"
-"$tools/pip" --python "$empty/bin/python" install "${offline[@]}" --no-compile "$empty/source" pytest griffelib
+"$tools/pip" --python "$empty/bin/python" install "${offline[@]}" --no-compile "$empty/source" \
+    "${lowest[@]}" pytest griffelib
 "$empty/bin/python" -m pytest --quiet -p no:cacheprovider -m "$markers" "$@"
