@@ -25,6 +25,22 @@ def test_actual_use_is_charged_once_after_the_hold_has_expired(cluster: Cluster)
         assert client.usage(scope, "cost_usd") == Usage(used=Decimal("2.5"), held=0, limit=1, available=0)
 
 
+def test_reported_cost_is_held_and_charged_with_its_markup(cluster: Cluster, client: Client) -> None:
+    scope = cluster.scope(cost_usd=10, api_calls=10)
+    client.call(rpc.Quotas.SetPrice, v1.SetPriceRequest(scope=scope, resource="cost_usd", amount="10%"))
+    line = Line(scope, "api_calls", 1)
+    with client.hold(line, cost=2) as hold:
+        assert client.usage(scope, "cost_usd").held == Decimal("2.2")
+        assert hold.commit(line, actual=True, cost="1").charged == "1.1"
+    reserved = client.reserve(line, cost=0)
+    assert reserved.held_cost == "0"
+    client.commit(reserved.hold_id, line, actual=True, cost=Decimal("1E-7"))
+    client.consume(line, cost=1)
+    assert client.usage(scope, "cost_usd").used == Decimal("2.20000011")
+    with pytest.raises(TypeError, match="not exact"):
+        client.consume(line, cost=0.1)
+
+
 def test_actual_use_is_sent_only_at_version_14_and_its_hold_is_not_released_meanwhile(node: ScriptedNode) -> None:
     times = [v1.GetTimeResponse(cluster_version=version) for version in (0, 13, 14)]
     node.answers = {

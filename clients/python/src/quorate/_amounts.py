@@ -7,6 +7,7 @@ from typing import Self, TypeVar
 
 from . import v1
 
+Amount = Decimal | int | str
 LineMessage = TypeVar("LineMessage", v1.Line, v1.HoldAmount)
 
 
@@ -19,8 +20,19 @@ class Line:
     amount: Decimal | int | str
 
     def __post_init__(self) -> None:
-        if isinstance(self.amount, bool) or not isinstance(self.amount, Decimal | int | str):
-            raise TypeError(f"amount {self.amount!r} is not exact: give a Decimal, an int or a str")
+        _check_exact("amount", self.amount)
+
+
+def _check_exact(name: str, amount: object) -> None:
+    if isinstance(amount, bool) or not isinstance(amount, Amount):
+        raise TypeError(f"{name} {amount!r} is not exact: give a Decimal, an int or a str")
+
+
+def encode_cost(cost: Amount | None) -> str:
+    if cost is None:
+        return ""
+    _check_exact("cost", cost)
+    return f"{cost:f}" if isinstance(cost, Decimal) else str(cost)
 
 
 def encode(kind: type[LineMessage], lines: Iterable[Line]) -> list[LineMessage]:
@@ -55,7 +67,10 @@ class Usage:
 
 @dataclass(frozen=True)
 class Shortage:
-    """A quota that blocks a request. Figures are None where they are hidden from a tenant. A cap has a `window`."""
+    """A quota that blocks a request. Figures are None where they are hidden from a tenant.
+
+    A cap has a `window`, and a label cap a `selector`.
+    """
 
     scope: str
     resource: str
@@ -65,6 +80,7 @@ class Shortage:
     waiting_can_help: bool
     fits_at_ms: int | None
     window: str | None = None
+    selector: str | None = None
 
     @classmethod
     def decode(cls, blocking: v1.Blocking) -> Self:
@@ -77,4 +93,5 @@ class Shortage:
             blocking.waiting_can_help,
             blocking.fits_at_ms or None,
             blocking.window or None,
+            blocking.selector or None,
         )

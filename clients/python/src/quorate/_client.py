@@ -6,7 +6,7 @@ from typing import Self, TypedDict, Unpack
 from weakref import WeakSet
 
 from . import rpc, v1
-from ._amounts import Line, Usage, encode
+from ._amounts import Amount, Line, Usage, encode, encode_cost
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import QuorateError
@@ -94,11 +94,18 @@ class AsyncClient:
             return await self._caller.call(method, request)
 
     async def reserve(
-        self, *lines: Line, ttl: float | None = None, commit: bool = False, **tags: Unpack[Terms]
+        self,
+        *lines: Line,
+        ttl: float | None = None,
+        commit: bool = False,
+        cost: Amount | None = None,
+        **tags: Unpack[Terms],
     ) -> v1.ReserveResponse:
-        """Takes all lines or none. Nothing renews the hold."""
+        """Takes all lines or none. Nothing renews the hold. `cost` is an estimate of the reported cost."""
         ttl_ms = None if ttl is None else _milliseconds(ttl)
-        request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=ttl_ms, commit=commit, **tags)
+        request = v1.ReserveRequest(
+            lines=encode(v1.Line, lines), ttl_ms=ttl_ms, commit=commit, cost=encode_cost(cost), **tags
+        )
         return await self.call(rpc.Ledger.Reserve, request)
 
     async def commit(
@@ -109,6 +116,7 @@ class AsyncClient:
         force: bool = False,
         actual: bool = False,
         estimated: bool = False,
+        cost: Amount | None = None,
         labels: Mapping[str, str] | None = None,
         **identity: Unpack[Identity],
     ) -> v1.CommitResponse:
@@ -117,7 +125,7 @@ class AsyncClient:
         request = v1.CommitRequest(
             hold_id=hold_id, lines=amounts, close=close, force=force, actual=actual, labels=labels, **identity
         )
-        request.estimated = estimated
+        request.estimated, request.cost = estimated, encode_cost(cost)
         return await self.call(rpc.Ledger.Commit, request)
 
     async def release(self, hold_id: int, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:
@@ -130,9 +138,11 @@ class AsyncClient:
         request = v1.RenewRequest(hold_id=hold_id, ttl_ms=_milliseconds(ttl), **identity)
         return await self.call(rpc.Ledger.Renew, request)
 
-    async def consume(self, *lines: Line, force: bool = False, **tags: Unpack[Tags]) -> v1.ConsumeResponse:
-        """Spends budgets, and leaves no hold."""
-        request = v1.ConsumeRequest(lines=encode(v1.HoldAmount, lines), force=force, **tags)
+    async def consume(
+        self, *lines: Line, force: bool = False, cost: Amount | None = None, **tags: Unpack[Tags]
+    ) -> v1.ConsumeResponse:
+        """Spends budgets, and leaves no hold. Under a markup, the reported `cost` replaces the prices."""
+        request = v1.ConsumeRequest(lines=encode(v1.HoldAmount, lines), force=force, cost=encode_cost(cost), **tags)
         return await self.call(rpc.Ledger.Consume, request)
 
     async def check(self, *lines: Line, preemptible: bool = False) -> v1.CheckAllocationResponse:
@@ -151,6 +161,7 @@ class AsyncClient:
         ttl: float = 60,
         wait: float | None = None,
         on_notice: OnNotice | None = None,
+        cost: Amount | None = None,
         **tags: Unpack[Terms],
     ) -> AsyncHold:
         """A context manager that reserves, renews and releases.
@@ -159,6 +170,7 @@ class AsyncClient:
         """
         wait_ms = None if wait is None else _milliseconds(wait, "wait")
         request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=_milliseconds(ttl), wait_ms=wait_ms, **tags)
+        request.cost = encode_cost(cost)
         return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice)
 
     def limiter(

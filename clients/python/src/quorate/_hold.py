@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any, Self
 
 from . import rpc, v1
-from ._amounts import Line, encode
+from ._amounts import Amount, Line, encode, encode_cost
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
@@ -73,19 +73,21 @@ class AsyncHold:
         force: bool = False,
         actual: bool = False,
         estimated: bool = False,
+        cost: Amount | None = None,
         labels: Mapping[str, str] | None = None,
     ) -> v1.CommitResponse:
         """Commits `lines`, or everything, and gives back the rest. What is committed outlives the block.
 
         With `actual`, the lines and `labels` are the real use of the held call. They are charged above limits too, and
-        after the hold has expired. `estimated` marks them as an estimate on the statement.
+        after the hold has expired. `estimated` marks them as an estimate on the statement. Under a markup, the
+        reported `cost` replaces the prices.
         """
         if not self.granted:
             raise Fault("the ledger has not granted this hold", "NOT_GRANTED") from self.outage
         request = v1.CommitRequest(
             hold_id=self.id, lines=encode(v1.HoldAmount, lines), close=close, force=force, actual=actual, labels=labels
         )
-        request.estimated = estimated
+        request.estimated, request.cost = estimated, encode_cost(cost)
         # If this commit fails, actual use can still be charged to an expired hold, but not to a released one.
         self._skip_release |= actual
         async with self._lock:
