@@ -13,6 +13,8 @@ from scripted import ScriptedNode
 
 from quorate import Client
 
+pytest_plugins = ["litellm_user"]
+
 
 class Cluster:
     def __init__(self, process):

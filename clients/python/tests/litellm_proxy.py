@@ -24,14 +24,31 @@ ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {
     "LITELLM_TELEMETRY_DISABLED": "true",
     "HF_HUB_OFFLINE": "1",
     "AWS_EC2_METADATA_DISABLED": "true",
-    "PYTHONPATH": str(Path(quorate.__file__).parents[1]),
+    # The proxy's own grpcio and protobuf come first.
+    "PYTHONPATH": f"{next(VENV.glob('lib/*/site-packages'))}:{Path(quorate.__file__).parents[1]}",
 }
 # Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME.
+# `/costs/NAME` lists the costs that LiteLLM has logged for that user.
 AUTH = """
+import litellm
+from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy._types import UserAPIKeyAuth
+from litellm.proxy.proxy_server import app
+
+costs = {}
+
+class Oracle(CustomLogger):
+    async def async_log_success_event(self, kwargs, response_obj, start_time, end_time):
+        record = kwargs["standard_logging_object"]
+        costs.setdefault(record["metadata"]["user_api_key_user_id"], []).append(record["response_cost"])
+
+litellm.logging_callback_manager.add_litellm_async_success_callback(Oracle())
+app.get("/costs/{user}")(lambda user: costs.get(user, []))
 
 async def authenticate(request, api_key):
-    return UserAPIKeyAuth(api_key=api_key, user_id=api_key.removeprefix("sk-") or None)
+    name = api_key.removeprefix("sk-") or None
+    role = "proxy_admin" if name == "admin" else None
+    return UserAPIKeyAuth(api_key=api_key, user_id=name, key_alias=name, user_role=role)
 """
 MODELS = {
     "large": "openai/large",
@@ -41,6 +58,27 @@ MODELS = {
     "anthropic": "anthropic/large",
     "uncached": "openai/uncached",
     "unpriced": "openai/unpriced",
+    "gpt-4o-or-mini": "openai/gpt-4o",
+    "azure": "azure/production",
+    "bedrock": "bedrock/us.anthropic.claude-sonnet-4-6",
+    "fine-tune": "openai/ft:gpt-4o-mini-2024-07-18:acme::a1",
+    "own-price": "openai/own-price",
+    "free": "openai/free",
+}
+LISTED = {
+    "openai": "gpt-4o gpt-4o-mini gpt-5 gpt-5.4 gpt-audio text-embedding-3-small gpt-image-1 tts-1 whisper-1 "
+    "gpt-4o-transcribe sora-2 omni-moderation-latest",
+    "anthropic": "claude-sonnet-4-5",
+    "gemini": "gemini-2.5-pro",
+    "cohere": "rerank-v3.5",
+    "mistral": "mistral-ocr-latest mistral-large-latest",
+}
+MODELS |= {name: f"{provider}/{name}" for provider, names in LISTED.items() for name in names.split()}
+PARAMETERS = {
+    "azure": {"api_version": "2024-10-21"},
+    "bedrock": {"aws_access_key_id": "fake", "aws_secret_access_key": "fake", "aws_region_name": "us-east-1"},
+    "own-price": {"input_cost_per_token": 0.001, "output_cost_per_token": 0.002},
+    "free": {"input_cost_per_token": 0, "output_cost_per_token": 0},
 }
 
 
@@ -60,12 +98,15 @@ def configuration(provider: str) -> str:
     """The lines of the guide, and the models. `small` has two deployments, since a single one is never cooled down."""
     deployments = []
     for number, (name, model) in enumerate([*MODELS.items(), ("small", MODELS["small"])]):
-        base = provider if name == "anthropic" else f"{provider}/v1"
-        parameters = {"model": model, "api_base": base, "api_key": f"key-{number}"}
-        deployments.append({"model_name": name, "litellm_params": parameters})
-    fallbacks = [{"large-or-small": ["small"]}, {"small-or-large": ["large"]}]
+        base = f"{provider}/v1" if model.startswith(("openai", "mistral")) else provider
+        parameters = {"model": model, "api_base": base, "api_key": f"key-{number}", **PARAMETERS.get(name, {})}
+        info = {"base_model": "azure/gpt-4o-mini"} if name == "azure" else {}
+        deployments.append({"model_name": name, "litellm_params": parameters, "model_info": info})
+    fallbacks = [{"large-or-small": ["small"]}, {"small-or-large": ["large"]}, {"gpt-4o-or-mini": ["gpt-4o-mini"]}]
+    search = {"search_provider": "tavily", "api_base": provider, "api_key": "key"}
     sections = {
         "model_list": deployments,
+        "search_tools": [{"search_tool_name": "tavily", "litellm_params": search}],
         "router_settings": {"num_retries": 0, "fallbacks": fallbacks},
         "general_settings": {"custom_auth": "keys.authenticate", "master_key": f"sk-{os.urandom(24).hex()}"},
     }
@@ -81,6 +122,9 @@ def start_proxy(directory: Path, provider: str, environment: Mapping[str, str]) 
     (directory / "config.yaml").write_text(configuration(provider))
     command = [VENV / "bin/litellm", "--config", directory / "config.yaml", "--host", "127.0.0.1", "--port", "0"]
     env, log = {**ENVIRONMENT, **environment, "HOME": str(directory)}, directory / "proxy.log"
+    # For calls that name no deployment.
+    env |= {f"{name}_API_BASE": f"{provider}/v1" for name in ("OPENAI", "GEMINI", "ANTHROPIC")}
+    env |= {f"{name}_API_KEY": "fake" for name in ("OPENAI", "GEMINI", "ANTHROPIC")}
 
     def port() -> int:
         if process.poll() is not None:

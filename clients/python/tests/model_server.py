@@ -1,11 +1,14 @@
-"""A model provider on loopback, with the APIs of OpenAI and Anthropic. It counts the tokens that it serves.
+"""A model provider on loopback, with the APIs of the large providers. It counts the tokens that it serves.
 
 The prompt is `mode NAME`. The modes:
 
     plain   answers at once         cached  has read 4 tokens from its cache
     wait    one word, at `proceed`  stall   stops a stream after its text, until `proceed`
-    silent  reports no usage        break   the model `large` breaks a stream after its text; with `abort`, before it
+    silent  reports no usage        break   breaks a stream after its text; with `abort`, `large` does before it
     empty   has no output           fail    the model `large` answers 500; with `fail-small`, the model `small` does
+    late    answers 504
+
+A test can add `usage` and `fields` to every answer, or set whole `answers` by the end of their path.
 """
 
 import json
@@ -19,7 +22,7 @@ from typing import Any
 Json = dict[str, Any]
 # LiteLLM's tokenizer counts the same for a prompt of two common words, and for this text.
 INPUT, WORDS = 9, [" one", " two", " three"]
-BROKEN = [{"error": {"message": "broken", "code": 500}}]
+BROKEN = [{"type": "error", "error": {"type": "api_error", "message": "broken", "code": 500}}]
 
 
 def chat(model: str, words: list[str], cached: int) -> tuple[Json, list[Json], list[Json]]:
@@ -70,12 +73,29 @@ def embeddings(model: str, words: list[str], cached: int) -> tuple[Json, list[Js
     return {"model": model, "data": data, "usage": {"prompt_tokens": INPUT, "total_tokens": INPUT}}, [], []
 
 
+def gemini(model: str, words: list[str], cached: int) -> tuple[Json, list[Json], list[Json]]:
+    candidate = {"content": {"role": "model", "parts": [{"text": "".join(words)}]}, "finishReason": "STOP"}
+    usage = {"promptTokenCount": INPUT, "candidatesTokenCount": len(words), "totalTokenCount": INPUT + len(words)}
+    whole = {"candidates": [candidate], "usageMetadata": usage}
+    return whole, [], [whole]
+
+
+def converse(model: str, words: list[str], cached: int) -> tuple[Json, list[Json], list[Json]]:
+    message = {"role": "assistant", "content": [{"text": "".join(words)}]}
+    usage = {"inputTokens": INPUT, "outputTokens": len(words), "totalTokens": INPUT + len(words)}
+    return {"output": {"message": message}, "stopReason": "end_turn", "usage": usage}, [], []
+
+
+# By the end of their path.
 APIS = {
-    "/v1/chat/completions": chat,
-    "/v1/completions": completions,
-    "/v1/responses": responses,
-    "/v1/messages": messages,
-    "/v1/embeddings": embeddings,
+    "/chat/completions": chat,
+    "/completions": completions,
+    "/responses": responses,
+    "/compact": responses,
+    "/messages": messages,
+    "/embeddings": embeddings,
+    "Content": gemini,
+    "/converse": converse,
 }
 
 
@@ -90,6 +110,10 @@ class ModelServer(ThreadingHTTPServer):
 
     def reset(self) -> None:
         self.calls = 0
+        self.requests: list[Json] = []
+        self.usage: Json = {}
+        self.fields: Json = {}
+        self.answers: dict[str, Json | bytes] = {}
         self.tokens: Counter[tuple[str, str]] = Counter()
         self.proceed = threading.Event()
 
@@ -97,21 +121,41 @@ class ModelServer(ThreadingHTTPServer):
 class Handler(BaseHTTPRequestHandler):
     server: ModelServer
 
+    def find(self, table: dict[str, Any]) -> Any:
+        return next((value for end, value in table.items() if self.path.partition("?")[0].endswith(end)), None)
+
+    def do_GET(self) -> None:
+        if (answer := self.find(self.server.answers)) is None:
+            return self.send_error(404)
+        self.begin({})
+        self.wfile.write(answer if isinstance(answer, bytes) else json.dumps(answer).encode())
+
     def do_POST(self) -> None:
-        body = self.rfile.read(int(self.headers["content-length"])).decode()
-        request, mode = json.loads(body), re.findall(r"mode ([\w-]+)", body)[0]
-        model = request["model"]
+        body = self.rfile.read(int(self.headers["content-length"])).decode(errors="replace")
+        if self.find(self.server.answers):
+            self.server.calls += 1
+            return self.do_GET()
+        request, mode = json.loads(body), [*re.findall(r"mode ([\w-]+)", body), "plain"][0]
+        self.server.requests.append(request)
+        request.setdefault("stream", ":stream" in self.path)
+        model = request.get("model")
+        if mode == "late":
+            return self.send_error(504)
         if (mode, model) in (("fail", "large"), ("fail-small", "small")):
             return self.send_error(500)
         if (mode, model) == ("abort", "large"):
             self.begin(request)
-            return self.send_events(BROKEN)
+            opening = self.find(APIS)(model, [], 0)[1]
+            return self.send_events([*opening, *BROKEN])
         words, cached = {"empty": [], "wait": WORDS[-1:]}.get(mode, WORDS), 4 if mode == "cached" else 0
         served = {"input_tokens": INPUT - cached, "output_tokens": len(words), "cached_tokens": cached}
         with self.server.lock:
             self.server.calls += 1
             self.server.tokens += {(model, resource): count for resource, count in served.items()}
-        whole, head, tail = APIS[self.path](model, words, cached)
+        whole, head, tail = self.find(APIS)(model, words, cached)
+        (whole.get("usage") or whole["usageMetadata"]).update(self.server.usage)
+        for part in (whole, *head, *tail):
+            part.get("response", part).update(self.server.fields)
         if mode == "wait":
             self.server.proceed.wait()
         if mode == "silent":
@@ -124,7 +168,7 @@ class Handler(BaseHTTPRequestHandler):
             self.send_events(head)
             if mode == "stall":
                 self.server.proceed.wait()
-            self.send_events(BROKEN if (mode, model) == ("break", "large") else tail)
+            self.send_events(BROKEN if mode == "break" else tail)
 
     def begin(self, request: Json) -> None:
         self.send_response(200)

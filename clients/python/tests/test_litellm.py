@@ -2,128 +2,23 @@
 
 import json
 import os
+import runpy
 import subprocess
-import threading
-import uuid
 from collections import Counter
-from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
-from dataclasses import dataclass, replace
+from contextlib import ExitStack
+from dataclasses import replace
 from decimal import Decimal
-from http.client import HTTPConnection, HTTPResponse
 from itertools import product
 from pathlib import Path
 from typing import Any
 
 import pytest
 from conftest import Cluster
-from litellm_proxy import ENVIRONMENT, PATIENCE, START_PATIENCE, VENV, eventually, start_proxy
-from model_server import ModelServer
+from litellm_proxy import ENVIRONMENT, START_PATIENCE, VENV, eventually, start_proxy
+from litellm_user import CHAT, ESTIMATED_INPUT, User, full, read
 
 from quorate import Client, Line, rpc, v1
-
-full = pytest.mark.full
-CHAT = "chat/completions"
-RESOURCES = ("input_tokens", "output_tokens", "cached_tokens")
-PER_MILLION = {"large": ("2.50", "10", "1.25"), "small": ("0.15", "0.60", "0.075")}
-# Of "user" and a prompt such as "mode wait", at four bytes a token.
-ESTIMATED_INPUT = 4
-
-
-@dataclass
-class User:
-    name: str
-    port: int
-    cluster: Cluster
-    admin: Client
-    models: ModelServer
-
-    @property
-    def scope(self) -> str:
-        return f"llm/{self.name}"
-
-    def create(self) -> None:
-        self.cluster.execute(f"quota {self.scope} cost_usd 1")
-        for resource in RESOURCES:
-            self.limit(resource, "1000000")
-
-    def limit(self, resource: str, amount: str, **policy: Any) -> None:
-        policy["limit"] = {"amount": amount}
-        self.admin.call(rpc.Quotas.SetQuota, v1.SetQuotaRequest(scope=self.scope, resource=resource, policy=policy))
-
-    @contextmanager
-    def send(self, mode: str = "plain", route: str = CHAT, **fields: Any) -> Iterator[HTTPConnection]:
-        prompt = f"mode {mode}"
-        body = {
-            "completions": {"prompt": prompt},
-            "images/generations": {"prompt": prompt},
-            "responses": {"input": prompt},
-            "embeddings": {"input": prompt},
-        }.get(route, {"messages": [{"role": "user", "content": prompt}], "max_tokens": 100})
-        headers = {"authorization": f"Bearer sk-{self.name}", "content-type": "application/json"}
-        # Callers choose this id, so all calls here share one.
-        headers["x-litellm-call-id"] = "same"
-        with closing(HTTPConnection("127.0.0.1", self.port, timeout=3 * PATIENCE)) as connection:
-            connection.request("POST", f"/v1/{route}", json.dumps({"model": "large", **body, **fields}), headers)
-            yield connection
-
-    def ask(self, *arguments: str, status: int = 200, **fields: Any) -> str:
-        with self.send(*arguments, **fields) as connection:
-            return read(connection.getresponse(), status)
-
-    def await_calls(self, count: int) -> None:
-        def check() -> None:
-            assert self.models.calls == count
-
-        eventually(check)
-
-    def assert_charged(self, tokens: Mapping[tuple[str, str], int] | None = None) -> None:
-        """Waits until nothing is held, and `tokens` are charged: by default those that the model server counted."""
-        expected = dict.fromkeys((*RESOURCES, "cost_usd"), Decimal(0))
-        for (model, resource), count in (self.models.tokens if tokens is None else tokens).items():
-            expected[resource] += count
-            expected["cost_usd"] += count * Decimal(PER_MILLION[model][RESOURCES.index(resource)]) / 10**6
-
-        def check() -> None:
-            usage = {resource: self.admin.usage(self.scope, resource) for resource in expected}
-            assert {resource: (u.used, u.held) for resource, u in usage.items()} == {
-                resource: (amount, 0) for resource, amount in expected.items()
-            }
-
-        eventually(check)
-
-
-def read(response: HTTPResponse, status: int = 200) -> str:
-    text = response.read().decode()
-    assert response.status == status, text
-    return text if status == 200 else json.loads(text)["error"]["message"]
-
-
-@pytest.fixture(scope="module")
-def models() -> Iterator[ModelServer]:
-    with ModelServer() as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield server
-        server.shutdown()
-
-
-@pytest.fixture(scope="module")
-def proxy(cluster: Cluster, models: ModelServer, tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
-    cluster.execute("quota llm cost_usd 1000")
-    environment = cluster.environment | {"QUORATE_TOKEN": cluster.execute("gateway llm")["token"]}
-    with start_proxy(tmp_path_factory.mktemp("litellm"), models.url, environment) as port:
-        yield port
-
-
-@pytest.fixture
-def user(proxy: int, cluster: Cluster, client: Client, models: ModelServer) -> Iterator[User]:
-    """Has one dollar."""
-    models.reset()
-    user = User(uuid.uuid4().hex, proxy, cluster, client, models)
-    user.create()
-    yield user
-    models.proceed.set()
 
 
 def test_calls_streams_and_fallbacks_are_charged_and_failures_are_not(user: User) -> None:
@@ -138,7 +33,7 @@ def test_calls_streams_and_fallbacks_are_charged_and_failures_are_not(user: User
 
 def test_a_call_without_room_or_price_never_reaches_the_model(user: User) -> None:
     user.limit("cost_usd", "1", caps=["0.5/day"])
-    assert user.ask(max_tokens=25_000, n=2, status=429) == "quota exceeded: cost_usd per day"
+    assert "whole limit on cost_usd per day;" in user.ask(max_tokens=25_000, n=2, status=400)
     assert user.ask(model="unpriced", status=403) == "the model unpriced has no price"
     for resource in ("input_tokens", "output_tokens"):
         user.admin.call(
@@ -146,11 +41,11 @@ def test_a_call_without_room_or_price_never_reaches_the_model(user: User) -> Non
         )
     assert user.ask(model="uncached", status=403) == "the model uncached has no price"
     document = {"type": "document", "source": {"type": "text", "media_type": "text/plain", "data": "word" * 200_000}}
-    user.ask("plain", "messages", model="anthropic", messages=[{"role": "user", "content": [document]}], status=429)
-    assert user.ask(max_tokens=-1, status=400) == "max_tokens must be a whole number above 0"
+    user.ask("plain", "messages", model="anthropic", messages=[{"role": "user", "content": [document]}], status=400)
+    assert user.ask(max_tokens=-2, status=400) == "max_tokens must be a whole number, and not negative"
     assert user.ask(model="small", extra_body={"model": "large"}, status=400) == "extra_body must not set model"
     assert "several models" in user.ask(model="small,large", status=400)
-    assert "not metered" in user.ask("plain", "images/generations", status=403)
+    assert "has no price" in user.ask("plain", "images/generations", status=403)
     assert user.models.calls == 0
     user.assert_charged()
 
@@ -213,12 +108,13 @@ def test_a_hang_up_pays_for_the_streamed_tokens(user: User, route: str, model: s
     user.assert_charged()
 
 
-@full
-@pytest.mark.parametrize(("route", "estimate"), [("completions", (3, 4096)), ("messages", (ESTIMATED_INPUT, 100))])
-def test_an_unreported_hang_up_costs_the_estimate(user: User, route: str, estimate: tuple[int, int]) -> None:
+@pytest.mark.parametrize(
+    ("route", "prompt"), [pytest.param("completions", 3, marks=full), ("messages", ESTIMATED_INPUT)]
+)
+def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, route: str, prompt: int) -> None:
     with user.send("stall", route, stream=True) as connection:
         assert any(b"three" in line for line in connection.getresponse())
-    user.assert_charged({("large", "input_tokens"): estimate[0], ("large", "output_tokens"): estimate[1]})
+    user.assert_charged({("large", "input_tokens"): prompt, ("large", "output_tokens"): 3})
 
 
 @full
@@ -251,7 +147,7 @@ def test_a_fallback_needs_room_at_its_own_price(user: User) -> None:
     user.ask("fail-small", model="small-or-large", max_tokens=100_000, status=500)
     assert user.models.calls == 0
     user.ask("fail-small", model="small-or-large", stream=True)
-    user.ask(model="large-or-small", max_tokens=100_000, status=429)
+    user.ask(model="large-or-small", max_tokens=100_000, status=400)
     assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 0]
     user.assert_charged()
 
@@ -329,6 +225,48 @@ def test_a_consumer_key_admits_nothing_and_a_call_may_outlive_its_hold(user: Use
         user.ask(status=403)
 
 
+def test_a_charge_outlasts_an_outage_and_a_killed_proxy(user: User, tmp_path: Path) -> None:
+    with start_proxy(tmp_path, user.models.url, user.cluster.environment) as user.port, user.send("wait") as connection:
+        user.await_calls(1)
+        user.cluster.execute("kill-all")
+        user.models.proceed.set()
+        status = connection.getresponse().status
+    user.cluster.execute("restart")
+    [record] = tmp_path.rglob("*.charge")
+    # As if two workers had found it.
+    record.with_stem("copy").write_bytes(record.read_bytes())
+    record.with_stem("torn").write_text("[[")
+    with start_proxy(tmp_path, user.models.url, user.cluster.environment):
+        user.assert_charged()
+    assert (status, len(user.charges())) == (200, 1)
+
+
+@full
+def test_cluster_version_14_charges_its_prices(user: User, tmp_path: Path) -> None:
+    class Old(runpy.run_path(str(Path(__file__).parents[2] / "conformance/cluster.py"))["Cluster"]):
+        def run(self, *arguments: str, **options: bool) -> str:
+            version = ["--cluster-version", "14"] if arguments == ("cluster", "init") else []
+            return super().run(*arguments, *version, **options)
+
+    with ExitStack() as stack:
+        user.cluster = Old(os.environ["QUORATE_BIN"], stack)
+        details = user.cluster.form()
+        user.admin = stack.enter_context(Client(details["grpc"], token=details["token"], ca=details["ca"]))
+        user.cluster.execute("quota llm cost_usd 10")
+        environment = {"QUORATE_ENDPOINTS": ",".join(details["grpc"]), "QUORATE_CA_CERT": details["ca"]}
+        environment["QUORATE_TOKEN"] = user.cluster.execute("gateway llm")["token"]
+        environment["QUORATE_LITELLM_OUTPUT_TOKENS"] = "50"
+        user.create()
+        user.port = stack.enter_context(start_proxy(tmp_path, user.models.url, environment))
+        user.ask(stream=True)
+        user.ask("silent", max_tokens=None)
+        user.ask("plain", "images/generations", status=403)
+        user.limit("cost_usd", "1", caps=["0.001/month"])
+        # Nothing falls back unless the operator asks for it.
+        user.ask(model="large-or-small", status=400)
+        user.assert_charged({("large", "input_tokens"): 9 + ESTIMATED_INPUT, ("large", "output_tokens"): 53})
+
+
 @full
 def test_an_outage_admits_nothing_and_delays_the_charge(user: User) -> None:
     with user.send("wait") as connection:
@@ -346,7 +284,14 @@ def test_an_outage_admits_nothing_and_delays_the_charge(user: User) -> None:
 
 @full
 @pytest.mark.parametrize(
-    ("name", "value"), [("ENDPOINTS", ""), ("LITELLM_SCOPE", "llm/{end_user_id}"), ("LITELLM_TTL_SECONDS", "0")]
+    ("name", "value"),
+    [
+        ("ENDPOINTS", ""),
+        ("LITELLM_SCOPE", "llm/{end_user_id}"),
+        ("LITELLM_TTL_SECONDS", "0"),
+        ("LITELLM_LABELS", "team"),
+        ("LITELLM_SPOOL", __file__),
+    ],
 )
 def test_a_bad_setting_is_named_at_the_start(cluster: Cluster, name: str, value: str) -> None:
     command = [VENV / "bin/python", "-c", "import quorate.litellm"]

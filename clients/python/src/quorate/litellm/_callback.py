@@ -2,51 +2,29 @@
 
 import asyncio
 import secrets
-import weakref
 from collections.abc import Mapping
-from contextvars import ContextVar
-from dataclasses import dataclass
+from contextlib import suppress
 from typing import Any
 
 from fastapi import HTTPException
 from litellm.exceptions import Timeout
+from litellm.integrations.custom_guardrail import is_guardrail_intervention
 from litellm.integrations.custom_logger import CustomLogger
+from litellm.proxy.proxy_server import app
 
-from .. import QuorateError
-from ._meter import Attempt, Meter
-from ._refusal import Refusal, answer_to, check_request
+from ._attempt import Attempt, admit
+from ._call_types import ALLOWED, GOOGLE, INTERACTION, METERED
+from ._jobs import RUNNING, Jobs
+from ._meter import WAIT_SECONDS, Meter, Use
+from ._refusal import Refusal, check_request
+from ._request import Middleware, Request, current, not_metered
 from ._settings import Settings
-from ._tokens import Estimate, Tokens, estimate, model_label, reported
+from ._tokens import get
 
-METERED = ("acompletion", "atext_completion", "aembedding", "aresponses", "anthropic_messages")
-# A response waits so long for its settlement, so that the user's next call finds the unused estimate returned.
-SETTLE_WAIT_SECONDS = 2
-# After a hang-up, LiteLLM has so long to report the use.
+# After a hang-up or an error, LiteLLM has so long to report the use.
 REPORT_WAIT_SECONDS = 10
 # LiteLLM merges a request's parameters into the details of its log, so callers must not know this key.
-CALL_KEY = f"quorate_{secrets.token_hex(16)}"
-
-
-@dataclass
-class Call:
-    """A call to a model with its retries and fallbacks, which share one logging object of LiteLLM."""
-
-    scope: str
-    attempt: Attempt | None = None
-    call_type: str = ""
-
-    @property
-    def prompt(self) -> Tokens:
-        return Estimate(self.attempt.estimate.input_tokens if self.attempt else 0)
-
-
-_request: ContextVar[tuple[Call, asyncio.Task[Any]] | None] = ContextVar("quorate_request", default=None)
-
-
-def _call_of_request() -> Call | None:
-    """A background task can inherit the context of a request that has ended."""
-    call, task = _request.get() or (None, None)
-    return call if task and not task.done() else None
+LOG_KEY = f"quorate_{secrets.token_hex(16)}"
 
 
 class _PROXY_Quorate(CustomLogger):
@@ -55,115 +33,179 @@ class _PROXY_Quorate(CustomLogger):
     def __init__(self, settings: Settings) -> None:
         super().__init__()
         self._settings = settings
-        self._meter = Meter(settings.client, settings.ttl)
-        # By the id of the logging object.
-        self._calls: dict[int, Call] = {}
+        self._meter = Meter(settings.client, settings.spool)
+        self._jobs = Jobs(self._meter, settings.spool)
+        # By the id of the logging object, which a call shares with its retries and fallbacks.
+        self._open: dict[int, Attempt] = {}
+        self._timers: dict[int, asyncio.TimerHandle] = {}
+        self._has_resumed = False
+        # The proxy loads callbacks while it starts, which is too late for `add_middleware`.
+        router = app.router
+        router.middleware_stack = Middleware(router.middleware_stack, self._meter, settings.unmetered, self._resume)
+        with suppress(RuntimeError):
+            asyncio.get_running_loop().call_soon(self._resume)
 
     async def async_pre_call_hook(
         self, user_api_key_dict: object, cache: object, data: dict[str, Any], call_type: str
     ) -> None:
-        _request.set(None)
+        if not (request := current.get()):
+            current.set(request := Request({}, has_ended=True))
         if call_type in self._settings.unmetered:
+            request.is_unmetered = not request.scope
             return
-        if call_type not in METERED:
-            raise HTTPException(403, f"calls of the type {call_type} are not metered, and so not allowed")
+        if call_type not in ALLOWED:
+            raise HTTPException(403, not_metered(call_type))
         check_request(data)
-        log, task = data["litellm_logging_obj"], asyncio.current_task()
-        assert task is not None
-        call = self._track(log, self._settings.scope(user_api_key_dict))
-        _request.set((call, task))
+        request.call_type = call_type
+        self._set_payer(request, user_api_key_dict, data)
+        if call_type in ("adelete_responses", "afile_delete"):
+            # This may delete the only record of a job's use.
+            await self._jobs.poll(request.scope)
 
-        def end(_: object) -> None:
-            # With keep-alive pings, a stream outlives this task.
-            if call.attempt and _has_hung_up(log):
-                task.get_loop().call_later(REPORT_WAIT_SECONDS, self._close, call, None)
-
-        task.add_done_callback(end)
-
-    async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: str) -> None:
-        log = kwargs.get("litellm_logging_obj")
-        call = self._calls.get(id(log))
-        if not call and (parent := _call_of_request()):
-            # A further call for the same request, such as a round of tool use.
-            call = self._track(log, parent.scope)
-        # LiteLLM translates between APIs by a nested call of another type.
-        if not call or call_type not in METERED or (call.attempt and call.call_type != call_type):
-            return
-        # An attempt that is still open is a stream that broke before its first token.
-        await self._settle(call, Tokens())
-        call.attempt, call.call_type = await self._admit(call.scope, kwargs, call_type), call_type
+    async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: Any) -> dict[str, Any] | None:
+        request, log = current.get(), kwargs["litellm_logging_obj"]
+        # LiteLLM has no type for the function that creates an interaction.
+        name = call_type.value if call_type else INTERACTION if log.call_type == INTERACTION else ""
+        # Without a request it is the proxy's own call, such as a scheduled health check.
+        if not request or request.is_unmetered or name not in METERED or _is_auxiliary(request, kwargs, name):
+            return None
+        if not request.scope:
+            if get(request.key, "user_role") == "proxy_admin":
+                return None
+            self._set_payer(request, request.key, {})
+        if earlier := self._open.get(id(log)) or self._adopt(kwargs, name):
+            # LiteLLM translates between APIs by a nested call of another type.
+            if earlier.call_type != name:
+                return None
+            await self._settle(earlier, earlier.partial())
+        attempt = self._track(await admit(self._meter, self._settings, request, kwargs, name))
+        # An answered request can leave a call running in the background.
+        ttl = max(self._settings.ttl, REPORT_WAIT_SECONDS)
+        if request.has_ended:
+            self._expire(attempt, ttl)
+        else:
+            request.on_end.append(lambda was_cut: self._expire(attempt, REPORT_WAIT_SECONDS if was_cut else ttl))
+        return kwargs
 
     async def async_post_call_success_deployment_hook(
-        self, request_data: Mapping[str, Any], response: object, call_type: str
+        self, request_data: Mapping[str, Any], response: Any, call_type: str
     ) -> None:
-        await self._settle(self._calls.get(id(request_data.get("litellm_logging_obj"))), reported(response))
+        attempt = self._open.get(id(request_data.get("litellm_logging_obj")))
+        if not attempt or call_type not in METERED or _is_auxiliary(attempt.request, request_data, call_type):
+            return
+        if not self._follow(attempt, response):
+            response = attempt.log._generate_content_result_as_model_response(response) or response
+            if attempt.call_type == "anthropic_messages" and isinstance(response, dict):
+                response = attempt.log._handle_anthropic_messages_response_logging(response)
+            cost = attempt.log.response_cost_calculator(response, litellm_model_name=request_data.get("model"))
+            await self._settle(attempt, attempt.use(response, cost))
+
+    async def async_post_call_streaming_deployment_hook(
+        self, request_data: Mapping[str, Any], response_chunk: object, call_type: str
+    ) -> None:
+        """A background response runs on after a hang-up."""
+        if get(response_chunk, "type") == "response.created":
+            for attempt in self._of_request():
+                self._follow(attempt, get(response_chunk, "response"))
 
     async def async_log_success_event(
         self, kwargs: Mapping[str, Any], response_obj: object, start_time: object, end_time: object
     ) -> None:
-        """Settles cache hits, streams and hang-ups, which miss the hook above."""
-        if kwargs.get("stream") or kwargs.get("cache_hit"):
-            await self._settle(self._calls.get(kwargs.get(CALL_KEY, 0)), reported(response_obj))
+        """Settles cache hits, streams and interactions, which miss the deployment hook."""
+        attempt = self._open.get(kwargs.get(LOG_KEY, 0))
+        if not attempt or not (kwargs.get("stream") or kwargs.get("cache_hit") or attempt.call_type == INTERACTION):
+            return
+        use, request = attempt.use(response_obj, kwargs.get("response_cost")), attempt.request
+
+        def close(*_: object) -> None:
+            self._close(attempt, attempt.partial() if request.has_error_event else use)
+
+        if use.tokens.output_tokens > 1:
+            self._close(attempt, use)
+        elif request.has_ended:
+            close()
+        else:
+            # Only its end shows whether the stream has failed before its first token.
+            request.on_end.append(close)
 
     async def async_post_call_failure_deployment_hook(
         self, request_data: Mapping[str, Any], exception: Exception, call_type: str
     ) -> None:
-        if call := self._calls.get(id(request_data.get("litellm_logging_obj"))):
+        attempt = self._open.get(id(request_data.get("litellm_logging_obj")))
+        if attempt and not _is_auxiliary(attempt.request, request_data, call_type):
             # A provider bills a prompt that timed out, and callers can choose the timeout.
-            await self._settle(call, call.prompt if isinstance(exception, Timeout) else Tokens())
+            await self._settle(attempt, attempt.guess(0) if isinstance(exception, Timeout) else Use())
 
     async def async_post_call_failure_hook(
         self, request_data: Mapping[str, Any], original_exception: Exception, **_: object
     ) -> None:
-        if call := _call_of_request():
-            await self._settle(call, _partial_usage(request_data) or call.prompt)
         if isinstance(original_exception, Refusal):
             original_exception.reveal()
+        # If the proxy itself has ended the call, as for a guardrail or a hang-up, the model has not failed.
+        elif not (isinstance(original_exception, HTTPException) or is_guardrail_intervention(original_exception)):
+            for attempt in self._of_request():
+                await self._settle(attempt, attempt.partial(request_data.get("combined_usage_object")))
 
-    def _track(self, log: Any, scope: str) -> Call:
-        call, key, loop = Call(scope), id(log), asyncio.get_running_loop()
+    def _resume(self) -> None:
+        if not self._has_resumed:
+            self._has_resumed = True
+            self._meter.resume()
+            self._jobs.resume()
 
-        def forget() -> None:
-            self._calls.pop(key, None)
-            if call.attempt:
-                # No hook can report the use any more.
-                loop.call_soon_threadsafe(self._close, call, None)
+    def _set_payer(self, request: Request, key: object, body: dict[str, Any]) -> None:
+        if key is None:
+            raise Refusal(HTTPException(403, "this route names no payer"))
+        request.scope, request.is_unmetered = self._settings.scope(key), False
+        request.labels |= self._settings.labels(key, body)
 
-        log.model_call_details[CALL_KEY] = key
-        self._calls[key] = call
-        weakref.finalize(log, forget).atexit = False
-        return call
+    def _of_request(self) -> list[Attempt]:
+        request = current.get()
+        return [attempt for attempt in self._open.values() if attempt.request is request]
 
-    async def _admit(self, scope: str, request: Mapping[str, Any], call_type: str) -> Attempt:
-        model = model_label(request["model"])
-        try:
-            check_request(request)
-            tokens = estimate(request, 0 if call_type == "aembedding" else self._settings.output_tokens)
-            return await self._meter.admit(scope, model, tokens)
-        except HTTPException as error:
-            raise Refusal(error) from None
-        except ValueError as error:
-            raise Refusal(HTTPException(400, str(error))) from None
-        except QuorateError as error:
-            raise Refusal(answer_to(error, model)) from None
+    def _adopt(self, call: Mapping[str, Any], call_type: str) -> Attempt | None:
+        """The translation of a Google API gets a new logging object, which reports the use."""
+        if call_type in ("acompletion", "aresponses"):
+            for attempt in self._of_request():
+                if attempt.call_type in GOOGLE and call["model"].endswith(attempt.estimate.model.name):
+                    del self._open[id(attempt.log)]
+                    attempt.log = call["litellm_logging_obj"]
+                    return self._track(attempt)
+        return None
 
-    async def _settle(self, call: Call | None, used: Tokens | None) -> None:
-        if call and (settlement := self._close(call, used)):
-            await asyncio.wait([settlement], timeout=SETTLE_WAIT_SECONDS)
+    def _track(self, attempt: Attempt) -> Attempt:
+        attempt.log.model_call_details[LOG_KEY] = id(attempt.log)
+        self._open[id(attempt.log)] = attempt
+        return attempt
 
-    def _close(self, call: Call, used: Tokens | None) -> asyncio.Task[None] | None:
-        """Charges the open attempt, if there is one. Unknown use costs the estimate."""
-        attempt, call.attempt = call.attempt, None
-        return self._meter.settle(attempt, Estimate(*attempt.estimate) if used is None else used) if attempt else None
+    def _follow(self, attempt: Attempt, response: Any) -> bool:
+        is_job = attempt.deployment and (attempt.call_type == "acreate_batch" or get(response, "status") in RUNNING)
+        if is_job and self._take(attempt):
+            self._jobs.follow(attempt.job(get(response, "id")))
+        return bool(is_job)
+
+    def _expire(self, attempt: Attempt, seconds: float) -> None:
+        if self._open.get(id(attempt.log)) is attempt:
+            self._timers[attempt.hold.id] = asyncio.get_running_loop().call_later(
+                seconds, lambda: self._close(attempt, attempt.unreported())
+            )
+
+    async def _settle(self, attempt: Attempt, use: Use) -> None:
+        if settlement := self._close(attempt, use):
+            await asyncio.wait([settlement], timeout=WAIT_SECONDS)
+            attempt.request.shows_budget = settlement.done()
+
+    def _close(self, attempt: Attempt, use: Use) -> asyncio.Task[None] | None:
+        return self._meter.settle(attempt.hold, use) if self._take(attempt) else None
+
+    def _take(self, attempt: Attempt) -> bool:
+        """Several hooks may report one attempt, and the first counts."""
+        if timer := self._timers.pop(attempt.hold.id, None):
+            timer.cancel()
+        return self._open.get(id(attempt.log)) is attempt and bool(self._open.pop(id(attempt.log)))
 
 
-def _has_hung_up(log: Any) -> bool:
-    """LiteLLM strips this mark from a caller's own metadata."""
-    parameters = log.model_call_details.get("litellm_params") or {}
-    return any((parameters.get(name) or {}).get("client_disconnected") for name in ("metadata", "litellm_metadata"))
-
-
-def _partial_usage(details: Mapping[str, Any]) -> Tokens | None:
-    """LiteLLM's count of a broken stream. Plain JSON under its key would be the caller's."""
-    usage = details.get("combined_usage_object")
-    return None if isinstance(usage, dict) else reported({"usage": usage})
+def _is_auxiliary(request: Request, call: Mapping[str, Any], call_type: str) -> bool:
+    """A guardrail's moderation, or a search of a vector store for a prompt, whose type is that of a web search."""
+    if call_type == "asearch":
+        return "vector_store_id" in call and request.call_type != "asearch"
+    return call_type == "amoderation" and request.call_type != "moderation"

@@ -1,4 +1,4 @@
-"""The answers to calls that are not admitted. They go to end users, so they name no scopes, figures or nodes."""
+"""The answers to calls that are not admitted. They go to end users, so they name no scopes, costs or nodes."""
 
 import math
 import time
@@ -9,17 +9,18 @@ from fastapi import HTTPException
 from litellm.router_utils.cooldown_handlers import mark_advisor_orchestration_failure
 
 from .. import Denied, QuorateError, Rejected
-from ._meter import logger
-from ._tokens import OUTPUT_LIMITS, PROMPT_FIELDS
+from .._amounts import Shortage
+from ._prompt import OUTPUT_LIMITS, PROMPT_FIELDS
+from ._spool import logger
 
 METERED_FIELDS = {"model", "n", "best_of", "stream", "stream_options", *OUTPUT_LIMITS, *PROMPT_FIELDS}
 
 
 class Refusal(HTTPException):
-    """Carries `answer` through the router as a 400, which it does not retry."""
+    """Carries `answer` through the router under a status that it does not retry. A 400 also skips its fallbacks."""
 
-    def __init__(self, answer: HTTPException) -> None:
-        super().__init__(400, answer.detail)
+    def __init__(self, answer: HTTPException, fall_back: bool = False) -> None:
+        super().__init__(402 if fall_back else 400, answer.detail)
         self._answer = answer
         # One user's empty budget must not cool a deployment down for all.
         mark_advisor_orchestration_failure(self)
@@ -42,7 +43,7 @@ def check_request(request: Mapping[str, Any]) -> None:
 
 def answer_to(error: QuorateError, model: str) -> HTTPException:
     if isinstance(error, Denied):
-        return _too_many_requests(error)
+        return _too_large(error) or _too_many_requests(error)
     if error.reason == "PRICE_REQUIRED":
         return HTTPException(403, f"the model {model} has no price")
     logger.warning("a call to %s was not admitted: %s", model, error)
@@ -51,8 +52,28 @@ def answer_to(error: QuorateError, model: str) -> HTTPException:
     return HTTPException(503, "the quota ledger is unavailable")
 
 
+def _name(quota: Shortage) -> str:
+    name = f"{quota.resource} per {quota.window}" if quota.window else quota.resource
+    return f"{name} for {quota.selector}" if quota.selector else name
+
+
+def _too_large(denial: Denied) -> HTTPException | None:
+    """Clients retry a 429, which is of no use to a call that exceeds a whole limit."""
+    for quota in denial.blocking:
+        if quota.limit is None or quota.requested is None or quota.requested <= quota.limit or quota.fits_at_ms:
+            continue
+        if quota.limit:
+            figures = "" if quota.resource == "cost_usd" else f" ({quota.requested} > {quota.limit})"
+            why = f"its estimate exceeds the whole limit on {_name(quota)}{figures}"
+            return HTTPException(400, f"this call can never fit: {why}; lower max_tokens or send less input")
+        # A budget of 0 is a prepaid one that awaits credit.
+        if quota.window or quota.selector:
+            return HTTPException(403, f"this call can never fit: the cap on {_name(quota)} is 0")
+    return None
+
+
 def _too_many_requests(denial: Denied) -> HTTPException:
-    limits = {f"{quota.resource} per {quota.window}" if quota.window else quota.resource for quota in denial.blocking}
+    limits = {_name(quota) for quota in denial.blocking}
     times = [quota.fits_at_ms or math.inf for quota in denial.blocking]
     wait = max(times, default=math.inf) / 1000 - time.time()
     headers = {"retry-after": str(max(math.ceil(wait), 1))} if wait < math.inf else None

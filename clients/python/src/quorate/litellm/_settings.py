@@ -1,19 +1,28 @@
 """The callback's settings, which come from the proxy's environment."""
 
+import hashlib
+import re
 import string
 import unicodedata
 from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
 
 from fastapi import HTTPException
 
 from .. import AsyncClient
+from ._spool import Spool
+from ._tokens import get
 
 # LiteLLM takes these from the authenticated key. Callers choose `end_user_id` and `key_alias` themselves.
 IDENTITIES = ("user_id", "team_id", "org_id")
+LABELS = ("key", "customer", "session")
+LABEL_BYTES = 255
 
 
 def _positive(environment: Mapping[str, str], name: str, default: int) -> int:
-    text = environment.get(name) or str(default)
+    if not (text := environment.get(name)):
+        return default
     if not text.isdecimal() or int(text) == 0:
         raise ValueError(f"{name} is {text!r}: give a whole number above 0")
     return int(text)
@@ -41,11 +50,41 @@ def _is_segment(name: str) -> bool:
     return name not in ("", ".", "..") and "/" not in name and name == unicodedata.normalize("NFC", name.strip())
 
 
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:16]
+
+
+def _label_value(text: str) -> str:
+    return text if text.isprintable() and len(text.encode()) <= LABEL_BYTES else _digest(text)
+
+
+def _spool(environment: Mapping[str, str]) -> Spool:
+    if directory := environment.get("QUORATE_LITELLM_SPOOL"):
+        spool = Spool(Path(directory))
+        try:
+            spool.check()
+        except OSError as error:
+            raise ValueError(f"QUORATE_LITELLM_SPOOL is {directory!r}: give a writable directory") from error
+        return spool
+    state = Path(environment.get("XDG_STATE_HOME") or Path(environment.get("HOME", "."), ".local/state"))
+    # In another cluster, the same id names another hold.
+    return Spool(state / "quorate/litellm" / _digest(environment["QUORATE_ENDPOINTS"]))
+
+
 class Settings:
     def __init__(self, environment: Mapping[str, str]) -> None:
         self.client = _client(environment)
         self.ttl = _positive(environment, "QUORATE_LITELLM_TTL_SECONDS", 600)
-        self.output_tokens = _positive(environment, "QUORATE_LITELLM_OUTPUT_TOKENS", 4096)
+        self.output_tokens = _positive(environment, "QUORATE_LITELLM_OUTPUT_TOKENS", 0)
+        self.spool = _spool(environment)
+        fallback = environment.get("QUORATE_LITELLM_FALLBACK") or "false"
+        if fallback not in ("true", "false"):
+            raise ValueError(f"QUORATE_LITELLM_FALLBACK is {fallback!r}: give true or false")
+        self.fallback = fallback == "true"
+        labels = environment.get("QUORATE_LITELLM_LABELS", "")
+        self._labels = labels.replace(",", " ").split()
+        if not set(self._labels) <= set(LABELS):
+            raise ValueError(f"QUORATE_LITELLM_LABELS is {labels!r}: it can list {', '.join(LABELS)}")
         self.unmetered = environment.get("QUORATE_LITELLM_UNMETERED", "").replace(",", " ").split()
         self._scope = environment.get("QUORATE_LITELLM_SCOPE") or "llm/{user_id}"
         self._fields = [field for _, field, _, _ in string.Formatter().parse(self._scope) if field is not None]
@@ -59,3 +98,15 @@ class Settings:
             if not _is_segment(name):
                 raise HTTPException(403, f"this key has no {field} that can name a quota scope")
         return self._scope.format_map(names)
+
+    def labels(self, key: Any, body: dict[str, Any]) -> dict[str, str]:
+        token = key.token or key.api_key or ""
+        values = {
+            # LiteLLM has hashed its own keys, but not every key of a custom authentication.
+            "key": key.key_alias or (token[:16] if re.fullmatch("[0-9a-f]{64}|", token) else _digest(token)),
+            "customer": key.end_user_id,
+            "session": body.get("litellm_session_id")
+            or get(body, "litellm_metadata", "session_id")
+            or get(body, "metadata", "session_id"),
+        }
+        return {name: _label_value(str(values[name])) for name in self._labels if values[name]}

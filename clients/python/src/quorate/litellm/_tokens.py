@@ -1,18 +1,14 @@
-"""Token counts and model names of LiteLLM's requests and responses. Knows nothing of holds."""
+"""Counts the tokens of responses and streams. Knows nothing of holds or prices."""
 
 import json
-from collections.abc import Mapping
-from importlib.resources import files
+from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, NamedTuple
 
-BYTES_PER_TOKEN = 4
-ATTACHMENT_TOKENS = 1000
-MEDIA = ("image", "image_url", "input_image", "input_audio")
-DOCUMENTS = ("file", "input_file", "document")
-PROMPT_FIELDS = ("messages", "prompt", "input", "system", "instructions", "tools", "functions")
-OUTPUT_LIMITS = ("max_tokens", "max_completion_tokens", "max_output_tokens")
-# `litellm.model_cost` would not do: the router adds the names of its deployments to it.
-LISTED_MODELS = frozenset(json.loads((files("litellm") / "model_prices_and_context_window_backup.json").read_bytes()))
+import litellm
+from litellm.cost_calculator import get_usage_object
+
+OUTPUT_FIELDS = ("delta", "content", "text", "thinking", "reasoning_content", "arguments", "partial_json", "transcript")
 
 
 class Tokens(NamedTuple):
@@ -23,62 +19,20 @@ class Tokens(NamedTuple):
     cached_tokens: int = 0
 
 
-class Estimate(Tokens):
-    """Amounts that no provider has reported."""
-
-
-def model_label(model: str) -> str:
-    """The name in LiteLLM's price file, which has `azure/gpt-4o`, but `gpt-4o` for `openai/gpt-4o`."""
-    return model if model in LISTED_MODELS else model.split("/", 1)[-1]
-
-
-def _size(prompt: object) -> int:
-    match prompt:
-        case str():
-            return len(prompt.encode(errors="replace"))
-        case int():
-            return BYTES_PER_TOKEN
-        case {"type": kind} if kind in MEDIA:
-            return ATTACHMENT_TOKENS * BYTES_PER_TOKEN
-        case dict():
-            least = ATTACHMENT_TOKENS * BYTES_PER_TOKEN if prompt.get("type") in DOCUMENTS else 0
-            return max(sum(map(_size, prompt.values())), least)
-        case list():
-            return sum(map(_size, prompt))
-    return 0
-
-
-def _largest(request: Mapping[str, Any], fields: tuple[str, ...], default: int) -> int:
-    counts = []
-    for field in fields:
-        if (count := request.get(field)) is not None:
-            if not isinstance(count, int | float) or not 0 < count < 2**31 or count % 1:
-                raise ValueError(f"{field} must be a whole number above 0")
-            counts.append(int(count))
-    return max(counts, default=default)
-
-
-def estimate(request: Mapping[str, Any], default_output: int) -> Tokens:
-    """Goes by size, since LiteLLM's counter blocks, and may download tokenizers and images."""
-    size = _size([request.get(field) for field in PROMPT_FIELDS])
-    choices = _largest(request, ("n", "best_of"), 1)
-    if isinstance(prompts := request.get("prompt"), list):
-        choices *= sum(not isinstance(prompt, int) for prompt in prompts) or 1
-    return Tokens(size // BYTES_PER_TOKEN + 1, choices * _largest(request, OUTPUT_LIMITS, default_output))
-
-
-def _get(value: Any, *path: str) -> Any:
+def get(value: Any, *path: str) -> Any:
     for name in path:
         value = value.get(name) if isinstance(value, dict) else getattr(value, name, None)
     return value
 
 
 def reported(response: object) -> Tokens | None:
-    """The usage in a response of the Chat Completions, Responses or Messages API. LiteLLM makes zeros of none."""
-    usage = _get(response, "usage") or _get(response, "response", "usage")
+    """The usage in a response of any API. LiteLLM makes zeros of none."""
+    usage = get(response, "usage") or get(response, "response", "usage")
+    if get(usage, "total_input_tokens"):
+        usage = get_usage_object({"usage": usage})
 
     def count(*path: str) -> int:
-        return max(int(_get(usage, *path) or 0), 0)
+        return max(int(get(usage, *path) or 0), 0)
 
     output = count("completion_tokens") or count("output_tokens")
     cache_reads = count("cache_read_input_tokens")
@@ -88,3 +42,27 @@ def reported(response: object) -> Tokens | None:
     # Only the Messages API leaves the cache out of its input.
     prompt = count("prompt_tokens") or count("input_tokens") + count("cache_creation_input_tokens") + cache_reads
     return Tokens(max(prompt - cached, 0), output, cached) if prompt or output else None
+
+
+def streamed(events: bytes) -> int:
+    """Counts the output in server-sent events."""
+    parts: list[str] = []
+    for line in events.splitlines():
+        with suppress(ValueError):
+            event = json.loads(line.removeprefix(b"data:"))
+            # Other fields repeat the output, or the request.
+            parts += _output({field: get(event, field) for field in ("delta", "choices", "candidates")})
+    text = "".join(parts)
+    return int(litellm.token_counter(text=text, count_response_tokens=True)) if text else 0
+
+
+def _output(value: object, field: str = "") -> Iterator[str]:
+    match value:
+        case str() if field in OUTPUT_FIELDS:
+            yield value
+        case dict():
+            for name, item in value.items():
+                yield from _output(item, name)
+        case list():
+            for item in value:
+                yield from _output(item)

@@ -1,0 +1,65 @@
+"""The estimate and the use of a batch, from its files at the provider."""
+
+import asyncio
+import json
+from collections.abc import Mapping
+from typing import Any
+
+import litellm
+from litellm.batches import batch_utils
+from litellm.cost_calculator import batch_cost_calculator
+from litellm.litellm_core_utils.litellm_logging import deployment_pricing_model_info
+
+from ._estimate import Estimate
+from ._meter import Use
+from ._model import Model
+from ._tokens import Tokens, get, reported
+
+ENDPOINTS = {
+    "chat/completions": "acompletion",
+    "completions": "atext_completion",
+    "responses": "aresponses",
+    "embeddings": "aembedding",
+}
+
+
+async def estimate_batch(request: Mapping[str, Any], deployment: dict[str, Any], default_output: int) -> Use:
+    if not (call_type := ENDPOINTS.get(str(request.get("endpoint")).removeprefix("/v1").lstrip("/"))):
+        raise ValueError(f"a batch can be metered only for {', '.join(ENDPOINTS)}")
+    model, prices = Model(deployment), _prices(deployment)
+    content = await batch_utils.fetch_batch_managed_file_content(request["input_file_id"], model.provider, deployment)
+
+    def add_up() -> Use:
+        inputs, outputs, cost = 0, 0, 0.0
+        for line in map(json.loads, batch_utils.iter_batch_input_lines(content)):
+            # LiteLLM has translated the file for the provider.
+            body = get(line, "body") or get(line, "params") or get(line, "modelInput") or get(line, "request")
+            if not isinstance(body, dict) or body.get("model") not in (None, model.name, deployment["model"]):
+                raise ValueError(f"every line of this batch must be a request for the model {model.name}")
+            tokens = Estimate(body, call_type, model, default_output).ceiling()
+            inputs, outputs = inputs + tokens.input_tokens, outputs + tokens.output_tokens
+            usage = litellm.Usage(tokens.input_tokens, tokens.output_tokens)
+            cost += sum(batch_cost_calculator(usage, model.base or model.name, model.provider, model_info=prices))
+        if not inputs:
+            raise ValueError("this batch is empty")
+        return Use(Tokens(inputs, outputs), model.known(cost), estimated=True)
+
+    return await asyncio.to_thread(add_up)
+
+
+async def batch_use(batch_id: str, deployment: dict[str, Any]) -> Use | None:
+    """None while it runs."""
+    model = Model(deployment)
+    # Otherwise LiteLLM would download the output once more, for its own log.
+    quiet = {"batch_ignore_default_logging": True}
+    batch = await litellm.aretrieve_batch(batch_id=batch_id, litellm_metadata=quiet, **deployment)
+    if not batch_utils.batch_cost_is_final(batch):
+        return None
+    result = await batch_utils.handle_completed_batch(
+        batch, model.provider, model.name, deployment, _prices(deployment)
+    )
+    return Use(reported(result) or Tokens(), model.known(result.cost)) if result.successful_requests else Use()
+
+
+def _prices(deployment: dict[str, Any]) -> object:
+    return deployment_pricing_model_info(deployment["model_info"]["id"], deployment["model"])
