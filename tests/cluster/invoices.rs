@@ -234,6 +234,13 @@ async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
     assert_eq!(amounts(&shell, "search").await, json!(["0.0004"]));
     import(&shell, "model_name,model_id,input/1M\nLarge,large,2", "").await;
     assert_eq!(amounts(&shell, "large").await, json!(["0.000002"]));
+    for title in ["USD per 1M tokens", "Price list for 1000 Genomes", "Prices for 2020"] {
+        assert_eq!(
+            import(&shell, &format!("{title}\nresource,model,price\napi_calls,search,0.0004"), "").await.0,
+            0,
+            "{title}"
+        );
+    }
     let harmless = "model,input/1M,source,mode,score,effective_from,deprecated\nlarge,2,page,chat,88,2020-01-01,2099-01-01";
     assert_eq!(import(&shell, harmless, "").await.0, 0);
     for (text, said, flags) in [
@@ -248,6 +255,9 @@ async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
         ("model,input,basis\nlarge,0.002,per 1K", "--column 'basis=per'", "--column basis=per"),
         ("model,input\nlarge,0.002\nAll prices per 1000 tokens", "line 3 says", "--per thousand"),
         ("Per 100 tokens\nmodel,input\nlarge,2", "line 1 says", "--per million --ignore titles"),
+        ("# was 0.50 per 1000\nresource,model,price\napi_calls,search,0.0004", "line 1 says", "--per unit"),
+        ("USD / 100 calls\nresource,model,price\napi_calls,search,0.0004", "line 1 says", "--ignore titles"),
+        ("model,Base Input,output\nlarge,$2 / MTok,", "did you mean input?", "--column base_input=input"),
         ("Prices in EUR\nmodel,input/1M\nlarge,2", "is not USD", "--ignore titles"),
         ("Effective June 1, 2099\nmodel,input/1M\nlarge,2", "later date", "--ignore titles"),
     ] {

@@ -30,7 +30,7 @@ pub(super) struct TimeArgs {
     #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
     carry_overage: Option<bool>,
     /// A further window on a budget, such as 20/day; on one label, 5/month,model=large; or on each of its values,
-    /// '2/day,session=*'. They replace the earlier caps of their kind, and 'none' clears both kinds
+    /// '2/day,session=*'. With --patch they replace only the caps of their kind; 'none' clears both kinds
     #[arg(long = "cap", value_name = "AMOUNT/WINDOW")]
     caps: Vec<String>,
     /// A token bucket that refills by so much, such as 100/1s; or 'none'

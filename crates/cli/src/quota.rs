@@ -245,7 +245,7 @@ impl SetArgs {
         let mut mask = patch.then_some(fields);
         // Only a mask clears label caps, and an older cluster would reject their name.
         if clears_caps
-            && LABEL_CAPS.holds_at(context.client.get_time(v1::GetTimeRequest {}).await?.cluster_version)
+            && LABEL_CAPS.holds_at(context.cluster_time().await?.map_or(0, |time| time.cluster_version))
         {
             let whole = || PolicyField::named().map(|(_, name)| name.to_owned()).collect();
             mask.get_or_insert_with(whole).push("label_caps".to_owned());

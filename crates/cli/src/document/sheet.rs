@@ -103,6 +103,35 @@ impl<'a> Sheet<'a> {
         self.rows().map_while(Result::ok).filter(|(at, _)| at.line > self.at.line)
     }
 
+    /// The text of titles, comments and footers. One with a later date is refused.
+    pub(super) fn remarks(&self) -> impl Iterator<Item = Result<(Position, String), Problem>> {
+        let is_remark = |(at, cells): &(Position, Vec<String>)| {
+            at.line < self.at.line
+                || cells[0].starts_with("# ")
+                || cells.iter().filter(|cell| !cell.is_empty()).count() == 1
+        };
+        let is_read = !self.options.ignores("titles");
+        self.rows().map_while(Result::ok).take_while(move |_| is_read).filter(is_remark).map(|(at, cells)| {
+            let text = cells.join(",").trim_matches(',').to_owned();
+            let is_start = has_word(&text, &STARTS);
+            let words: Vec<_> =
+                text.split([' ', ',', '(', ')']).filter(|word| !word.is_empty()).take(100).collect();
+            // Two words are a month, which a title may name in advance.
+            let lengths = [1, 2, 3].into_iter().filter(|length| {
+                is_start || *length != 2 && at.line < self.at.line && !text.starts_with('#')
+            });
+            let mut phrases = lengths.flat_map(|length| words.windows(length)).map(|it| it.join(" "));
+            if phrases.any(|it| is_future(it.trim_end_matches('.')) == Some(true)) {
+                return Err(refused_remark(
+                    at,
+                    &text,
+                    "has a later date, and a file takes effect now: schedule its rows with `set --at`",
+                ));
+            }
+            Ok((at, text))
+        })
+    }
+
     /// Of two columns with one meaning, a renamed one wins, and then that of the higher rank.
     pub(super) fn columns<C: PartialEq>(
         &self,
@@ -172,6 +201,10 @@ impl<'a> Sheet<'a> {
     }
 }
 
+pub(super) fn refused_remark(at: Position, text: &str, problem: &str) -> Problem {
+    at.problem(format!("\"{}\" {problem}, or give --ignore titles", excerpt(text)))
+}
+
 /// The reason not to ignore a column.
 pub(super) struct Doubt {
     /// Whether a cell confirms it.
@@ -198,7 +231,7 @@ fn date_doubt(name: &str) -> Option<Doubt> {
         (|cell| is_future(cell).is_some(), "is an end, and a file's values stay until they are changed:")
     } else if ["effective", "effective_from", "effective_date", "valid_from"].contains(&&*heading(name)) {
         (|cell| is_future(cell) != Some(false), later)
-    } else if has_word(name, &STARTS) || ["date", "as_of"].contains(&&*heading(name)) {
+    } else if has_word(name, &STARTS) || ["date", "as_of", "month"].contains(&&*heading(name)) {
         (|cell| is_future(cell) == Some(true), later)
     } else {
         return None;

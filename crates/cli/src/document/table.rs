@@ -11,7 +11,9 @@ use rust_decimal::Decimal;
 use super::cell_amount::Notation;
 use super::cell_date::{DateOrder, is_future};
 use super::problem::{Position, Problem, excerpt};
-use super::sheet::{ColumnArgs, Doubt, Sheet, check_text, has_word, is_amount, is_total, separators};
+use super::sheet::{
+    ColumnArgs, Doubt, Sheet, check_text, has_word, is_amount, is_total, refused_remark, separators,
+};
 use super::tree::{Node, Value};
 use crate::arguments;
 
@@ -96,6 +98,10 @@ const DURATIONS: [(&str, &str); 4] = [
 const YAML_KEYS: [&str; 9] =
     ["scopes", "prices", "rules", "resources", "templates", "apiVersion", "kind", "metadata", "items"];
 
+/// Units that would scale bare amounts. Sizes are in GB by default.
+const SCALES: [&str; 11] =
+    ["thousands", "millions", "k", "cents", "kb", "mb", "tb", "pb", "mib", "gib", "tib"];
+const SCALED: &str = "names a unit, which is not read there: write it in the amounts, as in 2TB or 5000";
 const TOTALS_ROW: &str = "skipped a totals row";
 
 /// A quota that a row or a manifest sets. Its policy has only the settings that were given.
@@ -355,8 +361,22 @@ fn autoscale_fields(
 }
 
 fn columns(sheet: &Sheet<'_>, notes: &mut Vec<Problem>) -> Result<Vec<(usize, &'static str)>, Problem> {
+    for remark in sheet.remarks() {
+        let (at, text) = remark?;
+        let mut named = text.split(" in ").skip(1).filter_map(|rest| rest.split(' ').next());
+        if named.any(|word| has_word(&word.to_lowercase(), &SCALES)) {
+            return Err(refused_remark(at, &text, SCALED));
+        }
+    }
     let (mut known, mut unread) =
         sheet.columns(column, |cell| u8::from(!["cap", "guaranteed"].contains(&&*heading(cell))))?;
+    if let Some(cell) = known
+        .iter()
+        .map(|(index, _)| &sheet.header[*index])
+        .find(|cell| has_word(&cell.to_lowercase(), &SCALES))
+    {
+        return Err(sheet.at.problem(format!("{SCALED}, and take it out of the heading")).under(cell));
+    }
     let has_guarantees = known.iter().any(|(_, name)| *name == "guarantee");
     let is_read = |name: &str| has_guarantees || !SHARING[1..].contains(&name);
     let is_dropped = |(index, name): &mut (usize, &str)| {
@@ -387,6 +407,25 @@ fn doubt(cell: &str, missing: &[&'static str]) -> Option<Doubt> {
             "is in a column of units, which is not read: write units in the amounts, as in 16GB, and"
                 .to_owned();
         return Some(Doubt { matters: |_| true, problem, meaning: None });
+    }
+    let unread = |matters, problem: &str| Some(Doubt { matters, problem: problem.to_owned(), meaning: None });
+    match &*heading(cell) {
+        "currency" => {
+            return unread(
+                |cell| !["usd", "$", "us$"].contains(&&*cell.to_lowercase()),
+                "is not read: write amounts in the unit of their resource, and",
+            );
+        }
+        "model" => {
+            return unread(
+                |_| true,
+                "is not read, so the limit would cover all models: write a cap like 5/month,model=large, or",
+            );
+        }
+        "reset" | "resets" | "interval" | "frequency" | "cycle" if missing.contains(&"period") => {
+            return Some(Doubt::near("period", |_| true));
+        }
+        _ => {}
     }
     let words = ["guarantee", "guaranteed", "cap", "caps", "soft", "burst", "rollover"].into_iter();
     if let Some(name) =

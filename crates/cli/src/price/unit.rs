@@ -27,7 +27,7 @@ impl Per {
         Ok((amount.saturating_mul(Decimal::ONE_THOUSAND).normalize().to_string(), true))
     }
 
-    pub(super) fn text(self) -> &'static str {
+    pub(crate) fn text(self) -> &'static str {
         match self {
             Self::Unit => "",
             Self::Thousand => " per thousand",

@@ -1,11 +1,11 @@
 //! One series from the values that share a time.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use super::layout::{Layout, Row};
 use super::listed;
 use super::selection::Selection;
-use crate::series::Sample;
+use crate::series::{Sample, usual_step_ms};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Combine {
@@ -54,35 +54,51 @@ pub(super) fn single(
     Ok(values.iter().map(|(_, sample)| *sample).collect())
 }
 
-/// Groups series that are scraped at one interval but at different offsets. `None` for any other values.
-fn rounds<'v, 'a>(selection: &Selection<'_>, values: &'v Values<'a>) -> Option<Vec<&'v Values<'a>>> {
+/// Aligns series that are scraped at different offsets or intervals: each gets one value, its mean, per round of the
+/// longest interval. `None` for any other values.
+fn aligned<'a>(selection: &Selection<'_>, values: &Values<'a>) -> Option<Vec<(&'a Row, Sample)>> {
     const DAY_MS: u64 = 86_400_000;
     let series = |row: &'a Row| selection.labels.iter().map(|column| row.cell(*column)).collect::<Vec<_>>();
-    let mut last = HashMap::new();
-    let mut steps: Vec<_> = values
-        .iter()
-        .filter_map(|(row, it)| Some(it.time_ms - last.insert(series(row), it.time_ms)?))
-        .collect();
-    steps.sort_unstable();
-    let step = *steps.get(steps.len() / 2)?;
-    let slack = step / 10;
-    let is_regular = steps.iter().filter(|it| it.abs_diff(step) <= slack).count() * 4 >= steps.len() * 3;
+    let mut all = BTreeMap::<_, Vec<Sample>>::new();
+    values.iter().for_each(|(row, sample)| all.entry(series(row)).or_default().push(*sample));
+    let (mut steps, mut regular) = (BTreeMap::new(), 0);
+    for (name, samples) in all.iter().filter(|(_, samples)| samples.len() > 2) {
+        let step = usual_step_ms(samples)?;
+        regular += 1 + samples
+            .windows(2)
+            .filter(|it| (it[1].time_ms - it[0].time_ms).abs_diff(step) <= step / 10)
+            .count();
+        steps.insert(name, step);
+    }
+    let longest = *steps.values().max()?;
     // Dates are never staggered, although a label such as the weekday repeats as regularly.
-    let is_offset =
-        |pair: &Values<'_>| (1..DAY_MS.min(step / 2 + 1)).contains(&(pair[1].1.time_ms - pair[0].1.time_ms));
-    if last.len() < 2 || !is_regular || !values.windows(2).any(is_offset) {
+    let is_offset = |pair: &Values<'_>| {
+        (1..DAY_MS.min(longest / 2 + 1)).contains(&(pair[1].1.time_ms - pair[0].1.time_ms))
+    };
+    if steps.len() < 2
+        || longest > DAY_MS
+        || regular * 4 < values.len() * 3
+        || !values.windows(2).any(is_offset)
+    {
         return None;
     }
-    let (mut rounds, mut rest) = (Vec::new(), values);
-    while let [(_, first), ..] = rest {
-        let mut seen = HashSet::new();
-        let round = rest
-            .iter()
-            .take_while(|(row, it)| it.time_ms - first.time_ms < step && seen.insert(series(row)))
-            .count();
-        rounds.extend(rest.split_off(..round));
+    let (mut aligned, mut rest) = (Vec::new(), values.iter().peekable());
+    while let Some(time_ms) = rest.peek().map(|(_, first)| first.time_ms) {
+        let mut round = BTreeMap::<_, (&Row, f64, f64)>::new();
+        // With jitter, the next sample of a slow series comes just before the round ends.
+        let is_slow =
+            |row: &'a Row| steps.get(&series(row)).is_some_and(|step| *step > longest - longest / 10);
+        while let Some((row, sample)) = rest.next_if(|(row, it)| {
+            it.time_ms - time_ms < longest && !(is_slow(row) && round.contains_key(&series(row)))
+        }) {
+            let (_, sum, count) = round.entry(series(row)).or_insert((*row, 0.0, 0.0));
+            (*sum, *count) = (*sum + sample.value, *count + 1.0);
+        }
+        aligned.extend(
+            round.into_values().map(|(row, sum, count)| (row, Sample { time_ms, value: sum / count })),
+        );
     }
-    Some(rounds)
+    Some(aligned)
 }
 
 impl Combine {
@@ -93,6 +109,14 @@ impl Combine {
         values: &Values<'_>,
         warnings: &mut Vec<String>,
     ) -> Result<Vec<Sample>, String> {
+        let aligned = (selection.columns.len() == 1 && !selection.labels.is_empty())
+            .then(|| aligned(selection, values))
+            .flatten();
+        warnings.extend(aligned.as_ref().map(|_| {
+            "the series are sampled at different moments, and are aligned at their longest interval"
+                .to_owned()
+        }));
+        let values = aligned.as_deref().unwrap_or(values);
         let mut groups: Vec<_> = values.chunk_by(|one, next| one.1.time_ms == next.1.time_ms).collect();
         let verb = if self == Self::Sum { "added up" } else { "averaged" };
         if selection.columns.len() > 1 {
@@ -110,11 +134,6 @@ impl Combine {
                 format!("rows that have the time of another: {repeated}; a forecast averages them")
             }));
             groups = rows;
-        } else if let Some(rounds) = rounds(selection, values) {
-            warnings.push(format!(
-                "the series are sampled at different moments; the values of each round are {verb}"
-            ));
-            groups = rounds;
         }
         for &column in &selection.labels {
             let name = layout.name(column).to_lowercase();

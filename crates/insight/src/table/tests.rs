@@ -190,6 +190,8 @@ fn staggered_series_are_added_up_by_round() {
     };
     let text: String = (0..4).flat_map(round).collect();
     assert_eq!(values(&text, &[], Some(Combine::Sum)), [120.0; 4]);
+    let halves: String = (0..4).map(|hour| format!("{},a,20\n", AT + hour * 3_600_000 + 1_800_000)).collect();
+    assert_eq!(values(&(text + &halves), &[], Some(Combine::Sum)), [110.0; 4]);
     let weekdays: String =
         (0..21).map(|day| format!("{},day-{},1\n", AT + day * 86_400_000, day % 7)).collect();
     assert_eq!(values(&weekdays, &[], Some(Combine::Sum)), [1.0; 21]);

@@ -3,12 +3,12 @@
 //! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
 
 use crate::automation::Source;
-use crate::command::{Action, AddCredit, SetQuota, Settlement};
+use crate::command::{Action, AddCredit, CommitActual, Consume, SetQuota, Settlement};
 use crate::decide::quota::pending;
 use crate::decide::{Context, credit, renewals};
 use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
-use crate::money::Credit;
+use crate::money::{ChargeLine, Credit};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::tree::{Planned, PolicyField};
 use crate::value::{Window, rules, time_text};
@@ -31,6 +31,9 @@ impl State {
         if let Body::Consumed(spend) = event.body {
             self.note_actual(action, event, spend);
         }
+        if let Body::Consumed(spend) | Body::Refunded { spend, .. } = event.body {
+            self.note_cost(part_of(action, event), event, spend);
+        }
         // The answer of a single command has a field for them.
         if let Body::QuotaSet { scope, .. } = *event.body
             && event.part.is_some()
@@ -44,6 +47,20 @@ impl State {
                 if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(action, event)) {
                     self.note_removed(event, *scope, *resource, previous, policy);
                 }
+                let kept = &policy.pacing().label_caps;
+                for old in previous
+                    .iter()
+                    .flat_map(|it| &it.pacing().label_caps)
+                    .filter(|_| event.part.is_none() && !kept.is_empty())
+                {
+                    if kept.iter().all(|new| new.id() != old.id()) {
+                        let text = format!(
+                            "lost the cap {}/{},{}: name all label caps together",
+                            old.cap.amount, old.cap.every, old.selector
+                        );
+                        self.note_at(event, *scope, &text);
+                    }
+                }
                 self.note_conflicts(event, *scope, *resource);
             }
             Body::QuotaScheduled { scope, resource, item, .. } => {
@@ -52,7 +69,7 @@ impl State {
                     .and_then(|scope| scope.quota(*resource))
                     .map(|quota| quota.policy.clone());
                 if let (Some(old), Planned::Change { policy, fields: None }) = (old, &item.plan) {
-                    self.note_removed(event, *scope, *resource, &old, policy);
+                    self.note_removed(event, *scope, *resource, &old, &old.changed(policy, None));
                 }
             }
             Body::QuotaDeleted { scope, resource, previous, .. } if previous.timing().period.is_some() => {
@@ -101,6 +118,39 @@ impl State {
             );
             self.note_at(event, scope.id, &text);
         }
+    }
+
+    /// A reported cost that was not charged, or a refund that did less than its caller may expect.
+    fn note_cost(&mut self, action: Action<'_>, event: &FlatEvent<'_>, spend: &Spend) {
+        let Some(scope) =
+            spend.lines.first().map(|line| line.scope).filter(|id| self.find_scope(*id).is_some())
+        else {
+            return;
+        };
+        let is_free =
+            || event.reported.is_none() && event.touched.iter().all(|it| !self.is_cost(it.resource));
+        let stays_counted = |part: &ChargeLine| {
+            let mut caps = part.postings.iter().flat_map(|posting| self.label_caps_at(posting.place));
+            caps.any(|cap| cap.selector.is_per_value() && part.labels.get(&cap.selector.key).is_none())
+        };
+        let text = match action {
+            Action::Consume(Consume { cost: Some(_), .. })
+            | Action::Settle(_, Settlement::Actual(CommitActual { cost: Some(_), .. }))
+                if is_free() =>
+            {
+                "was charged nothing: --cost counts only under a markup; see: quorate price markup --help"
+            }
+            Action::Refund(_) if is_free() && self.has_markup(scope, event.time) => {
+                "got no money back: a reported cost is refunded with its whole charge, or as cost_usd"
+            }
+            Action::Refund(refund)
+                if refund.charge.is_none() && event.returned().iter().any(stays_counted) =>
+            {
+                "still counts this under a cap on each value, which only a refund with --charge frees"
+            }
+            _ => return,
+        };
+        self.note_at(event, scope, text);
     }
 
     /// Actual use is recorded even at another path, or without a required price.

@@ -110,6 +110,10 @@ impl Pattern {
         &self.0
     }
 
+    pub(crate) fn begins_with(&self, segment: &str) -> bool {
+        self.0.split('/').next().is_some_and(|first| Self(first.into()).matches(segment))
+    }
+
     /// Whether it matches the whole path.
     pub fn matches(&self, relative: &str) -> bool {
         let segment =

@@ -26,7 +26,7 @@ impl Command {
             _ => {
                 return Err(malformed(
                     "is for a spend, a commit of actual use, or a plain hold: not one that is partial, committed, \
-                     booked, scheduled or a lease",
+                     booked, waiting, preemptible or a lease",
                 ));
             }
         };

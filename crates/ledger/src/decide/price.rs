@@ -118,8 +118,9 @@ pub(super) fn check_priced(
     for (scope, resource, _) in unpriced {
         let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
         let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
+        let or_cost = if cx.state.has_markup(*scope, cx.now) { "give --cost, or " } else { "" };
         violations.push(format!(
-            "{name} requires a price, and has none at {path} for {request}; see: quorate price list {name}"
+            "{name} requires a price, and has none at {path} for {request}; {or_cost}see: quorate price list {name}"
         ));
     }
     if violations.is_empty() { Ok(()) } else { Err(precondition_failed("PRICE_REQUIRED", violations)) }

@@ -239,11 +239,22 @@ fn sources<'a>(
             || line.labels.iter().filter(|(_, value)| !value.is_empty()).map(|(key, _)| labels.get(key));
         named().any(|it| it.is_some()) && named().any(|it| it.is_none())
     };
-    sources.sort_by_key(|source| match source {
+    // Only the lots that a label cap counted have its label.
+    let caps = || {
+        state.path_up(scope).flat_map(|above| {
+            above.accounts().iter().flat_map(|it| state.label_caps_at((above.id, it.resource)))
+        })
+    };
+    let lacks_cap_label = |line: &ChargeLine| {
+        caps().any(|cap| {
+            cap.selector.value_in(labels).is_some() && cap.selector.value_in(&line.labels).is_none()
+        })
+    };
+    sources.sort_by_cached_key(|source| match source {
         Some(it) => (
             has_own_line(it.resource),
             distance(it.times),
-            is_named_partly(it),
+            is_named_partly(it) || lacks_cap_label(it),
             Reverse(it.revisions.1),
             it.resource != budget,
         ),

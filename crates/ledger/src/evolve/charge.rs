@@ -149,7 +149,7 @@ impl State {
                 billed: self
                     .money
                     .billed_at(&self.tree, scope, date)
-                    .filter(|_| is_billed && !size.cost.is_zero())
+                    .filter(|_| is_billed && (!size.cost.is_zero() || event.reported.is_some()))
                     .map(|it| it.0),
                 ..ChargeLine::plain(place, size, event.revision, date)
             };

@@ -142,13 +142,13 @@ impl State {
         }
     }
 
-    /// Counts a new line. It keeps the labels of the caps on one value, so that a refund without an id frees those.
+    /// Counts a new line. It keeps the labels that caps name, so that a refund without an id frees those caps.
     pub(super) fn count_new_charge(&mut self, line: &mut ChargeLine, labels: &Labels, now: LogTime) {
         self.count_charge(line, Some(labels), 1, now);
         let caps = line.postings.iter().flat_map(|posting| self.label_caps_at(posting.place));
-        for key in caps.filter(|cap| !cap.selector.is_per_value()).map(|cap| &*cap.selector.key) {
-            if line.labels.get(key).is_none() {
-                let label = Labels::from_pairs("labels", &mut [(key, labels.get(key).unwrap_or_default())]);
+        for selector in caps.map(|cap| &cap.selector).filter(|selector| !selector.is_per_value()) {
+            if let Some(value) = selector.value_in(labels) {
+                let label = Labels::from_pairs("labels", &mut [(&*selector.key, value)]);
                 line.labels = label.unwrap_or_default().overlaid(&line.labels);
             }
         }

@@ -68,6 +68,12 @@ impl State {
         self.has_price_list(key.priced) && price(self.tariff_for(labels)) != price(self.tariff())
     }
 
+    pub(crate) fn has_markup(&self, scope: ScopeId, now: LogTime) -> bool {
+        self.tree
+            .last_resource(COST)
+            .is_some_and(|cost| self.money.markup_at(&self.tree, (scope, cost), now).is_some())
+    }
+
     /// Whether a price is required for a line, and none applies.
     pub(crate) fn lacks_price(
         &self,
@@ -127,7 +133,8 @@ impl State {
     }
 
     #[doc(hidden)]
-    pub fn has_prices_or_bookings(&self) -> bool {
-        !crate::legacy::is_plain_ledger(&self.money, &self.holds, &self.bookings)
+    pub fn admits_less_than_headroom(&self) -> bool {
+        !self.money.cap_counters().is_empty()
+            || !crate::legacy::is_plain_ledger(&self.money, &self.holds, &self.bookings)
     }
 }

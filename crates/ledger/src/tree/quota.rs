@@ -152,9 +152,13 @@ impl Policy {
         Self { limit, terms: self.terms.clone() }
     }
 
-    /// This policy with some fields replaced by those of another one; all when none are named.
+    /// This policy with some fields replaced by those of another one; all when none are named. Label caps then
+    /// stay unless it has its own, since older clients cannot repeat them.
     pub fn changed(&self, new: &Self, fields: Option<&[PolicyField]>) -> Self {
-        let Some(fields) = fields else { return new.clone() };
+        let Some(fields) = fields else {
+            let keeps = new.pacing().label_caps.is_empty() && !self.pacing().label_caps.is_empty();
+            return if keeps { new.changed(self, Some(&[PolicyField::LabelCaps])) } else { new.clone() };
+        };
         let mut limit = self.limit;
         let mut terms = self.terms().clone();
         let mut timing = self.timing().clone();

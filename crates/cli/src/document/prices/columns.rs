@@ -22,7 +22,7 @@ const HEADINGS: [&str; 10] = [
     "cached_tokens",
 ];
 
-const PRICE_WORDS: [&str; 5] = ["price", "cost", "amount", "rate", "usd"];
+pub(super) const PRICE_WORDS: [&str; 5] = ["price", "cost", "amount", "rate", "usd"];
 const FILLERS: [&str; 8] = ["per", "in", "us", "1", "token", "tokens", "unit", "units"];
 
 #[derive(PartialEq)]
@@ -113,6 +113,19 @@ pub(super) fn doubt(cell: &str, read: &[(usize, Column)], resources: &[v1::Resou
         || ["unit_size", "package_size", "per_units"].contains(&&*heading(cell))
     {
         return Some(Doubt::near("per", |cell| cell != "1"));
+    }
+    if let Some(name) = ["input", "output"]
+        .into_iter()
+        .filter(is_missing)
+        .find(|name| is_wide && has_word(cell, &[name]) && !has_word(cell, &["max"]))
+    {
+        return Some(Doubt::near(name, is_amount));
+    }
+    if ["team", "tenant", "customer", "project"].contains(&&*heading(cell)) && is_missing(&"scope") {
+        return Some(Doubt::near("scope", |_| true));
+    }
+    if has_word(cell, &["note", "notes", "comment", "comments", "source", "description"]) {
+        return None;
     }
     // Without a label, a model's price would apply to every request.
     let is_unlabelled = !has(&|it| matches!(it, Column::Label(_) | Column::Labels));

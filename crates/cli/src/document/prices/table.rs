@@ -4,7 +4,7 @@ use quorate_client::v1;
 
 use super::Import;
 use super::columns::{Column, doubt, rank, unit};
-use super::remarks::{DefaultUnit, default_unit, units_in};
+use super::remarks::{DefaultUnit, default_unit, names_other_money, units_in};
 use crate::arguments;
 use crate::document::cell_amount::Notation;
 use crate::document::limits::PRICES;
@@ -21,7 +21,9 @@ struct Table {
     columns: Vec<(usize, Column)>,
     unread: Vec<usize>,
     notation: Notation,
-    per: DefaultUnit,
+    /// Of other resources, and of tokens.
+    per: [DefaultUnit; 2],
+    is_per_given: bool,
     decimals: u32,
 }
 
@@ -45,7 +47,10 @@ pub(super) fn read(
     for (index, column) in &mut columns {
         if let Column::Price(_, per) = column {
             // A renamed column keeps the unit of its heading.
-            let named = units_in(&sheet.header[*index]).pop().filter(|_| per.is_none());
+            let named = units_in(&sheet.header[*index]).pop().map(|it| it.0).filter(|_| per.is_none());
+            if options.new_name(&sheet.header[*index]).is_some() && names_other_money(&sheet.header[*index]) {
+                return Err(sheet.at.problem("is not USD: convert the prices").under(&sheet.header[*index]));
+            }
             let unknown = || {
                 sheet.at.problem("has a unit that no price can have: convert it").under(&sheet.header[*index])
             };
@@ -57,13 +62,19 @@ pub(super) fn read(
     for (_, cells) in sheet.body().take(PRICES) {
         priced.iter().filter_map(|index| cells.get(*index)).for_each(|cell| notation.observe(cell));
     }
-    let is_remark = |cells: &[String]| {
-        cells[0].starts_with("# ") || cells.iter().filter(|cell| !cell.is_empty()).count() == 1
-    };
-    let per = default_unit(&sheet, per, is_remark)?;
+    let (is_per_given, per) =
+        (per.is_some(), [default_unit(&sheet, per, false)?, default_unit(&sheet, per, true)?]);
     let mut import = Import { header: sheet.header.clone(), ..Import::default() };
     unread.iter().for_each(|index| import.note("ignored columns", excerpt(&sheet.header[*index])));
+    for (unit, of) in
+        per.iter().zip(["prices other than of tokens", "prices of tokens"]).filter(|_| !is_per_given)
+    {
+        unit.iter().flatten().for_each(|unit| {
+            import.note("the title gives the default unit", format!("{of} are{}", unit.text()));
+        });
+    }
     let table = Table {
+        is_per_given,
         header: sheet.header.clone(),
         columns,
         unread,
@@ -157,9 +168,14 @@ impl Table {
     }
 
     /// Unless an ignored cell of the row names another.
-    fn default_unit(&self, row: &[String]) -> DefaultUnit {
-        let default = self.per.clone()?;
-        let differs = |cell: &String| units_in(cell).iter().any(|per| per.is_none() || *per != default);
+    fn default_unit(&self, resource: &str, row: &[String]) -> DefaultUnit {
+        let default = self.per[usize::from(resource.ends_with("tokens"))].clone()?;
+        let differs = |cell: &String| {
+            units_in(cell).iter().any(|(per, is_general)| {
+                (per.is_none() || *per != default)
+                    && (*is_general || !self.is_per_given && !cell.contains('$'))
+            })
+        };
         let Some(&index) = self.unread.iter().find(|index| row.get(**index).is_some_and(differs)) else {
             return Ok(default);
         };
@@ -192,7 +208,10 @@ impl Table {
         let amount = decimal(number.strip_suffix("USD").unwrap_or(&number))
             .ok_or_else(|| format!("\"{}\" is no price like 2.50 or $2.50", excerpt(cell)))?;
         let mut named = units.into_iter().flatten().chain(own.map(unit_of).transpose()?);
-        let per = match named.next().map_or_else(|| self.default_unit(row), |per| Ok(Some(per)))? {
+        let per = match named
+            .next()
+            .map_or_else(|| self.default_unit(&price.resource, row), |per| Ok(Some(per)))?
+        {
             // Tokens are quoted per million as often as not.
             None if price.resource.ends_with("tokens") && !amount.is_zero() => return Err(NO_UNIT.to_owned()),
             per => per.unwrap_or(Per::Unit),

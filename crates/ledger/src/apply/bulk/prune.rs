@@ -44,7 +44,9 @@ fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) 
                     // It stays only because a named scope is below it.
                     delete_quotas(state, child, &BTreeSet::new(), &mut deletions);
                     parents.push(child);
-                } else if state.rules_at(parent.id).all(|rule| rule.value.auto_create == 0) {
+                } else if state.rules_at(parent.id).all(|rule| rule.value.auto_create == 0)
+                    && !state.has_creator_above(parent)
+                {
                     // No plan can name the children that a parent makes by itself.
                     let delete = DeleteScope { path: child.path.clone(), recursive: true };
                     deletions.push(Command::DeleteScope(delete));

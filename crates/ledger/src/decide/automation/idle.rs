@@ -26,7 +26,9 @@ impl State {
     fn reason_to_keep(&self, scope: &Scope, now: LogTime) -> Option<&'static str> {
         let id = scope.id;
         let mut sources = self.assignment(id).into_iter().flat_map(|assignment| assignment.quotas.values());
-        if self.auto_create_cap(&scope.path).is_none() || self.is_rule_pending(scope) {
+        if self.auto_create_cap(&scope.path).is_none() && !self.has_creator_above(scope)
+            || self.is_rule_pending(scope)
+        {
             Some("no rule that would create it again")
         } else if !scope.labels.is_empty()
             || tree::default_kind(self, id, &scope.path).as_ref() != Some(&scope.kind)
@@ -73,6 +75,14 @@ impl State {
         } else {
             None
         }
+    }
+
+    /// Whether a rule of its parent auto-creates the children of a scope, and the scope with them.
+    pub(crate) fn has_creator_above(&self, scope: &Scope) -> bool {
+        let mut rules = scope.parent.into_iter().flat_map(|parent| self.rules_at(parent));
+        rules.any(|rule| {
+            rule.value.creates_grandchildren() && rule.value.pattern.begins_with(scope.path.name())
+        })
     }
 
     /// The nearest existing ancestor of a path and the cap on children, if a rule auto-creates a scope there.

@@ -26,9 +26,13 @@ use crate::{
 };
 
 pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
-    let (new, fields) = (&command.policy, &mask(cx.state, command));
+    let SetQuota { policy: new, fields, .. } = command;
+    // Label caps outlast a whole policy too, which is then checked together with them.
+    let is_partial = fields.is_some()
+        || find(cx.state, &command.scope, &command.resource)
+            .is_ok_and(|(scope, resource)| !cx.state.label_caps_at((scope.id, resource)).is_empty());
     let new = match cx.state.resource_id(&command.resource) {
-        Some(resource) if fields.is_some() => Some(policy::at_scale(cx.state, resource, new)),
+        Some(resource) if is_partial => Some(policy::at_scale(cx.state, resource, new)),
         Some(resource) => Some(policy::resolve(cx.state, resource, new)),
         None => None,
     };
@@ -46,7 +50,7 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
     let inherit = Policy::new(Limit::Inherit, Default::default());
     let before = present.map_or(&inherit, |quota| &quota.policy);
     let after = before.changed(&new, fields.as_deref());
-    if fields.is_some() {
+    if is_partial {
         policy::check(&after).map_err(Rejection::Malformed)?;
     }
     match command.effective_at.filter(|start| *start > cx.now) {
@@ -58,18 +62,6 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
         }
         None => change_policy(cx, scope, resource, after),
     }
-}
-
-/// A whole policy without label caps keeps those of its quota, since older clients cannot repeat them.
-fn mask(state: &State, command: &SetQuota) -> Option<Vec<PolicyField>> {
-    command.fields.clone().or_else(|| {
-        let quota = state.scope_at(&command.scope)?.quota(state.resource_id(&command.resource)?)?;
-        let keeps =
-            command.policy.pacing.label_caps.is_empty() && !quota.policy.pacing().label_caps.is_empty();
-        keeps.then(|| {
-            PolicyField::each().into_iter().filter(|field| *field != PolicyField::LabelCaps).collect()
-        })
-    })
 }
 
 pub(crate) fn adjust(cx: Context<'_>, command: &AdjustQuota) -> Decided {

@@ -140,8 +140,13 @@ impl Replay {
         if !self.fork.state.automation.rules.is_empty() {
             let scopes = lines_of(&self.fork.state, from_ref(command)).into_iter().map(|line| line.scope);
             let missing: Vec<_> = scopes.filter(|path| self.fork.state.scope_at(path).is_none()).collect();
+            let parents: Vec<_> = missing
+                .iter()
+                .filter_map(crate::Path::parent)
+                .filter(|path| self.fork.state.scope_at(path).is_none())
+                .collect();
             if !missing.is_empty() && self.fork.auto_create(command, &missing) {
-                missing.iter().for_each(|path| self.overlay.invalidate(path));
+                parents.iter().chain(&missing).for_each(|path| self.overlay.invalidate(path));
                 self.settle();
             }
         }
@@ -245,9 +250,11 @@ fn drop_sequences(reserve: &mut Reserve) {
     if reserve.lines().iter().any(|line| line.if_sequence.is_some()) {
         let lines: Vec<_> =
             reserve.lines().iter().map(|line| Line { if_sequence: None, ..line.clone() }).collect();
+        let cost = reserve.cost.take();
         *reserve = Reserve::with(lines, reserve.mode, reserve.commit, reserve.ttl_ms, reserve.tags.clone())
             .expect("it was valid before")
             .with_flags(reserve.flags);
+        reserve.cost = cost;
     }
 }
 

@@ -27,7 +27,7 @@ fn redact_command(command: &mut Command) {
         Command::SetPrice(price) if price.resource == COST => price.amount.clear(),
         Command::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
         | Command::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
-            plan.prices.retain(|price| price.resource != COST)
+            plan.prices.retain(|price| price.resource != COST);
         }
         _ => {}
     }
@@ -114,7 +114,10 @@ impl Sight {
                 .for_each(|billing| billing.lines.retain(|line| seen.contains(&line.scope_id)));
         }
         if let Some(itemization) = &mut event.itemization {
-            itemization.reported = None;
+            // A guess of the cost could be checked against the hash of its command.
+            if itemization.reported.take().is_some() {
+                (event.fingerprint, event.key_fingerprint) = Default::default();
+            }
             itemization.items.retain(|item| seen.contains(&item.scope_id));
             itemization.payments.retain(|payment| seen.contains(&payment.scope_id));
             itemization.receipt.take_if(|receipt| !keep_lines(&mut receipt.lines, &seen));

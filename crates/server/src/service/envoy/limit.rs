@@ -40,7 +40,11 @@ impl Bound {
                     resets_at: window.and(standing.period).map(|period| period.end),
                 });
             }
-            for (cap, current, room) in state.cap_rooms(level.id, account, now) {
+            // Its spends have no labels.
+            let label_caps = state
+                .label_cap_meters((level.id, account.resource), now)
+                .filter_map(|it| Some((it.of.cap, it.current, it.reading(&Default::default())?.room)));
+            for (cap, current, room) in state.cap_rooms(level.id, account, now).chain(label_caps) {
                 offer(Self {
                     limit: cap.amount,
                     left: cap.amount.total(room),

@@ -164,7 +164,7 @@ fn examine(
         let counts =
             each.map(|(line, room)| count::quotient(room.unwrap_or(MAX_AMOUNT).min(MAX_AMOUNT), line.amount));
         let most = counts.min().unwrap_or(1);
-        finding.count = match run.state.has_prices_or_bookings()
+        finding.count = match run.state.admits_less_than_headroom()
             || reserve.lines().iter().any(|line| is_shared(run, line))
         {
             true => count::search(most, probes, &|times| probe(run, sight, reserve, preemptible, times)),

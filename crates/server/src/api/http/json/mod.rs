@@ -21,8 +21,9 @@ pub(super) const LARGE_BYTES: usize = 64 << 10;
 pub(super) const MAX_VALUES: usize = 250_000;
 
 /// The strings that may be given as numbers.
-const NUMERIC: [&str; 17] = [
+const NUMERIC: [&str; 18] = [
     "amount",
+    "cost",
     "used",
     "top_up",
     "minimum",
