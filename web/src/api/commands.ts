@@ -58,11 +58,11 @@ export const registerResource = (name: string, more: Texts) =>
 
 // ---- Quotas
 
-const setQuota = (quota: QuotaName, fields: PolicyPatch, more: Invocation["flags"]) =>
+const setQuota = (quota: QuotaName & Partial<Quota>, fields: PolicyPatch, more: Invocation["flags"]) =>
   onQuota(
     "quota set",
     quota,
-    { ...flagsOf(fields), ...more },
+    { ...flagsOf(fields, quota), ...more },
     ...(typeof fields.limit === "string" ? [fields.limit] : []),
   );
 
@@ -162,6 +162,13 @@ export const setPrice = (resource: string, amount: string, { per, scope, into, e
       args: [resource, amount],
       flags: { per, label: labelPairs(labels), scope, into, at: effective_at },
     },
+  );
+
+export const setMarkup = (amount: string, { scope, effective_at }: Texts) =>
+  put(
+    "/prices/cost_usd",
+    { amount, scope, effective_at },
+    { verb: "price markup", args: [amount], flags: { scope, at: effective_at } },
   );
 
 export const requirePrice = (resource: string, amount: "required" | "optional", { scope }: Texts) =>

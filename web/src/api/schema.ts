@@ -384,7 +384,8 @@ export interface components {
         | "cap"
         | "guaranteed"
         | "lending_limit"
-        | "earmarked";
+        | "earmarked"
+        | "label_cap";
       limit: string;
       used: string;
       held: string;
@@ -397,6 +398,7 @@ export interface components {
       booked_at?: string;
       booking_ids: number[];
       window: string;
+      selector: string;
     };
     Booking: {
       booking_id: number;
@@ -465,6 +467,9 @@ export interface components {
       used: string;
       available: string;
       end?: string;
+      selector: string;
+      value: string;
+      values: number;
     };
     CaughtUp: {
       log_time?: string;
@@ -581,6 +586,7 @@ export interface components {
       booking_horizon_ms?: number;
       waiter_limit?: number;
       backfill_window_ms?: number;
+      cap_values?: number;
     };
     ClusterSettingsUpdated: {
       settings?: components["schemas"]["ClusterSettings"];
@@ -606,6 +612,7 @@ export interface components {
         [key: string]: string;
       };
       estimated: boolean;
+      cost: string;
       key: string;
       hold_key: string;
     };
@@ -650,6 +657,7 @@ export interface components {
       validate_only: boolean;
       used_at?: string;
       estimated: boolean;
+      cost: string;
       key: string;
     };
     ConsumeResponse: {
@@ -741,7 +749,8 @@ export interface components {
         | "cap"
         | "guaranteed"
         | "lending_limit"
-        | "earmarked";
+        | "earmarked"
+        | "label_cap";
       accruing?: string;
       obtainable?: string;
       hidden_limit: boolean;
@@ -902,7 +911,8 @@ export interface components {
         | "cap"
         | "guaranteed"
         | "lending_limit"
-        | "earmarked";
+        | "earmarked"
+        | "label_cap";
       scope: string;
       resource: string;
       count: number;
@@ -1423,6 +1433,7 @@ export interface components {
       basis?: "estimated" | "forfeited" | "refunded";
       receipt?: components["schemas"]["Receipt"];
       refund?: components["schemas"]["RefundReceipt"];
+      reported?: components["schemas"]["ReportedCost"];
     };
     LeaseReported: {
       hold_id: number;
@@ -1632,7 +1643,8 @@ export interface components {
         | "cap"
         | "guaranteed"
         | "lending_limit"
-        | "earmarked";
+        | "earmarked"
+        | "label_cap";
       job?: string;
       explanation?: string;
       threshold?: number;
@@ -1857,6 +1869,7 @@ export interface components {
       lend: string;
       weight: string;
       notice_ms?: number;
+      label_caps: string[];
     };
     Posting: {
       scope_id: number;
@@ -1899,6 +1912,7 @@ export interface components {
         [key: string]: string;
       };
       required?: boolean;
+      markup: string;
     };
     PriceSet: {
       resource_id: number;
@@ -2048,6 +2062,8 @@ export interface components {
       weight?: string;
       notice_ms?: number;
       share?: components["schemas"]["Share"];
+      label_caps: string[];
+      label_cap_windows: components["schemas"]["CapWindow"][];
       notes: string[];
       obtainable?: string;
       hidden_limit: boolean;
@@ -2171,6 +2187,7 @@ export interface components {
       caps: components["schemas"]["CapWindow"][];
       credits?: components["schemas"]["CreditBalance"];
       share?: components["schemas"]["Share"];
+      label_caps: components["schemas"]["CapWindow"][];
       lasting_limit?: string;
     };
     QuotaSummary: {
@@ -2581,6 +2598,10 @@ export interface components {
       would_write_omitted: number;
       charge_id: number;
     };
+    ReportedCost: {
+      base: string;
+      markup: string;
+    };
     Reservation: {
       booking_id: number;
       scope: string;
@@ -2616,6 +2637,7 @@ export interface components {
       lasting: boolean;
       defer_cost: boolean;
       lease: boolean;
+      cost: string;
       if_unchanged?: components["schemas"]["HoldCondition"];
     };
     ReserveResponse: {
@@ -2632,6 +2654,7 @@ export interface components {
       displaced: components["schemas"]["Hold"][];
       displaced_omitted: number;
       ttl_ms: number;
+      held_cost: string;
       notes: string[];
       charge_id: number;
     };
@@ -3582,6 +3605,7 @@ export type Repayment = components["schemas"]["Repayment"];
 export type ReportFindingRequest = components["schemas"]["ReportFindingRequest"];
 export type ReportLeaseRequest = components["schemas"]["ReportLeaseRequest"];
 export type ReportLeaseResponse = components["schemas"]["ReportLeaseResponse"];
+export type ReportedCost = components["schemas"]["ReportedCost"];
 export type Reservation = components["schemas"]["Reservation"];
 export type ReserveRequest = components["schemas"]["ReserveRequest"];
 export type ReserveResponse = components["schemas"]["ReserveResponse"];

@@ -1,4 +1,4 @@
-import { addCredit, extendCredit, reduceCredit, requirePrice, setPrice, voidCredit } from "../api/commands";
+import { addCredit, extendCredit, reduceCredit, requirePrice, setMarkup, setPrice, voidCredit } from "../api/commands";
 import type { Price, QuotaName } from "../api/types";
 import type { Option } from "../components/Fields";
 import { choices, useForm } from "../hooks/useForm";
@@ -56,7 +56,7 @@ export function PriceDialog({ price }: { price?: Price }) {
         </p>
       )}
       <div class="fields">
-        {!price && select("resource", "Resource", choices(resources.names()))}
+        {!price && select("resource", "Resource", choices(resources.names().filter((name) => name !== "cost_usd")))}
         {field("amount", isCapacity ? "Price per unit and hour" : "Price", "such as 2.50")}
         {isCapacity ? !price && field("into", "Charged to", "cost_usd") : select("per", "Quoted", UNITS)}
       </div>
@@ -77,6 +77,33 @@ export function PriceDialog({ price }: { price?: Price }) {
         !isCapacity &&
         !isRequirement &&
         lines("labels", "Only for requests with these labels", "One per line, such as model=large")}
+    </ChangeDialog>
+  );
+}
+
+export function MarkupDialog({ price }: { price?: Price }) {
+  const { text, has, body, times, field, time } = useForm({
+    amount: price?.markup ?? "",
+    scope: price?.scope ?? "",
+    effective_at: "",
+  });
+  return (
+    <ChangeDialog
+      title={price ? `Change the markup in ${price.scope || "every tree"}` : "Set a markup"}
+      confirm="Save"
+      done="The markup was saved."
+      change={has("amount") ? setMarkup(text("amount"), { ...body("scope"), ...times("effective_at") }) : undefined}
+      hint="Give a percentage."
+    >
+      <div class="fields">
+        {field("amount", "Markup", "such as 10%")}
+        {!price && field("scope", "At and below scope", "every tree")}
+        {time("effective_at", "From (default: now)")}
+      </div>
+      <p class="muted">
+        A request that reports its cost pays that and the markup, in place of prices. The markup <code>inherit</code>{" "}
+        ends this one.
+      </p>
     </ChangeDialog>
   );
 }

@@ -15,6 +15,7 @@ const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
   soft_limit: ["soft limit", "Its grace period was over."],
   period_limit: ["period limit"],
   cap: ["cap"],
+  label_cap: ["label cap"],
   rate: ["rate's burst", "Used stands for the tokens that were missing from its bucket."],
   booked: ["limit", "Bookings need the room while the hold would live."],
   guaranteed: ["firm room", "The rest is guaranteed to others."],
@@ -25,7 +26,8 @@ const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
 /** Above the person's subtree, a guarantee is named without its figures. */
 const isHidden = ({ rule, shortfall }: Blocking) => rule === "hidden" || (rule === "guaranteed" && !Number(shortfall));
 
-const POOL_RULES: Partial<Record<Rule, string>> = {
+const REMARKS: Partial<Record<Rule, string>> = {
+  label_cap: " (label cap)",
   guaranteed: " (guaranteed to others)",
   lending_limit: " (not lent)",
   earmarked: " (earmarked for a waiter)",
@@ -85,7 +87,8 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
       <p class="muted">
         {show(blocking.used)} used + {show(blocking.held)} held + {show(blocking.requested)} requested is over the{" "}
         {rule} of {show(blocking.limit)}
-        {blocking.window && `/${blocking.window}`}. {why}{" "}
+        {blocking.window && `/${blocking.window}`}
+        {blocking.selector && ` on ${blocking.selector.replace(/^([^=]*)=\*$/, "each $1")}`}. {why}{" "}
         {blocking.booking_ids.length > 0 && `In the way: booking ${blocking.booking_ids.join(", ")}. `}
         <Outlook blocking={blocking} at={at} />
       </p>
@@ -114,7 +117,7 @@ function Outlook({ blocking: { rule, fits_at, waiting_can_help }, at }: { blocki
       <>
         {waiting_can_help
           ? "It fits once enough is released."
-          : `Waiting cannot help: raise the ${rule === "guaranteed" ? "guarantee" : "limit"} or ask for less.`}
+          : `Waiting cannot help: raise the ${rule === "guaranteed" ? "guarantee" : rule?.endsWith("cap") ? "cap" : "limit"} or ask for less.`}
       </>
     );
   if (!at || Date.parse(fits_at) > now())
@@ -132,7 +135,7 @@ export function briefly(rejection: Rejection): string {
   const { denied, locked, malformed, ttl_too_long: ttl } = rejection;
   const lack = (blocking: Blocking) =>
     (isHidden(blocking) ? "without room" : `short by ${figure(blocking.shortfall, unitOf(blocking.resource))}`) +
-    (POOL_RULES[blocking.rule ?? "hard_limit"] ?? "");
+    (REMARKS[blocking.rule ?? "hard_limit"] ?? "");
   if (denied) return denied.blocking.map((blocking) => `${name(blocking)} ${lack(blocking)}`).join("; ");
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
   if (rejection.unbookable)

@@ -194,6 +194,7 @@ function describeBooking({ lines, windows: [first, ...later] }: BookingCreated):
 }
 
 function describePrice({ resource, budget, amount: price, labels }: PriceSet, isListed: boolean): string {
+  if (resource === budget) return `markup on reported cost: ${price ? `${price}%` : "inherit"}`;
   const only = labelText(labels);
   if (isListed && !only) return `${resource}: a price is ${price ? "required" : "optional"}`;
   return `${resource}${only && ` (${only})`}: ${price ? quoted(price, budget) : "inherit"}`;

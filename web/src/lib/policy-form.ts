@@ -14,6 +14,8 @@ export function textsOf(policy: Partial<Policy> = {}) {
     max_burst: duration(policy.max_burst_ms),
     period: policy.period ?? "",
     caps: policy.caps?.join(" ") ?? "",
+    // One per line, since a label's value can have spaces.
+    label_caps: policy.label_caps?.join("\n") ?? "",
     anchor: policy.anchor ?? "",
     tz: policy.tz ?? "",
     rollover: policy.rollover ?? "",
@@ -47,6 +49,7 @@ export type PolicyTexts = ReturnType<typeof textsOf>;
 export type PolicyField = keyof PolicyTexts;
 
 const SWITCHES = ["carry_overage", "rate_refund", "count_denials", "allow_transfer"];
+const SEPARATORS: Partial<Record<PolicyField, RegExp>> = { caps: /,?\s+/, label_caps: /\s*\n\s*/ };
 
 export const AUTOSCALE_DEFAULTS = { up_percent: "80", down_percent: "30", for: "5m", step: "25%", cooldown: "10m" };
 
@@ -69,8 +72,9 @@ export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
   for (const name of Object.keys(texts) as PolicyField[]) {
     const text = texts[name].trim();
     if (text === before[name] || name.startsWith("autoscale.")) continue;
+    const separator = SEPARATORS[name];
     if (SWITCHES.includes(name)) patch[name] = text !== "";
-    else patch[name] = text === "" ? null : name === "caps" ? text.split(/,?\s+/) : text;
+    else patch[name] = text === "" ? null : separator ? text.split(separator) : text;
   }
   const autoscale = autoscaleOf(texts);
   if (JSON.stringify(autoscale) !== JSON.stringify(autoscaleOf(before))) patch.autoscale = autoscale;
@@ -78,10 +82,13 @@ export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
 }
 
 /** The same as flags of `quorate quota set`, which takes the limit as an argument. */
-export function flagsOf(patch: PolicyPatch): Record<string, string | string[]> {
+export function flagsOf(
+  { caps, label_caps, ...patch }: PolicyPatch,
+  before: Partial<Policy>,
+): Record<string, string | string[]> {
   const flags: Record<string, string | string[]> = {};
   for (const [name, value] of Object.entries(patch)) {
-    const flag = name === "caps" ? "cap" : name.replaceAll("_", "-");
+    const flag = name.replaceAll("_", "-");
     if (value === null || typeof value !== "object") flags[flag] = String(value ?? "none");
     else if (Array.isArray(value)) flags[flag] = value;
     else
@@ -95,6 +102,11 @@ export function flagsOf(patch: PolicyPatch): Record<string, string | string[]> {
         "autoscale-shadow": String(value.shadow),
       });
   }
+  // `--cap none` clears both kinds, so those that stay are repeated.
+  const clears = caps === null || label_caps === null;
+  const listed = (value: typeof caps, kept: string[] = []) =>
+    Array.isArray(value) ? value : clears && value === undefined ? kept : [];
+  flags.cap = [...(clears ? ["none"] : []), ...listed(caps, before.caps), ...listed(label_caps, before.label_caps)];
   delete flags.limit;
   return flags;
 }

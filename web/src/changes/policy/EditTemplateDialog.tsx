@@ -20,8 +20,12 @@ function differences(template: Template | undefined, quotas: { resource: string;
   const changed = quotas.flatMap(({ resource, texts }) => {
     const before = old.get(resource) ?? textsOf();
     const names = (Object.keys(texts) as PolicyField[]).filter((name) => texts[name].trim() !== before[name]);
-    const show = (name: PolicyField, text: string) =>
-      (AMOUNTS.test(name) ? text.replace(/\S+/g, (value) => exactFigure(value, unitOf(resource))) : text) || "none";
+    const exact = (value: string) => exactFigure(value, unitOf(resource));
+    const show = (name: PolicyField, text: string) => {
+      if (!text) return "none";
+      if (name === "label_caps") return text.split(/\n\s*/).map(exact).join(" and ");
+      return AMOUNTS.test(name) ? text.replace(/\S+/g, exact) : text;
+    };
     const fields = names.map((name) => `${name} ${show(name, before[name])} → ${show(name, texts[name].trim())}`);
     return fields.length > 0 ? `${resource}: ${fields.join(", ")}` : [];
   });

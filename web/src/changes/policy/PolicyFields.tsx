@@ -11,9 +11,9 @@ const UNSET = textsOf();
 
 /** Every field of a policy. `kind` hides those that the resource cannot have. */
 export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Resource["kind"] }) {
-  const { field, select, check, text } = form;
+  const { field, lines, select, check, text } = form;
   const uses = (...names: PolicyField[]) => names.some((name) => text(name) !== UNSET[name]);
-  const hasPeriod = uses("period", "caps", "anchor", "tz", "rollover", "carry_overage");
+  const hasPeriod = uses("period", "caps", "label_caps", "anchor", "tz", "rollover", "carry_overage");
   const hasShare = uses("guarantee", "lend", "weight", "notice");
   return (
     <>
@@ -31,6 +31,7 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
           {field("rollover", "Rollover up to", "none")}
           {field("tz", "Time zone", "UTC")}
           {field("anchor", "Anchor", "such as 2026-01-15")}
+          {lines("label_caps", "Label caps", "One per line, such as 5/month,model=large or 2/day,session=*")}
           {check("carry_overage", "Carry overage into the next period")}
         </Section>
       )}

@@ -1,7 +1,7 @@
 import { prices } from "../../api/reads";
 import type { Price } from "../../api/types";
 import { may } from "../../auth/rights";
-import { PriceDialog } from "../../changes/MoneyDialogs";
+import { MarkupDialog, PriceDialog } from "../../changes/MoneyDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Badge, Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
@@ -12,6 +12,7 @@ import { labelText } from "../../lib/labels";
 import { quoted } from "../../lib/money";
 
 function describe(price: Price): string {
+  if (price.markup) return price.markup === "inherit" ? "inherited markup" : `reported cost + ${price.markup}`;
   if (price.required !== undefined) return price.required ? "required" : "optional";
   if (!price.amount) return "inherited";
   return quoted(price.amount, price.into) + (price.per_hour ? ", per hour" : "");
@@ -20,8 +21,14 @@ function describe(price: Price): string {
 export function Prices({ scope }: { scope: string }) {
   const list = useList(scope, prices(scope), 50);
   const maySet = may("resources", "");
+  const actions = (
+    <>
+      <DialogButton dialog={<MarkupDialog />}>Set a markup</DialogButton>
+      <DialogButton dialog={<PriceDialog />}>Set a price</DialogButton>
+    </>
+  );
   return (
-    <Card title="Prices" aside={maySet && <DialogButton dialog={<PriceDialog />}>Set a price</DialogButton>}>
+    <Card title="Prices" aside={maySet && actions}>
       <List query={list} empty="Nothing has a price.">
         {(items) => (
           <Table class="stacked" columns={["Resource", "Price", "Scope", "From", "State", ""]}>
@@ -42,7 +49,11 @@ export function Prices({ scope }: { scope: string }) {
                 </td>
                 <td class="number">
                   {maySet && price.current && (
-                    <DialogButton dialog={<PriceDialog price={price} />}>Change</DialogButton>
+                    <DialogButton
+                      dialog={price.markup ? <MarkupDialog price={price} /> : <PriceDialog price={price} />}
+                    >
+                      Change
+                    </DialogButton>
                   )}
                 </td>
               </tr>

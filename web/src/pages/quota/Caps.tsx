@@ -3,15 +3,23 @@ import { Figure } from "../../components/Figure";
 import { Card, Table } from "../../components/Layout";
 import { In } from "../../components/Time";
 
+/** A cap on each value has the figures of one of them. */
+function fullest({ value, limit, available }: CapWindow): string {
+  if (value === "*") return "Fullest: the shared counter";
+  if (!value && Number(available) === Number(limit)) return "For each value";
+  return `Fullest: ${value || "no label"}`;
+}
+
 export function Caps({ windows, unit }: { windows: CapWindow[]; unit: string }) {
   if (windows.length === 0) return null;
   return (
     <Card title="Caps">
       <Table columns={["Cap", ">Used", ">Available", "Ends"]}>
         {windows.map((cap) => (
-          <tr key={cap.window}>
+          <tr key={`${cap.window},${cap.selector}`}>
             <th scope="row">
-              <Figure value={cap.limit} unit={unit} />/{cap.window}
+              <Figure value={cap.limit} unit={unit} />/{cap.window} {cap.selector && <code>{cap.selector}</code>}
+              {cap.selector.endsWith("=*") && <div class="muted">{fullest(cap)}</div>}
             </th>
             <td class="number">
               <Figure value={cap.used} unit={unit} />

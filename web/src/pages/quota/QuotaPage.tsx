@@ -111,7 +111,7 @@ function Details({ quota }: { quota: Quota }) {
         </div>
         <div class="stack">
           <OverTime quota={quota} />
-          <Caps windows={quota.cap_windows} unit={quota.unit} />
+          <Caps windows={[...quota.cap_windows, ...quota.label_cap_windows]} unit={quota.unit} />
           <Clocks quota={quota} />
           <Holders name={name} unit={quota.unit} />
           <LimitsAbove name={name} />
