@@ -99,6 +99,7 @@ export class GrantedHold implements AsyncDisposable {
   /**
    * Makes the hold final and ends its renewal. After an unknown outcome, calling it again repeats the same id.
    * With `actual`, the lines are the real use of the held call: they are charged above limits too, and after expiry.
+   * If the hold has a `cost`, its actual use needs one too.
    */
   commit(request: HoldCommit = {}): Promise<CommitResponse> {
     this.#hasActuals ||= request.actual === true;

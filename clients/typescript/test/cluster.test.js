@@ -51,6 +51,28 @@ describe("three real nodes", () => {
     return { ...funded, client: cluster.client(t, { token }) };
   }
 
+  test("a reported cost replaces the prices only under a markup", async (t) => {
+    const { client, usage } = await gatewayBudget(t, "reported", "10");
+    const admin = cluster.client(t);
+    const call = {
+      lines: [{ scope: "reported", resource: "input_tokens", amount: "400000" }],
+      labels: { model: "large" },
+    };
+    await client.ledger.consume({ ...call, cost: "7" });
+    assert.deepEqual(await usage(), { held: "0", used: "1" });
+
+    await admin.quotas.setPrice({ scope: "reported", resource: "cost_usd", amount: "10%" });
+    await client.withHold({ ...call, cost: "2" }, async (hold) => {
+      assert.equal(hold.reservation.heldCost, "2.2");
+      await assert.rejects(hold.commit({ ...call, actual: true }), /cost/);
+      assert.equal((await hold.commit({ ...call, actual: true, cost: "0.5", estimated: true })).charged, "0.55");
+    });
+    await client.ledger.consume({ ...call, cost: "0.1", estimated: true });
+    await client.ledger.consume({ ...call, cost: "0" });
+    await assert.rejects(client.ledger.consume({ ...call, cost: 0.1 }), TypeError);
+    assert.deepEqual(await usage(), { held: "0", used: "1.66" });
+  });
+
   test("the gateway holds the estimate and commits the real use, even above the limit", async (t) => {
     const { client, usage } = await gatewayBudget(t, "gateway", "0.02");
     const completions = [
