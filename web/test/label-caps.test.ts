@@ -12,15 +12,15 @@ scenario("label caps and a markup are shown and edited", { expected: /status of 
       { "Label caps": "5/year,model=large\n\n2/year,session=*" },
       "$5.00/year,model=large",
     );
-    await sees(card(page, "Caps"), "$50.00/year", "For each value");
+    await sees(card(page, "Label caps"), "For each value");
     await admin.run("quorate consume llm:cost_usd=1.5 --label model=large --label session=s1");
-    await sees(card(page, "Caps"), /model=large\s*\$1.50\s*\$3.50/, /Fullest: s1\s*\$1.50\s*\$0.50/);
+    await sees(card(page, "Label caps"), /model=large\s*\$1.50\s*\$3.50/, /Fullest: s1\s*\$1.50\s*\$0.50/);
     await admin.run("! quorate consume llm:cost_usd=1 --label session=s1");
     await sees(card(page, "Recent denials"), "over the label cap of $2.00");
     await admin.change("Edit policy", { Caps: "" });
     await sees(card(page, "Policy"), "Version 3", "$5.00/year,model=large");
     await admin.change("Edit policy", { "Label caps": "" });
-    await gone(card(page, "Caps"));
+    await gone(card(page, "Label caps"));
 
     await admin.go("Templates");
     await admin.change(

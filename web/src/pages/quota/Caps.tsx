@@ -10,10 +10,10 @@ function fullest({ value, limit, available }: CapWindow): string {
   return `Fullest: ${value || "no label"}`;
 }
 
-export function Caps({ windows, unit }: { windows: CapWindow[]; unit: string }) {
+export function Caps({ title, windows, unit }: { title: string; windows: CapWindow[]; unit: string }) {
   if (windows.length === 0) return null;
   return (
-    <Card title="Caps">
+    <Card title={title}>
       <Table columns={["Cap", ">Used", ">Available", "Ends"]}>
         {windows.map((cap) => (
           <tr key={`${cap.window},${cap.selector}`}>

@@ -107,11 +107,12 @@ function Details({ quota }: { quota: Quota }) {
         <div class="stack">
           <BurnDown quota={quota} />
           <UsageCard quota={quota} usage={usage} />
+          <Caps title="Label caps" windows={quota.label_cap_windows} unit={quota.unit} />
           {hasEvents && <RecentDenials name={name} />}
         </div>
         <div class="stack">
           <OverTime quota={quota} />
-          <Caps windows={[...quota.cap_windows, ...quota.label_cap_windows]} unit={quota.unit} />
+          <Caps title="Caps" windows={quota.cap_windows} unit={quota.unit} />
           <Clocks quota={quota} />
           <Holders name={name} unit={quota.unit} />
           <LimitsAbove name={name} />
