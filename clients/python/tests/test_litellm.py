@@ -219,8 +219,12 @@ def test_a_consumer_key_admits_nothing_and_a_call_may_outlive_its_hold(user: Use
             user.models.proceed.set()
             read(connection.getresponse())
         user.assert_charged()
-        quorate("auth", "revoke", user.name, "gateway", "llm")
-        user.ask()
+        user.models.reset()
+        with user.send("wait") as connection:
+            user.await_calls(1)
+            quorate("auth", "revoke", user.name, "gateway", "llm")
+            user.models.proceed.set()
+            read(connection.getresponse())
         eventually(loss_is_logged)
         user.ask(status=403)
 
