@@ -19,7 +19,7 @@ def test_the_guide_leads_from_the_first_call_to_the_invoice(closed: Callable[[st
     output = run_guide(GUIDE, node.env, tmp_path)
     assert undated(blocks(GUIDE, "output")[0]) + "total: 1.0438\ncredits paid: 1.04\n" in undated(output), output
     assert re.findall(r"charge: (\S+) cost_usd", output) == ["0.0035", "0.0003", "1.04"]
-    denials = ["cap 20/day", "label cap 5/month,model=large", "rate burst 200000", "hard limit 0"]
+    denials = ["cap 20/day", "label cap 5/month,model=large", "rate burst 2000000", "hard limit 0"]
     assert re.findall(r"(?m)^  llm/\w+  \w+  (.+?), ", output) == denials
     assert node.json("quota", "get", "llm/bob", "cost_usd")["quota"]["credits"]["balance"] == "23.96"
     assert "0.03 cost_usd to credit payment-1042 of llm/bob" in output
