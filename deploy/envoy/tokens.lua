@@ -74,7 +74,8 @@ function envoy_on_request(handle)
     return string.char(tonumber(hex, 16))
   end)
   local is_post = headers:get(":method") == "POST"
-  if is_post and (call.background or path:find("/batches$")) then
+  -- An image has a background too, such as "transparent".
+  if is_post and (call.background and not path:find("/images/") or path:find("/batches$")) then
     set(handle, "tokens", 0)
     handle:respond({[":status"] = "400", ["content-type"] = "application/json"},
       '{"error":{"type":"invalid_request_error","message":"This gateway cannot meter background calls and batches."}}')

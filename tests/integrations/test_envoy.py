@@ -371,6 +371,7 @@ CALLS: dict[str, tuple[str, Any, Reply, int]] = {
     "token count": (f"{MESSAGES}/count_tokens", PROMPT, Reply({"input_tokens": 2000}), 0),
     "free path in the query": (f"{CHAT}?/messages/count_tokens", PROMPT, Reply({}), by_size(PROMPT)),
     "prompt on a free path": ("GET chat/completions", PROMPT, Reply(CHAT_USAGE), 32_000),
+    "image": ("POST images/generations", {"background": "transparent"}, Reply(RESPONSE), 77),
     "null options": (RESPONSES, {"background": None, "stream": None}, Reply(RESPONSE), 77),
     "no object": (CHAT, [1], Reply(ERROR, 400), 0),
 }
