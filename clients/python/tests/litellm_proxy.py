@@ -48,7 +48,8 @@ app.get("/costs/{user}")(lambda user: costs.get(user, []))
 async def authenticate(request, api_key):
     name = api_key.removeprefix("sk-") or None
     role = "proxy_admin" if name == "admin" else None
-    return UserAPIKeyAuth(api_key=api_key, user_id=name, key_alias=name, user_role=role)
+    logs = {"logging": [{"callback_name": "none", "callback_vars": {}}]} if request.url.path == "/key/health" else {}
+    return UserAPIKeyAuth(api_key=api_key, user_id=name, key_alias=name, user_role=role, metadata=logs)
 """
 MODELS = {
     "large": "openai/large",
@@ -64,6 +65,7 @@ MODELS = {
     "fine-tune": "openai/ft:gpt-4o-mini-2024-07-18:acme::a1",
     "own-price": "openai/own-price",
     "free": "openai/free",
+    "openai/*": "openai/*",
 }
 LISTED = {
     "openai": "gpt-4o gpt-4o-mini gpt-5 gpt-5.4 gpt-audio text-embedding-3-small gpt-image-1 tts-1 whisper-1 "
@@ -125,6 +127,7 @@ def start_proxy(directory: Path, provider: str, environment: Mapping[str, str]) 
     # For calls that name no deployment.
     env |= {f"{name}_API_BASE": f"{provider}/v1" for name in ("OPENAI", "GEMINI", "ANTHROPIC")}
     env |= {f"{name}_API_KEY": "fake" for name in ("OPENAI", "GEMINI", "ANTHROPIC")}
+    env["OPENAI_BASE_URL"] = env["OPENAI_API_BASE"]
 
     def port() -> int:
         if process.poll() is not None:

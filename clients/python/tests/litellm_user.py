@@ -8,6 +8,7 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from decimal import Decimal
 from http.client import HTTPConnection, HTTPResponse
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -141,10 +142,16 @@ def models() -> Iterator[ModelServer]:
 
 
 @pytest.fixture(scope="session")
-def proxy(cluster: Any, models: ModelServer, tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+def spool(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("spool")
+
+
+@pytest.fixture(scope="session")
+def proxy(cluster: Any, models: ModelServer, spool: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
     cluster.execute("quota llm cost_usd 100000")
     environment = cluster.environment | {"QUORATE_TOKEN": cluster.execute("gateway llm")["token"]}
     environment |= {"QUORATE_LITELLM_LABELS": "key,customer,session", "QUORATE_LITELLM_FALLBACK": "true"}
+    environment["QUORATE_LITELLM_SPOOL"] = str(spool)
     with start_proxy(tmp_path_factory.mktemp("litellm"), models.url, environment) as port:
         yield port
 

@@ -130,6 +130,9 @@ class Handler(BaseHTTPRequestHandler):
         self.begin({})
         self.wfile.write(answer if isinstance(answer, bytes) else json.dumps(answer).encode())
 
+    def do_DELETE(self) -> None:
+        self.do_GET()
+
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["content-length"])).decode(errors="replace")
         if self.find(self.server.answers):

@@ -129,6 +129,12 @@ def test_no_route_reaches_a_model_without_a_payer(user: User) -> None:
     assert user.models.calls == 1
 
 
+def test_a_key_tries_its_loggers_without_budget(user: User) -> None:
+    user.limit("cost_usd", "0")
+    assert '"key":"healthy"' in user.request("POST", "/key/health")
+    assert user.models.calls == 0
+
+
 def test_a_call_that_can_never_fit_says_why(user: User) -> None:
     user.limit("output_tokens", "1000000", rate="10000/1m")
     assert "whole limit on output_tokens (32000 > 10000)" in user.ask(max_tokens=32_000, status=400)

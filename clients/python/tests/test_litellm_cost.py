@@ -52,8 +52,10 @@ KINDS = [
     ("/v1beta/models/gpt-4o:streamGenerateContent?alt=sse", CONTENTS, None),
     ("/v1beta/interactions", {"model": GEMINI, "input": "hello"}, INTERACTION),
     ("/v1/images/generations", {"model": "gpt-image-1", "prompt": "a cat"}, IMAGE),
+    ("/v1/images/generations", {"model": "gpt-image-1", "prompt": "a cat", "stream": True}, IMAGE),
     ("/v1/images/edits", {"model": "gpt-image-1", "prompt": "a cat", "image": b"png", "n": "1"}, IMAGE),
     ("/v1/audio/speech", {"model": "tts-1", "input": "hello", "voice": "alloy"}, b"sound"),
+    ("/v1/audio/speech", {"model": "tts-1", "input": "hello", "voice": "alloy", "stream": True}, b"sound"),
     ("/v1/audio/transcriptions", {"model": "whisper-1", "file": b"sound"}, {"text": "hello", "duration": 30}),
     ("/v1/audio/transcriptions", {"model": "gpt-4o-transcribe", "file": b"sound"}, {"text": "hello", "usage": HEARD}),
     ("/v1/videos", {"model": "sora-2", "prompt": "a cat", "seconds": "4"}, VIDEO),
@@ -129,6 +131,7 @@ def test_only_a_price_of_zero_is_free(user: User) -> None:
     user.ask(model="free")
     user.models.answers = {"/moderations": {"id": "m", "model": "omni-moderation-latest", "results": []}}
     user.request("POST", "/v1/moderations", {"model": "omni-moderation-latest", "input": "hello"})
+    user.request("POST", "/v1/moderations", {"input": "hello"})
     assert user.spent() == 0
     user.ask("silent", model="gpt-4o")
     assert user.spent() == Decimal("0.00101")
@@ -165,14 +168,14 @@ BATCH = {"endpoint": "/v1/chat/completions", "completion_window": "24h", "input_
 RUNNING = BATCH | {"id": "batch_1", "object": "batch", "created_at": 1, "status": "in_progress"}
 
 
-def start_batch(user: User, model: str = "gpt-4o", status: int = 200) -> str:
+def start_batch(user: User, model: str = "gpt-4o", status: int = 200, group: str = "gpt-4o") -> str:
     body = {"model": model, "messages": [{"role": "user", "content": "mode plain"}], "max_tokens": 100}
     lines = ({"custom_id": name, "method": "POST", "url": BATCH["endpoint"], "body": body} for name in "ab")
     content = "\n".join(map(json.dumps, lines)).encode()
     file = {"id": "in", "object": "file", "bytes": 1, "created_at": 1, "filename": "f", "purpose": "batch"}
     file["status"] = "processed"
     user.models.answers = {"/files": file, "/in/content": content, "/batches": RUNNING, "/batch_1": RUNNING}
-    upload = json.loads(user.request("POST", "/v1/files", {"purpose": "batch", "model": "gpt-4o", "file": content}))
+    upload = json.loads(user.request("POST", "/v1/files", {"purpose": "batch", "model": group, "file": content}))
     return user.request("POST", "/v1/batches", BATCH | {"input_file_id": upload["id"]}, status)
 
 
@@ -193,6 +196,24 @@ def test_a_batch_is_held_in_full_and_charged_unfetched(user: User) -> None:
     assert_costs_as_logged(user)
     user.limit("cost_usd", "0")
     start_batch(user, status=429)
+
+
+def test_a_batch_runs_on_a_wildcard_deployment(user: User) -> None:
+    start_batch(user, group="openai/gpt-4o")
+    assert user.held() == Decimal("0.00101")
+    finish_batch(user)
+    assert user.spent() == Decimal("0.00001625")
+
+
+@full
+def test_any_worker_charges_a_job_before_it_deletes_a_result(user: User, spool: Path, tmp_path: Path) -> None:
+    environment = user.cluster.environment | {"QUORATE_LITELLM_SPOOL": str(spool)}
+    with start_proxy(tmp_path, user.models.url, environment) as port:
+        start_batch(replace(user, port=port))
+    finish_batch(user)
+    user.models.answers["/files/out"] = {"id": "out", "object": "file", "deleted": True}
+    user.request("DELETE", "/v1/files/out?model=gpt-4o")
+    assert user.spent() == Decimal("0.00001625")
 
 
 @full

@@ -11,7 +11,7 @@ from .. import Denied, QuorateError
 from ._batch import estimate_batch
 from ._call_types import BY_TOKEN
 from ._estimate import Estimate
-from ._jobs import JOB_SECONDS, Job, find_deployment, parameters
+from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
 from ._meter import Hold, Meter, Use
 from ._model import Model
 from ._refusal import Refusal, answer_to, check_request
@@ -30,7 +30,7 @@ class Attempt:
     estimate: Estimate
     held: Use
     hold: Hold
-    deployment: tuple[str, str] | None
+    deployment: Deployment | None
 
     def __post_init__(self) -> None:
         self._first_event = len(self.request.events)

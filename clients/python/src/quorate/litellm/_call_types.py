@@ -27,3 +27,5 @@ FREE |= {"aget_interaction", "adelete_interaction", "acancel_interaction"}
 FREE |= {"alist_container_files", "aretrieve_container_file", "aretrieve_container_file_content"}
 # Some routes announce the blocking name of their call.
 ALLOWED = METERED | FREE | {"image_generation", "transcription", "rerank", "moderation"}
+# OpenAI's model for a request that names none.
+DEFAULT_MODERATION = "omni-moderation-latest"

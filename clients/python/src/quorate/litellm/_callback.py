@@ -13,7 +13,7 @@ from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy.proxy_server import app
 
 from ._attempt import Attempt, admit
-from ._call_types import ALLOWED, GOOGLE, INTERACTION, METERED
+from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
 from ._jobs import RUNNING, Jobs
 from ._meter import WAIT_SECONDS, Meter, Use
 from ._refusal import Refusal, check_request
@@ -25,6 +25,8 @@ from ._tokens import get
 REPORT_WAIT_SECONDS = 10
 # LiteLLM merges a request's parameters into the details of its log, so callers must not know this key.
 LOG_KEY = f"quorate_{secrets.token_hex(16)}"
+# These routes try the loggers with a mock call, which reaches no model.
+LOGGER_TESTS = ("/key/health", "/health/services")
 
 
 class _PROXY_Quorate(CustomLogger):
@@ -70,7 +72,8 @@ class _PROXY_Quorate(CustomLogger):
         if not request or request.is_unmetered or name not in METERED or _is_auxiliary(request, kwargs, name):
             return None
         if not request.scope:
-            if get(request.key, "user_role") == "proxy_admin":
+            is_mock = request.asgi.get("path", "").endswith(LOGGER_TESTS) and kwargs.get("mock_response")
+            if is_mock or get(request.key, "user_role") == "proxy_admin":
                 return None
             self._set_payer(request, request.key, {})
         if earlier := self._open.get(id(log)) or self._adopt(kwargs, name):
@@ -78,6 +81,12 @@ class _PROXY_Quorate(CustomLogger):
             if earlier.call_type != name:
                 return None
             await self._settle(earlier, earlier.partial())
+        if name not in GENERATIVE:
+            # LiteLLM cannot stream these, and reports no use if it is asked to.
+            kwargs.pop("stream", None)
+            log.stream = False
+        if name == "amoderation" and not kwargs.get("model"):
+            kwargs["model"] = DEFAULT_MODERATION
         attempt = self._track(await admit(self._meter, self._settings, request, kwargs, name))
         # An answered request can leave a call running in the background.
         ttl = max(self._settings.ttl, REPORT_WAIT_SECONDS)

@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import Mapping
 from contextvars import Context
+from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
 import litellm
@@ -19,6 +20,8 @@ from ._tokens import Tokens, get, reported
 JOB_SECONDS = 2 * 86_400
 LONGEST_PAUSE_SECONDS = 60
 RUNNING = ("queued", "in_progress")
+# Its id, its model group, and the model, which a wildcard leaves to the request.
+Deployment = tuple[str, str, str]
 
 
 class Job(NamedTuple):
@@ -28,30 +31,36 @@ class Job(NamedTuple):
     estimate: Use
     call_type: str
     id: str
-    deployment: tuple[str, str]
+    deployment: Deployment
     deadline: float
 
 
-def find_deployment(request: Mapping[str, Any]) -> tuple[str, str]:
-    """Its id and model group. The routes for batches pass on only its model and credentials."""
+def find_deployment(request: Mapping[str, Any]) -> Deployment:
+    """The routes for batches pass on only its model and credentials."""
     wanted, router = get(request.get("model_info"), "id"), proxy_server.llm_router
-    for entry in router.model_list:
-        names = entry["model_info"]["id"], entry["model_name"]
+    model = request.get("model") or ""
+    for entry in sorted(router.model_list, key=lambda entry: "*" in entry["model_name"]):
+        names = entry["model_info"]["id"], entry["model_name"], model
         known = router.get_deployment_credentials_with_provider(names[0]) or {}
-        is_same = all(known.get(field) == request.get(field) for field in ("model", "api_base", "api_key"))
+        is_same = all(known.get(field) == request.get(field) for field in ("api_base", "api_key"))
+        is_same &= bool(model) and fnmatchcase(model, known.get("model", ""))
         if names[0] == wanted if wanted else is_same:
             return names
     raise ValueError("name a model of this proxy, so that the job can be metered")
 
 
-def parameters(deployment: tuple[str, str]) -> dict[str, Any]:
+def parameters(deployment: Deployment) -> dict[str, Any]:
     router = proxy_server.llm_router
     # A new API key changes the id of a deployment.
     entry = router.get_credential_deployment(deployment[0]) or router.get_credential_deployment(deployment[1])
     credentials = router.get_deployment_credentials_with_provider(entry.model_info.id)
     configured = entry.litellm_params.model_dump(exclude_none=True)
     prices = {name: value for name, value in configured.items() if "cost_per" in name or name == "base_model"}
-    return {**credentials, "model_info": entry.model_info.model_dump(exclude_none=True) | prices}
+    return {
+        **credentials,
+        "model": deployment[2],
+        "model_info": entry.model_info.model_dump(exclude_none=True) | prices,
+    }
 
 
 async def _response_use(response_id: str, deployment: dict[str, Any]) -> Use | None:
@@ -69,8 +78,13 @@ class Jobs:
         self._spool = spool
         self._running: dict[int, Job] = {}
 
-    def resume(self) -> None:
-        self._spool.replay("*.job", lambda row: self.follow(Job(Hold(*row[0]), Use.decode(*row[1]), *row[2:])))
+    def resume(self, scope: str | None = None) -> None:
+        def adopt(row: list[Any]) -> None:
+            job = Job(Hold(*row[0]), Use.decode(*row[1]), *row[2:])
+            if job.hold.id not in self._running and scope in (None, job.hold.scope):
+                self.follow(job)
+
+        self._spool.replay("*.job", adopt)
 
     def follow(self, job: Job) -> None:
         self._spool.write(f"{job.hold.id}.job", job)
@@ -79,6 +93,8 @@ class Jobs:
         Context().run(spawn, self._follow(job))
 
     async def poll(self, scope: str) -> None:
+        # Another worker may have started them.
+        self.resume(scope)
         await asyncio.gather(*(self._poll(job) for job in self._running.values() if job.hold.scope == scope))
 
     async def _follow(self, job: Job) -> None:
@@ -100,5 +116,6 @@ class Jobs:
         if use is None or (use.cost is None and (job.hold.has_cost or not any(use.tokens))):
             use = job.estimate
         if self._running.pop(job.hold.id, None):
-            self._meter.settle(job.hold, use)
+            # Every worker that has found the job in the spool settles it.
+            self._meter.settle(job.hold, use, is_repeat=True)
             self._spool.remove(f"{job.hold.id}.job")

@@ -95,10 +95,10 @@ class Meter:
             raise
         return hold
 
-    def settle(self, hold: Hold, use: Use) -> asyncio.Task[None]:
+    def settle(self, hold: Hold, use: Use, is_repeat: bool = False) -> asyncio.Task[None]:
         """In a task of its own, which outlasts a cancelled request and an outage."""
         self._spool.write(f"{hold.id}.charge", [hold, use])
-        return spawn(self._settle(hold, use, False))
+        return spawn(self._settle(hold, use, is_repeat))
 
     async def remaining(self, scope: str, labels: Mapping[str, str]) -> str:
         """The budget that is left for such calls. Empty if it is unlimited or unknown."""
