@@ -115,7 +115,7 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
 
 fn price_text(set: &v1::PriceSet, is_listed: bool) -> String {
     let v1::PriceSet { resource: priced, budget, scope, amount, labels, .. } = set;
-    let change = if priced == budget {
+    let change = if priced == quorate_ledger::money::COST {
         format!(
             "set the markup to {}",
             amount.as_ref().map_or("inherit".to_owned(), |percent| format!("{percent}%"))

@@ -54,10 +54,9 @@ fn text_or_none(text: &str) -> Result<String, Infallible> {
 }
 
 impl TimeArgs {
-    /// Beside label caps, `none` clears only the plain ones.
+    /// Other caps beside `none` are the only ones afterwards.
     pub(super) fn clears_caps(&self) -> bool {
-        let plain: Vec<_> = self.caps.iter().filter(|cap| !cap.contains('=')).collect();
-        matches!(plain[..], [only] if only.eq_ignore_ascii_case("none"))
+        self.caps.iter().any(|cap| cap.eq_ignore_ascii_case("none"))
     }
 
     /// A policy with these fields alone. Adds the names of those that were said to `fields`.
@@ -65,7 +64,6 @@ impl TimeArgs {
         // What depends on a period or a rate goes with it.
         let no_period = self.period.as_deref() == Some("");
         let no_rate = self.rate.as_deref() == Some("");
-        let no_caps = self.clears_caps();
         let (label_caps, caps): (Vec<_>, Vec<_>) = self.caps.into_iter().partition(|cap| cap.contains('='));
         let said = [
             ("period", self.period.is_some()),
@@ -91,7 +89,7 @@ impl TimeArgs {
             rate: self.rate.unwrap_or_default(),
             rate_burst: self.rate_burst.unwrap_or_default(),
             count_denials: self.count_denials.unwrap_or_default(),
-            caps: if no_caps { Vec::new() } else { caps },
+            caps: caps.into_iter().filter(|cap| !cap.eq_ignore_ascii_case("none")).collect(),
             label_caps,
             rate_refund: self.rate_refund.unwrap_or_default(),
             ..Default::default()

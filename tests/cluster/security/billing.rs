@@ -364,7 +364,7 @@ async fn a_reported_cost_is_charged_with_a_markup_that_tenants_do_not_see() {
     let commit = "commit --hold-key call --actual acme/ada:api_calls=3";
     gateway.fails(commit, 4, "--cost").await;
     gateway.sees(&format!("{commit} --cost 1.6e-3"), &["charge: 0.0018 cost_usd"]).await;
-    viewer.sees("cost report acme --csv", &["acme/ada,0.0018"]).await;
+    viewer.sees("cost report acme", &["acme/ada 0.0018"]).await;
     admin.sees("export", &["12.5%"]).await;
     for (user, sees) in [(&admin, true), (&viewer, false)] {
         let events = json!(user.events("events?scope=acme").await).to_string();
@@ -401,7 +401,7 @@ async fn label_caps_are_named_in_denials_and_stay_until_they_are_cleared() {
     assert_eq!(count().await, 3);
     admin.http.send("PUT", QUOTA, json!({"limit": 30, "label_caps": []})).await.expect(200);
     assert_eq!(count().await, 0);
-    for clearing in ["--patch --cap none", "10 --cap none"] {
+    for clearing in ["--patch --cap none", "10 --cap none", "--patch --cap none --cap 9/day"] {
         admin.json(set).await;
         admin.json(&format!("quota set acme/ada cost_usd {clearing}")).await;
         assert_eq!(count().await, 0);

@@ -22,12 +22,23 @@ pub(crate) fn text(text: &mut String, bytes: usize) {
 /// `text_bytes`. Its kind, its numbers and names of up to 63 bytes stay.
 pub(crate) fn rejection(rejection: &mut v1::Rejection, list_bytes: usize, text_bytes: usize) {
     shorten(rejection, list_bytes);
+    if list_bytes == 0 {
+        drop_selectors(rejection);
+    }
     texts(rejection).into_iter().for_each(|long| text(long, text_bytes));
     rejection.for_each(|kind, name| {
         if kind == Kind::Name {
             text(name, text_bytes.max(MAX_NAME));
         }
     });
+}
+
+fn drop_selectors(rejection: &mut v1::Rejection) {
+    match &mut rejection.reason {
+        Some(Reason::Denied(it)) => it.blocking.iter_mut().for_each(|blocking| blocking.selector.clear()),
+        Some(Reason::PartFailed(it)) => it.rejection.as_deref_mut().into_iter().for_each(drop_selectors),
+        _ => {}
+    }
 }
 
 /// The strings that can be longer than a name or an amount.

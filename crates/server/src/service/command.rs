@@ -164,7 +164,7 @@ impl Service {
         let now = self.node.log_time();
         aside_if(scans, || {
             let state = self.node.state();
-            let hold = asking.hold(&state, caller);
+            let hold = asking.live_hold(&state, caller);
             let expiry = hold.and_then(|hold| Some(hold.expires_at?.get()));
             let labels = hold.map_or_else(|| asking.labels.clone(), ledger::PackedHold::labels);
             explain(&state, &caller.session.rights, failure, holders, now, expiry, &labels)
@@ -359,7 +359,7 @@ impl Asking {
         }
     }
 
-    fn hold<'a>(&self, state: &'a State, caller: &Caller) -> Option<&'a ledger::PackedHold> {
+    fn live_hold<'a>(&self, state: &'a State, caller: &Caller) -> Option<&'a ledger::PackedHold> {
         let by_key = || {
             let mut key = quorate_codec::idempotency::key("hold_key", &self.hold_key).ok()?;
             key.own(&caller.session.identity());
