@@ -32,7 +32,7 @@ QUOTAS = [
     ("acme/ml/training", "memory_gb", "inherit"),
     ("acme/ml/training/nightly", "memory_gb", "0"),
 ]
-TIMING = {"api_calls": {"period": "year", "rate": "5/1s", "caps": ["9/day"]}}
+TIMING = {"api_calls": {"period": "year", "rate": "5/1s", "caps": ["9/day"], "label_caps": ["3/day,model=large"]}}
 SHARING = {"acme/ml": {"guarantee": "10"}}
 ROUNDS = 2
 
@@ -232,6 +232,7 @@ def test_every_node_exports_the_same_quota_gauges_and_its_own_counters(nodes, pr
         "quota_utilization": UTILIZATION,
         "quota_violations_total": denials,
         "quota_cap_available": {"acme api_calls organization": 9},
+        "quota_label_cap_available": {"acme api_calls organization": 3},
         "quota_credit_balance": {"acme api_calls organization": 7},
         "quota_credit_debt": {"acme api_calls organization": 0},
         "quota_rate_tokens": {"acme api_calls organization": 5},
