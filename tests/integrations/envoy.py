@@ -153,3 +153,12 @@ def start_envoy(nodes: Nodes, change: Callable[[Envoy], None] = lambda _: None) 
         command = [f"{TOOLS}/envoy", "-c", envoy.write(), "--disable-hot-restart", "--concurrency", "1", "-l", "warn"]
         eventually(listening, envoy.address, stack.enter_context(running(command, log)), log)
         yield envoy
+
+
+def budget(nodes: Nodes, scope: str, policy: str) -> None:
+    nodes.run("scope", "create", scope)
+    nodes.run("quota", "set", scope, "api_calls", *policy.split())
+
+
+def used(nodes: Nodes, scope: str, resource: str = "api_calls") -> int:
+    return int(nodes.json("quota", "get", scope, resource)["quota"]["counters"]["used"])
