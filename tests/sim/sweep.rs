@@ -37,8 +37,11 @@ const FEW: u64 = 40;
 /// How much each run has to be at least, in milliseconds of simulated time.
 const TICKS: u64 = 50_000;
 
-/// A run that takes longer has come to a stand.
-const LONGEST: Duration = Duration::from_secs(600);
+/// SIGXCPU ends a livelock. CPU time does not grow with the machine's load.
+const CPU_SECONDS: u32 = 600;
+
+/// A deadlock uses no CPU.
+const LONGEST: Duration = Duration::from_secs(3600);
 
 /// What a sweep of many seeds is to do.
 pub struct Plan {
@@ -255,7 +258,9 @@ pub async fn scenario(name: &str) -> Result<String, String> {
 }
 
 async fn process(what: &[(&str, &str)], trace: &Path) -> Result<String, String> {
-    let run = Command::new(std::env::current_exe().expect("this test has a path"))
+    let run = Command::new("sh")
+        .args(["-c", &format!(r#"ulimit -c 0 && ulimit -S -t {CPU_SECONDS} && exec "$0" "$@""#)])
+        .arg(std::env::current_exe().expect("this test has a path"))
         .args(["--exact", "the_seed_of_the_environment", "--nocapture"])
         .envs(what.iter().copied())
         .env(TRACE, trace)
