@@ -40,9 +40,10 @@ async fn compare_apply_export_and_prune(count: usize) {
     let refused = run(format!("apply -f {}", write(&shell, "wrong.yaml", &(text + last)))).await;
     assert!(refused.code == Some(4) && refused.stderr.contains("below org"), "{refused:?}");
     let diff = run(format!("diff -f {file} --output json")).await;
+    assert_eq!(diff.code, Some(5), "{diff:?}");
     let json: serde_json::Value = serde_json::from_str(&diff.stdout).expect("JSON");
     let listed = json["would_write"].as_array().map(Vec::len);
-    assert_eq!((diff.code, &json["changed"], listed), (Some(5), &changes.into(), Some(changes)));
+    assert_eq!((&json["changed"], listed), (&changes.into(), Some(changes)));
 
     let applied = run(format!("apply -f {file} --key import --request-id {}", new_request_id())).await;
     assert!(applied.stdout.starts_with(&format!("applied: {changes} changes in ")), "{applied:?}");
