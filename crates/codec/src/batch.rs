@@ -29,7 +29,7 @@ const BATCH: u32 = 17;
 /// Tells repeats of a command from other commands: the start of the SHA-256 of its canonical
 /// encoding. Who asks is no part of it.
 pub fn fingerprint(command: &Command) -> Fingerprint {
-    if command.named_charges().next().is_some() {
+    if command.named_charges().next().is_some() || matches!(command.unkeyed(), Command::ReserveShared(_)) {
         return fingerprint_of(command::encode_logged(command));
     }
     let mut field = Vec::with_capacity(USUAL);
@@ -37,15 +37,18 @@ pub fn fingerprint(command: &Command) -> Fingerprint {
     digest(&field)
 }
 
-/// The fingerprint of a command in its canonical encoding. It leaves out attached receipts, which a retry may lack.
+/// The fingerprint of a command in its canonical encoding. It leaves out attached receipts and the demand for an
+/// acknowledgement, which a retry may lack.
 pub(super) fn fingerprint_of(mut command: Logged) -> Fingerprint {
     let parts = match &mut command {
         Logged::One(one) => std::slice::from_mut(one),
         Logged::Batch(batch) => &mut batch.commands,
     };
     for part in parts {
-        if let Some(command::Message::Refund(refund)) = &mut part.command {
-            refund.charge = None;
+        match &mut part.command {
+            Some(command::Message::Refund(refund)) => refund.charge = None,
+            Some(command::Message::Reserve(reserve)) => reserve.acknowledge_within_ms = None,
+            _ => {}
         }
     }
     digest(&with_command(command).encode_to_vec())
@@ -142,7 +145,7 @@ fn begin(request: &Request) -> (Vec<u8>, Range<usize>) {
 /// The field of a request with its command. Its digest is the fingerprint.
 fn write_command(bytes: &mut Vec<u8>, command: &Command) {
     match command {
-        Command::Reserve(reserve) => {
+        Command::Reserve(reserve) if reserve.job.is_none() => {
             Writer(bytes).message(ONE, |bytes| command::write_plain_reserve(bytes, reserve));
         }
         _ => Writer(bytes).fields(&with_command(command::encode_logged(command))),

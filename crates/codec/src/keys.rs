@@ -37,9 +37,9 @@
 //! | 6 | lots, credit | 255, then 7 or 10; scope and resource, 4 bytes each; the number of the credit, 4 bytes |
 //! | 6 | receipt, expired hold | 255, then 8 or 11; the id of the hold, 8 bytes |
 //! | 6 | prices for labels | 255, 9; as for prices; the number of the entry, 4 bytes |
-//! | 6 | preemptible hold, waiter | 255, then 12 or 13; its id, 8 bytes |
-//! | 6 | progress of a queue | 255, 14; the root, 4 bytes |
-//! | 6 | lots, claims, debts, customers | 255, 16; the kind of row, 1 byte; hold or revision, 8 bytes; scope, and resource or month, 4 bytes each |
+//! | 6 | preemptible hold, waiter, flags, job terms | 255, then 12, 13, 15 or 16; its id, 8 bytes |
+//! | 6 | progress of a queue, past of a scope, of deleted scopes | 255, then 14, 17 or 18; the scope or root, 4 bytes |
+//! | 6 | lots, claims, debts, customers | 255, 19; the kind of row, 1 byte; hold or revision, 8 bytes; scope, and resource or month, 4 bytes each |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
 //! | 7 | the keys of up to 16 holds | 255, then as for the holds |
 //! | 8 | up to 16 closed holds | the revisions that closed them, in the same way |
@@ -169,7 +169,10 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Pool(PoolKey::Waiter(id)) => (6, &[&[0xFF, 13], &id.to_be_bytes()]),
         RowKey::Pool(PoolKey::Progress(root)) => (6, &[&[0xFF, 14], &root.0.to_be_bytes()]),
         RowKey::Pool(PoolKey::Flags(id)) => (6, &[&[0xFF, 15], &id.to_be_bytes()]),
-        RowKey::Book(key) => (6, &[&[0xFF, 16], &book(*key)]),
+        RowKey::Pool(PoolKey::Job(id)) => (6, &[&[0xFF, 16], &id.to_be_bytes()]),
+        RowKey::Pool(PoolKey::History(scope)) => (6, &[&[0xFF, 17], &scope.0.to_be_bytes()]),
+        RowKey::Pool(PoolKey::Retired(root)) => (6, &[&[0xFF, 18], &root.0.to_be_bytes()]),
+        RowKey::Book(key) => (6, &[&[0xFF, 19], &book(*key)]),
         RowKey::Hold(id) => (7, &[&(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::HoldKey(id) => (7, &[&[0xFF], &(id >> HOLD_BITS).to_be_bytes(), &[HOLD_BITS]]),
         RowKey::Key(slot) => (10, &[&(slot.0 >> SLOT_BITS).to_be_bytes()]),
@@ -296,6 +299,9 @@ mod tests {
             RowKey::Pool(PoolKey::Waiter(256)),
             RowKey::Pool(PoolKey::Progress(ScopeId(0))),
             RowKey::Pool(PoolKey::Flags(1)),
+            RowKey::Pool(PoolKey::Job(1)),
+            RowKey::Pool(PoolKey::History(ScopeId(1))),
+            RowKey::Pool(PoolKey::Retired(ScopeId(0))),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
             RowKey::Hold(u64::MAX),

@@ -60,6 +60,8 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::Lend => policy.lend.clone_from(&said.lend),
             PolicyField::Weight => policy.weight.clone_from(&said.weight),
             PolicyField::Notice => policy.notice_ms = said.notice_ms,
+            PolicyField::MaxRun => policy.max_run_ms = said.max_run_ms,
+            PolicyField::HalfLife => policy.half_life_ms = said.half_life_ms,
             PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
         }
     }

@@ -1,7 +1,7 @@
 //! The parts of a queue that events, rows and reads have in common.
 
-use quorate_ledger::hold::HoldFlags;
-use quorate_ledger::pool::{Cursor, Earmark, Progress, Scheduling, WaitTerms};
+use quorate_ledger::hold::{HoldFlags, JobTerms, RunTime};
+use quorate_ledger::pool::{Cursor, Earmark, NoticeCause, Progress, Scheduling, WaitTerms};
 use quorate_ledger::{HoldId, ScopeId};
 use quorate_proto::v1;
 
@@ -10,7 +10,7 @@ use super::{Corrupt, required};
 
 const WHAT: &str = "a waiter";
 
-/// Without lines.
+/// Without lines or alternatives.
 pub(super) fn encode_request(hold_id: HoldId, actor: &str, terms: &WaitTerms) -> v1::Queued {
     let Scheduling { priority, preemptible, confirm_release } = terms.scheduling;
     let (job, consumer, labels) = encode_tags(terms.tags.as_deref());
@@ -26,6 +26,9 @@ pub(super) fn encode_request(hold_id: HoldId, actor: &str, terms: &WaitTerms) ->
         defer_cost: terms.flags.defer_cost,
         commit: terms.commit,
         ttl_ms: terms.ttl_ms,
+        run_ms: terms.run_ms,
+        acknowledge_within_ms: terms.acknowledge_within_ms,
+        alternatives: Vec::new(),
         labels,
     }
 }
@@ -39,6 +42,8 @@ pub(super) fn decode_terms(message: &v1::Queued) -> Result<WaitTerms, Corrupt> {
         flags: HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false },
         commit,
         ttl_ms,
+        run_ms: message.run_ms,
+        acknowledge_within_ms: message.acknowledge_within_ms,
         tags: decode_tags(WHAT, &origin.job, &origin.consumer, message.labels.clone())?,
     })
 }
@@ -85,4 +90,48 @@ pub(super) fn decode_progress(message: &v1::QueueScanned) -> Progress {
         repeats,
     };
     Progress { retry_at: message.retry_at_ms, cursor: message.cursor.map(cursor) }
+}
+
+const CAUSES: [(Option<NoticeCause>, v1::NoticeCause); 7] = [
+    (None, v1::NoticeCause::Unspecified),
+    (Some(NoticeCause::Guarantee), v1::NoticeCause::Guarantee),
+    (Some(NoticeCause::Guest), v1::NoticeCause::Guest),
+    (Some(NoticeCause::Priority), v1::NoticeCause::Priority),
+    (Some(NoticeCause::Booking), v1::NoticeCause::Booking),
+    (Some(NoticeCause::Cut), v1::NoticeCause::Cut),
+    (Some(NoticeCause::RunTime), v1::NoticeCause::RunTime),
+];
+
+pub(super) fn encode_cause(cause: Option<NoticeCause>) -> i32 {
+    CAUSES.iter().find(|pair| pair.0 == cause).expect("all causes are listed").1.into()
+}
+
+pub(super) fn decode_cause(cause: i32) -> Result<Option<NoticeCause>, Corrupt> {
+    let found = CAUSES.iter().find(|pair| i32::from(pair.1) == cause);
+    found.map(|pair| pair.0).ok_or_else(|| Corrupt::new("a notice", format!("{cause} is no cause")))
+}
+
+pub(super) fn decode_alternative(position: u32) -> Result<u8, Corrupt> {
+    position.try_into().map_err(|_| Corrupt::new("a hold", format!("{position} is no alternative")))
+}
+
+pub(super) fn encode_job(terms @ JobTerms { run, .. }: &JobTerms) -> Option<v1::JobTerms> {
+    terms.any().then(|| v1::JobTerms {
+        ends_at_ms: run.map_or(0, |run| run.ends_at),
+        notice_at_ms: run.and_then(|run| run.notice_at).unwrap_or(0),
+        declared: run.is_some_and(|run| run.is_declared),
+        alternative: terms.alternative.into(),
+        acknowledge_by_ms: terms.acknowledge_by.unwrap_or(0),
+    })
+}
+
+pub(super) fn decode_job(message: Option<v1::JobTerms>) -> Result<JobTerms, Corrupt> {
+    let (message, time) = (message.unwrap_or_default(), |ms| Some(ms).filter(|ms| *ms > 0));
+    let run =
+        |ends_at| RunTime { ends_at, notice_at: time(message.notice_at_ms), is_declared: message.declared };
+    Ok(JobTerms {
+        run: time(message.ends_at_ms).map(run),
+        alternative: decode_alternative(message.alternative)?,
+        acknowledge_by: time(message.acknowledge_by_ms),
+    })
 }

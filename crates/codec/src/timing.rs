@@ -82,6 +82,8 @@ pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<
             lend: decimal("lend", &message.lend)?,
             weight: decimal("weight", &message.weight)?,
             notice_ms: message.notice_ms,
+            max_run_ms: message.max_run_ms,
+            half_life_ms: message.half_life_ms,
         },
     })
 }
@@ -117,6 +119,8 @@ pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy
         lend: pacing.sharing.lend.map(number::write).unwrap_or_default(),
         weight: pacing.sharing.weight.map(number::write).unwrap_or_default(),
         notice_ms: pacing.sharing.notice_ms,
+        max_run_ms: pacing.sharing.max_run_ms,
+        half_life_ms: pacing.sharing.half_life_ms,
         autoscale: timing.autoscale.as_deref().map(encode_autoscale).map(Box::new),
         ..Default::default()
     }

@@ -52,7 +52,9 @@ pub fn decode(message: storage::Verdict) -> Result<Verdict, Corrupt> {
 
 fn encode_grant(grant: &Grant) -> storage::Verdict {
     let (what, expires_at_ms) = match grant.what {
-        Granted::Hold { hold, expires_at } => (Message::HoldId(hold), expires_at.map_or(0, NonZeroU64::get)),
+        Granted::Hold { hold, expires_at } | Granted::Alternative { hold, expires_at, .. } => {
+            (Message::HoldId(hold), expires_at.map_or(0, NonZeroU64::get))
+        }
         Granted::Waiting { hold, deadline } => (Message::WaiterId(hold), deadline),
         Granted::Lease { hold, expires_at, ttl_ms } => {
             (Message::Lease(storage::verdict::Lease { hold_id: hold, ttl_ms }), expires_at)
@@ -69,6 +71,7 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
     };
     storage::Verdict {
         verdict: Some(what),
+        alternative: if let Granted::Alternative { position, .. } = grant.what { position.into() } else { 0 },
         expires_at_ms,
         granted: granted.iter().flatten().map(|amount| number::write(*amount)).collect(),
         warnings: warnings.iter().map(rejection::encode_blocking).collect(),
@@ -82,6 +85,11 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
 
 fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
     let what = match required(message.verdict, WHAT, "the verdict")? {
+        Message::HoldId(hold) if message.alternative > 0 => Granted::Alternative {
+            hold,
+            expires_at: NonZeroU64::new(message.expires_at_ms),
+            position: crate::sharing::decode_alternative(message.alternative)?,
+        },
         Message::HoldId(hold) => Granted::Hold { hold, expires_at: NonZeroU64::new(message.expires_at_ms) },
         Message::WaiterId(hold) => Granted::Waiting { hold, deadline: message.expires_at_ms },
         Message::Lease(lease) => {

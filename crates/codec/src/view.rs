@@ -74,7 +74,7 @@ pub fn quota_for(
         version: account.version,
         sequence: account.sequence,
         lock: quota.lock.as_deref().map(policy::encode_lock),
-        share: share(state, scope.id, resource, is_visible(scope.path.tree())),
+        share: share(state, scope.id, resource, now, is_visible(scope.path.tree())),
         counters: Some(counters(
             &standing,
             ceiling(state, quota, now),
@@ -120,7 +120,13 @@ pub fn quota_for(
 
 /// The part of a scope in a pool. The fair share would reveal the limit above to a reader that may not view it.
 #[doc(hidden)]
-pub fn share(state: &State, scope: ScopeId, resource: ResourceId, sees_root: bool) -> Option<v1::Share> {
+pub fn share(
+    state: &State,
+    scope: ScopeId,
+    resource: ResourceId,
+    now: LogTime,
+    sees_root: bool,
+) -> Option<v1::Share> {
     state.pool_share(scope, resource).map(|share| v1::Share {
         guaranteed: share.guaranteed.to_string(),
         borrowed: share.borrowed.to_string(),
@@ -129,6 +135,10 @@ pub fn share(state: &State, scope: ScopeId, resource: ResourceId, sees_root: boo
         earmarked: share.earmarked.to_string(),
         share_per_mille: sees_root.then_some(share.share_per_mille),
         notice_ms: share.notice_ms,
+        average_borrowed: state
+            .average_borrowed(scope, resource, now)
+            .map(|it| it.to_string())
+            .unwrap_or_default(),
     })
 }
 
@@ -194,7 +204,7 @@ pub fn hold(state: &State, live: &Hold) -> v1::Hold {
 /// A hold as the state stores it.
 pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
     let lines = state.lines_of(live).map(|(line, path)| hold_line(state, line, path));
-    let flags = state.hold_flags(live.id);
+    let (flags, job_terms) = (state.hold_flags(live.id), state.job_terms(live.id));
     let terms = state.preemptible(live.id);
     let notice = terms.and_then(|terms| terms.notice);
     let (job, consumer, labels) = hold::encode_tags(live.tags());
@@ -214,26 +224,41 @@ pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
         priority: terms.map_or(0, |terms| terms.priority),
         preemptible: terms.is_some(),
         confirm_release: terms.is_some_and(|terms| terms.confirm_release),
-        notice_ends_at_ms: notice.map_or(0, |notice| notice.until),
+        notice_ends_at_ms: state.notice_end(live.id).unwrap_or(0),
         overdue: notice.is_some_and(|notice| notice.is_overdue),
         deadline_ms: 0,
         lasting: flags.lasting,
         defer_cost: flags.defer_cost,
         lease: flags.lease,
+        ends_at_ms: job_terms.run.map_or(0, |run| run.ends_at),
+        run_ms: 0,
+        alternative: job_terms.alternative.into(),
+        unacknowledged: job_terms.acknowledge_by.is_some(),
+        alternatives: Vec::new(),
     }
 }
 
 /// A waiter as a hold in the state `WAITING`.
 #[doc(hidden)]
 pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
-    let lines = waiter.lines.iter().map(|line| hold_line(state, line, &state.scope(line.scope).path));
+    let shown = |lines: &[HoldLine]| {
+        lines.iter().map(|line| hold_line(state, line, &state.scope(line.scope).path)).collect()
+    };
     let Scheduling { priority, preemptible, confirm_release } = waiter.terms.scheduling;
     let (job, consumer, labels) = hold::encode_tags(waiter.terms.tags.as_deref());
     v1::Hold {
         hold_id: waiter.id,
         key: hold_key(state, waiter.id),
         state: v1::HoldState::Waiting.into(),
-        lines: lines.collect(),
+        lines: shown(&waiter.lines),
+        alternatives: waiter
+            .alternatives
+            .iter()
+            .map(|lines| v1::HoldAlternative { lines: shown(lines) })
+            .collect(),
+        alternative: waiter.alternative().into(),
+        run_ms: waiter.terms.run_ms.unwrap_or(0),
+        unacknowledged: waiter.terms.acknowledge_within_ms.is_some(),
         created_at_ms: waiter.queued_at,
         revision: waiter.revision,
         actor: waiter.origin().actor.to_string(),

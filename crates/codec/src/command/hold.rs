@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use quorate_ledger::command::{
-    Commit, CommitActual, Conditional, HoldAmount, Line, Mode, Release, Renew, ReportLease, Reserve,
-    ReserveBooked, ReserveShared, Resize,
+    Commit, CommitActual, Conditional, HoldAmount, HoldChange, JobRequest, Line, Mode, Reclaim, Release,
+    Renew, ReportLease, Reserve, ReserveBooked, ReserveShared, Resize, UpdateHold,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::pool::Scheduling;
@@ -22,26 +22,12 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
         let problem = format!("is {}; at most {MAX_HOLDERS} are named", message.largest_holders);
         return Err(Malformed::new("largest_holders", problem));
     }
-    let lines = message.lines.iter().enumerate().map(|(position, line)| {
-        let field = |name: &str| format!("lines[{position}].{name}");
-        let minimum = match line.minimum.as_str() {
-            "" => None,
-            text => Some(number::parse_of(|| field("minimum"), text)?),
-        };
-        Ok(Line {
-            scope: Path::parse(&line.scope).map_err(|error| Malformed::new(field("scope"), error))?,
-            resource: Name::parse(&line.resource)
-                .map_err(|error| Malformed::new(field("resource"), error))?,
-            amount: number::parse_of(|| field("amount"), &line.amount)?,
-            minimum,
-            if_sequence: line.if_sequence,
-        })
-    });
-    let lines = lines.collect::<Result<Vec<_>, Malformed>>()?;
+    let (lines, job) = (asked_lines("", &message.lines)?, job(&message)?);
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
     let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?
-        .with_flags(HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false });
+        .with_flags(HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false })
+        .with_job(job)?;
     let scheduling = Scheduling {
         priority: message.priority,
         preemptible: message.preemptible,
@@ -66,6 +52,85 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     with_cost(command?, &message.cost)
 }
 
+fn asked_lines(prefix: &str, lines: &[v1::Line]) -> Result<Vec<Line>, Malformed> {
+    let lines = lines.iter().enumerate().map(|(position, line)| {
+        let field = |name: &str| format!("{prefix}lines[{position}].{name}");
+        let minimum = match line.minimum.as_str() {
+            "" => None,
+            text => Some(number::parse_of(|| field("minimum"), text)?),
+        };
+        Ok(Line {
+            scope: Path::parse(&line.scope).map_err(|error| Malformed::new(field("scope"), error))?,
+            resource: Name::parse(&line.resource)
+                .map_err(|error| Malformed::new(field("resource"), error))?,
+            amount: number::parse_of(|| field("amount"), &line.amount)?,
+            minimum,
+            if_sequence: line.if_sequence,
+        })
+    });
+    lines.collect()
+}
+
+fn encode_asked_lines(lines: &[Line]) -> Vec<v1::Line> {
+    let lines = lines.iter().map(|line| v1::Line {
+        scope: line.scope.as_str().to_owned(),
+        resource: line.resource.as_str().to_owned(),
+        amount: number::write(line.amount),
+        if_sequence: line.if_sequence,
+        minimum: line.minimum.map(number::write).unwrap_or_default(),
+    });
+    lines.collect()
+}
+
+fn job(message: &v1::ReserveRequest) -> Result<JobRequest, Malformed> {
+    let v1::ReserveRequest { run_ms, acknowledge_within_ms, lease, .. } = *message;
+    if !message.alternatives.is_empty() && (lease || message.booking_id > 0) {
+        return Err(Malformed::new("alternatives", "do not go with a booking or a lease"));
+    }
+    if run_ms.is_some() && lease {
+        return Err(Malformed::new("run_ms", "does not go with a lease"));
+    }
+    if acknowledge_within_ms.is_some() && message.wait_ms.is_none() {
+        return Err(Malformed::new("acknowledge_within_ms", "is for a reservation that waits"));
+    }
+    let alternatives = message.alternatives.iter().enumerate();
+    let alternatives =
+        alternatives.map(|(n, it)| asked_lines(&format!("alternatives[{n}]."), &it.lines).map(Arc::from));
+    Ok(JobRequest { alternatives: alternatives.collect::<Result<_, _>>()?, run_ms, acknowledge_within_ms })
+}
+
+pub(super) fn update(message: &v1::UpdateHoldRequest) -> Result<Command, Malformed> {
+    let change = match (message.priority, message.run_ms, message.acknowledge) {
+        (Some(priority), None, false) => HoldChange::Priority(priority),
+        (None, Some(run_ms), false) => HoldChange::RunTime(run_ms),
+        (None, None, true) => HoldChange::Acknowledge,
+        _ => {
+            return Err(Malformed::new(
+                "priority",
+                "or run_ms or acknowledge must be given, and only one of them",
+            ));
+        }
+    };
+    UpdateHold::new(message.hold_id, change).map(Command::UpdateHold)
+}
+
+pub(super) fn encode_update(command: &UpdateHold) -> v1::UpdateHoldRequest {
+    let mut message = v1::UpdateHoldRequest { hold_id: command.hold, ..Default::default() };
+    match command.change {
+        HoldChange::Priority(priority) => message.priority = Some(priority),
+        HoldChange::RunTime(run_ms) => message.run_ms = Some(run_ms),
+        HoldChange::Acknowledge => message.acknowledge = true,
+    }
+    message
+}
+
+pub(super) fn reclaim(message: &v1::ReclaimRequest) -> Result<Command, Malformed> {
+    Ok(Command::Reclaim(Reclaim {
+        scope: Path::parse(&message.scope).map_err(|error| Malformed::new("scope", error))?,
+        resource: Name::parse(&message.resource).map_err(|error| Malformed::new("resource", error))?,
+    }))
+}
+
 pub(super) fn with_cost(command: Command, cost: &str) -> Result<Command, Malformed> {
     if cost.is_empty() { Ok(command) } else { command.with_cost(number::parse("cost", cost)?) }
 }
@@ -86,17 +151,17 @@ pub(super) fn encode_shared(command: &ReserveShared) -> v1::ReserveRequest {
 }
 
 pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
-    let lines = command.lines().iter().map(|line| v1::Line {
-        scope: line.scope.as_str().to_owned(),
-        resource: line.resource.as_str().to_owned(),
-        amount: number::write(line.amount),
-        if_sequence: line.if_sequence,
-        minimum: line.minimum.map(number::write).unwrap_or_default(),
-    });
+    let job = command.job.as_deref();
+    let alternatives = job.into_iter().flat_map(|job| &job.alternatives);
     let tags = command.tags.as_deref();
     let text = |text: Option<&Arc<str>>| text.map(ToString::to_string).unwrap_or_default();
     v1::ReserveRequest {
-        lines: lines.collect(),
+        lines: encode_asked_lines(command.lines()),
+        alternatives: alternatives
+            .map(|lines| v1::Alternative { lines: encode_asked_lines(lines) })
+            .collect(),
+        run_ms: job.and_then(|job| job.run_ms),
+        acknowledge_within_ms: job.and_then(|job| job.acknowledge_within_ms),
         mode: encode_mode(command.mode),
         commit: command.commit,
         ttl_ms: command.ttl_ms,

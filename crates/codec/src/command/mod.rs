@@ -175,6 +175,8 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Release(message) => hold::release(&message),
         Message::Renew(message) => hold::renew(&message),
         Message::Resize(message) => hold::resize(&message),
+        Message::UpdateHold(message) => hold::update(&message),
+        Message::Reclaim(message) => hold::reclaim(&message),
         Message::StartCost(message) => Ok(Command::StartCost(message.hold_id)),
         Message::ReportLease(message) => hold::report_lease(&message),
         Message::Consume(message) => timed::consume(message),
@@ -271,6 +273,12 @@ pub fn encode(command: &Command) -> Message {
         Command::Renew(command) => Message::Renew(hold::encode_renew(command)),
         Command::Resize(command) => Message::Resize(hold::encode_resize(command)),
         Command::ReportLease(command) => Message::ReportLease(hold::encode_report_lease(command)),
+        Command::UpdateHold(command) => Message::UpdateHold(hold::encode_update(command)),
+        Command::Reclaim(command) => Message::Reclaim(v1::ReclaimRequest {
+            scope: command.scope.to_string(),
+            resource: command.resource.to_string(),
+            ..Default::default()
+        }),
         &Command::StartCost(hold_id) => {
             Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() })
         }

@@ -99,13 +99,16 @@ enum Asked<'a> {
     Batch(v1::BatchRequest),
 }
 
-/// A batch has as many commands as events; a plan, a template and an extension are one command.
+/// A batch has as many commands as events; a plan, a template, an extension and a reclaim are one command.
 fn in_parts<'a>(event: &Stored<'_>, commands: &[&'a [u8]], of: u32) -> Result<Asked<'a>, Corrupt> {
-    use v1::batch_command::Command::{ApplyAndPrune, ApplyPlan, ApplyTemplate, ExtendBooking};
+    use v1::batch_command::Command::{ApplyAndPrune, ApplyPlan, ApplyTemplate, ExtendBooking, Reclaim};
     let messages = commands.iter().map(|command| message(event, command));
     let messages: Vec<v1::BatchCommand> = messages.collect::<Result<_, _>>()?;
     let has_parts = |command: &v1::BatchCommand| {
-        matches!(command.command, Some(ApplyPlan(_) | ApplyAndPrune(_) | ApplyTemplate(_) | ExtendBooking(_)))
+        matches!(
+            command.command,
+            Some(ApplyPlan(_) | ApplyAndPrune(_) | ApplyTemplate(_) | ExtendBooking(_) | Reclaim(_))
+        )
     };
     Ok(match *commands {
         [command] if of > 1 || messages.iter().all(has_parts) => Asked::One(command),
@@ -125,9 +128,16 @@ fn request(event: &Stored<'_>, asked: Asked<'_>) -> Result<Request, Corrupt> {
     let id = uuid::Uuid::try_parse_ascii(event.request_id).map_err(|error| Corrupt::new(WHAT, error))?;
     let (fingerprint, asked) = match asked {
         Asked::One(command) => match message(event, command)? {
-            one @ v1::BatchCommand { command: Some(command::Message::Refund(_)), .. } => {
-                (fingerprint_of(Logged::One(one.clone())), Logged::One(one))
-            }
+            one @ v1::BatchCommand {
+                command:
+                    Some(
+                        command::Message::Refund(_)
+                        | command::Message::Reserve(v1::ReserveRequest {
+                            acknowledge_within_ms: Some(_), ..
+                        }),
+                    ),
+                ..
+            } => (fingerprint_of(Logged::One(one.clone())), Logged::One(one)),
             one => (fingerprint_of_encoded(command), Logged::One(one)),
         },
         Asked::Batch(batch) => (fingerprint_of(Logged::Batch(batch.clone())), Logged::Batch(batch)),

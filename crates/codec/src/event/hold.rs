@@ -11,14 +11,12 @@ use quorate_proto::v1;
 use super::{Decimals, Message, WHAT, decode_amount};
 use crate::command::{name, path};
 use crate::hold::{decode_tags, encode_tags};
-use crate::{Corrupt, number, rejection, required};
+use crate::{Corrupt, number, rejection, required, sharing};
 
 pub(super) fn encode(body: &Body) -> Message {
+    let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
     match body.plain() {
-        Body::Reserved(reserved) => {
-            let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
-            Message::Reserved(encode_reserved(reserved, scheduled))
-        }
+        Body::Reserved(reserved) => Message::Reserved(encode_reserved(reserved, scheduled)),
         Body::Committed { hold, origin, after, overruns } => Message::Committed(v1::Committed {
             hold_id: *hold,
             after: after.as_ref().map(encode_after),
@@ -38,6 +36,7 @@ pub(super) fn encode(body: &Body) -> Message {
         Body::Renewed { hold, origin, expires_at } => Message::Renewed(v1::Renewed {
             hold_id: *hold,
             expires_at_ms: expires_at.get(),
+            terms: scheduled.and_then(|it| sharing::encode_job(&it.job)),
             origin: Some(encode_origin(origin)),
         }),
         Body::CostStarted { hold, origin } => {
@@ -128,20 +127,33 @@ fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Re
         lasting,
         defer_cost,
         lease,
+        terms: scheduled.and_then(|it| sharing::encode_job(&it.job)),
         queued_at_ms: queued.map(|(time, _)| *time),
         actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
 }
 
-/// `None` for a firm hold without flags that did not wait.
-pub(super) fn decode_scheduled(message: &v1::Reserved) -> Option<Scheduled> {
-    let &v1::Reserved { priority, preemptible, confirm_release, queued_at_ms, .. } = message;
-    let flags = HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: message.lease };
-    (preemptible || flags.any() || queued_at_ms.is_some()).then(|| Scheduled {
-        flags,
-        scheduling: Scheduling { priority, preemptible, confirm_release },
-        queued: queued_at_ms.map(|time| (time, message.actor.as_str().into())),
-    })
+/// `None` for a firm hold without flags or job terms that did not wait.
+pub(super) fn decode_scheduled(message: Option<&Message>) -> Result<Option<Scheduled>, Corrupt> {
+    let it = match message {
+        Some(Message::Reserved(it @ v1::Reserved { priority, preemptible, confirm_release, .. })) => {
+            Scheduled {
+                flags: HoldFlags { lasting: it.lasting, defer_cost: it.defer_cost, lease: it.lease },
+                scheduling: Scheduling {
+                    priority: *priority,
+                    preemptible: *preemptible,
+                    confirm_release: *confirm_release,
+                },
+                job: sharing::decode_job(it.terms)?,
+                queued: it.queued_at_ms.map(|time| (time, it.actor.as_str().into())),
+            }
+        }
+        Some(Message::Renewed(it)) => {
+            Scheduled { job: sharing::decode_job(it.terms)?, ..Scheduled::default() }
+        }
+        _ => return Ok(None),
+    };
+    Ok((it.scheduling.preemptible || it.flags.any() || it.job.any() || it.queued.is_some()).then_some(it))
 }
 
 fn decode_reserved(

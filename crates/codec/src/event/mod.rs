@@ -146,10 +146,7 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
             Cause::Keyed(Arc::new(KeyedCause::from_fields(id, fingerprint, actor, key, key_fingerprint)))
         }
     };
-    let scheduled = match &message.body {
-        Some(Message::Reserved(reserved)) => hold::decode_scheduled(reserved),
-        _ => None,
-    };
+    let scheduled = hold::decode_scheduled(message.body.as_ref())?;
     let annotated = Annotated {
         body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?,
         cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?,
@@ -306,6 +303,8 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
         | Message::Earmarked(_)
         | Message::Dequeued(_)
         | Message::Preempted(_)
+        | Message::NoticeWithdrawn(_)
+        | Message::HoldUpdated(_)
         | Message::PreemptionOverdue(_) => queue::decode(message, decimals),
         Message::QueueScanned(body) => queue::decode_scanned(&body),
         Message::RulePut(_)

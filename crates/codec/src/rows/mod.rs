@@ -306,7 +306,10 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Credit(row) => credit::decode_row(row, decimals)?,
         Message::Unsettled(row) => decode_unsettled(row)?,
         Message::Book(row) => Row::Book(books::decode(row)?.into()),
-        Message::Preemptible(row) => Row::Pool(pool::decode_preemptible(row)),
+        Message::Preemptible(row) => Row::Pool(pool::decode_preemptible(row)?),
+        Message::Job(row) => Row::Pool(PoolRow::Job(row.hold_id, sharing::decode_job(row.terms)?)),
+        Message::History(row) => Row::Pool(pool::decode_history(row)?),
+        Message::Retired(row) => Row::Pool(pool::decode_retired(row)?),
         Message::Waiter(row) => Row::Pool(pool::decode_waiter(row, decimals)?),
         Message::HoldFlags(row) => Row::Pool(pool::decode_flags(row)),
         Message::QueueProgress(row) => {

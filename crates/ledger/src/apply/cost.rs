@@ -76,6 +76,7 @@ impl<'a> Operation<'a> {
             | Action::DeleteResource(_)
             | Action::CloseInvoices(_)
             | Action::CreateBooking(_)
+            | Action::Reclaim(_)
             | Action::ExtendBooking(_) => Cost::Ledger,
             Action::Settle(..)
             | Action::ClaimKey
@@ -135,7 +136,7 @@ impl State {
             Cost::Template(apply) => self.applied(&apply.scope, &apply.template, most, looks),
             Cost::Plan(Document { plan, prune, supplement, .. }) => {
                 let each = |scope: &PlannedScope| {
-                    self.planned(scope, most, looks)
+                    self.plan_effort(scope, most, looks)
                         + prune.map_or(0, |_| self.size(&scope.path, most, looks))
                 };
                 let prices =
@@ -156,7 +157,7 @@ impl State {
     }
 
     /// What it takes to see whether a scope of a plan fits what is there.
-    fn planned(&self, scope: &PlannedScope, most: usize, looks: &mut usize) -> usize {
+    fn plan_effort(&self, scope: &PlannedScope, most: usize, looks: &mut usize) -> usize {
         let has_rules = scope.schema.is_some() || scope.child_policy.is_some();
         let rules = if has_rules { self.size(&scope.path, most, looks) } else { 0 };
         let template = scope.template.as_ref();

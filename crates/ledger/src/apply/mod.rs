@@ -145,7 +145,7 @@ impl<'a> Applying<'a> {
             let revision = state.revision();
             reactor.follow(state, *now, events, first);
             state.note_clamps(&mut verdict, &events[first..]);
-            scheduler.follow(state, *now, events);
+            scheduler.follow(state, *now, events, first);
             outcomes.push(Outcome { revision, replayed: false, verdict });
         }
         events
@@ -190,7 +190,7 @@ pub fn preview_with<T>(
     applied.outcomes.push(outcome);
     Reactor::for_preview().follow(state, now, &mut applied.events, 0);
     state.note_clamps(&mut applied.outcomes[0].verdict, &applied.events);
-    scheduler.follow(state, now, &mut applied.events);
+    scheduler.follow(state, now, &mut applied.events, 0);
     let seen = look(state, &applied);
     state.roll_back(savepoint);
     seen

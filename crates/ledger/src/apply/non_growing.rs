@@ -21,7 +21,7 @@ impl State {
                     Settlement::Report(report) => report.top_up.is_zero(),
                     // A full disk or key table must not lose a charge, and each hold has only one of these.
                     Settlement::Actual(_) | Settlement::StartCost => true,
-                    Settlement::Release(_) | Settlement::Renew { .. } => true,
+                    Settlement::Release(_) | Settlement::Update(_) | Settlement::Renew { .. } => true,
                 })
             }
             Action::Batch(commands) => commands.iter().all(|command| self.gives_back(command)),
@@ -47,6 +47,7 @@ impl State {
             | Action::DeleteResource(_)
             | Action::DeleteQuota(_)
             | Action::LockQuota(_)
+            | Action::Reclaim(_)
             | Action::CancelSchedule(_)
             | Action::Refund(_)
             | Action::VoidCredit(_)

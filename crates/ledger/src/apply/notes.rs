@@ -3,13 +3,14 @@
 //! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
 
 use crate::automation::Source;
-use crate::command::{Action, AddCredit, CommitActual, Consume, SetQuota, Settlement};
+use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, SetQuota, Settlement};
 use crate::decide::quota::pending;
 use crate::decide::{Context, credit, renewals};
 use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
 use crate::money::{ChargeLine, Credit};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
+use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
 use crate::value::{Window, rules, time_text};
 use crate::{Body, Event, FlatEvent, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
@@ -41,6 +42,11 @@ impl State {
         {
             let ids: Vec<_> = event.broken.iter().map(ToString::to_string).collect();
             self.note_at(event, scope, &format!("no longer has room for these bookings: {}", ids.join(", ")));
+        }
+        if let Action::Reclaim(command) = action
+            && event.part.is_none_or(|part| part.index == 0)
+        {
+            self.note_reclaim(event, command);
         }
         match event.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
@@ -100,6 +106,25 @@ impl State {
         }
         let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
         Ok(grant.with_notes(own.map(|(_, note)| note.clone()).collect()))
+    }
+
+    fn note_reclaim(&mut self, event: &FlatEvent<'_>, Reclaim { scope, resource: name }: &Reclaim) {
+        let Some(place) = self.scope_at(scope).map(|scope| scope.id).zip(self.resource_id(name)) else {
+            return;
+        };
+        let rest = match self
+            .enforced_ceiling(place, event.time)
+            .map(|it| self.load_at(place, View::Projected) - it)
+        {
+            None => "it has no enforced limit of its own".to_owned(),
+            Some(..=0) => "the rest fits its limit".to_owned(),
+            Some(units) => format!(
+                "{} stay over its limit: firm holds and guarantees are not reclaimed",
+                self.zero(place.1).total(units)
+            ),
+        };
+        let count = event.part.map_or(0, |part| part.of);
+        self.note_at(event, place.0, &format!("{name}: notice was given to {count} of its holds; {rest}"));
     }
 
     fn note_kept_terms(&mut self, event: &FlatEvent<'_>, add: &AddCredit) {

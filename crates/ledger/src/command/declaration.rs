@@ -123,6 +123,10 @@ commands! {
     ReserveBooked(Box<ReserveBooked>) since 13,
     /// A reservation that may wait, or be preempted.
     ReserveShared(Box<ReserveShared>) since 14,
+    /// Changes a priority or a run time, or acknowledges a grant.
+    UpdateHold(UpdateHold) since 15,
+    /// Preempts the borrowers over a limit.
+    Reclaim(Reclaim) since 15,
     /// A command that limits and bookings do not stop.
     Forced(Box<Forced>) since 13,
     /// Removes the oldest events: up to this one.

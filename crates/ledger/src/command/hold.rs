@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::check_duration;
+use super::{JobRequest, check_duration};
 use crate::hold::{HoldFlags, Tags};
 use crate::value::{MAX_AMOUNT, check_text};
 use crate::{HoldId, Labels, Malformed, Name, Path};
@@ -42,6 +42,8 @@ pub struct Reserve {
     pub flags: HoldFlags,
     #[doc(hidden)]
     pub cost: Option<Box<Decimal>>,
+    #[doc(hidden)]
+    pub job: Option<Box<JobRequest>>,
 }
 
 /// One part of a reservation.
@@ -117,7 +119,7 @@ impl Reserve {
             }
         }
         let tags = tags.filter(|tags| **tags != Tags::default());
-        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default(), cost: None })
+        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default(), cost: None, job: None })
     }
 
     #[doc(hidden)]

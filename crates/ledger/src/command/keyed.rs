@@ -71,6 +71,7 @@ pub(crate) fn hold_mut(command: &mut Command) -> Option<&mut HoldId> {
         Command::Commit(command) | Command::CommitAndClose(command) => Some(&mut command.hold),
         Command::Forced(forced) => hold_mut(&mut forced.0),
         Command::Conditional(conditional) => hold_mut(&mut conditional.command),
+        Command::UpdateHold(command) => Some(&mut command.hold),
         Command::StartCost(hold) => Some(hold),
         Command::CommitActual(command) => Some(&mut command.hold),
         Command::Release(command) => Some(&mut command.hold),

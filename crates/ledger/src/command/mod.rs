@@ -10,6 +10,7 @@ mod credit;
 mod declaration;
 mod hold;
 mod invoice;
+mod job;
 mod keyed;
 mod lease;
 mod operation;
@@ -30,7 +31,7 @@ use crate::Malformed;
 pub(crate) use self::operation::*;
 pub use self::{
     access::*, audit::*, automation::*, booking::*, conditional::*, credit::*, declaration::*, hold::*,
-    invoice::*, keyed::*, lease::*, plan::*, policy::*, queue::*, request::*, resource::*, spend::*,
+    invoice::*, job::*, keyed::*, lease::*, plan::*, policy::*, queue::*, request::*, resource::*, spend::*,
     supplement::*, template::*, tree::*, version::*,
 };
 

@@ -57,6 +57,7 @@ pub(crate) enum Action<'a> {
     CreateBooking(&'a CreateBooking),
     CancelBooking(&'a BookingId),
     ExtendBooking(&'a ExtendBooking),
+    Reclaim(&'a Reclaim),
     CompactEvents(&'a Revision),
     UpgradeCluster(&'a UpgradeCluster),
     UpdateClusterSettings(&'a Settings),
@@ -72,6 +73,10 @@ pub(crate) struct Reservation<'a> {
     pub(crate) booking: Option<BookingId>,
     pub(crate) scheduling: Scheduling,
     pub(crate) wait_ms: Option<u64>,
+    /// The position of its lines among the alternatives of the request.
+    pub(crate) alternative: u8,
+    /// Of a probe: it starts after this delay, by which victims have made its room.
+    pub(crate) starts_in: Option<u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -89,6 +94,7 @@ pub(crate) enum Settlement<'a> {
     Renew { ttl_ms: u64 },
     Resize(&'a [HoldAmount]),
     StartCost,
+    Update(HoldChange),
     Report(&'a ReportLease),
 }
 
@@ -125,6 +131,8 @@ impl Command {
             Self::Renew(it) => settle(&it.hold, Settlement::Renew { ttl_ms: it.ttl_ms }),
             Self::Resize(it) => settle(&it.hold, Settlement::Resize(&it.lines)),
             Self::StartCost(hold) => settle(hold, Settlement::StartCost),
+            Self::UpdateHold(it) => settle(&it.hold, Settlement::Update(it.change)),
+            Self::Reclaim(it) => Action::Reclaim(it),
             Self::ReportLease(it) => settle(&it.hold, Settlement::Report(it)),
             Self::ApplyPlan(it) => Action::ApplyPlan(Document::of(it)),
             Self::ApplyAndPrune(it) => {
@@ -198,7 +206,14 @@ impl<'a> Operation<'a> {
 
 impl<'a> Action<'a> {
     pub(crate) fn has_parts(&self) -> bool {
-        matches!(self, Self::Batch(_) | Self::ApplyPlan(_) | Self::ApplyTemplate(_) | Self::ExtendBooking(_))
+        matches!(
+            self,
+            Self::Batch(_)
+                | Self::ApplyPlan(_)
+                | Self::ApplyTemplate(_)
+                | Self::ExtendBooking(_)
+                | Self::Reclaim(_)
+        )
     }
 
     pub(crate) fn subject(self) -> Subject<'a> {
@@ -227,6 +242,7 @@ impl<'a> Action<'a> {
             | Self::UnlockQuota(UnlockQuota { scope, resource, .. })
             | Self::OverrideQuota(OverrideQuota { scope, resource, .. })
             | Self::CancelSchedule(CancelSchedule { scope, resource, .. })
+            | Self::Reclaim(Reclaim { scope, resource })
             | Self::ResetQuota(ResetQuota { scope, resource, .. })
             | Self::TransferQuota(TransferQuota { from: scope, resource, .. })
             | Self::AddCredit(AddCredit { credit: CreditName { scope, resource, .. }, .. })
@@ -254,7 +270,14 @@ impl<'a> Action<'a> {
 
 impl<'a> Reservation<'a> {
     pub(crate) fn of(terms: &'a Reserve) -> Self {
-        Self { terms, booking: None, scheduling: Scheduling::default(), wait_ms: None }
+        Self {
+            terms,
+            booking: None,
+            scheduling: Scheduling::default(),
+            wait_ms: None,
+            alternative: 0,
+            starts_in: None,
+        }
     }
 }
 
@@ -264,7 +287,7 @@ impl<'a> Settlement<'a> {
             Self::Commit { commit, .. } => &commit.lines,
             Self::Actual(actual) => &actual.lines,
             Self::Release(lines) | Self::Resize(lines) => lines,
-            Self::Renew { .. } | Self::StartCost | Self::Report(_) => &[],
+            Self::Renew { .. } | Self::StartCost | Self::Update(_) | Self::Report(_) => &[],
         }
     }
 }

@@ -321,6 +321,7 @@ impl TransferQuota {
 pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
     let since = |policy: &NewPolicy| match policy {
         _ if !policy.pacing.label_caps.is_empty() => 15,
+        _ if policy.pacing.sharing.max_run_ms.or(policy.pacing.sharing.half_life_ms).is_some() => 15,
         _ if !policy.pacing.is_empty() => 14,
         _ if policy.timing != Timing::NONE => 13,
         _ => version::OLDEST,
@@ -331,7 +332,7 @@ pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Versio
 impl SetQuota {
     pub(crate) fn since(&self) -> Version {
         let of_mask = match self.fields.iter().flatten().max() {
-            Some(PolicyField::LabelCaps) => 15,
+            Some(field) if *field >= PolicyField::LabelCaps => 15,
             Some(field) if *field >= PolicyField::Caps => 14,
             Some(field) if *field >= PolicyField::Period => 13,
             _ => version::OLDEST,

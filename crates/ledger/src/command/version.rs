@@ -92,7 +92,9 @@ impl Command {
     /// The first cluster version that has it.
     pub fn since(&self) -> Version {
         let by_fields = match self {
-            Self::Reserve(reserve) if reserve.cost.is_some() => 15,
+            Self::Reserve(reserve) if reserve.cost.is_some() || reserve.job.is_some() => 15,
+            Self::ReserveBooked(booked) if booked.reserve.job.is_some() => 15,
+            Self::ReserveShared(shared) if shared.reserve.job.is_some() => 15,
             Self::Reserve(reserve) if reserve.flags.any() => 14,
             Self::ReserveBooked(booked) if booked.reserve.flags.any() => 14,
             Self::Commit(commit) | Self::CommitAndClose(commit) if commit.has_zero() => 14,
@@ -170,7 +172,7 @@ impl Command {
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
                 if self.since() > 14 =>
             {
-                ("a label cap".to_owned(), self.since())
+                ("a label cap, a longest run time or a half-life".to_owned(), self.since())
             }
             Self::ApplyWithGrants(it) if self.since() > it.plan().since().max(14) => {
                 ("a markup, or auto-creating two levels".to_owned(), self.since())
@@ -178,6 +180,9 @@ impl Command {
             Self::Automation(_) if self.since() > 14 => ("auto-creating two levels".to_owned(), self.since()),
             Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
             Self::Reserve(it) if it.cost.is_some() => ("a reported cost".to_owned(), self.since()),
+            Self::Reserve(_) | Self::ReserveBooked(_) | Self::ReserveShared(_) if self.since() > 14 => {
+                ("an alternative, a run time or an acknowledgement".to_owned(), self.since())
+            }
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
                 if self.since() > 13 =>
             {

@@ -4,16 +4,18 @@ use std::cmp::Reverse;
 
 use super::admission::booked::{Excess, MOST_NAMED, Outlook};
 use super::admission::charge::{Change, Charge, charges, check_locks};
-use super::admission::{Step, firm, shared};
+use super::admission::{Step, firm, heads, old_earmarks};
 use super::lines::{self, check_governed, find_lines_of_kind};
 use super::{Context, Decided, quota_name};
 use crate::command::CreateBooking;
 use crate::event::EventLine;
-use crate::hold::BookingId;
+use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{BookingConflict, precondition_failed};
-use crate::pool::{BookedLine, Booking, BookingEnd, Jump, MAX_DRAWS, during};
+use crate::pool::{BookedLine, Booking, BookingEnd, Demand, Jump, MAX_DRAWS, View, during};
 use crate::value::{Window, time_text};
-use crate::{Body, Decision, HoldLine, LogTime, Malformed, Rejection, ResourceKind, State, refusal};
+use crate::{
+    Body, Decision, HoldLine, LogTime, Malformed, Place, Rejection, ResourceKind, State, refusal, rules,
+};
 
 /// How many conflicts a refusal looks beyond for a window that fits.
 const ROUNDS: usize = 10_000;
@@ -28,10 +30,8 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     let charged =
         charges(state, lines.iter().map(|line| (line.scope.id, line.resource, Change::held(line.amount))));
     check_locks(state, &charged)?;
-    let outlooks: Vec<_> = charged
-        .iter()
-        .filter_map(|charge| Some((charge, Outlook::of(state, (charge.scope.id, charge.resource), cx.now)?)))
-        .collect();
+    let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
+    let outlooks = outlooks(cx, &charged, &demand, &windows);
     for window in &windows {
         let conflicts = outlooks.iter().filter_map(|(charge, outlook)| {
             Some(conflict(state, charge, outlook, &outlook.first_excess(*window, charge.change.held, false)?))
@@ -45,9 +45,8 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
         windows.iter().flat_map(|window| during((line.scope.id, line.resource), *window, line.amount.units()))
     });
     firm::check_booking(cx, jumps.collect())?;
-    let demand = lines.iter().map(|line| ((line.scope.id, line.resource), line.amount.units())).collect();
     firm::check_window_limit(cx, &demand, windows.len())?;
-    shared::check_earmarks(cx, &demand, &windows)?;
+    check_earmarks(cx, &demand, &windows)?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });
@@ -68,8 +67,9 @@ pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decide
     );
     check_locks(state, &charged)?;
     let [booked, firm] = added_load(state, booking, added);
-    let conflicts = charged.iter().filter_map(|charge| {
-        let outlook = Outlook::of(state, (charge.scope.id, charge.resource), cx.now)?;
+    let demand =
+        booking.lines.iter().map(|line| ((line.scope, line.resource), line.amount.units())).collect();
+    let conflicts = outlooks(cx, &charged, &demand, &[added]).into_iter().filter_map(|(charge, outlook)| {
         Some(conflict(state, charge, &outlook, &outlook.first_excess_with(state, &[added], &booked)?))
     });
     let conflicts: Vec<_> = conflicts.collect();
@@ -77,15 +77,57 @@ pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decide
         return Err(Rejection::Unbookable { conflicts, earliest: None });
     }
     firm::check_booking(cx, firm)?;
-    let demand =
-        booking.lines.iter().map(|line| ((line.scope, line.resource), line.amount.units())).collect();
-    shared::check_earmarks(cx, &demand, &[added])?;
+
+    check_earmarks(cx, &demand, &[added])?;
     Ok(Decision::plain(Body::BookingExtended {
         id: booking.id,
         lines: booking.lines.iter().map(|line| event_line(state, line)).collect(),
         window: Window { end, ..booking.windows[0] },
         previous_end: added.start,
     }))
+}
+
+/// Within a guarantee a booking needs room only beside firm holds. Beyond it, preemptible ones count too.
+fn outlooks<'a, 'c>(
+    cx: Context<'a>,
+    charged: &'c [Charge<'a>],
+    demand: &Demand,
+    windows: &[Window],
+) -> Vec<(&'c Charge<'a>, Outlook<'a>)> {
+    let (state, place) = (cx.state, |charge: &Charge<'_>| (charge.scope.id, charge.resource));
+    let mut outlooks: Vec<_> =
+        charged.iter().filter_map(|it| Some((it, Outlook::of(state, place(it), cx.now)?))).collect();
+    let covering =
+        outlooks.iter().filter(|(charge, it)| it.is_guaranteed(state, windows, charge.change.held));
+    let covering: Vec<_> = covering.map(|(charge, _)| place(charge)).collect();
+    for (charge, outlook) in &mut outlooks {
+        let mut lines = demand.iter().filter(|(line, _)| line.1 == charge.resource);
+        outlook.is_firm &=
+            lines.all(|(line, _)| state.places_up(*line).any(|above| covering.contains(&above)));
+    }
+    outlooks
+}
+
+/// A booking at short notice is a firm request that does not wait, so it leaves earmarked room alone.
+fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Result<(), Rejection> {
+    let (state, Window { start, end }) = (cx.state, windows[0]);
+    let short = if state.has(rules::FAIR_SHARING) {
+        let is_close = |line| start <= cx.now.saturating_add(notice(state, line));
+        let close = demand.iter().copied().filter(|(line, _)| is_close(*line)).collect();
+        let heads = state.pool.heads(state.root_of(demand[0].0.0));
+        heads::in_the_way(cx, heads, &state.loads(View::Firm), &close, Some(end)).map(|(place, _)| place)
+    } else {
+        old_earmarks::in_the_way(cx, demand, windows)
+    };
+    let Some(name) = short.map(|place| &state.resource(place.1).name) else { return Ok(()) };
+    let problem =
+        format!("the {name} are earmarked for a waiter; book a later time, or try again after its grant");
+    Err(refusal("ROOM_EARMARKED", problem))
+}
+
+/// The time that a booked line may need to send borrowers away.
+pub(super) fn notice(state: &State, line: Place) -> u64 {
+    state.tree.pool_of(line).map_or(0, |pool| state.pool.longest_notice(&state.tree, pool))
 }
 
 fn added_window(booking: &Booking, end: LogTime) -> Result<Window, Malformed> {
@@ -107,9 +149,9 @@ fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2]
     let mut booked: Vec<Jump> = undrawn.collect();
     let mut firm = booked.clone();
     for hold in booking.holds.iter().filter_map(|id| state.live_hold(*id)) {
-        let Some(expiry) = state.planned_end(hold) else { continue };
+        let PlannedHold { lines, end: Some(expiry) } = state.planned(hold) else { continue };
         let rest = Window { start: expiry.get().clamp(added.start, added.end), ..added };
-        for line in &hold.lines {
+        for line in lines.iter() {
             let Some(position) = state.tree.line_drawn_on(booking, line) else { continue };
             booked.extend(during((booking.lines[position].scope, line.resource), rest, line.held.units()));
             firm.extend(during((line.scope, line.resource), rest, line.held.units()));
@@ -120,13 +162,15 @@ fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2]
 
 fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &Excess) -> BookingConflict {
     let alive = state.holds_within(charge.scope.id).filter_map(|hold| {
-        let here = hold
+        let planned = state.planned(hold);
+        let here = planned
             .lines
             .iter()
             .filter(|line| line.resource == charge.resource && state.is_within(line.scope, charge.scope.id));
-        let has_ended = state.planned_end(hold).is_some_and(|end| end.get() <= excess.at);
+        let has_ended = planned.end.is_some_and(|end| end.get() <= excess.at);
         let units: i128 = here.map(|line| if has_ended { line.used } else { line.live() }.units()).sum();
-        (units > 0).then_some((Reverse(units), hold.id))
+        (units > 0 && !(outlook.is_firm && state.preemptible(hold.id).is_some()))
+            .then_some((Reverse(units), hold.id))
     });
     let mut holds: Vec<_> = if excess.holds > 0 { alive.collect() } else { Vec::new() };
     holds.sort_unstable();

@@ -12,8 +12,10 @@ pub(crate) mod conditional;
 pub(crate) mod credit;
 mod decimals;
 mod invoice;
+mod job;
 mod lease;
 pub(crate) mod lines;
+pub(crate) mod old_reclaim;
 pub(crate) mod permit;
 pub(crate) mod price;
 pub(crate) mod queue;
@@ -123,7 +125,11 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
         Action::Automation(it) => automation::decide(cx, it),
         // The key is remembered as that of any command.
         Action::ClaimKey => Ok(unchanged("ClaimKey", 0)),
-        Action::Batch(_) | Action::ApplyPlan(_) | Action::ApplyTemplate(_) | Action::ExtendBooking(_) => {
+        Action::Batch(_)
+        | Action::ApplyPlan(_)
+        | Action::ApplyTemplate(_)
+        | Action::Reclaim(_)
+        | Action::ExtendBooking(_) => {
             unreachable!("`bulk` takes it apart first")
         }
     }

@@ -1,7 +1,7 @@
 //! Taking a place in the queue, and leaving it.
 
 use super::admission::shared;
-use super::lines::event_lines;
+use super::lines::{event_line, event_lines};
 use super::reserve::{self, held_lines};
 use super::{Context, Decided};
 use crate::command::{Line, Mode, Reservation, Reserve};
@@ -21,26 +21,31 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
             .resource_id(&line.resource)
             .is_some_and(|id| cx.state.resource(id).kind == ResourceKind::Budget)
     };
-    if scheduling.preemptible && reserve.lines().iter().all(is_budget) {
+    if scheduling.preemptible && reserve.choices().any(|lines| lines.iter().all(is_budget)) {
         return Err(malformed("preemptible", "is for capacities, and all lines are of budgets"));
     }
-    let Some(wait_ms) = wait_ms else { return reserve::reserve(cx, reservation, None, true) };
-    let rejection = match reserve::reserve(cx, reservation, None, true) {
-        Ok(decision) => return Ok(decision),
-        Err(rejection) => rejection,
-    };
-    let can_fit = match &rejection {
-        Rejection::Denied(blocking) => blocking.iter().all(|blocking| blocking.waiting_can_help),
-        rejection => matches!(rejection, Rejection::Locked(_)),
-    };
-    if !can_fit {
-        return Err(rejection);
+    if wait_ms.is_none() && reserve.job.is_none() {
+        return reserve::reserve(cx, reservation, None, true);
     }
-    // A lock is told before any ceiling.
-    let is_possible = |lines: &Vec<HoldLine>| {
-        !matches!(rejection, Rejection::Locked(_)) || shared::fits_empty_pool(cx, &cx.state.demand(lines))
+    // A mistake in any alternative is told, even if another fits.
+    let choices: Vec<_> = reserve.choices().map(|it| held_lines(cx.state, it)).collect::<Result<_, _>>()?;
+    let decide =
+        |(alternative, _)| reserve::reserve(cx, Reservation { alternative, ..reservation }, None, true);
+    let rejections = match choose(cx.state, (0..).zip(&choices).map(decide)) {
+        Ok(decision) => return Ok(decision),
+        Err(rejections) => rejections,
     };
-    let lines = held_lines(cx.state, reserve)?.filter(is_possible).ok_or(rejection)?;
+    // A lock is told before any ceiling.
+    let is_possible = |(lines, rejection): (&Vec<HoldLine>, &Rejection)| match rejection {
+        Rejection::Locked(_) => shared::fits_empty_pool(cx, &cx.state.demand(lines)),
+        rejection => may_lift(rejection),
+    };
+    let choices = choices.into_iter().collect::<Option<Vec<_>>>();
+    let Some((wait_ms, choices)) =
+        wait_ms.zip(choices.filter(|it| it.iter().zip(&rejections).any(is_possible)))
+    else {
+        return Err(merged(rejections));
+    };
     let tags = reserve.tags.clone();
     let origin = Origin::of(cx.actor.clone(), tags.as_deref());
     let terms = WaitTerms {
@@ -50,17 +55,83 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
         commit: reserve.commit,
         ttl_ms: reserve.ttl_ms,
         tags,
+        run_ms: reserve.job.as_ref().and_then(|job| job.run_ms),
+        acknowledge_within_ms: reserve.job.as_ref().and_then(|job| job.acknowledge_within_ms),
     };
     Ok(Decision::plain(Body::Queue(Box::new(QueueEvent {
         hold: cx.state.next_hold(),
         origin,
-        lines: event_lines(cx.state, &lines),
+        lines: event_lines(cx.state, &choices[0]),
+        alternatives: choices
+            .iter()
+            .filter(|_| choices.len() > 1)
+            .map(|it| event_lines(cx.state, it))
+            .collect(),
         change: QueueChange::Queued(terms),
     }))))
 }
 
+/// The first alternative that fits with the fewest borrowing lines, or the rejection of each.
+fn choose(state: &State, decided: impl Iterator<Item = Decided>) -> Result<Decision, Vec<Rejection>> {
+    let (mut granted, mut rejections) = (Vec::new(), Vec::new());
+    decided.for_each(|it| it.map_or_else(|it| rejections.push(it), |it| granted.push(it)));
+    let borrowing = |decision: &Decision| {
+        let Body::Reserved(reserved) = &decision.body else { return 0 };
+        let lines =
+            reserved.lines.iter().map(|it| ((it.scope, it.resource), it.held.units() + it.used.units()));
+        let is_covered =
+            |line, units| state.places_up(line).any(|it| state.pool.may_cover(&state.tree, it, units));
+        lines.filter(|&(line, units)| !is_covered(line, units)).count()
+    };
+    granted.into_iter().min_by_key(borrowing).ok_or(rejections)
+}
+
+fn may_lift(rejection: &Rejection) -> bool {
+    match rejection {
+        Rejection::Denied(blocking) => blocking.iter().all(|blocking| blocking.waiting_can_help),
+        rejection => matches!(rejection, Rejection::Locked(_)),
+    }
+}
+
+/// One rejection for all alternatives: of those that waiting can help, if there are any.
+fn merged(mut rejections: Vec<Rejection>) -> Rejection {
+    if rejections.iter().any(may_lift) {
+        rejections.retain(may_lift);
+    }
+    let merged = rejections.into_iter().reduce(|all, next| match (all, next) {
+        (Rejection::Denied(mut all), Rejection::Denied(mut next)) => {
+            next.retain(|blocking| !all.contains(blocking));
+            all.append(&mut next);
+            Rejection::Denied(all)
+        }
+        (_, denial @ Rejection::Denied(_)) => denial,
+        (first, _) => first,
+    });
+    merged.expect("a request has lines")
+}
+
 /// Decides the reservation of a waiter anew.
 pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided {
+    choose(cx.state, waiter.variants().map(|variant| decide(cx, &variant, None, explains))).map_err(merged)
+}
+
+/// Decides the lines of a waiter as if victims had made their room after a delay.
+pub(crate) fn probe(cx: Context<'_>, waiter: &Waiter, delay_ms: u64) -> Decided {
+    decide(cx, waiter, Some(delay_ms), false)
+}
+
+/// Whether nothing but other holds, heads and bookings keeps the lines of a waiter out.
+pub(crate) fn lacks_only_room(cx: Context<'_>, waiter: &Waiter) -> bool {
+    let demand = cx.state.demand(&waiter.lines);
+    !demand.is_empty()
+        && shared::fits_empty_pool(cx, &demand)
+        && match probe(cx, waiter, 0) {
+            Err(Rejection::Denied(blocking)) => blocking.iter().all(|it| lacks_room(cx.state, it)),
+            probed => probed.is_ok(),
+        }
+}
+
+fn decide(cx: Context<'_>, waiter: &Waiter, starts_in: Option<u64>, explains: bool) -> Decided {
     let WaitTerms { scheduling, flags, commit, ttl_ms, tags, .. } = waiter.terms.clone();
     let lines = event_lines(cx.state, &waiter.lines).into_iter().map(|line| Line {
         scope: line.path,
@@ -72,17 +143,30 @@ pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided
     let reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
         .map_err(Rejection::Malformed)?
         .with_flags(flags);
-    reserve::reserve(cx, Reservation { scheduling, ..Reservation::of(&reserve) }, Some(waiter), explains)
+    reserve::reserve(
+        cx,
+        Reservation { scheduling, starts_in, ..Reservation::of(&reserve) },
+        Some(waiter),
+        explains,
+    )
 }
 
 /// A change of a waiter or of a victim.
 pub(crate) fn event(state: &State, id: HoldId, change: QueueChange) -> Decision {
-    let origin = state.waiter(id).map(Waiter::origin).or_else(|| Some(state.live_hold(id)?.origin()));
-    let (origin, lines) = origin.zip(state.lines_named(id)).expect("it waits or is live");
+    event_with(state, id, state.lines_named(id).unwrap_or_default(), change)
+}
+
+/// The same with the lines of an alternative.
+pub(crate) fn event_with(state: &State, hold: HoldId, lines: &[HoldLine], change: QueueChange) -> Decision {
+    let origin = state.waiter(hold).map(Waiter::origin).or_else(|| Some(state.live_hold(hold)?.origin()));
+    let lines = lines.iter().filter(|line| state.find_scope(line.scope).is_some());
+    let (origin, lines) =
+        (origin.expect("it waits or is live"), lines.map(|it| event_line(state, it)).collect());
     Decision::plain(Body::Queue(Box::new(QueueEvent {
-        hold: id,
+        hold,
         origin,
-        lines: event_lines(state, lines),
+        lines,
+        alternatives: Vec::new(),
         change,
     })))
 }
@@ -119,8 +203,9 @@ pub(crate) fn retry_at(cx: Context<'_>, waiter: &Waiter, blocking: &[Blocking]) 
     };
     let times = blocking.iter().filter_map(|blocking| blocking.fits_at.or_else(|| turn(blocking)));
     let prices = waiter
-        .lines
+        .choices()
         .iter()
+        .flatten()
         .filter_map(|line| state.tariff().next_change(line.scope, line.resource, now.saturating_add(1)));
     times.chain(prices).filter(|time| *time > now && *time < LogTime::MAX).min()
 }
@@ -130,7 +215,7 @@ impl State {
     pub(super) fn waiters_for(&self, resource: ResourceId) -> impl Iterator<Item = String> {
         let waiting = self
             .waiters_from(0)
-            .filter(move |waiter| waiter.lines.iter().any(|line| line.resource == resource));
+            .filter(move |waiter| waiter.choices().iter().flatten().any(|line| line.resource == resource));
         waiting.map(move |waiter| {
             format!("hold {} waits for {}: release it first", waiter.id, self.resource(resource).name)
         })

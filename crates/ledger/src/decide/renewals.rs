@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Context;
 use super::admission::booked::{MOST_NAMED, Outlook};
 use super::admission::firm;
+use super::admission::forecast::{self, Forecast};
 use crate::hold::BookingId;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::pool::{Booking, Jump, View, during};
 use crate::value::{Window, time_text};
-use crate::{HoldId, LogTime, Place, State};
+use crate::{HoldId, LogTime, Place, State, rules};
 
 /// A line of a hold, as the load that it adds from its expiry on if it is renewed for ever.
 type Renewal = (HoldId, Jump);
@@ -36,7 +37,25 @@ pub(crate) fn notes(state: &State, id: BookingId, windows: &[Window]) -> Vec<Not
             format!("{path} {name}: booking {id} may deny renewals past {time} to these holds: {named}");
         Note { scope: Some(path.clone()), text }
     });
-    notes.collect()
+    short_notice(cx, booking, windows[0]).into_iter().chain(notes).collect()
+}
+
+/// Warns of a window that opens before the borrowers in its way must leave.
+fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<Note> {
+    let state = cx.state;
+    let openings = forecast::openings(cx, state.root_of(booking.lines[0].scope), BookingId::MAX);
+    let loads = Forecast::new(&state.loads(View::Claimed), &openings);
+    booking.lines.iter().filter(|_| !openings.is_empty()).find_map(|line| {
+        let place = (line.scope, line.resource);
+        let ready = Some(cx.now.saturating_add(super::booking::notice(state, place)))
+            .filter(|it| *it > window.start)?;
+        state
+            .places_up(place)
+            .find(|it| state.enforced_ceiling(*it, cx.now).is_some_and(|most| loads.at(*it) > most))?;
+        let (name, ready) = (&state.resource(line.resource).name, time_text(ready));
+        let text = format!("borrowers get their notice first, so the {name} may not be free before {ready}");
+        Some(Note { scope: Some(state.scope(line.scope).path.clone()), text })
+    })
 }
 
 /// The holds that cannot all be renewed, by the place of their line, with the first time without room.
@@ -104,14 +123,17 @@ fn over_guarantee(
     firm::check_booking(cx, jumps.collect()).err().map(|_| (window.start, renewals))
 }
 
-/// Draws and victims are expected to end.
+/// Draws, victims and run times are expected to end. From cluster version 15 on, borrowers are preempted instead.
 fn renewals(cx: Context<'_>, (scope, resource): Place) -> Vec<Renewal> {
     let (state, mut renewals) = (cx.state, Vec::new());
     for hold in state.holds_with(Some(scope), |id| id == resource, |_| true) {
         let is_ending = hold.is_expired(cx.now)
             || state.booking_of(hold.id).is_some()
-            || state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some());
-        let Some(expiry) = state.planned_end(hold).filter(|_| !is_ending) else { continue };
+            || state
+                .preemptible(hold.id)
+                .is_some_and(|terms| terms.notice.is_some() || state.has(rules::FAIR_SHARING))
+            || state.job_terms(hold.id).run.is_some_and(|run| run.is_declared);
+        let Some(expiry) = state.planned(hold).end.filter(|_| !is_ending) else { continue };
         let lines = hold.lines.iter().filter(|line| {
             line.resource == resource && !line.held.is_zero() && state.is_within(line.scope, scope)
         });

@@ -9,7 +9,7 @@ use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
 use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::quota::transfer::most;
-use super::{Context, Decided, booking, lease, quota_name, reported};
+use super::{Context, Decided, booking, job, lease, quota_name, reported};
 use crate::command::{Line, Mode, Reservation, Reserve};
 use crate::event::Reserved;
 use crate::outcome::Mismatch;
@@ -26,13 +26,16 @@ pub(crate) fn reserve(
 ) -> Decided {
     let (state, Reservation { terms, booking, scheduling, .. }) = (cx.state, reservation);
     let Reserve { commit, flags, mode, .. } = *terms;
-    let mut lines = find_reserved(state, terms.lines())?;
+    let asked_lines = terms.choices().nth(reservation.alternative.into()).unwrap_or(terms.lines());
+    let mut lines = find_reserved(state, asked_lines)?;
     let reported = reported::add_line(state, &mut lines, terms.cost.as_deref(), None, cx.now)?;
     let asked = NewHold::of(&lines, commit);
     let step = &mut Step {
         booking: booking.map(|id| booking::open(cx, id, &asked.lines)).transpose()?,
         tags: terms.tags.as_ref(),
         preemptible: scheduling.preemptible,
+        priority: scheduling.priority,
+        starts_in: reservation.starts_in,
         waiter,
         new_flags: Some(flags),
         reports_cost: reported.is_some(),
@@ -40,12 +43,18 @@ pub(crate) fn reserve(
         ..Step::new(state, &asked.changes)
     };
     check_open(state, step)?;
-    check_sequences(state, terms.lines(), &lines)?;
+    check_sequences(state, asked_lines, &lines)?;
+    let job = job::terms(cx, step, &reservation, waiter)?;
+    step.new_run = job.as_ref().and_then(|job| job.run);
     if !commit {
         let window_end =
             step.booking.filter(|_| !flags.lasting).and_then(|it| NonZeroU64::new(it.windows[0].end));
         let by_ttl = expiry(cx, step.charges.iter().filter_map(quota_of), terms.ttl_ms)?;
-        step.expires_at = by_ttl.into_iter().chain(window_end).min();
+        step.expires_at = by_ttl
+            .into_iter()
+            .chain(window_end)
+            .chain(step.new_run.and_then(|run| NonZeroU64::new(run.ends_at)))
+            .min();
     }
     let mut is_cut = false;
     if flags.lease {
@@ -81,6 +90,7 @@ pub(crate) fn reserve(
         booking,
         flags,
         scheduling,
+        job,
         queued,
         reported,
         ..Decision::new(Body::Reserved(reserved), touched)
@@ -140,8 +150,8 @@ fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit:
 }
 
 /// The lines of a waiter; `None` if those of one quota add up to more than a request may name.
-pub(super) fn held_lines(state: &State, command: &Reserve) -> Result<Option<Vec<HoldLine>>, Rejection> {
-    let lines = NewHold::of(&find_reserved(state, command.lines())?, false).lines;
+pub(super) fn held_lines(state: &State, asked: &[Line]) -> Result<Option<Vec<HoldLine>>, Rejection> {
+    let lines = NewHold::of(&find_reserved(state, asked)?, false).lines;
     let mut places = BTreeSet::new();
     let fit = lines
         .iter()

@@ -3,18 +3,20 @@
 //! Each says what the lines of the hold are afterwards; what follows for the accounts is the same
 //! for all of them.
 
+use std::num::NonZeroU64;
+
 use quorate_base::planted::{Bug, planted};
 use smallvec::SmallVec;
 
-use super::admission::charge::{Admission, Change, charges, check_locks};
+use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
 use super::admission::overflow::uncountable;
 use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::reserve::{expiry, quota_of};
-use super::{Context, Decided, actual, lease, queue, quota_name, refund, reported, unchanged};
+use super::{Context, Decided, actual, job, lease, queue, quota_name, refund, reported, unchanged};
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
-use crate::hold::HoldFlags;
+use crate::hold::{HoldFlags, RunTime};
 use crate::outcome::TooSmall;
 use crate::state::Reversal;
 use crate::tree::Metering;
@@ -40,7 +42,7 @@ enum Spent<'a> {
 
 /// What a line of a hold is or is to become, in units.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Part {
+pub(super) struct Part {
     held: i128,
     used: i128,
 }
@@ -66,6 +68,7 @@ pub(crate) fn settle(cx: Context<'_>, id: HoldId, settlement: Settlement<'_>) ->
         Settlement::Renew { ttl_ms } => renew(cx, id, ttl_ms),
         Settlement::Resize(lines) => resize(cx, id, lines),
         Settlement::StartCost => start_cost(cx, id),
+        Settlement::Update(change) => job::update(cx, id, change),
         Settlement::Report(command) => lease::report(cx, id, command),
     }
 }
@@ -159,19 +162,31 @@ fn release(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
 
-pub(crate) fn renew(cx: Context<'_>, id: HoldId, ttl_ms: u64) -> Decided {
+/// A hold that is still held, and the accounts of its paths.
+pub(super) fn renewable(cx: Context<'_>, id: HoldId) -> Result<(&PackedHold, Vec<Charge<'_>>), Rejection> {
     let (hold, parts) = alive(cx, id)?;
     check_held(hold, &parts)?;
-    let all = hold.lines.iter().map(|line| (line.scope, line.resource, Change::of(0, 1)));
-    let charges = charges(cx.state, all);
-    let quotas = charges.iter().filter_map(quota_of);
-    let expires_at = expiry(cx, quotas, Some(ttl_ms))?.expect("a time to live has an end");
+    Ok((hold, charges(cx.state, hold.lines.iter().map(|line| (line.scope, line.resource, Change::of(0, 1))))))
+}
+
+pub(crate) fn renew(cx: Context<'_>, id: HoldId, ttl_ms: u64) -> Decided {
+    let (hold, charges) = renewable(cx, id)?;
+    let asked =
+        expiry(cx, charges.iter().filter_map(quota_of), Some(ttl_ms))?.expect("a time to live has an end");
     let notice =
-        cx.state.preemptible(hold.id).filter(|terms| !terms.confirm_release).and_then(|terms| terms.notice);
-    let expires_at = notice
-        .and_then(|notice| std::num::NonZeroU64::new(notice.until.max(cx.now + 1)))
-        .map_or(expires_at, |until| until.min(expires_at));
-    let step = &mut Step { expires_at: Some(expires_at), ..Step::keeping(cx.state, hold) };
+        cx.state.preemptible(id).filter(|terms| !terms.confirm_release).and_then(|terms| terms.notice);
+    let ends = [notice.map(|notice| notice.until), cx.state.job_terms(id).run.map(|run| run.ends_at)];
+    let ends = ends.into_iter().filter_map(|end| NonZeroU64::new(end?.max(cx.now + 1)));
+    renew_until(cx, hold, ends.fold(asked, Ord::min), None)
+}
+
+pub(super) fn renew_until(
+    cx: Context<'_>,
+    hold: &PackedHold,
+    expires_at: NonZeroU64,
+    new_run: Option<RunTime>,
+) -> Decided {
+    let step = &mut Step { expires_at: Some(expires_at), new_run, ..Step::keeping(cx.state, hold) };
     let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
     let admission = Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) };
     let admitted = admission::admit(cx, step, admission)?;
@@ -257,7 +272,7 @@ fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decide
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its
 /// time is up, though the expiry may be recorded only with a later entry.
-fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a PackedHold, Vec<Part>), Rejection> {
+pub(super) fn alive<'a>(cx: Context<'a>, id: HoldId) -> Result<(&'a PackedHold, Vec<Part>), Rejection> {
     lease::refuse(cx.state, id)?;
     let hold = cx.state.live_hold(id).ok_or_else(|| closed(cx.state, id))?;
     let mut parts: Vec<Part> = hold.lines.iter().map(Part::of).collect();

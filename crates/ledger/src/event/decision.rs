@@ -5,7 +5,7 @@ use std::mem::take;
 use std::sync::Arc;
 
 use super::{Annotated, Body, Cause, Event, Overrun, Part, Scheduled, Touched};
-use crate::hold::{BookingId, HoldFlags};
+use crate::hold::{BookingId, HoldFlags, JobTerms};
 use crate::money::{
     Accounting, Basis, ChargeLine, Costing, CreditPayment, LineItem, Receipt, Refunded, Reported,
 };
@@ -23,6 +23,7 @@ pub(crate) struct Decision {
     /// Of a new hold.
     pub(crate) flags: HoldFlags,
     pub(crate) scheduling: Scheduling,
+    pub(crate) job: Option<Box<JobTerms>>,
     /// When, and by whom, the waiter of a new hold was queued.
     pub(crate) queued: Option<(LogTime, Arc<str>)>,
     /// The bookings that a forced change of a limit breaks.
@@ -48,6 +49,7 @@ impl Decision {
             booking: None,
             flags: HoldFlags::default(),
             scheduling: Scheduling::default(),
+            job: None,
             queued: None,
             broken: Vec::new(),
             actual_of: None,
@@ -71,6 +73,7 @@ impl Decision {
         let is_scheduled = self.scheduling.preemptible || self.queued.is_some();
         let is_itemized = is_scheduled
             || flags.any()
+            || self.job.is_some()
             || actual_of.is_some()
             || basis != Basis::Measured
             || self.refunded.is_some()
@@ -81,8 +84,13 @@ impl Decision {
             let (queued, broken) = (self.queued.take(), take(&mut self.broken));
             if is_itemized || !items.is_empty() {
                 let scheduling = if is_scheduled { self.scheduling } else { Scheduling::default() };
-                let scheduled =
-                    (is_scheduled || flags.any()).then_some(Scheduled { scheduling, flags, queued });
+                let job = self.job.as_deref().copied().unwrap_or_default();
+                let scheduled = (is_scheduled || flags.any() || job.any()).then_some(Scheduled {
+                    scheduling,
+                    flags,
+                    job,
+                    queued,
+                });
                 let itemization = Itemization {
                     items,
                     actual_of,
@@ -115,6 +123,7 @@ pub(crate) struct FlatEvent<'a> {
     pub(crate) booking: Option<BookingId>,
     pub(crate) flags: HoldFlags,
     pub(crate) scheduling: Scheduling,
+    pub(crate) job: Option<&'a JobTerms>,
     pub(crate) queued_by: Option<&'a Arc<str>>,
     pub(crate) broken: &'a [BookingId],
     pub(crate) actual_of: Option<HoldId>,
@@ -144,6 +153,7 @@ impl Event {
             booking: annotated.and_then(|it| it.booking),
             flags: scheduled.map(|it| it.flags).unwrap_or_default(),
             scheduling: scheduled.map(|it| it.scheduling).unwrap_or_default(),
+            job: scheduled.map(|it| &it.job).filter(|job| job.any()),
             queued_by: scheduled.and_then(|it| Some(&it.queued.as_ref()?.1)),
             broken: annotated.map_or(&[], |it| &it.broken),
             actual_of: itemization.and_then(|it| it.actual_of),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::EventLine;
-use crate::hold::{HoldFlags, Origin};
-use crate::pool::{Earmark, Progress, Scheduling, WaitTerms};
+use crate::hold::{HoldFlags, JobTerms, Origin};
+use crate::pool::{Earmark, NoticeCause, Progress, Scheduling, WaitTerms};
 use crate::{HoldId, LogTime, Path, Rejection, ScopeId};
 
 /// An event of a waiter or a victim. A grant is a `Reserved`, and the end of a notice an `Expired`.
@@ -13,6 +13,8 @@ pub struct QueueEvent {
     pub hold: HoldId,
     pub origin: Origin,
     pub lines: Vec<EventLine>,
+    /// Of a new waiter.
+    pub alternatives: Vec<Vec<EventLine>>,
     pub change: QueueChange,
 }
 
@@ -21,8 +23,18 @@ pub enum QueueChange {
     Queued(WaitTerms),
     Earmarked(Option<Earmark>),
     Dequeued(WaitEnd),
-    Preempted { claimant: HoldId, until: LogTime },
+    Preempted { claimant: HoldId, until: LogTime, cause: Option<NoticeCause> },
     Overdue,
+    Withdrawn,
+    Prioritized(i32),
+    Acknowledged,
+}
+
+impl QueueChange {
+    /// The notice before the end of a run time is none.
+    pub fn is_preemption(&self) -> bool {
+        matches!(self, Self::Preempted { cause, .. } if *cause != Some(NoticeCause::RunTime))
+    }
 }
 
 /// Why a waiter ended without a grant.
@@ -40,11 +52,13 @@ pub struct QueueScanned {
     pub progress: Progress,
 }
 
-/// The additions to a `Reserved` that is preemptible, has flags or has waited.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The additions to a `Reserved` that is preemptible, has flags or job terms, or has waited. A `Renewed` can have job
+/// terms too.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Scheduled {
     pub scheduling: Scheduling,
     pub flags: HoldFlags,
+    pub job: JobTerms,
     /// The time and the actor of a queued request.
     pub queued: Option<(LogTime, Arc<str>)>,
 }

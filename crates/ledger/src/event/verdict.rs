@@ -41,6 +41,11 @@ impl FlatEvent<'_> {
             Body::Reserved(Reserved { hold, expires_at, .. }) if self.flags.lease => {
                 self.lease(*hold, *expires_at)
             }
+            &Body::Reserved(Reserved { hold, expires_at, .. })
+                if let Some(job) = self.job.filter(|job| job.alternative > 0) =>
+            {
+                Granted::Alternative { hold, expires_at, position: job.alternative }
+            }
             Body::LeaseReported { hold, after, .. } => self.lease(*hold, after.expires_at),
             Body::Reserved(Reserved { hold, expires_at, .. }) => {
                 Granted::Hold { hold: *hold, expires_at: *expires_at }

@@ -181,7 +181,7 @@ impl State {
             Body::Rejected { rejection, .. } if !self.automation.alerts.is_empty() => {
                 self.note_rejection(rejection);
             }
-            Body::Queue(queue) if queue.change == QueueChange::Overdue => {
+            Body::Queue(queue) if matches!(queue.change, QueueChange::Overdue | QueueChange::Withdrawn) => {
                 let quotas = queue
                     .lines
                     .iter()

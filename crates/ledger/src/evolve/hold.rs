@@ -3,7 +3,7 @@
 use quorate_base::planted::{Bug, planted};
 
 use crate::event::{EventLine, HoldAfter, Reserved};
-use crate::hold::{Closing, HoldLines, Unsettled};
+use crate::hold::{Closing, HoldLines, JobTerms, Unsettled};
 use crate::money::{BookKey, BookRow};
 use crate::pool::PoolKey;
 use crate::state::{Row, RowKey};
@@ -54,6 +54,7 @@ impl State {
         after: Option<&HoldAfter>,
         closed: HoldState,
     ) {
+        self.note_release(event, id);
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
@@ -68,6 +69,7 @@ impl State {
         }
         self.erase(RowKey::Pool(PoolKey::Preemptible(id)));
         self.erase(RowKey::Pool(PoolKey::Flags(id)));
+        self.set_job_terms(id, JobTerms::default());
         self.remember_closed(id, closed, within);
         self.forget_markup(id);
     }
@@ -119,9 +121,9 @@ impl State {
     }
 
     /// Adds a live hold to the loads of bookings and pools, or takes it out.
-    fn index_hold(&mut self, id: HoldId, is_in: bool) {
-        self.bookings.add_to_timelines(&self.tree, &self.holds, id, if is_in { 1 } else { -1 });
-        self.pool.index_preemptible(&self.tree, &self.holds, id, is_in);
+    pub(super) fn index_hold(&mut self, id: HoldId, is_in: bool) {
+        self.bookings.add_to_timelines((&self.tree, &self.holds, &self.pool), id, if is_in { 1 } else { -1 });
+        self.pool.index_hold(&self.tree, &self.holds, id, is_in);
     }
 
     /// Before a scope is deleted: its parent inherits its expired holds, as it inherits its spends.

@@ -114,7 +114,7 @@ impl Loading {
                 Rest::Promises { .. } => {
                     if let Some(row) = self.pool.pop() {
                         state.load(Row::Pool(row))?;
-                        state.pool.refresh_pool(&state.tree);
+                        state.pool.refresh_pool(&state.tree, state.time);
                         continue;
                     }
                     state.load_timed(std::mem::take(&mut self.timed))?;
@@ -219,9 +219,12 @@ impl State {
         while let Some((id, parent, resource, limit)) = promise_of(self, account) {
             self.tree.promise_more(parent, resource, &limit.unwrap_or_default(), 1);
             self.pool.invalidate_account(&self.tree, (id, resource));
+            if self.sharing_at((id, resource)).notice_ms.is_some() {
+                self.pool.index_notice(&self.tree, id);
+            }
             account += 1;
         }
-        self.pool.refresh_pool(&self.tree);
+        self.pool.refresh_pool(&self.tree, self.time);
     }
 
     /// Templates, scopes and accounts are loaded before it.

@@ -12,6 +12,7 @@ mod automation;
 mod billing;
 mod charge;
 mod credit;
+mod history;
 mod hold;
 mod label_caps;
 pub(crate) mod loading;
@@ -263,6 +264,7 @@ impl State {
                 }
                 self.note_arrival(*scope);
                 self.admit_customer(*scope);
+                self.revive_history(*scope);
                 self.renumber_subtree(*scope, parent);
                 self.count_would_deny(overruns);
             }
@@ -321,6 +323,7 @@ impl State {
                 self.begin_floors();
                 let had_receipts = self.has(rules::RECEIPTS);
                 self.globals.version = *version;
+                self.reindex_pools();
                 if !had_receipts && self.has(rules::RECEIPTS) {
                     self.begin_receipts();
                 }

@@ -2,10 +2,12 @@
 
 use super::hold;
 use crate::event::{QueueChange, QueueEvent, QueueScanned, Touched, WaitEnd};
-use crate::hold::{BookingId, HoldFlags};
-use crate::pool::{Booking, Notice, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter};
+use crate::hold::{BookingId, HoldFlags, JobTerms};
+use crate::pool::{
+    Booking, LaneHistory, Notice, NoticeCause, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter,
+};
 use crate::state::{Due, Row, RowKey};
-use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State};
+use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State, rules};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -16,15 +18,65 @@ impl State {
         }
     }
 
+    #[inline]
+    pub(super) fn set_job_terms(&mut self, id: HoldId, terms: JobTerms) {
+        if terms.any() {
+            self.write(Row::Pool(PoolRow::Job(id, terms)));
+        } else if !self.holds.jobs.is_empty() {
+            self.erase(RowKey::Pool(PoolKey::Job(id)));
+        }
+    }
+
+    fn acknowledge(&mut self, id: HoldId) {
+        if self.job_terms(id).acknowledge_by.is_some() {
+            self.set_job_terms(id, JobTerms { acknowledge_by: None, ..self.job_terms(id) });
+        }
+    }
+
+    fn change_waiter(&mut self, id: HoldId, change: impl FnOnce(&mut Waiter)) {
+        let mut waiter = Waiter::clone(&self.pool.waiters()[&id]);
+        change(&mut waiter);
+        self.write(Row::Pool(PoolRow::Waiter(waiter.into())));
+    }
+
+    /// Does nothing to a firm hold.
+    fn change_preemptible(&mut self, id: HoldId, change: impl FnOnce(&mut Preemptible)) {
+        if let Some(mut terms) = self.preemptible(id).copied() {
+            change(&mut terms);
+            self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
+        }
+    }
+
+    /// The indexes of pools and bookings depend on the cluster version.
+    pub(super) fn reindex_pools(&mut self) {
+        if self.pool.is_fair == self.has(rules::FAIR_SHARING) {
+            return;
+        }
+        let rows: Vec<_> = self.pool.rows(&self.holds).map(Row::Pool).collect();
+        let rows: Vec<_> = rows.into_iter().chain(self.bookings_from(0).cloned().map(Row::Booking)).collect();
+        rows.iter().rev().for_each(|row| self.remove_row(row.key()));
+        self.pool.is_fair = !self.pool.is_fair;
+        rows.into_iter().for_each(|row| self.put_row(row));
+    }
+
     /// After all other rows, once scopes have their places.
     pub(crate) fn pool_row_fits(&self, row: &PoolRow) -> bool {
+        let is_known =
+            |lane: &LaneHistory| lane.borrowing.keys().all(|it| (it.0 as usize) < self.resources().len());
         match row {
-            PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) => self.live_hold(*id).is_some(),
+            PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) | PoolRow::Job(id, _) => {
+                self.live_hold(*id).is_some()
+            }
             PoolRow::Progress(root, _) => self.find_scope(*root).is_some(),
+            PoolRow::History(scope, it) => {
+                self.find_scope(*scope).is_some() && is_known(&it.subtree) && is_known(&it.own)
+            }
+            PoolRow::Retired(root, it) => self.find_scope(*root).is_some() && it.values().all(is_known),
             PoolRow::Waiter(waiter) => {
-                let mut lines = waiter.lines.iter();
+                let mut lines = waiter.choices().iter().flatten();
                 self.live_hold(waiter.id).is_none()
-                    && lines.len() > 0
+                    && waiter.choices().contains(&waiter.lines)
+                    && waiter.choices().iter().all(|lines| !lines.is_empty())
                     && lines.all(|line| {
                         self.find_scope(line.scope).is_some()
                             && (line.resource.0 as usize) < self.resources().len()
@@ -36,7 +88,7 @@ impl State {
     pub(crate) fn fold_queue(
         &mut self,
         event: &FlatEvent<'_>,
-        QueueEvent { hold, lines, change, .. }: &QueueEvent,
+        QueueEvent { hold, lines, alternatives, change, .. }: &QueueEvent,
     ) {
         let (id, revision) = (*hold, event.revision);
         match change {
@@ -46,20 +98,37 @@ impl State {
                 let waiter = Waiter {
                     id,
                     lines,
+                    alternatives: alternatives.iter().map(|lines| hold::lines(lines).to_vec()).collect(),
                     terms: terms.clone(),
                     queued_at: event.time,
                     signed,
                     earmark: None,
+                    seniority: 0,
                     revision,
                 };
                 self.write(Row::Pool(PoolRow::Waiter(waiter.into())));
                 self.add_hold_key(id, event);
             }
             QueueChange::Earmarked(earmark) => {
-                let waiter =
-                    Waiter { earmark: *earmark, revision, ..Waiter::clone(&self.pool.waiters()[&id]) };
-                self.write(Row::Pool(PoolRow::Waiter(waiter.into())));
+                let is_fair = self.has(rules::FAIR_SHARING);
+                if is_fair && self.pool.waiters()[&id].is_claimant() {
+                    self.note_preemption(id);
+                }
+                self.change_waiter(id, |waiter| {
+                    if is_fair && waiter.earmark.is_none() {
+                        waiter.seniority = revision;
+                    }
+                    (waiter.earmark, waiter.revision, waiter.lines) =
+                        (*earmark, revision, hold::lines(lines).to_vec());
+                });
             }
+            &QueueChange::Prioritized(priority) => {
+                self.change_waiter(id, |it| it.terms.scheduling.priority = priority)
+            }
+            QueueChange::Acknowledged if self.waiter(id).is_some() => {
+                self.change_waiter(id, |waiter| waiter.terms.acknowledge_within_ms = None);
+            }
+            QueueChange::Acknowledged => self.acknowledge(id),
             QueueChange::Dequeued(end) => {
                 let within = self.has_auth().then(|| self.common_scope(id)).flatten();
                 self.drop_waiter(id);
@@ -67,16 +136,29 @@ impl State {
                     if *end == WaitEnd::Cancelled { HoldState::Released } else { HoldState::Expired };
                 self.remember_closed(id, closed, within);
             }
-            &QueueChange::Preempted { claimant, until } => {
+            &QueueChange::Preempted { claimant, until, cause } => {
                 let root = self.root_of(lines[0].scope);
-                let notice = Some(Notice { root, claimant, until, revision, is_overdue: false });
-                let terms = Preemptible { notice, ..*self.preemptible(id).expect("a victim is preemptible") };
-                self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
+                let notice = Some(Notice { root, claimant, until, revision, is_overdue: false, cause });
+                self.change_preemptible(id, |terms| terms.notice = notice);
+                if cause == Some(NoticeCause::RunTime) {
+                    let mut terms = self.job_terms(id);
+                    terms.run.iter_mut().for_each(|run| run.notice_at = None);
+                    self.set_job_terms(id, terms);
+                } else if cause.is_some() {
+                    self.note_preemption(id);
+                }
             }
+            QueueChange::Withdrawn => self.change_preemptible(id, |terms| terms.notice = None),
             QueueChange::Overdue => {
-                let mut terms = *self.preemptible(id).expect("a victim is preemptible");
-                terms.notice.iter_mut().for_each(|notice| notice.is_overdue = true);
-                self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
+                self.change_preemptible(id, |terms| {
+                    terms.notice.iter_mut().for_each(|it| it.is_overdue = true)
+                });
+                // It ends with its release now, so its run time is no deadline any more.
+                let terms = self.job_terms(id);
+                self.set_job_terms(
+                    id,
+                    JobTerms { run: terms.run.filter(|run| run.notice_at.is_some()), ..terms },
+                );
             }
         }
     }
@@ -90,14 +172,17 @@ impl State {
     }
 
     pub(crate) fn fold_scheduled(&mut self, id: HoldId, event: &FlatEvent<'_>) {
+        let mut seniority = if self.has(rules::FAIR_SHARING) { event.revision } else { 0 };
         if event.queued_by.is_some() {
+            seniority =
+                self.waiter(id).filter(|it| it.earmark.is_some()).map_or(seniority, |it| it.seniority);
             self.drop_waiter(id);
         }
         if event.flags.any() {
             self.set_hold_flags(id, event.flags);
         }
         if let Scheduling { preemptible: true, priority, confirm_release } = event.scheduling {
-            let terms = Preemptible { priority, confirm_release, notice: None };
+            let terms = Preemptible { priority, confirm_release, notice: None, seniority };
             self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
         }
     }
@@ -113,21 +198,50 @@ impl State {
     /// The last step of folding any event.
     #[inline]
     pub(crate) fn note_for_pool(&mut self, event: &FlatEvent<'_>) {
+        if event.job.is_some() || !self.holds.jobs.is_empty() {
+            self.note_job(event);
+        }
         if self.pool.is_active() && !self.is_outside_pools(event) {
             event.touched.iter().for_each(|touched| {
                 self.pool.invalidate_account(&self.tree, (touched.scope, touched.resource));
             });
-            if !self.pool.waiters().is_empty() {
+            if self.has(rules::FAIR_SHARING) {
+                self.note_borrowing(event);
+                self.note_readmission(event);
+                // Whether a tree is scheduled depends on its loads.
+                self.pool.refresh_pool(&self.tree, self.time);
+                self.wake(event);
+            } else if !self.pool.waiters().is_empty() {
                 self.wake(event);
             }
         }
-        self.pool.refresh_pool(&self.tree);
+        self.pool.refresh_pool(&self.tree, self.time);
+    }
+
+    fn note_job(&mut self, event: &FlatEvent<'_>) {
+        match (event.hold(), event.job) {
+            (Some(id), Some(job)) => self.set_job_terms(id, *job),
+            // A request for a hold shows that its grant has arrived.
+            (Some(id), None) if event.cause.request().is_some() => self.acknowledge(id),
+            _ => {}
+        }
+    }
+
+    /// A preemptible hold that grows or runs longer becomes a guest of the present heads.
+    fn note_readmission(&mut self, event: &FlatEvent<'_>) {
+        if let Some(id) = event.hold().filter(|_| !matches!(event.body, Body::Reserved(_)))
+            && (event.job.is_some() || self.growths(event).any(|(_, growth)| growth > 0))
+        {
+            self.change_preemptible(id, |terms| terms.seniority = event.revision);
+        }
     }
 
     /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
     fn is_outside_pools(&self, event: &FlatEvent<'_>) -> bool {
         let is_outside = |touched: &Touched| !self.pool.is_active_in(self.root_of(touched.scope));
-        event.body.is_routine() && event.touched.first().is_some_and(is_outside)
+        event.body.is_routine()
+            && !event.scheduling.preemptible
+            && event.touched.first().is_some_and(is_outside)
     }
 
     /// Notes the trees in which an event may let a waiter proceed.
@@ -148,6 +262,11 @@ impl State {
                 return;
             }
             Body::DenialsCounted { .. } => return,
+            Body::ClusterUpgraded { .. } if self.has(rules::FAIR_SHARING) => {
+                let roots: Vec<_> =
+                    self.trees().map(|root| root.id).filter(|root| self.is_scheduled(*root)).collect();
+                return self.woken.extend(roots);
+            }
             Body::Consumed(spend) if spend.hold.is_none() => return,
             Body::PriceSet { .. }
             | Body::PriceListed(_)
@@ -169,8 +288,8 @@ impl State {
                 path.parent().and_then(|parent| self.scope_at(&parent)).map(|parent| parent.id)
             }
             // A shorter hold may leave room beside a booking.
-            Body::Renewed { hold, .. } if !self.bookings.is_empty() => {
-                self.live_hold(*hold).map(|hold| hold.lines[0].scope)
+            Body::Renewed { hold, .. } if !self.bookings.is_empty() || event.job.is_some() => {
+                self.live_hold(*hold).and_then(|hold| self.lines_of(hold).next()).map(|(line, _)| line.scope)
             }
             _ => event.touched.first().map(|touched| self.root_of(touched.scope)).filter(|root| {
                 event.touched.iter().any(|touched| {
@@ -180,15 +299,17 @@ impl State {
                 })
             }),
         };
-        self.woken.extend(scope.map(|scope| self.root_of(scope)).filter(|root| self.pool.is_awaited(*root)));
+        self.woken.extend(scope.map(|scope| self.root_of(scope)).filter(|root| self.is_scheduled(*root)));
     }
 
     pub(crate) fn set_pool_row(&mut self, key: PoolKey, row: Option<PoolRow>) {
-        let PoolKey::Flags(id) = key else { return self.pool.set_row(&self.tree, &self.holds, key, row) };
-        // A lasting hold does not end on the timelines.
-        self.bookings.add_to_timelines(&self.tree, &self.holds, id, -1);
-        self.holds.set_flags(id, if let Some(PoolRow::Flags(_, flags)) = row { Some(flags) } else { None });
-        self.bookings.add_to_timelines(&self.tree, &self.holds, id, 1);
+        let hold = match key {
+            PoolKey::Preemptible(id) | PoolKey::Flags(id) | PoolKey::Job(id) => Some(id),
+            _ => None,
+        };
+        hold.into_iter().for_each(|id| self.index_hold(id, false));
+        self.pool.set_row(&self.tree, &mut self.holds, key, row);
+        hold.into_iter().for_each(|id| self.index_hold(id, true));
     }
 
     pub(crate) fn set_booking(&mut self, id: BookingId, booking: Option<Booking>) {
@@ -200,13 +321,13 @@ impl State {
             let more = sign * (windows.len() * lines.len()).cast_signed();
             self.holds.count_holds(&self.tree, lines.first().map(|line| line.scope), more);
         }
-        self.bookings.put(&self.tree, &self.holds, id, booking);
+        self.bookings.put((&self.tree, &self.holds, &self.pool), id, booking);
     }
 
     pub(crate) fn set_draw(&mut self, id: BookingId, hold: HoldId, draws: bool) {
         self.mark(RowKey::Booking(id));
         let before = self.bookings[&id].deadline().0;
-        self.bookings.put_draw(&self.tree, &self.holds, id, hold, draws);
+        self.bookings.put_draw((&self.tree, &self.holds, &self.pool), id, hold, draws);
         self.deadlines.reschedule(Due::Booking(id), Some(before), Some(self.bookings[&id].deadline().0));
     }
 }

@@ -49,13 +49,13 @@ impl State {
             self.live_holds_from(0).filter(|hold| hold.lines.iter().any(|line| line.resource == resource));
         for id in holds.map(|hold| hold.id).collect::<Vec<_>>() {
             self.mark(RowKey::Hold(id));
-            self.pool.index_preemptible(&self.tree, &self.holds, id, false);
+            self.pool.index_hold(&self.tree, &self.holds, id, false);
             self.holds.restate(id, |hold| {
                 for line in hold.lines.iter_mut().filter(|line| line.resource == resource) {
                     (line.held, line.used) = (to.amount(line.held), to.amount(line.used));
                 }
             });
-            self.pool.index_preemptible(&self.tree, &self.holds, id, true);
+            self.pool.index_hold(&self.tree, &self.holds, id, true);
         }
         for mut booking in bookings {
             booking

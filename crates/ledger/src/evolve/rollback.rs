@@ -30,7 +30,7 @@ impl State {
         for (key, row) in self.undo.take().expect("a savepoint is open").into_iter().rev() {
             self.put_back(key, row);
         }
-        self.pool.refresh_pool(&self.tree);
+        self.pool.refresh_pool(&self.tree, self.time);
         self.changed.truncate(savepoint.changed);
         self.undo = savepoint.outer;
     }
@@ -64,7 +64,10 @@ impl State {
                 self.retries.requests.restore(request_floor);
                 self.tree.set_next_scope(next_scope);
             }
-            Row::Globals(globals) => self.globals = globals,
+            Row::Globals(globals) => {
+                self.globals = globals;
+                self.reindex_pools();
+            }
             Row::Resource(id, resource) => *self.tree.resource_mut(id) = resource,
             Row::Template(_, template) => _ = self.tree.put_template(template),
             Row::Scope { id, .. } => self.put_back_scope(id, row),
@@ -94,7 +97,7 @@ impl State {
     /// Of numbered rows, such as credits, only the last can be removed.
     pub(super) fn remove_row(&mut self, key: RowKey) {
         match key {
-            RowKey::Globals => self.globals = Globals::default(),
+            RowKey::Globals => self.put_row(Row::Globals(Globals::default())),
             RowKey::Resource(_) => self.tree.pop_resource(&self.globals.deleted_resources),
             RowKey::Template(_) => self.tree.pop_template(),
             RowKey::Scope(id) => self.drop_scope(id),

@@ -271,7 +271,7 @@ impl State {
 
     pub(crate) fn add_timed_holds(&mut self, holds: &[HoldId], sign: i128) {
         for &hold in holds {
-            self.bookings.add_to_timelines(&self.tree, &self.holds, hold, sign);
+            self.bookings.add_to_timelines((&self.tree, &self.holds, &self.pool), hold, sign);
             if let Some(billing) = self.billing(hold).cloned() {
                 self.add_burn(&billing, sign);
             }

@@ -34,6 +34,7 @@ impl State {
         });
         self.note_arrival(id);
         self.admit_customer(id);
+        self.revive_history(id);
     }
 
     /// Hangs a scope where a path says, with everything below it. A root stays a root.
@@ -46,6 +47,7 @@ impl State {
         self.pool.invalidate_scope(id);
         self.add_timed_holds(&moved, -1);
         self.tree.move_scope(id, above, path);
+        self.pool.index_notice(&self.tree, id);
         if let Some((from, to)) = parent.zip(above).filter(|(from, to)| from != to) {
             self.holds.scope_moved(&self.tree, id, from, to);
         }
@@ -58,6 +60,7 @@ impl State {
         self.rehome_keys(id);
         self.rehome_unsettled(id);
         self.drop_books(id);
+        self.retire_history(id);
         // Marked before the scope: put back after it.
         let resources: Vec<ResourceId> =
             self.scope(id).accounts.iter().map(|account| account.resource).collect();
@@ -79,6 +82,7 @@ impl State {
         for account in &self.tree.remove_scope(id).accounts {
             self.deadlines.reschedule(Due::Quota(id, account.resource), deadline_of(account), None);
         }
+        self.pool.index_notice(&self.tree, id);
     }
 
     pub(super) fn delete_resource(&mut self, resource: ResourceId) {

@@ -1,6 +1,7 @@
 //! Holds: reservations, and what becomes of them.
 
 pub(crate) mod index;
+mod job;
 mod packed;
 mod table;
 mod unsettled;
@@ -14,7 +15,7 @@ use crate::value::Rising;
 use crate::{Amount, Labels, LogTime, ResourceId, Revision, ScopeId};
 
 pub(crate) use self::table::*;
-pub use self::{index::*, packed::*, unsettled::*};
+pub use self::{index::*, job::*, packed::*, unsettled::*};
 
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;

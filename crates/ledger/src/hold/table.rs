@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::OnceLock;
 
-use super::{ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, PackedHold, UnsettledHolds};
+use super::{
+    ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, JobTerms, PackedHold, PlannedHold, UnsettledHolds,
+};
 use crate::value::{MAX_DEPTH, Rising, set_entry};
 use crate::{LogTime, Place, Revision, Scope, ScopeId, Tree};
 
@@ -24,6 +26,7 @@ pub(crate) struct Holds {
     pub(crate) unsettled: UnsettledHolds,
     /// Only of the holds that have any.
     flags: BTreeMap<HoldId, HoldFlags>,
+    pub(crate) jobs: BTreeMap<HoldId, JobTerms>,
     /// The number of live leases; follows from the flags.
     leases: BTreeMap<Place, usize>,
 }
@@ -87,9 +90,12 @@ impl Holds {
         };
     }
 
-    /// The expiry of a hold, if bookings and guarantees may rely on it.
-    pub(crate) fn planned_end(&self, hold: &PackedHold) -> Option<NonZeroU64> {
-        hold.expires_at.filter(|_| !self.hold_flags(hold.id).lasting)
+    pub(crate) fn job_terms(&self, id: HoldId) -> JobTerms {
+        self.jobs.get(&id).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn planned<'a>(&self, hold: &'a PackedHold) -> PlannedHold<'a> {
+        PlannedHold::new(&hold.lines, hold.expires_at, self.hold_flags(hold.id), self.job_terms(hold.id).run)
     }
 
     pub(crate) fn len(&self) -> usize {

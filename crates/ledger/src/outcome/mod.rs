@@ -79,6 +79,15 @@ pub enum Granted {
         /// From the decision until then: a client has no log time to compare with.
         ttl_ms: u32,
     },
+    /// A hold was made of other lines than the request's first.
+    Alternative {
+        /// Which.
+        hold: HoldId,
+        /// When it dies, in log time.
+        expires_at: Option<NonZeroU64>,
+        /// From 1.
+        position: u8,
+    },
 }
 
 /// What most answers have nothing of.

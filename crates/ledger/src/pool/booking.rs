@@ -77,8 +77,10 @@ impl Booking {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Bookings {
     pub(super) by_id: BTreeMap<BookingId, Booking>,
-    /// Both follow from the bookings and the holds.
+    /// These follow from the bookings and the holds.
     pub(super) draws: BTreeMap<HoldId, BookingId>,
+    /// By line.
+    pub(super) drawn: BTreeMap<(BookingId, usize), i128>,
     pub(super) timelines: BTreeMap<Place, Timeline>,
 }
 

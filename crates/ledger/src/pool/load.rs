@@ -7,9 +7,12 @@ use std::collections::BTreeMap;
 use smallvec::SmallVec;
 
 use super::{Pool, toggle};
-use crate::tree::Sharing;
+use crate::tree::{DEFAULT_NOTICE_MS, Sharing};
 use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree};
-use View::{Claimed, Current, Earmarked, Firm, Kept, Overdue, Preemptible, Projected, Promised};
+use View::{
+    Claimed, Current, Earmarked, Firm, FirmWanted, Kept, Lasting, Overdue, Preemptible, Projected, Promised,
+    Wanted,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum View {
@@ -31,23 +34,42 @@ pub(crate) enum View {
     Earmarked,
     /// The sum of overdue victims.
     Overdue,
+    /// `Current` with all waiters. This and the next two views need cluster version 15.
+    Wanted,
+    /// `Firm` with all firm waiters.
+    FirmWanted,
+    /// Lasting holds alone, over guarantees.
+    Lasting,
 }
 
-const VIEWS: [View; 9] = [Promised, Kept, Firm, Current, Claimed, Projected, Preemptible, Earmarked, Overdue];
+const VIEWS: [View; 12] = [
+    Promised,
+    Kept,
+    Firm,
+    Current,
+    Claimed,
+    Projected,
+    Preemptible,
+    Earmarked,
+    Overdue,
+    Wanted,
+    FirmWanted,
+    Lasting,
+];
 
 type Sums = [i128; VIEWS.len()];
 
 impl View {
     fn floor(self, sharing: &Sharing<Amount>) -> i128 {
         match self {
-            Promised | Firm => sharing.guaranteed(),
-            Kept | Current | Claimed | Projected => sharing.kept(),
+            Promised | Firm | FirmWanted | Lasting => sharing.guaranteed(),
+            Kept | Current | Claimed | Projected | Wanted => sharing.kept(),
             Preemptible | Earmarked | Overdue => 0,
         }
     }
 
     fn counted(self, taken: i128) -> i128 {
-        if matches!(self, Firm | Current | Claimed | Projected) { taken } else { 0 }
+        if matches!(self, Firm | Current | Claimed | Projected | Wanted | FirmWanted) { taken } else { 0 }
     }
 }
 
@@ -58,6 +80,15 @@ pub(crate) struct LoadNode {
     contribution: Sums,
     parent: Option<ScopeId>,
     borrows: bool,
+}
+
+impl LoadNode {
+    /// Lasting holds alone make no pool.
+    fn is_pooled(&self) -> bool {
+        [&self.extra, &self.contribution]
+            .iter()
+            .any(|sums| sums[..Lasting as usize].iter().any(|sum| *sum != 0))
+    }
 }
 
 /// Units of capacities, by the place of their line.
@@ -140,6 +171,17 @@ impl Tree {
         capacities.map(|line| ((line.scope, line.resource), line.live().units())).collect()
     }
 
+    /// The notice of a hold: at several scopes, the shortest.
+    pub(crate) fn notice_of(&self, lines: &[HoldLine]) -> u64 {
+        let demand = self.demand(lines);
+        let held: Vec<_> = demand.iter().map(|(place, _)| place.1).collect();
+        demand
+            .iter()
+            .map(|(place, _)| self.notice_at(place.0, &held, &held))
+            .min()
+            .unwrap_or(DEFAULT_NOTICE_MS)
+    }
+
     /// The sums of a demand at all places of its paths.
     pub(crate) fn spread(&self, demand: &Demand) -> BTreeMap<Place, i128> {
         let mut sums = BTreeMap::new();
@@ -166,8 +208,8 @@ impl Pool {
     pub(crate) fn is_pooled(&self, tree: &Tree, (scope, resource): Place) -> bool {
         self.is_active() && {
             let top = (tree.root_of(scope), resource);
-            self.loads.contains_key(&top)
-                || self.heads.contains_key(&top.0) && self.awaited.contains_key(&top)
+            self.loads.get(&top).is_some_and(|node| !self.is_fair || node.is_pooled())
+                || self.head(top.0).is_some() && self.awaited.contains_key(&top)
         }
     }
 
@@ -217,8 +259,8 @@ impl Pool {
         let extra = node.extra;
         let contribution =
             VIEWS.map(|view| extra[view as usize].max(view.floor(&sharing) - view.counted(taken)));
-        let borrows =
-            extra[Preemptible as usize] > 0 && taken + extra[Projected as usize] > sharing.guaranteed();
+        let has_candidates = extra[Preemptible as usize] > 0 || self.is_fair && extra[Earmarked as usize] > 0;
+        let borrows = has_candidates && taken + extra[Projected as usize] > sharing.guaranteed();
         let new = LoadNode { extra, contribution, parent, borrows };
         let old = std::mem::replace(node, new.clone());
         if [extra, contribution] == [Sums::default(); 2] {

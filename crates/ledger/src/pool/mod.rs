@@ -1,21 +1,27 @@
 //! Shared pools: the loads under guarantees, the queue, the victims of reclaim, and bookings.
 
 mod booking;
+mod history;
 mod load;
+mod needs;
+mod old_order;
+mod old_pass;
 mod order;
-mod pass;
 mod steps;
 mod store;
 mod timeline;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::access::Identity;
-use crate::hold::{HoldFlags, Origin, Tags};
+use crate::hold::{HoldFlags, JobTerms, Origin, Tags};
 use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId};
 
-pub use self::booking::*;
-pub(crate) use self::{load::*, order::*, pass::*, steps::*, store::*, timeline::*};
+pub use self::{booking::*, history::*};
+pub(crate) use self::{
+    load::*, needs::*, old_order::*, old_pass::*, order::*, steps::*, store::*, timeline::*,
+};
 
 /// The standing of a request in the queue, and of its hold in a reclaim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -36,6 +42,8 @@ pub struct WaitTerms {
     pub commit: bool,
     pub ttl_ms: Option<u64>,
     pub tags: Option<Arc<Tags>>,
+    pub run_ms: Option<u64>,
+    pub acknowledge_within_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +52,8 @@ pub struct Waiter {
     pub id: HoldId,
     /// As held. The first has the scope whose fair share applies.
     pub lines: Vec<HoldLine>,
+    /// Empty, or two and more. `lines` is then the first, or the last that had an earmark.
+    pub alternatives: Vec<Vec<HoldLine>>,
     pub terms: WaitTerms,
     pub queued_at: LogTime,
     /// The actor with its identity, whose permissions are checked again at the grant.
@@ -51,6 +61,8 @@ pub struct Waiter {
     pub earmark: Option<Earmark>,
     /// Of its last change.
     pub revision: Revision,
+    /// The revision of its appointment as a head, or else of its claim; 0 before cluster version 15.
+    pub seniority: Revision,
 }
 
 /// Why room is kept for a waiter.
@@ -60,7 +72,7 @@ pub enum Earmark {
     Claim,
     /// It also needs room that earlier victims free beyond the need of their claimants.
     DependentClaim,
-    /// It is the head of the queue, and its backfill window has passed.
+    /// It is a head of the queue: its backfill window has passed.
     Head,
 }
 
@@ -70,16 +82,30 @@ pub struct Preemptible {
     pub priority: i32,
     pub confirm_release: bool,
     pub notice: Option<Notice>,
+    /// That of its waiter, or the revision of its grant or growth. It is a guest of the heads with a lower one.
+    pub seniority: Revision,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Notice {
     pub root: ScopeId,
-    /// It may have left the queue since.
+    /// It may have left the queue since; 0 for none.
     pub claimant: HoldId,
     pub until: LogTime,
     pub revision: Revision,
     pub is_overdue: bool,
+    /// `None` before cluster version 15.
+    pub cause: Option<NoticeCause>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NoticeCause {
+    Guarantee,
+    Guest,
+    Priority,
+    Booking,
+    Cut,
+    RunTime,
 }
 
 /// The work that the queue of a tree leaves to later log entries.
@@ -106,6 +132,9 @@ pub enum PoolKey {
     Waiter(HoldId),
     Progress(ScopeId),
     Flags(HoldId),
+    Job(HoldId),
+    History(ScopeId),
+    Retired(ScopeId),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,6 +143,9 @@ pub enum PoolRow {
     Waiter(Arc<Waiter>),
     Progress(ScopeId, Progress),
     Flags(HoldId, HoldFlags),
+    Job(HoldId, JobTerms),
+    History(ScopeId, Arc<History>),
+    Retired(ScopeId, Arc<Retired>),
 }
 
 impl PoolRow {
@@ -123,6 +155,9 @@ impl PoolRow {
             Self::Waiter(waiter) => PoolKey::Waiter(waiter.id),
             Self::Progress(root, _) => PoolKey::Progress(*root),
             Self::Flags(hold, _) => PoolKey::Flags(*hold),
+            Self::Job(hold, _) => PoolKey::Job(*hold),
+            Self::History(scope, _) => PoolKey::History(*scope),
+            Self::Retired(root, _) => PoolKey::Retired(*root),
         }
     }
 }
@@ -134,6 +169,42 @@ impl Waiter {
 
     pub fn is_claimant(&self) -> bool {
         matches!(self.earmark, Some(Earmark::Claim | Earmark::DependentClaim))
+    }
+
+    pub(crate) fn is_head(&self) -> bool {
+        self.earmark == Some(Earmark::Head)
+    }
+
+    /// The position of its lines among its alternatives.
+    pub fn alternative(&self) -> u8 {
+        (0..=u8::MAX)
+            .zip(&self.alternatives)
+            .find(|(_, lines)| **lines == self.lines)
+            .map_or(0, |found| found.0)
+    }
+
+    /// The lines of each alternative.
+    pub fn choices(&self) -> &[Vec<HoldLine>] {
+        if self.alternatives.is_empty() { std::slice::from_ref(&self.lines) } else { &self.alternatives }
+    }
+
+    /// The waiter with each alternative as its lines. A claim is for one of them.
+    pub(crate) fn variants(&self) -> impl Iterator<Item = Cow<'_, Self>> {
+        self.choices().iter().map(|lines| {
+            if *lines == self.lines {
+                return Cow::Borrowed(self);
+            }
+            let earmark = self.earmark.filter(|_| self.is_head());
+            Cow::Owned(Self { lines: lines.clone(), earmark, ..self.clone() })
+        })
+    }
+
+    pub(crate) fn priority(&self) -> i32 {
+        self.terms.scheduling.priority
+    }
+
+    pub(crate) fn is_firm(&self) -> bool {
+        !self.terms.scheduling.preemptible
     }
 
     pub(crate) fn home(&self) -> ScopeId {

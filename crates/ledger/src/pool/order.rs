@@ -1,4 +1,4 @@
-//! The order of waiters: each scope ranks its children and its own classes of waiters.
+//! The fair order of waiters. Each scope ranks its *lanes*: one for each child, and one for its own waiters.
 //!
 //! As with loads, a node remembers its entry in its parent, so stale nodes can be refreshed in any order.
 
@@ -6,113 +6,114 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
-use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
-use super::{Earmark, Pool, View, Waiter, toggle};
+use super::{HISTORY_DECIMALS, Need, Needs, Pool, View, Waiter, rescaled, toggle};
 use crate::hold::HoldFlags;
-use crate::{HoldId, Place, ResourceId, ResourceKind, ScopeId, Tree};
+use crate::tree::Sharing;
+use crate::{HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, Revision, ScopeId, Tree};
 
-/// The fractional bits of a share.
-pub(crate) const SHARE_BITS: u32 = 120;
+/// Shares decay between events, so all lanes are ranked anew this often.
+const RANKING_MS: u64 = 60_000;
+
+/// The weight of average borrowing against present borrowing.
+const HISTORY_WEIGHT: i128 = 10;
 
 /// All that a decision reads of a waiter.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Shape {
-    lines: SmallVec<[(Place, i128); 1]>,
+    /// With the number of their alternative.
+    lines: SmallVec<[(usize, Place, i128); 1]>,
     priority: i32,
     preemptible: bool,
     flags: HoldFlags,
     commit: bool,
     ttl_ms: Option<u64>,
+    run_ms: Option<u64>,
     /// Labels select the prices of budgets.
     labels: Option<String>,
 }
 
+pub(crate) fn shape(tree: &Tree, waiter @ Waiter { terms, .. }: &Waiter) -> Shape {
+    let lines =
+        || waiter.choices().iter().enumerate().flat_map(|(n, lines)| lines.iter().map(move |it| (n, it)));
+    let has_budget = lines().any(|(_, line)| tree.resource(line.resource).kind == ResourceKind::Budget);
+    Shape {
+        lines: lines().map(|(n, line)| (n, (line.scope, line.resource), line.held.units())).collect(),
+        priority: terms.scheduling.priority,
+        preemptible: terms.scheduling.preemptible,
+        flags: terms.flags,
+        commit: terms.commit,
+        ttl_ms: terms.ttl_ms,
+        run_ms: terms.run_ms,
+        labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
+    }
+}
+
+/// The order within a scope.
+pub(crate) type Turn = (Reverse<i32>, HoldId);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Item {
-    /// The first waiter of a class.
-    Waiter(HoldId),
-    Child(ScopeId),
-}
-
-pub(super) type Turn = (Reverse<i32>, HoldId);
-
-/// By share, then by turn.
-pub(super) type Ranking = BTreeSet<(I256, Turn, Item)>;
-
-type Units = SmallVec<[(ResourceId, i128); 2]>;
-
-#[derive(Debug, Clone, Default)]
-pub(crate) struct QueueNode {
-    /// The number of waiters at and below the scope.
-    pub(super) depth: isize,
-    pub(super) all: Ranking,
-    /// The items that may have a waiter within a guarantee.
-    pub(super) entitled: Ranking,
-    /// The children with a waiter that outranks a hold of its own scope.
-    pub(super) outranking: Ranking,
-    own: BTreeSet<Turn>,
-    needs: BTreeMap<ResourceId, BTreeSet<(i128, Item)>>,
-    /// The shares below were computed with them.
-    limits: Units,
-    listing: Listing,
-}
-
-/// A node as its parent has it.
-#[derive(Debug, Clone, Default, PartialEq)]
-struct Listing {
-    parent: Option<ScopeId>,
-    depth: isize,
-    entry: Option<Entry>,
+pub(crate) struct Rank {
+    share: I256,
+    admitted: Revision,
+    arrival: HoldId,
+    /// A child, or the scope itself.
+    pub(crate) lane: ScopeId,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct Entry {
-    rank: (I256, Turn, Item),
-    is_entitled: bool,
-    is_outranking: bool,
-    needs: Units,
+pub(crate) struct Lane {
+    rank: Rank,
+    pub(crate) needs: Vec<Need>,
+    /// It has an idle guarantee, or a waiter that outranks a hold of its own scope.
+    pub(crate) may_preempt: bool,
 }
 
-impl QueueNode {
-    /// For each capacity that a waiter asks for, the least that all of them need.
-    pub(crate) fn needs(&self) -> impl Iterator<Item = (ResourceId, i128)> {
-        self.needs.iter().map(|(resource, needs)| {
-            (*resource, needs.first().filter(|_| needs.len() == self.all.len()).map_or(0, |least| least.0))
-        })
-    }
+#[derive(Debug, Clone, Default)]
+pub(crate) struct OrderNode {
+    /// The number of waiters at and below the scope.
+    pub(super) depth: isize,
+    pub(crate) ranks: BTreeSet<Rank>,
+    /// Those of the lanes that may preempt.
+    pub(crate) preempting: BTreeSet<Rank>,
+    needs: Needs,
+    /// The first of each of its own classes.
+    pub(crate) own: BTreeMap<Turn, Vec<Need>>,
+    own_needs: Needs,
+    pub(crate) own_lane: Option<Lane>,
+    /// As its parent has it.
+    pub(crate) lane: Option<Lane>,
+    listed: Option<(ScopeId, isize)>,
+    basis: Vec<Basis>,
+}
 
-    pub(crate) fn share(&self) -> I256 {
-        self.listing.entry.as_ref().map_or(I256::ZERO, |entry| entry.rank.0)
-    }
+/// The facts of a quota that the shares below it depend on.
+#[derive(Debug, Clone, PartialEq)]
+struct Basis {
+    resource: ResourceId,
+    contended_limit: Option<i128>,
+    half_life_ms: Option<u64>,
+}
 
-    /// Most changes leave the needs of a child as they are.
-    fn replace(&mut self, old: Option<&Entry>, new: Option<&Entry>) {
-        let keeps_needs =
-            old.zip(new).is_some_and(|(old, new)| old.rank.2 == new.rank.2 && old.needs == new.needs);
-        for (entry, is_in) in [(old, false), (new, true)] {
-            let Some(entry) = entry else { continue };
-            toggle(&mut self.all, entry.rank, is_in);
-            if entry.is_entitled {
-                toggle(&mut self.entitled, entry.rank, is_in);
-            }
-            if entry.is_outranking {
-                toggle(&mut self.outranking, entry.rank, is_in);
-            }
-            for &(resource, units) in entry.needs.iter().filter(|_| !keeps_needs) {
-                toggle(self.needs.entry(resource).or_default(), (units, entry.rank.2), is_in);
-            }
+impl OrderNode {
+    fn list(&mut self, lane: Option<&Lane>, sign: isize) {
+        let Some(lane) = lane else { return };
+        toggle(&mut self.ranks, lane.rank, sign > 0);
+        if lane.may_preempt {
+            toggle(&mut self.preempting, lane.rank, sign > 0);
         }
-        if !keeps_needs {
-            self.needs.retain(|_, needs| !needs.is_empty());
-        }
+        self.needs.add(&lane.needs, sign);
     }
 }
 
 impl Pool {
+    pub(crate) fn order_at(&self, scope: ScopeId) -> Option<&OrderNode> {
+        self.order.get(&scope)
+    }
+
     pub(super) fn index_class(&mut self, tree: &Tree, waiter: &Waiter, root: ScopeId, is_in: bool) {
-        let (shape, home) = (shape(tree, waiter), waiter.home());
+        let shape = shape(tree, waiter);
         let class = self.classes.entry(shape.clone()).or_default();
         let old = class.first().copied();
         toggle(class, waiter.id, is_in);
@@ -123,163 +124,247 @@ impl Pool {
         if old == new {
             return;
         }
-        let demand = tree.demand(&waiter.lines);
-        let mut needs: Units = demand
-            .iter()
-            .filter(|(place, _)| place.0 == home)
-            .map(|(place, units)| (place.1, *units))
-            .collect();
-        // The guarantees of lines at other scopes are not indexed.
-        let is_entitled = needs.len() < demand.len();
-        // Their resources count for the share all the same, or a first line of something else would dodge it.
-        for ((_, resource), _) in demand {
-            needs.extend(needs.iter().all(|need| need.0 != resource).then_some((resource, 0)));
+        old.into_iter().for_each(|id| toggle(&mut self.scanned, (root, id), false));
+        self.scanned.extend(new.map(|id| (root, id)));
+        if !self.is_fair {
+            return self.index_old_class(tree, waiter, [old, new]);
         }
-        let turn = |id| (Reverse(shape.priority), id);
-        let entry = |id| Entry {
-            rank: (I256::ZERO, turn(id), Item::Waiter(id)),
-            is_entitled,
-            is_outranking: false,
-            needs: needs.clone(),
+        let (node, priority) = (self.order.entry(waiter.home()).or_default(), Reverse(waiter.priority()));
+        if let Some(needs) = old.and_then(|id| node.own.remove(&(priority, id))) {
+            node.own_needs.add(&needs, -1);
+        }
+        if let Some(id) = new {
+            let needs = Need::of(tree, waiter);
+            node.own_needs.add(&needs, 1);
+            node.own.insert((priority, id), needs);
+        }
+    }
+
+    /// The limit of a place, if its holds and waiters together would exceed it.
+    fn contended_limit(&self, tree: &Tree, place: Place) -> Option<i128> {
+        let limit = tree.quota_at(place).and_then(Quota::assured);
+        limit.filter(|limit| {
+            [View::Wanted, View::FirmWanted].iter().any(|view| self.load_at(tree, place, *view) > *limit)
+        })
+    }
+
+    pub(crate) fn is_contended(&self, tree: &Tree, place: Place) -> bool {
+        tree.places_up(place).any(|above| self.contended_limit(tree, above).is_some())
+    }
+
+    /// The branch of a scope under the topmost contended limit, or else under the root.
+    pub(crate) fn team_of(&self, tree: &Tree, scope: ScopeId) -> ScopeId {
+        let path: SmallVec<[ScopeId; 8]> = tree.path_up(scope).map(|above| above.id).collect();
+        let is_contended = |above: &ScopeId| {
+            self.order_at(*above).is_some_and(|node| node.basis.iter().any(|it| it.contended_limit.is_some()))
         };
-        let node = self.queues.entry(home).or_default();
-        node.replace(old.map(entry).as_ref(), new.map(entry).as_ref());
-        for (first, is_in) in [(old, false), (new, true)] {
-            let Some(id) = first else { continue };
-            toggle(&mut node.own, turn(id), is_in);
-            toggle(&mut self.scanned, (root, id), is_in);
-        }
+        let pool = path.iter().rposition(is_contended).unwrap_or(path.len() - 1);
+        path[pool.saturating_sub(1)]
     }
 
-    /// The borrowed fraction of the limit above, divided by the weight.
-    pub(crate) fn weighted_share(&self, tree: &Tree, place: Place) -> I256 {
-        let sharing = tree.sharing_at(place);
-        let borrowed = self.load_at(tree, place, View::Projected) - sharing.guaranteed();
-        let Some(limit) = tree.limit_above(place).filter(|_| borrowed > 0) else { return I256::ZERO };
-        let weight = sharing.weight.unwrap_or(Decimal::ONE);
-        (I256::new(borrowed) << SHARE_BITS) * 10i128.pow(weight.scale())
-            / (I256::new(limit.units().max(1)) * weight.mantissa())
+    /// The use of a parent's own holds.
+    pub(crate) fn own_use(&self, tree: &Tree, (scope, resource): Place) -> i128 {
+        let level = self.history(scope).map_or(0, |history| history.own.of(resource).level);
+        rescaled(level, HISTORY_DECIMALS, tree.resource(resource).decimals.into())
     }
 
-    pub(crate) fn has_idle_guarantee(&self, tree: &Tree, scope: ScopeId, node: &QueueNode) -> bool {
-        node.needs
-            .keys()
-            .map(|resource| (scope, *resource))
-            .any(|place| self.load_at(tree, place, View::Projected) < tree.sharing_at(place).guaranteed())
-    }
-
-    /// The classes of a scope that have a higher priority than one of its preemptible holds.
-    pub(crate) fn outranking<'a>(
-        &self,
-        scope: ScopeId,
-        node: &'a QueueNode,
-    ) -> impl Iterator<Item = Item> + use<'a> {
-        let lowest =
-            node.needs.keys().filter_map(|resource| Some(self.next_victim((scope, *resource), None)?.0));
-        let lowest = lowest.min().unwrap_or(i32::MAX);
-        node.own.iter().take_while(move |(priority, _)| priority.0 > lowest).map(|(_, id)| Item::Waiter(*id))
-    }
-
-    pub(super) fn refresh_queue(&mut self, tree: &Tree, scope: ScopeId) {
-        let Some(node) = self.queues.get(&scope) else { return };
-        let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
-        let entry = parent.and(node.all.first()).map(|&(_, turn, _)| {
-            let share = node.needs.keys().map(|resource| self.weighted_share(tree, (scope, *resource))).max();
-            Entry {
-                rank: (share.unwrap_or_default(), turn, Item::Child(scope)),
-                is_entitled: !node.entitled.is_empty() || self.has_idle_guarantee(tree, scope, node),
-                is_outranking: !node.outranking.is_empty() || self.outranking(scope, node).next().is_some(),
-                needs: node.needs().collect(),
-            }
+    /// The rank of a lane of a scope. One without waiters arrives last.
+    pub(crate) fn rank(&self, tree: &Tree, scope: ScopeId, lane: ScopeId) -> Rank {
+        let is_own = lane == scope;
+        let past = self.history(lane).map(|history| if is_own { &history.own } else { &history.subtree });
+        let share = |resource: ResourceId| {
+            let limit =
+                tree.places_up((scope, resource)).find_map(|above| self.contended_limit(tree, above))?;
+            let place = (lane, resource);
+            let (sharing, load) = match is_own {
+                true => (&Sharing::NONE, self.own_use(tree, place)),
+                false => (tree.sharing_at(place), self.load_at(tree, place, View::Projected)),
+            };
+            let half_life_ms = tree.half_life_below((scope, resource));
+            let average = past.map_or(0, |past| past.of(resource).average_at(self.ranked_at, half_life_ms));
+            let borrowing = I256::new((load - sharing.guaranteed()).max(0)) * 10i128.pow(HISTORY_DECIMALS)
+                + I256::new(average) * (HISTORY_WEIGHT * 10i128.pow(tree.resource(resource).decimals.into()));
+            Some((borrowing << 40u32) / (I256::new(limit.max(1)) * sharing.weight_per_mille()))
+        };
+        let arrival = self.order_at(lane).and_then(|node| match is_own {
+            true => node.own.keys().next().map(|turn| turn.1),
+            false => node.ranks.first().map(|rank| rank.arrival),
         });
-        let new = Listing { parent, depth: node.depth, entry };
-        let capacities = tree
-            .accounts(scope)
-            .iter()
-            .filter(|account| tree.resource(account.resource).kind == ResourceKind::Capacity);
-        let limits: Units = capacities
-            .filter_map(|account| {
-                Some((account.resource, account.quota.as_ref()?.policy.effective()?.units()))
-            })
-            .collect();
-        if limits != node.limits || parent != node.listing.parent {
-            self.invalidate_shares_below(scope);
+        let is_alone = is_own && past.is_none_or(|past| past.borrowing.is_empty());
+        let mut resources: SmallVec<[ResourceId; 8]> = capacities(tree, lane).filter(|_| !is_alone).collect();
+        // A re-created scope has a past, and no account yet.
+        resources.extend(past.iter().flat_map(|past| past.borrowing.keys().copied()));
+        resources.sort_unstable();
+        resources.dedup();
+        Rank {
+            share: resources.into_iter().filter_map(share).max().unwrap_or_default(),
+            admitted: past.map_or(0, |past| past.admitted),
+            arrival: arrival.unwrap_or(HoldId::MAX),
+            lane,
         }
-        let node = self.queues.entry(scope).or_default();
-        node.limits = limits;
-        let old = std::mem::replace(&mut node.listing, new.clone());
-        if node.depth == 0 && node.all.is_empty() {
-            self.queues.remove(&scope);
+    }
+
+    /// Each scope above a waiter with the rank of the waiter's lane in it, from the root down.
+    pub(crate) fn ranks_of(&self, tree: &Tree, home: ScopeId) -> Vec<(ScopeId, Rank)> {
+        let lanes = tree.path_up(home).filter_map(|lane| Some((lane.parent?, lane.id)));
+        let mut ranks: Vec<_> = std::iter::once((home, home))
+            .chain(lanes)
+            .map(|(scope, lane)| (scope, self.rank(tree, scope, lane)))
+            .collect();
+        ranks.reverse();
+        ranks
+    }
+
+    /// Whether the guarantee of a place may have room for so many units below it.
+    pub(crate) fn may_cover(&self, tree: &Tree, place: Place, units: i128) -> bool {
+        let guarantee = tree.sharing_at(place).guaranteed();
+        units <= guarantee && {
+            let growth = (units - self.load_at(tree, place, View::Kept)).max(0);
+            self.load_at(tree, place, View::Projected) + growth <= guarantee
+        }
+    }
+
+    /// The lowest priority among a scope's own preemptible holds of the needed resources.
+    pub(crate) fn lowest_priority(&self, scope: ScopeId, needs: &[Need]) -> i32 {
+        let units = needs.iter().flat_map(|need| &need.units);
+        units.filter_map(|units| Some(self.next_victim((scope, units.0), None)?.0)).min().unwrap_or(i32::MAX)
+    }
+
+    #[inline]
+    pub(super) fn advance_ranking(&mut self, now: LogTime) {
+        if now.wrapping_sub(self.ranked_at) >= RANKING_MS {
+            self.ranked_at = now - now % RANKING_MS;
+            self.stale_queues.extend(self.order.keys());
+        }
+    }
+
+    pub(super) fn refresh_order(&mut self, tree: &Tree, scope: ScopeId) {
+        let Some(node) = self.order.get(&scope) else { return };
+        let own_lane = node.own.keys().next().map(|(priority, _)| {
+            let needs = node.own_needs.least();
+            let may_preempt = priority.0 > self.lowest_priority(scope, &needs);
+            Lane { rank: self.rank(tree, scope, scope), needs, may_preempt }
+        });
+        let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
+        let basis = self.basis(tree, scope);
+        if basis != node.basis || parent != node.listed.map(|listed| listed.0) {
+            self.invalidate_ranks_below(scope);
+        }
+        let node = self.order.entry(scope).or_default();
+        node.basis = basis;
+        if node.own_lane != own_lane {
+            let old = node.own_lane.take();
+            node.list(old.as_ref(), -1);
+            node.list(own_lane.as_ref(), 1);
+            node.own_lane = own_lane;
+        }
+        self.relist(tree, scope, parent);
+    }
+
+    fn basis(&self, tree: &Tree, scope: ScopeId) -> Vec<Basis> {
+        let all = capacities(tree, scope).map(|resource| Basis {
+            resource,
+            contended_limit: self.contended_limit(tree, (scope, resource)),
+            half_life_ms: tree.sharing_at((scope, resource)).half_life_ms,
+        });
+        all.filter(|it| it.contended_limit.is_some() || it.half_life_ms.is_some()).collect()
+    }
+
+    fn relist(&mut self, tree: &Tree, scope: ScopeId, parent: Option<ScopeId>) {
+        let node = &self.order[&scope];
+        let lane = node.ranks.first().map(|first| {
+            let needs = node.needs.least();
+            let mut units = needs.iter().flat_map(|need| &need.units);
+            let may_preempt = !node.preempting.is_empty()
+                || units.any(|&(resource, units)| self.may_cover(tree, (scope, resource), units));
+            Lane { rank: parent.map_or(*first, |parent| self.rank(tree, parent, scope)), needs, may_preempt }
+        });
+        let node = self.order.entry(scope).or_default();
+        let new = (parent.map(|parent| (parent, node.depth)), lane);
+        let old = (node.listed, node.lane.take());
+        (node.listed, node.lane) = new.clone();
+        if node.depth == 0 && node.ranks.is_empty() {
+            self.order.remove(&scope);
         }
         if old == new {
             return;
         }
-        let absent = Listing::default();
-        for parent in [old.parent, parent.filter(|_| parent != old.parent)].into_iter().flatten() {
-            let [old, new] =
-                [&old, &new].map(|listing| if listing.parent == Some(parent) { listing } else { &absent });
-            let above = self.queues.entry(parent).or_default();
-            above.depth += new.depth - old.depth;
-            above.replace(old.entry.as_ref(), new.entry.as_ref());
+        for ((listed, lane), sign) in [(old, -1), (new, 1)] {
+            let Some((parent, depth)) = listed else { continue };
+            let above = self.order.entry(parent).or_default();
+            above.depth += sign * depth;
+            above.list(lane.as_ref(), sign);
             self.stale_queues.insert(parent);
         }
     }
 
-    fn invalidate_shares_below(&mut self, scope: ScopeId) {
-        // Stale listings can form a cycle after moves were rolled back.
-        let (mut pending, mut found) = (vec![scope], BTreeSet::new());
+    fn invalidate_ranks_below(&mut self, scope: ScopeId) {
+        // Stale lanes can form a cycle after moves were rolled back.
+        let (mut pending, mut found) = (vec![scope], BTreeSet::from([scope]));
         while let Some(scope) = pending.pop() {
-            for (.., item) in self.queues.get(&scope).into_iter().flat_map(|node| &node.all) {
-                if let Item::Child(child) = *item
-                    && found.insert(child)
-                {
-                    pending.push(child);
-                }
-            }
+            let lanes = self.order_at(scope).into_iter().flat_map(|node| &node.ranks);
+            pending.extend(lanes.map(|rank| rank.lane).filter(|lane| found.insert(*lane)));
         }
+        found.remove(&scope);
         self.stale_queues.extend(found);
+    }
+
+    /// Adds the first of each top-priority class in a lane of a scope, in order, until there are `most`.
+    pub(crate) fn leaders<'a>(
+        &'a self,
+        scope: ScopeId,
+        lane: ScopeId,
+        most: usize,
+        found: &mut Vec<&'a Waiter>,
+    ) {
+        let Some(node) = self.order_at(lane) else { return };
+        if lane == scope {
+            let top = self.top_priority(scope);
+            let leaders = node.own.keys().take_while(|turn| Some(turn.0.0) == top);
+            return found.extend(leaders.take(most - found.len()).map(|turn| &*self.waiters[&turn.1]));
+        }
+        for rank in &node.ranks {
+            if found.len() == most {
+                return;
+            }
+            self.leaders(lane, rank.lane, most, found);
+        }
+    }
+
+    /// Among a scope's own waiters, without claimants.
+    pub(crate) fn top_priority(&self, scope: ScopeId) -> Option<i32> {
+        Some(self.order_at(scope)?.own.keys().next()?.0.0)
     }
 
     pub(crate) fn queue(
         &self,
         tree: &Tree,
         root: ScopeId,
-        is_entitled: impl Fn(&Waiter) -> bool,
+        goes_first: impl Fn(&Waiter) -> bool,
     ) -> Vec<HoldId> {
         let firsts = self.scanned.range((root, 0)..=(root, HoldId::MAX)).map(|(_, id)| &*self.waiters[id]);
-        let ranked = firsts.filter(|first| !first.is_claimant()).map(|first| {
-            let shares = tree
-                .path_up(first.home())
-                .filter_map(|above| self.queues.get(&above.id))
-                .map(QueueNode::share);
-            let mut shares: Vec<I256> = shares.skip_while(|share| *share == 0).collect();
-            shares.reverse();
-            (first, !is_entitled(first), shares)
-        });
-        let classes: Vec<_> = ranked.collect();
+        let classes: Vec<_> = firsts
+            .filter(|first| !first.is_claimant())
+            .map(|first| (first, self.ranks_of(tree, first.home())))
+            .collect();
         let mut order = Vec::new();
-        for (first, is_borrowing, shares) in &classes {
+        for (first, ranks) in &classes {
+            let mut of_class = None;
             order.extend(self.classes[&shape(tree, first)].iter().map(|id| {
-                let is_head = *id == first.id && first.earmark == Some(Earmark::Head);
-                (is_borrowing, !is_head, shares, Reverse(first.terms.scheduling.priority), *id)
+                let waiter = &self.waiters[id];
+                let (is_first, seniority) = match waiter.is_head() {
+                    true => (goes_first(waiter), waiter.seniority),
+                    false => (*of_class.get_or_insert_with(|| goes_first(waiter)), Revision::MAX),
+                };
+                (!is_first, seniority, ranks, Reverse(waiter.priority()), *id)
             }));
         }
         order.sort();
-        let mut claimants: Vec<_> = self.claimants(root).collect();
-        claimants.sort_by_key(|waiter| waiter.revision);
-        claimants.into_iter().map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
+        self.claimants(root).map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
     }
 }
 
-pub(crate) fn shape(tree: &Tree, Waiter { lines, terms, .. }: &Waiter) -> Shape {
-    let has_budget = lines.iter().any(|line| tree.resource(line.resource).kind == ResourceKind::Budget);
-    Shape {
-        lines: lines.iter().map(|line| ((line.scope, line.resource), line.held.units())).collect(),
-        priority: terms.scheduling.priority,
-        preemptible: terms.scheduling.preemptible,
-        flags: terms.flags,
-        commit: terms.commit,
-        ttl_ms: terms.ttl_ms,
-        labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
-    }
+fn capacities(tree: &Tree, scope: ScopeId) -> impl Iterator<Item = ResourceId> {
+    let resources = tree.accounts(scope).iter().map(|account| account.resource);
+    resources.filter(|resource| tree.resource(*resource).kind == ResourceKind::Capacity)
 }

@@ -2,15 +2,19 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
-use super::{Earmark, LoadNode, PoolKey, PoolRow, Preemptible, Progress, QueueNode, Shape, View, Waiter};
+use super::{
+    Earmark, History, LoadNode, Notice, OrderNode, PoolKey, PoolRow, Preemptible, Progress, QueueNode,
+    Retired, Shape, View, Waiter,
+};
 use crate::hold::Holds;
 use crate::tree::places_at;
+use crate::value::set_entry;
 use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree};
 
-/// Lowest priority first, then the newest.
+/// Lowest priority first, then the newest: by seniority, or by time before cluster version 15.
 pub(crate) type VictimOrder = (i32, Reverse<LogTime>, Reverse<HoldId>);
 
 pub(crate) const FIRST_VICTIM: VictimOrder = (i32::MIN, Reverse(LogTime::MAX), Reverse(HoldId::MAX));
@@ -22,12 +26,16 @@ pub(crate) enum Awaits {
     OwnVictims,
 }
 
-/// The first four fields are rows, from which the others follow.
+/// The first five fields are rows. The others follow from the rows of the state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pool {
     pub(super) preemptible: BTreeMap<HoldId, Preemptible>,
     pub(super) waiters: BTreeMap<HoldId, Arc<Waiter>>,
     pub(super) progress: BTreeMap<ScopeId, Progress>,
+    histories: BTreeMap<ScopeId, Arc<History>>,
+    retired: BTreeMap<ScopeId, Arc<Retired>>,
+    /// Whether the indexes are those of cluster version 15.
+    pub(crate) is_fair: bool,
     pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
     pub(super) loads: BTreeMap<Place, LoadNode>,
     /// The children of a place that are over their guarantee, with a candidate below them.
@@ -37,11 +45,21 @@ pub(crate) struct Pool {
     /// By claimant.
     pub(super) victims: BTreeSet<(HoldId, HoldId)>,
     /// The notices of live victims, by root.
-    notices: BTreeSet<(ScopeId, Revision)>,
+    notices: BTreeSet<(ScopeId, Revision, HoldId)>,
+    /// The longest notice that a scope sets, with its parent; and the same by parent.
+    own_notices: BTreeMap<ScopeId, (ScopeId, u64)>,
+    child_notices: BTreeMap<(ScopeId, u64), isize>,
+    /// The ends of run times, by root.
+    run_ends: BTreeSet<(ScopeId, LogTime, HoldId)>,
     claims: BTreeSet<(ScopeId, Awaits, Revision, HoldId)>,
-    pub(super) heads: BTreeMap<ScopeId, HoldId>,
+    /// By root and seniority.
+    heads: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// The number of waiting lines, at their own places and at their roots.
     pub(super) awaited: BTreeMap<Place, isize>,
+    pub(super) order: BTreeMap<ScopeId, OrderNode>,
+    /// The time of the shares in `order`.
+    pub(super) ranked_at: LogTime,
+    /// In place of `order` before cluster version 15.
     pub(super) queues: BTreeMap<ScopeId, QueueNode>,
     /// Waiters that fit or fail alike, without claimants.
     pub(super) classes: BTreeMap<Shape, BTreeSet<HoldId>>,
@@ -60,10 +78,22 @@ pub(super) fn toggle<T: Ord>(set: &mut BTreeSet<T>, item: T, is_in: bool) {
     };
 }
 
+/// Changes a multiset.
+pub(super) fn count<T: Ord + Copy>(counts: &mut BTreeMap<T, isize>, item: T, more: isize) {
+    let count = counts.entry(item).or_default();
+    *count += more;
+    if *count == 0 {
+        counts.remove(&item);
+    }
+}
+
 impl Pool {
     #[inline]
     pub(crate) fn is_active(&self) -> bool {
-        !(self.loads.is_empty() && self.queues.is_empty())
+        !(self.loads.is_empty()
+            && self.queues.is_empty()
+            && self.order.is_empty()
+            && self.histories.is_empty())
     }
 
     pub(crate) fn next_deadline(&self) -> Option<LogTime> {
@@ -76,6 +106,9 @@ impl Pool {
             PoolKey::Waiter(id) => PoolRow::Waiter(self.waiters.get(&id)?.clone()),
             PoolKey::Progress(root) => PoolRow::Progress(root, *self.progress.get(&root)?),
             PoolKey::Flags(id) => PoolRow::Flags(id, Some(holds.hold_flags(id)).filter(|flags| flags.any())?),
+            PoolKey::Job(id) => PoolRow::Job(id, *holds.jobs.get(&id)?),
+            PoolKey::History(scope) => PoolRow::History(scope, self.histories.get(&scope)?.clone()),
+            PoolKey::Retired(root) => PoolRow::Retired(root, self.retired.get(&root)?.clone()),
         })
     }
 
@@ -84,13 +117,53 @@ impl Pool {
             .chain(self.waiters.values().cloned().map(PoolRow::Waiter))
             .chain(self.progress.iter().map(|(root, progress)| PoolRow::Progress(*root, *progress)))
             .chain(holds.flagged().map(|(id, flags)| PoolRow::Flags(id, flags)))
+            .chain(holds.jobs.iter().map(|(id, terms)| PoolRow::Job(*id, *terms)))
+            .chain(self.histories.iter().map(|(scope, history)| PoolRow::History(*scope, history.clone())))
+            .chain(self.retired.iter().map(|(root, retired)| PoolRow::Retired(*root, retired.clone())))
     }
 
     pub(crate) fn head(&self, root: ScopeId) -> Option<&Waiter> {
-        self.heads.get(&root).map(|id| &*self.waiters[id])
+        self.heads(root).next()
     }
 
-    /// Those that are ready come first.
+    /// By appointment.
+    pub(crate) fn heads(&self, root: ScopeId) -> impl Iterator<Item = &Waiter> {
+        self.heads.range(of_root(root, 0)).map(|head| &*self.waiters[&head.2])
+    }
+
+    pub(crate) fn notices(&self, root: ScopeId) -> impl Iterator<Item = (HoldId, Notice)> {
+        self.notices.range(of_root(root, 0)).filter_map(|&(.., id)| Some((id, self.preemptible(id)?.notice?)))
+    }
+
+    /// The holds whose run times end from a time on, earliest first.
+    pub(crate) fn run_ends(&self, root: ScopeId, from: LogTime) -> impl Iterator<Item = (LogTime, HoldId)> {
+        self.run_ends.range(of_root(root, from)).map(|&(_, time, id)| (time, id))
+    }
+
+    pub(crate) fn history(&self, scope: ScopeId) -> Option<&History> {
+        self.histories.get(&scope).map(Arc::as_ref)
+    }
+
+    pub(crate) fn retired(&self, root: ScopeId) -> Option<&Retired> {
+        self.retired.get(&root).map(Arc::as_ref)
+    }
+
+    /// The longest notice of any hold in a pool. Deeper scopes cannot lengthen that of their team.
+    pub(crate) fn longest_notice(&self, tree: &Tree, (scope, resource): Place) -> u64 {
+        let of_teams = self.child_notices.range((scope, 0)..=(scope, u64::MAX)).next_back();
+        let set = tree.path_up(scope).flat_map(|above| tree.own_notices(above.id));
+        set.chain(of_teams.map(|(key, _)| key.1)).fold(tree.notice_at(scope, &[resource], &[]), u64::max)
+    }
+
+    /// After a change of a scope's policies or parent, or its deletion.
+    pub(crate) fn index_notice(&mut self, tree: &Tree, scope: ScopeId) {
+        let new = tree.find_scope(scope).and_then(|scope| scope.parent).zip(tree.own_notices(scope).max());
+        self.own_notices.get(&scope).into_iter().for_each(|old| count(&mut self.child_notices, *old, -1));
+        new.into_iter().for_each(|new| count(&mut self.child_notices, new, 1));
+        set_entry(&mut self.own_notices, scope, new);
+    }
+
+    /// In the order of their claims. Before cluster version 15, those that are ready come first.
     pub(crate) fn claimants(&self, root: ScopeId) -> impl Iterator<Item = &Waiter> {
         let claims =
             self.claims.range((root, Awaits::Nothing, 0, 0)..).take_while(move |claim| claim.0 == root);
@@ -103,6 +176,7 @@ impl Pool {
 
     fn awaits(&self, claimant: &Waiter) -> Awaits {
         match claimant.earmark {
+            _ if self.is_fair => Awaits::Nothing,
             _ if self.victims_of(claimant.id).next().is_some() => Awaits::OwnVictims,
             Some(Earmark::DependentClaim) => Awaits::EarlierVictims,
             _ => Awaits::Nothing,
@@ -117,42 +191,50 @@ impl Pool {
                 Awaits::OwnVictims => false,
                 Awaits::EarlierVictims => {
                     let root = tree.root_of(waiter.home());
-                    self.notices.range((root, 0)..(root, waiter.revision)).next().is_none()
+                    self.notices.range((root, 0, 0)..(root, waiter.revision, 0)).next().is_none()
                 }
             }
     }
 
-    pub(crate) fn set_row(&mut self, tree: &Tree, holds: &Holds, key: PoolKey, row: Option<PoolRow>) {
-        self.row(holds, key).iter().for_each(|old| self.index_row(tree, holds, old, false));
+    /// A hold must be out of the indexes while one of its rows changes.
+    pub(crate) fn set_row(&mut self, tree: &Tree, holds: &mut Holds, key: PoolKey, row: Option<PoolRow>) {
+        self.row(holds, key).iter().for_each(|old| self.index_row(tree, old, false));
         match (key, &row) {
             (_, Some(PoolRow::Preemptible(id, terms))) => drop(self.preemptible.insert(*id, *terms)),
             (_, Some(PoolRow::Waiter(waiter))) => drop(self.waiters.insert(waiter.id, waiter.clone())),
             (_, Some(PoolRow::Progress(root, progress))) => drop(self.progress.insert(*root, *progress)),
+            (_, Some(PoolRow::Flags(id, flags))) => holds.set_flags(*id, Some(*flags)),
+            (_, Some(PoolRow::Job(id, terms))) => drop(holds.jobs.insert(*id, *terms)),
+            (_, Some(PoolRow::History(scope, history))) => {
+                drop(self.histories.insert(*scope, history.clone()))
+            }
+            (_, Some(PoolRow::Retired(root, retired))) => drop(self.retired.insert(*root, retired.clone())),
             (PoolKey::Preemptible(id), None) => drop(self.preemptible.remove(&id)),
             (PoolKey::Waiter(id), None) => drop(self.waiters.remove(&id)),
             (PoolKey::Progress(root), None) => drop(self.progress.remove(&root)),
-            (PoolKey::Flags(_), _) | (_, Some(PoolRow::Flags(..))) => {
-                unreachable!("the holds keep their flags")
-            }
+            (PoolKey::Flags(id), None) => holds.set_flags(id, None),
+            (PoolKey::Job(id), None) => drop(holds.jobs.remove(&id)),
+            (PoolKey::History(scope), None) => drop(self.histories.remove(&scope)),
+            (PoolKey::Retired(root), None) => drop(self.retired.remove(&root)),
         }
-        row.iter().for_each(|new| self.index_row(tree, holds, new, true));
+        row.iter().for_each(|new| self.index_row(tree, new, true));
     }
 
-    fn index_row(&mut self, tree: &Tree, holds: &Holds, row: &PoolRow, is_in: bool) {
+    fn index_row(&mut self, tree: &Tree, row: &PoolRow, is_in: bool) {
         if let Some(time) = row.deadline() {
             toggle(&mut self.deadlines, (time, row.key()), is_in);
         }
         match row {
             PoolRow::Preemptible(id, terms) => {
-                self.index_preemptible(tree, holds, *id, is_in);
                 let Some(notice) = terms.notice else { return };
-                toggle(&mut self.notices, (notice.root, notice.revision), is_in);
+                toggle(&mut self.notices, (notice.root, notice.revision, *id), is_in);
                 self.index_claim(tree, notice.claimant, false);
                 toggle(&mut self.victims, (notice.claimant, *id), is_in);
                 self.index_claim(tree, notice.claimant, true);
             }
             PoolRow::Waiter(waiter) => self.index_waiter(tree, waiter, is_in),
-            PoolRow::Progress(..) | PoolRow::Flags(..) => {}
+            PoolRow::History(scope, _) => drop(self.stale_queues.insert(*scope)),
+            PoolRow::Progress(..) | PoolRow::Flags(..) | PoolRow::Job(..) | PoolRow::Retired(..) => {}
         }
     }
 
@@ -166,22 +248,27 @@ impl Pool {
 
     fn index_waiter(&mut self, tree: &Tree, waiter: &Waiter, is_in: bool) {
         let (root, sign) = (tree.root_of(waiter.home()), if is_in { 1 } else { -1 });
-        for place in waiter.lines.iter().flat_map(|line| [(line.scope, line.resource), (root, line.resource)])
-        {
-            let count = self.awaited.entry(place).or_default();
-            *count += sign;
-            if *count == 0 {
-                self.awaited.remove(&place);
-            }
+        for line in waiter.choices().iter().flatten() {
+            [line.scope, root]
+                .into_iter()
+                .for_each(|scope| count(&mut self.awaited, (scope, line.resource), sign));
         }
-        self.queues.entry(waiter.home()).or_default().depth += sign;
+        if self.is_fair {
+            self.order.entry(waiter.home()).or_default().depth += sign;
+            for (place, units) in waiter.choices().iter().flat_map(|lines| tree.demand(lines)) {
+                self.adjust_load(place, View::Wanted, sign as i128 * units);
+                self.adjust_load(
+                    place,
+                    View::FirmWanted,
+                    i128::from(waiter.is_firm()) * sign as i128 * units,
+                );
+            }
+        } else {
+            self.queues.entry(waiter.home()).or_default().depth += sign;
+        }
         self.stale_queues.insert(waiter.home());
-        if waiter.earmark == Some(Earmark::Head) {
-            if is_in {
-                self.heads.insert(root, waiter.id)
-            } else {
-                self.heads.remove(&root)
-            };
+        if waiter.is_head() {
+            toggle(&mut self.heads, (root, waiter.seniority, waiter.id), is_in);
         }
         if !waiter.is_claimant() {
             return self.index_class(tree, waiter, root, is_in);
@@ -192,18 +279,39 @@ impl Pool {
             for view in [View::Claimed, View::Projected, View::Earmarked].into_iter().chain(firm) {
                 self.adjust_load(place, view, sign as i128 * units);
             }
+            if self.is_fair && !waiter.is_firm() {
+                let order = (waiter.priority(), Reverse(waiter.seniority), Reverse(waiter.id));
+                toggle(&mut self.candidates, (place, order), is_in);
+            }
         }
     }
 
-    /// A hold counts as preemptible while both of its rows exist, so they can come and go in any order.
+    /// A term of a hold counts while both of their rows exist, so those can come and go in any order.
     #[inline]
-    pub(crate) fn index_preemptible(&mut self, tree: &Tree, holds: &Holds, id: HoldId, is_in: bool) {
+    pub(crate) fn index_hold(&mut self, tree: &Tree, holds: &Holds, id: HoldId, is_in: bool) {
+        self.index_preemptible(tree, holds, id, is_in);
+        let (is_lasting, run) = (self.is_fair && holds.hold_flags(id).lasting, holds.job_terms(id).run);
+        if !is_lasting && run.is_none() {
+            return;
+        }
+        for (place, units) in holds.live_hold(id).into_iter().flat_map(|hold| tree.demand(&hold.lines)) {
+            match run {
+                Some(run) => toggle(&mut self.run_ends, (tree.root_of(place.0), run.ends_at, id), is_in),
+                None => self.adjust_load(place, View::Lasting, if is_in { units } else { -units }),
+            }
+        }
+    }
+
+    #[inline]
+    fn index_preemptible(&mut self, tree: &Tree, holds: &Holds, id: HoldId, is_in: bool) {
         let Some(&terms) = self.preemptible(id) else { return };
         let Some(hold) = holds.live_hold(id) else { return };
-        let order = (terms.priority, Reverse(hold.created_at), Reverse(id));
+        let age = if self.is_fair { terms.seniority } else { hold.created_at };
+        let order = (terms.priority, Reverse(age), Reverse(id));
         for (place, units) in tree.demand(&hold.lines) {
             let units = if is_in { units } else { -units };
             self.adjust_load(place, View::Firm, -units);
+            self.adjust_load(place, View::FirmWanted, -units);
             if let Some(notice) = terms.notice {
                 self.adjust_load(place, View::Overdue, i128::from(notice.is_overdue) * units);
                 self.adjust_load(place, View::Projected, -units);
@@ -220,7 +328,7 @@ impl Pool {
         if self.loads.contains_key(&place) || tree.sharing_at(place).guaranteed() > 0 {
             self.stale_loads.insert(place);
         }
-        if self.queues.contains_key(&place.0) && tree.resource(place.1).kind == ResourceKind::Capacity {
+        if self.has_queue(place.0) && tree.resource(place.1).kind == ResourceKind::Capacity {
             self.stale_queues.insert(place.0);
         }
     }
@@ -235,18 +343,20 @@ impl Pool {
 
     /// Children mostly have the higher numbers, so they go first.
     #[inline(always)]
-    pub(crate) fn refresh_pool(&mut self, tree: &Tree) {
+    pub(crate) fn refresh_pool(&mut self, tree: &Tree, now: LogTime) {
+        self.advance_ranking(now);
         if self.stale_loads.is_empty() && self.stale_queues.is_empty() {
             return;
         }
         while let Some(place) = self.stale_loads.pop_last() {
             self.refresh_load(tree, place);
-            if self.queues.contains_key(&place.0) {
+            if self.has_queue(place.0) {
                 self.stale_queues.insert(place.0);
             }
         }
         while let Some(scope) = self.stale_queues.pop_last() {
             self.refresh_queue(tree, scope);
+            self.refresh_order(tree, scope);
         }
     }
 
@@ -266,13 +376,23 @@ impl Pool {
 
     /// The number of waiters whose first line is at or below a scope.
     pub(crate) fn queue_depth(&self, scope: ScopeId) -> usize {
-        self.queues.get(&scope).map_or(0, |node| node.depth.unsigned_abs())
+        let old = self.queues.get(&scope).map(|node| node.depth);
+        self.order_at(scope).map(|node| node.depth).or(old).map_or(0, isize::unsigned_abs)
+    }
+
+    fn has_queue(&self, scope: ScopeId) -> bool {
+        self.order.contains_key(&scope) || self.queues.contains_key(&scope)
     }
 
     /// `None` for a firm hold.
     #[inline]
     pub(crate) fn preemptible(&self, id: HoldId) -> Option<&Preemptible> {
         self.preemptible.get(&id)
+    }
+
+    /// The preemptible holds of all trees that were admitted after a revision.
+    pub(crate) fn guests(&self, after: Revision) -> impl Iterator<Item = HoldId> {
+        self.preemptible.iter().filter(move |(_, terms)| terms.seniority > after).map(|(id, _)| *id)
     }
 
     /// All live holds with a notice.
@@ -302,7 +422,7 @@ impl Pool {
     }
 
     pub(crate) fn is_active_in(&self, root: ScopeId) -> bool {
-        self.queues.contains_key(&root) || self.resources_at(root).next().is_some()
+        self.has_queue(root) || self.histories.contains_key(&root) || self.resources_at(root).next().is_some()
     }
 
     /// The first waiter from an id on that a scan examines.
@@ -327,6 +447,10 @@ impl Pool {
     }
 }
 
+fn of_root(root: ScopeId, from: u64) -> RangeInclusive<(ScopeId, u64, HoldId)> {
+    (root, from, 0)..=(root, u64::MAX, HoldId::MAX)
+}
+
 impl PoolRow {
     fn deadline(&self) -> Option<LogTime> {
         match self {
@@ -334,7 +458,8 @@ impl PoolRow {
                 terms.notice.filter(|notice| !notice.is_overdue).map(|notice| notice.until)
             }
             Self::Waiter(waiter) => Some(waiter.terms.deadline),
-            Self::Flags(..) => None,
+            Self::Job(_, terms) => terms.deadline(),
+            Self::Flags(..) | Self::History(..) | Self::Retired(..) => None,
             Self::Progress(_, progress) => {
                 progress.cursor.map(|cursor| cursor.moved_at).into_iter().chain(progress.retry_at).min()
             }

@@ -6,6 +6,7 @@ mod export;
 mod holders;
 mod pool;
 pub mod rollout;
+mod start;
 pub mod what_if;
 
 pub use self::{drift::*, dry_run::*, export::*, holders::*, pool::*};

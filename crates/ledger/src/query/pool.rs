@@ -1,11 +1,13 @@
 //! Reads of pools and queues.
 
 use ethnum::I256;
+use rust_decimal::Decimal;
 
-use crate::decide::admission::shared;
+use crate::decide::admission::{old_earmarks, shared};
+use crate::decide::reclaim::{self, NoReclaim, entitlement};
 use crate::decide::{Context, queue};
-use crate::pool::{SHARE_BITS, View, Waiter};
-use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId, State};
+use crate::pool::{HISTORY_DECIMALS, SHARE_BITS, View, Waiter, rescaled};
+use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId, State, rules};
 
 /// The part of a scope in a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,7 +28,67 @@ pub struct Share {
 #[doc(hidden)]
 impl State {
     pub fn is_entitled(&self, waiter: &Waiter) -> bool {
-        shared::is_entitled(self, waiter)
+        if !self.has(rules::FAIR_SHARING) {
+            return old_earmarks::is_entitled(self, waiter);
+        }
+        let is_contended = |line| self.pool.is_contended(&self.tree, line);
+        waiter.variants().any(|variant| {
+            let has_contended = self.demand(&variant.lines).iter().any(|(line, _)| is_contended(*line));
+            entitlement::is_covered(self, &variant, |line| !has_contended || is_contended(line))
+        })
+    }
+
+    /// Why a blocked waiter has no victims. The text names no scope or amount, since a tenant may read it.
+    pub fn why_no_reclaim(&self, waiter: &Waiter, now: LogTime) -> Option<String> {
+        self.obstacle(waiter, now).filter(|_| self.victims_of(waiter.id).next().is_none())?;
+        if waiter.is_claimant() {
+            return Some(self.reason_text(NoReclaim::OtherVictims));
+        }
+        if !self.has(rules::FAIR_SHARING) {
+            let fact = if self.is_entitled(waiter) {
+                "no victims would make it fit"
+            } else {
+                "it is not within a guarantee"
+            };
+            return Some(format!("{fact}, by the rules of cluster version 14"));
+        }
+        let reasons =
+            waiter.variants().map(|it| match reclaim::claim(Context::new(self, now), &it, &mut 0) {
+                Ok(_) => "the queue has yet to reach it".to_owned(),
+                Err(reason) => self.reason_text(reason),
+            });
+        let mut reasons: Vec<_> = reasons.collect();
+        reasons.dedup();
+        Some(reasons.join("; "))
+    }
+
+    fn reason_text(&self, reason: NoReclaim) -> String {
+        let name = |resource| &self.resource(resource).name;
+        match reason {
+            NoReclaim::NotRoom => "a lock, a budget, a rate or a policy blocks it, and no victim changes that".into(),
+            NoReclaim::FirmRoom => "it is firm, and would take room that is guaranteed or booked; a preemptible request could borrow that".into(),
+            NoReclaim::BehindHead => "it is firm, and an earlier waiter has an earmark; a preemptible request could be its guest".into(),
+            NoReclaim::OtherVictims => "holds that have their notice already will leave enough room".into(),
+            NoReclaim::Budgets => "a budget or a rate would not cover it beside the waiters that have reclaimed".into(),
+            NoReclaim::Backoff => "its scope was just preempted, and backs off until a job of the pool ends".into(),
+            NoReclaim::GainsByPriority => "its priority can replace holds of its scope, but not make the scope borrow more".into(),
+            NoReclaim::OwnLimit(it) => format!("its scope is at its own limit of {}, with too little in preemptible holds of a lower priority", name(it)),
+            NoReclaim::NoGuarantee(it) => format!("it lacks {}, which is not guaranteed to it", name(it)),
+            NoReclaim::OverGuarantee(it) => format!("it would take its team beyond its guarantee of {}", name(it)),
+            NoReclaim::TooFewBorrowers(it) => format!("too little {} is borrowed: the rest is firm, booked or guaranteed", name(it)),
+        }
+    }
+
+    /// The decayed average of a scope's borrowing.
+    pub fn average_borrowed(&self, scope: ScopeId, resource: ResourceId, now: LogTime) -> Option<Decimal> {
+        let parent = self.scope(scope).parent.filter(|_| self.has(rules::FAIR_SHARING));
+        let half_life_ms = self.tree.half_life_below((
+            parent.filter(|_| self.tree.limit_above((scope, resource)).is_some())?,
+            resource,
+        ));
+        let average =
+            self.pool.history(scope).map_or(0, |it| it.subtree.of(resource).average_at(now, half_life_ms));
+        Some(Decimal::try_from_i128_with_scale(rescaled(average, HISTORY_DECIMALS, 2), 2).ok()?.normalize())
     }
 
     /// The answer that a waiter would get now; `None` if it fits.
@@ -36,7 +98,12 @@ impl State {
 
     /// The waiters in the tree of a scope, ordered by the present shares.
     pub fn queue(&self, scope: ScopeId) -> Vec<HoldId> {
-        self.pool.queue(&self.tree, self.root_of(scope), |waiter| self.is_entitled(waiter))
+        match self.has(rules::FAIR_SHARING) {
+            true => self
+                .pool
+                .queue(&self.tree, self.root_of(scope), |waiter| entitlement::goes_first(self, waiter)),
+            false => self.pool.old_queue(&self.tree, self.root_of(scope), |waiter| self.is_entitled(waiter)),
+        }
     }
 
     /// `None` in a tree without guarantees of the resource.
@@ -54,7 +121,7 @@ impl State {
             preemptible: amount(self.load_at(place, View::Preemptible)),
             earmarked: amount(self.load_at(place, View::Earmarked)),
             share_per_mille: per_mille.try_into().unwrap_or(u64::MAX),
-            notice_ms: self.tree.notice_at(place, &[resource]),
+            notice_ms: self.tree.notice_at(scope, &[resource], &[resource]),
         })
     }
 

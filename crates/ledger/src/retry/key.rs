@@ -77,7 +77,10 @@ impl Retries {
         let first = self.first_outcome(key, now).filter(|first| first.made_hold);
         match first.and_then(|first| first.verdict.ok()).map(|grant| grant.what) {
             Some(
-                Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } | Granted::Lease { hold, .. },
+                Granted::Hold { hold, .. }
+                | Granted::Waiting { hold, .. }
+                | Granted::Lease { hold, .. }
+                | Granted::Alternative { hold, .. },
             ) => Ok(hold),
             _ => Err(refusal(
                 UNKNOWN_HOLD_KEY,

@@ -1,7 +1,6 @@
 //! The reads that the state passes on to one of its parts: the public ones, and the common ones of the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use ethnum::I256;
@@ -12,7 +11,7 @@ use crate::automation::{
     Assignment, AssignmentRule, Candidate, Condition, ConditionKey, Cursor, Monitor, Named, Notice,
     Notification, Placed, Scaler,
 };
-use crate::hold::{BookingId, HoldFlags, Tag};
+use crate::hold::{BookingId, HoldFlags, JobTerms, PlannedHold, Tag};
 use crate::money::{Billing, Credit, OldLot, PriceEntry, PriceKey, PriceStep};
 use crate::pool::{Booking, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
@@ -155,6 +154,7 @@ delegate! { #[doc(hidden)] impl:
     pub fn live_hold(id: HoldId) -> Option<&PackedHold> = holds;
     pub fn live_holds_from(id: HoldId) -> impl Iterator<Item = &PackedHold> = holds;
     pub fn hold_count(scope: ScopeId) -> isize = holds;
+    pub fn job_terms(id: HoldId) -> JobTerms = holds;
     pub fn hold_flags(id: HoldId) -> HoldFlags = holds;
     pub fn holds_maybe_tagged<'a>(tag: Tag<'_>, from: HoldId)
         -> impl Iterator<Item = &'a PackedHold> + use<'a> = holds;
@@ -187,7 +187,8 @@ delegate! { impl:
     pub(crate) fn sharing_at(place: Place) -> &Sharing<Amount> = tree;
     pub(crate) fn demand(lines: &[HoldLine]) -> Demand = tree;
     pub(crate) fn spread(demand: &Demand) -> BTreeMap<Place, i128> = tree;
-    pub(crate) fn planned_end(hold: &PackedHold) -> Option<NonZeroU64> = holds;
+    pub(crate) fn planned<'a>(hold: &'a PackedHold) -> PlannedHold<'a> = holds;
+    pub(crate) fn places_up(place: Place) -> impl Iterator<Item = Place> = tree;
     pub(crate) fn resources_held_within(scope: ScopeId) -> BTreeSet<ResourceId> = holds(tree);
     pub(crate) fn holds_within(scope: ScopeId) -> impl Iterator<Item = &PackedHold> = holds(tree);
     pub(crate) fn holds_with(within: Option<ScopeId>, wanted: impl Fn(ResourceId) -> bool,
@@ -201,8 +202,7 @@ delegate! { impl:
     pub(crate) fn has_price_list(resource: ResourceId) -> bool = money;
     pub(crate) fn booked_places(scope: ScopeId, resource: ResourceId)
         -> impl Iterator<Item = Place> = bookings(tree);
-    pub(crate) fn relief(lines: &[HoldLine], expires_at: Option<NonZeroU64>, booking: Option<&Booking>)
-        -> Vec<Jump> = bookings(tree);
+    pub(crate) fn relief(hold: &PlannedHold<'_>, booking: Option<&Booking>) -> Vec<Jump> = bookings(tree);
     pub(crate) fn load_at(place: Place, view: View) -> i128 = pool(tree);
     pub(crate) fn is_shared(place: Place) -> bool = pool(tree);
     pub(crate) fn is_pooled(place: Place) -> bool = pool(tree);

@@ -1,7 +1,9 @@
 //! Reads of quotas and holds that need several parts, or the cluster version.
 
+use std::borrow::Cow;
+
 use super::State;
-use crate::pool::{Booking, Loads, View};
+use crate::pool::{Booking, Demand, Loads, Timeline, View, unbooked_timeline};
 use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
 use crate::{Amount, HoldId, HoldLine, LogTime, PackedHold, Place, Quota, ScopeId, legacy, rules};
 
@@ -140,6 +142,32 @@ impl State {
     #[doc(hidden)]
     pub fn lines_named(&self, id: HoldId) -> Option<&[HoldLine]> {
         self.live_hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
+    }
+
+    /// Built on demand for an account without bookings.
+    pub(crate) fn timeline(&self, place: Place) -> Cow<'_, Timeline> {
+        let unbooked = || Cow::Owned(unbooked_timeline((&self.tree, &self.holds, &self.pool), place));
+        self.bookings.timeline(place).map_or_else(unbooked, Cow::Borrowed)
+    }
+
+    /// Of a hold that is preempted, or near the end of its run time.
+    #[doc(hidden)]
+    pub fn notice_end(&self, id: HoldId) -> Option<LogTime> {
+        let of_run = self.job_terms(id).run.filter(|run| run.notice_at.is_none()).map(|run| run.ends_at);
+        self.preemptible(id).and_then(|terms| Some(terms.notice?.until)).or(of_run)
+    }
+
+    /// The capacities of a live hold or of a waiter.
+    pub(crate) fn demand_of(&self, id: HoldId) -> Demand {
+        self.demand(self.lines_named(id).unwrap_or_default())
+    }
+
+    /// Whether the scheduler has work in a tree: waiters, notices, or bookings that may preempt.
+    pub(crate) fn is_scheduled(&self, root: ScopeId) -> bool {
+        let is_lent = |top: Place| self.bookings.is_booked(top) && self.load_at(top, View::Preemptible) > 0;
+        self.pool.is_awaited(root)
+            || self.has(rules::FAIR_SHARING)
+                && (self.pool.notices(root).next().is_some() || self.pool.resources_at(root).any(is_lent))
     }
 
     pub(crate) fn loads(&self, view: View) -> Loads<'_> {

@@ -184,6 +184,8 @@ impl Policy {
                 PolicyField::Lend => pacing.sharing.lend = new.sharing().lend,
                 PolicyField::Weight => pacing.sharing.weight = new.sharing().weight,
                 PolicyField::Notice => pacing.sharing.notice_ms = new.sharing().notice_ms,
+                PolicyField::MaxRun => pacing.sharing.max_run_ms = new.sharing().max_run_ms,
+                PolicyField::HalfLife => pacing.sharing.half_life_ms = new.sharing().half_life_ms,
                 _ => timing.take(*field, new.timing()),
             }
         }
@@ -238,6 +240,8 @@ pub enum PolicyField {
     Weight,
     Notice,
     LabelCaps,
+    MaxRun,
+    HalfLife,
 }
 
 impl PolicyField {
@@ -292,6 +296,8 @@ impl PolicyField {
             (Self::Weight, "weight"),
             (Self::Notice, "notice_ms"),
             (Self::LabelCaps, "label_caps"),
+            (Self::MaxRun, "max_run_ms"),
+            (Self::HalfLife, "half_life_ms"),
         ])
     }
 

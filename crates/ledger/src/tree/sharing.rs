@@ -7,6 +7,7 @@ use crate::value::MAX_DURATION_MS;
 use crate::{Amount, Malformed};
 
 pub const DEFAULT_NOTICE_MS: u64 = 120_000;
+pub(crate) const DEFAULT_HALF_LIFE_MS: u64 = 86_400_000;
 
 const MAX_WEIGHT: u32 = 1_000_000;
 const WEIGHT_DECIMALS: u32 = 3;
@@ -20,10 +21,21 @@ pub struct Sharing<A> {
     pub weight: Option<Decimal>,
     /// Inherited when absent.
     pub notice_ms: Option<u64>,
+    /// The longest and the default run time.
+    pub max_run_ms: Option<u64>,
+    /// Of the fair share below the scope; inherited when absent.
+    pub half_life_ms: Option<u64>,
 }
 
 impl<A> Sharing<A> {
-    pub const NONE: Self = Self { guarantee: None, lend: None, weight: None, notice_ms: None };
+    pub const NONE: Self = Self {
+        guarantee: None,
+        lend: None,
+        weight: None,
+        notice_ms: None,
+        max_run_ms: None,
+        half_life_ms: None,
+    };
 
     /// The name of the first field that is set.
     pub fn first_field(&self) -> Option<&'static str> {
@@ -32,6 +44,8 @@ impl<A> Sharing<A> {
             ("lend", self.lend.is_some()),
             ("weight", self.weight.is_some()),
             ("notice_ms", self.notice_ms.is_some()),
+            ("max_run_ms", self.max_run_ms.is_some()),
+            ("half_life_ms", self.half_life_ms.is_some()),
         ];
         fields.into_iter().find(|(_, is_set)| *is_set).map(|(name, _)| name)
     }
@@ -42,6 +56,8 @@ impl<A> Sharing<A> {
             lend: self.lend.map(|amount| convert("lend", amount)).transpose()?,
             weight: self.weight,
             notice_ms: self.notice_ms,
+            max_run_ms: self.max_run_ms,
+            half_life_ms: self.half_life_ms,
         })
     }
 
@@ -58,6 +74,11 @@ impl<A> Sharing<A> {
         if self.notice_ms.is_some_and(|notice| notice > MAX_DURATION_MS) {
             return Err(Malformed::new(format!("{prefix}notice_ms"), "is over 100 years"));
         }
+        for (field, span) in [("max_run_ms", self.max_run_ms), ("half_life_ms", self.half_life_ms)] {
+            if span.is_some_and(|span| !(1..=MAX_DURATION_MS).contains(&span)) {
+                return Err(Malformed::new(format!("{prefix}{field}"), "is not from 1 ms to 100 years"));
+            }
+        }
         Ok(self)
     }
 }
@@ -65,6 +86,10 @@ impl<A> Sharing<A> {
 impl Sharing<Amount> {
     pub(crate) fn guaranteed(&self) -> i128 {
         self.guarantee.map_or(0, Amount::units)
+    }
+
+    pub(crate) fn weight_per_mille(&self) -> i128 {
+        self.weight.map_or(1000, |weight| (weight.mantissa() * 1000 / 10i128.pow(weight.scale())).max(1))
     }
 
     /// The units that are never lent.
@@ -116,12 +141,42 @@ impl Tree {
         self.sharing_at(place).guarantee.map(Amount::units).or_else(topmost).unwrap_or(0)
     }
 
+    /// For the children of a place, and its own holds.
+    pub(crate) fn half_life_below(&self, (scope, resource): Place) -> u64 {
+        let set = self.path_up(scope).find_map(|above| self.sharing_at((above.id, resource)).half_life_ms);
+        set.unwrap_or(DEFAULT_HALF_LIFE_MS)
+    }
+
+    /// The nearest notice at or above a place.
+    pub(crate) fn set_notice(&self, (scope, resource): Place) -> Option<u64> {
+        self.path_up(scope).find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
+    }
+
+    /// The notices that a scope sets itself.
+    pub(crate) fn own_notices(&self, scope: ScopeId) -> impl Iterator<Item = u64> {
+        self.accounts(scope).iter().filter_map(|account| account.quota.as_ref()?.policy.sharing().notice_ms)
+    }
+
+    /// A place and those above it.
+    pub(crate) fn places_up(&self, (scope, resource): Place) -> impl Iterator<Item = Place> {
+        self.path_up(scope).map(move |above| (above.id, resource))
+    }
+
+    /// The topmost limit of a path.
+    pub(crate) fn pool_of(&self, place: Place) -> Option<Place> {
+        self.places_up(place).filter(|above| self.quota_at(*above).and_then(Quota::assured).is_some()).last()
+    }
+
+    /// The longest notice of the counted resources.
+    ///
     /// Each scope within a pool of a resource that the victim holds bounds the notices below it. Otherwise a team could
     /// preempt its own hold with an endless notice, and nobody could reclaim it.
-    pub(crate) fn notice_at(&self, (scope, resource): Place, held: &[ResourceId]) -> u64 {
+    pub(crate) fn notice_at(&self, scope: ScopeId, counted: &[ResourceId], held: &[ResourceId]) -> u64 {
         let inherited = |scope: ScopeId| {
-            self.path_up(scope)
-                .find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
+            counted
+                .iter()
+                .filter_map(|resource| self.set_notice((scope, *resource)))
+                .max()
                 .unwrap_or(DEFAULT_NOTICE_MS)
         };
         let is_in_pool =

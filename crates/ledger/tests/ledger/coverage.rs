@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use quorate_ledger::automation::{AlertKind, Source};
 use quorate_ledger::command::{AutomationChange, Mode};
 use quorate_ledger::event::{AutomationEvent, CreditChange, OverrunReason, QueueChange, Reserved, WaitEnd};
-use quorate_ledger::pool::{BookingEnd, Earmark};
+use quorate_ledger::pool::{BookingEnd, Earmark, NoticeCause};
 use quorate_ledger::tree::{ChildPolicy, ClockKind, Enforcement, OnReduce, Planned, Rule};
 use quorate_ledger::*;
 
@@ -57,7 +57,7 @@ kinds! {
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
         Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking
-        StartCost Conditional ReportLease AmendCredit EnableInvoices DisableInvoices CloseInvoices;
+        StartCost Conditional ReportLease AmendCredit EnableInvoices DisableInvoices CloseInvoices UpdateHold Reclaim;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -78,7 +78,8 @@ kinds! {
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
         BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
         Queue QueueScanned BookingExtended CostStarted LeaseReported Invoice;
-    QueueChange: Queued Earmarked Dequeued Preempted Overdue;
+    QueueChange: Queued Earmarked Dequeued Preempted Overdue Withdrawn Prioritized Acknowledged;
+    NoticeCause: Guarantee Guest Priority Booking Cut RunTime;
     Earmark: Claim DependentClaim Head;
     WaitEnd: Cancelled TimedOut Rejected;
     CreditChange: Added Started Expired Voided Extended Reduced;
@@ -183,6 +184,7 @@ impl Seen {
         self.note(change);
         match change {
             QueueChange::Earmarked(Some(earmark)) => self.note(earmark),
+            QueueChange::Preempted { cause: Some(cause), .. } => self.note(cause),
             QueueChange::Dequeued(end) => self.note(end),
             _ => {}
         }

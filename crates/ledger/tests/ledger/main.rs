@@ -39,6 +39,8 @@
 //! apply_template PATH NAME [if_template_version=N] [force]
 //! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]] [lasting] [defer_cost] [lease]
+//!   [or="LINE,…" …] [for=DURATION] [acknowledge_within=DURATION]
+//! update HOLD priority=N|for=DURATION|acknowledge; reclaim PATH RESOURCE
 //! commit HOLD [PATH@RESOURCE=AMOUNT …] [keep|close] [force]   keep: final=false
 //! commit HOLD PATH@RESOURCE=AMOUNT … actual [label.KEY=VALUE …]
 //! release HOLD [PATH@RESOURCE=AMOUNT …]
@@ -82,7 +84,7 @@
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
 //! caps="AMOUNT/WINDOW,…" label_caps="AMOUNT/WINDOW,KEY=VALUE;…" rate_refund=true|false guarantee= lend= weight= notice=
-//! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
+//! max_run= half_life= rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
 //! `PATH@RESOURCE=AMOUNT [min=AMOUNT] [if_sequence=N]`. A DURATION is like `1h30m` (`d h m s ms`);

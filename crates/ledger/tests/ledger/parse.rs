@@ -18,7 +18,7 @@ use super::{Result, parse_access, parse_automation, parse_time};
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 26] = [
+const TERMS: [(&str, PolicyField); 28] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -45,13 +45,15 @@ const TERMS: [(&str, PolicyField); 26] = [
     ("lend", PolicyField::Lend),
     ("weight", PolicyField::Weight),
     ("notice", PolicyField::Notice),
+    ("max_run", PolicyField::MaxRun),
+    ("half_life", PolicyField::HalfLife),
 ];
 
 /// What a client would send.
 pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
     match name {
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
-        "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" | "report" => {
+        "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" | "report" | "update" => {
             let (revision, other) = (arguments.number("if_unchanged")?, arguments.number("if_hold")?);
             let epoch_id = arguments.number("if_epoch")?;
             Ok(with_cost(hold(name, arguments)?, arguments)?.and_then(|mut command| {
@@ -85,6 +87,10 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             let end = arguments.time_in("end_in", now)?.unwrap_or(0);
             Ok(command::ExtendBooking::new(arguments.word(0)?.parse()?, end).map(Command::ExtendBooking))
         }
+        "reclaim" => Ok(Ok(Command::Reclaim(command::Reclaim {
+            scope: arguments.path(0)?,
+            resource: arguments.name(1)?,
+        }))),
         "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
             arguments.check_keys(&[
@@ -411,6 +417,14 @@ fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
     if name == "reserve" {
         return reserve(arguments);
     }
+    if name == "update" {
+        let change = match (arguments.key("priority"), arguments.duration("for")?) {
+            (Some(priority), _) => command::HoldChange::Priority(priority.parse()?),
+            (_, Some(run_ms)) => command::HoldChange::RunTime(run_ms),
+            _ => command::HoldChange::Acknowledge,
+        };
+        return Ok(command::UpdateHold::new(arguments.word(0)?.parse()?, change).map(Command::UpdateHold));
+    }
     if name == "report" {
         arguments.check_keys(&["used", "top_up", "ttl"])?;
         let amount = |key| arguments.key(key).unwrap_or("0").parse();
@@ -458,7 +472,18 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         "booking",
         "wait",
         "priority",
+        "or",
+        "for",
+        "acknowledge_within",
     ])?;
+    let alternatives = arguments.keys().filter(|(key, _)| *key == "or");
+    let alternatives =
+        alternatives.map(|(_, lines)| Ok(Arguments::of_text(&lines.replace(',', " ")).lines()?.into()));
+    let job = command::JobRequest {
+        alternatives: alternatives.collect::<Result<_>>()?,
+        run_ms: arguments.duration("for")?,
+        acknowledge_within_ms: arguments.duration("acknowledge_within")?,
+    };
     let booking = arguments.number("booking")?;
     let tags = match tags(arguments) {
         Ok(tags) => tags,
@@ -488,12 +513,16 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         defer_cost: arguments.has_word("defer_cost"),
         lease: false,
     };
-    Ok(reserve.map(|reserve| reserve.with_flags(flags)).and_then(|reserve| match booking {
-        Some(booking) => Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking }))),
-        None if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
-            .map(Box::new)
-            .map(Command::ReserveShared),
-        None if arguments.has_word("lease") => reserve.into_lease().map(Command::Reserve),
-        None => Ok(Command::Reserve(reserve)),
-    }))
+    Ok(reserve.and_then(|reserve| reserve.with_flags(flags).with_job(job)).and_then(
+        |reserve| match booking {
+            Some(booking) => {
+                Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking })))
+            }
+            None if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
+                .map(Box::new)
+                .map(Command::ReserveShared),
+            None if arguments.has_word("lease") => reserve.into_lease().map(Command::Reserve),
+            None => Ok(Command::Reserve(reserve)),
+        },
+    ))
 }

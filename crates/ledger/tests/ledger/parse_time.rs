@@ -65,6 +65,8 @@ pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
             lend: said("lend").map(decimal).transpose()?,
             weight: said("weight").map(decimal).transpose()?,
             notice_ms: said("notice").map(duration).transpose()?,
+            max_run_ms: said("max_run").map(duration).transpose()?,
+            half_life_ms: said("half_life").map(duration).transpose()?,
         },
     })
 }

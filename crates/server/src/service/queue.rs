@@ -76,7 +76,7 @@ pub(super) fn warn_of_short_wait(state: &State, grant: &mut Grant) {
     let Granted::Waiting { hold, deadline, .. } = grant.what else { return };
     let mut victims = state.victims_of(hold).filter_map(|victim| state.live_hold(victim));
     if victims.any(|victim| view::live_hold(state, victim).notice_ends_at_ms >= deadline) {
-        let text = "the wait ends before the notice of a hold that it preempts; that hold ends anyway, so wait longer";
+        let text = "the wait ends before the notice of a hold that it preempts; wait longer, or that hold may end for nothing";
         let mut notes = grant.notes().to_vec();
         notes.push(Note { scope: None, text: text.to_owned() });
         *grant = grant.clone().with_notes(notes);
@@ -162,7 +162,17 @@ impl Service {
             .filter_map(|victim| Some(sight.hold(view::live_hold(&state, state.live_hold(victim)?))))
             .collect();
         let victims_omitted = cut_victims(&mut victims);
+        let no_reclaim_reason = state.why_no_reclaim(waiter, now).unwrap_or_default();
+        let estimated_start_ms = state.estimated_start(waiter, now).unwrap_or(0);
         let waiter = place.map(|(position, waiter)| view::queue_entry(&state, waiter, position));
-        Ok(v1::ExplainWaiterResponse { waiter, obstacle, victims, victims_omitted, revision })
+        Ok(v1::ExplainWaiterResponse {
+            waiter,
+            obstacle,
+            victims,
+            victims_omitted,
+            revision,
+            no_reclaim_reason,
+            estimated_start_ms,
+        })
     }
 }

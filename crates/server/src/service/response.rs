@@ -30,6 +30,7 @@ impl CommandResult {
             Granted::Hold { .. }
             | Granted::Waiting { .. }
             | Granted::Lease { .. }
+            | Granted::Alternative { .. }
             | Granted::Booking(_)
             | Granted::Done => 0,
         }
@@ -46,7 +47,9 @@ impl CommandResult {
 
     fn expires_at_ms(&self) -> u64 {
         match self.grant.what {
-            Granted::Hold { expires_at, .. } => expires_at.map_or(0, NonZeroU64::get),
+            Granted::Hold { expires_at, .. } | Granted::Alternative { expires_at, .. } => {
+                expires_at.map_or(0, NonZeroU64::get)
+            }
             Granted::Lease { expires_at, .. } => expires_at,
             Granted::Version(_) | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
         }
@@ -102,7 +105,10 @@ impl From<CommandResult> for v1::ReserveResponse {
             _ => (v1::Outcome::Partial, 0),
         };
         let hold_id = match done.grant.what {
-            Granted::Hold { hold, .. } | Granted::Waiting { hold, .. } | Granted::Lease { hold, .. }
+            Granted::Hold { hold, .. }
+            | Granted::Waiting { hold, .. }
+            | Granted::Lease { hold, .. }
+            | Granted::Alternative { hold, .. }
                 if done.preview.is_none() =>
             {
                 hold
@@ -112,6 +118,11 @@ impl From<CommandResult> for v1::ReserveResponse {
         let (warnings, warnings_omitted) = done.warnings();
         Self {
             hold_id,
+            alternative: if let Granted::Alternative { position, .. } = done.grant.what {
+                position.into()
+            } else {
+                0
+            },
             held_cost: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             charge_id: done.charge_id(),
             notes: done.notes(),

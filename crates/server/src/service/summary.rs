@@ -65,7 +65,7 @@ pub(super) fn of(
         available: standing.available().map(|available| available.to_string()),
         obtainable: headroom.text(),
         hidden_limit: headroom.hidden_limit,
-        share: view::share(state, scope.id, account.resource, sight.sees_root(scope.path.as_str())),
+        share: view::share(state, scope.id, account.resource, now, sight.sees_root(scope.path.as_str())),
         utilization: utilization(&standing),
         status: statuses.into_iter().find(|status| has_status(account, &standing, *status))?.into(),
     })

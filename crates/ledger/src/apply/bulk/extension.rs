@@ -13,8 +13,10 @@ impl Parts<'_> {
             return Ok(());
         }
         let holds = booking.holds.iter().filter_map(|id| self.state.live_hold(*id));
-        let ending =
-            holds.filter(|hold| self.state.planned_end(hold).is_some_and(|end| end.get() == previous_end));
+        let ending = holds.filter(|hold| {
+            !self.state.hold_flags(hold.id).lasting
+                && hold.expires_at.is_some_and(|end| end.get() == previous_end)
+        });
         let ending: Vec<_> = ending.map(|hold| hold.id).collect();
         let decision = decide::booking::extend(self.context(), booking, command.end)?;
         self.permit(|may| may.decision(&decision))?;

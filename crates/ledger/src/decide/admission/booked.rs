@@ -7,14 +7,14 @@ use super::Step;
 use super::explain::{coming_limits, returns};
 use crate::decide::{Context, Decided, quota_name};
 use crate::event::{Overrun, OverrunReason, TransferSide};
-use crate::hold::BookingId;
+use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{Blocking, precondition_failed};
-use crate::pool::{BookedLine, Jump, Timeline, overlapping, unbooked_timeline};
+use crate::pool::{BookedLine, Jump, Steps, Timeline, overlapping};
 use crate::tree::Rule;
 use crate::value::{Window, time_text};
 use crate::{
-    Amount, Body, Decision, HoldLine, Limit, LogTime, Place, Quota, Rejection, ResourceId, Revision, Scope,
-    ScopeId, State, rules,
+    Amount, Body, Decision, Limit, LogTime, Place, Quota, Rejection, ResourceId, Revision, Scope, ScopeId,
+    State, rules,
 };
 
 /// Most bookings or holds that a conflict names.
@@ -35,6 +35,8 @@ pub(crate) struct Outlook<'a> {
     /// Each from its time until the next.
     limits: Vec<(LogTime, Option<i128>)>,
     pub(crate) zero: Amount,
+    /// Whether preemptible holds are left out, since a booking preempts them.
+    pub(crate) is_firm: bool,
 }
 
 /// A time at which there is no room, in units.
@@ -63,14 +65,28 @@ impl<'a> Outlook<'a> {
         returns: impl Iterator<Item = (LogTime, i128)>,
     ) -> Self {
         let zero = state.zero(place.1);
-        let timeline = state
-            .bookings
-            .timeline(place)
-            .map_or_else(|| Cow::Owned(unbooked_timeline(&state.tree, &state.holds, place)), Cow::Borrowed);
+        let (timeline, is_firm) = (state.timeline(place), state.has(rules::FAIR_SHARING));
         // A borrower can keep a loan from coming back, so nothing is promised on it.
         let returns = returns.filter(|(_, change)| *change < 0);
         let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
-        Self { place, timeline, taken, limits: coming_limits(state, now, quota, zero, returns), zero }
+        Self {
+            place,
+            timeline,
+            taken,
+            limits: coming_limits(state, now, quota, zero, returns),
+            zero,
+            is_firm,
+        }
+    }
+
+    fn load(&self) -> &Steps {
+        if self.is_firm { &self.timeline.firm } else { &self.timeline.load }
+    }
+
+    /// Whether firm holds and bookings leave its guarantee room for so many units more in some windows.
+    pub(crate) fn is_guaranteed(&self, state: &State, windows: &[Window], more: i128) -> bool {
+        let room = state.sharing_at(self.place).guaranteed() - self.taken - more;
+        windows.iter().all(|it| self.timeline.firm.first_above(it.start, room).is_none_or(|at| at >= it.end))
     }
 
     /// The parts of a window that have a limit.
@@ -84,7 +100,7 @@ impl<'a> Outlook<'a> {
 
     /// The first time of a window without room for so many units more. `if_booked`: among those with a booking.
     pub(crate) fn first_excess(&self, window: Window, more: i128, if_booked: bool) -> Option<Excess> {
-        let Timeline { booked, load, .. } = &*self.timeline;
+        let (booked, load) = (&self.timeline.booked, self.load());
         self.limited(window).find_map(|(Window { start: mut from, end }, limit)| {
             loop {
                 let at = load.first_above(from, limit - self.taken - more).filter(|at| *at < end)?;
@@ -133,7 +149,7 @@ impl<'a> Outlook<'a> {
 
     /// The next time at which an excess may be over.
     pub(crate) fn end_of(&self, excess: &Excess, more: i128, if_booked: bool) -> Option<LogTime> {
-        let room = self.timeline.load.first_within(excess.at, excess.limit - self.taken - more);
+        let room = self.load().first_within(excess.at, excess.limit - self.taken - more);
         let unbooked = self.timeline.booked.first_within(excess.at, 0).filter(|_| if_booked);
         let other_limit = self.limits.iter().map(|(time, _)| *time).find(|time| *time > excess.at);
         [room, unbooked, other_limit].into_iter().flatten().min()
@@ -188,8 +204,11 @@ impl State {
         now: LogTime,
     ) -> Option<(LogTime, Vec<BookingId>)> {
         self.bookings.timeline((scope, resource))?;
-        let outlook = Outlook::of(self, (scope, resource), now)?;
-        let excess = outlook.first_excess(Window { start: now, end: LogTime::MAX }, units, true)?;
+        let mut outlook = Outlook::of(self, (scope, resource), now)?;
+        let later = Window { start: now, end: LogTime::MAX };
+        // An opening booking also keeps out borrowers.
+        outlook.is_firm &= outlook.first_excess(later, units, true).is_some();
+        let excess = outlook.first_excess(later, units, true)?;
         Some((excess.at, outlook.bookings(self, excess.at)))
     }
 }
@@ -197,7 +216,10 @@ impl State {
 /// The accounts at which a step would take the room of bookings.
 #[inline]
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
-    if cx.state.bookings.is_empty() || step.accrues_until.is_some() {
+    if cx.state.bookings.is_empty()
+        || step.accrues_until.is_some()
+        || cx.state.has(rules::FAIR_SHARING) && !step.is_firm(cx.state)
+    {
         return Vec::new();
     }
     let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));
@@ -206,17 +228,20 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
 
 /// By how much a step changes what is taken over time, where something is booked.
 pub(crate) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
-    let weight = |lines: &[HoldLine], expires_at| {
-        let mut jumps = state.relief(lines, expires_at, step.booking);
-        for line in lines {
+    let weight = |hold: PlannedHold<'_>| {
+        let mut jumps = state.relief(&hold, step.booking);
+        for line in hold.lines.iter() {
             jumps.extend(
                 state.booked_places(line.scope, line.resource).map(|place| (place, 0, line.live().units())),
             );
         }
         jumps
     };
-    let mut jumps = weight(step.after, step.planned_end(state));
-    let before = step.before.map(|hold| weight(&hold.lines, state.planned_end(hold))).unwrap_or_default();
+    let mut jumps = weight(step.planned(state));
+    for (line, time, units) in step.overdraft_jumps(state, 0) {
+        jumps.extend(state.places_up(line).map(|place| (place, time, units)));
+    }
+    let before = step.before.map(|hold| weight(state.planned(hold))).unwrap_or_default();
     jumps.extend(before.into_iter().map(|(place, time, units)| (place, time, -units)));
     jumps
 }

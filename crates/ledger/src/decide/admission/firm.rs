@@ -1,16 +1,17 @@
 //! Firm holds and bookings cannot be reclaimed, so they must leave every guarantee its room at all times.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU64;
 
 use super::Step;
 use super::explain::{coming_limits, returns};
 use super::shared::overrun;
 use crate::decide::Context;
 use crate::event::Overrun;
-use crate::pool::{Booking, Demand, Jump, Loads, View, Waiter};
+use crate::hold::PlannedHold;
+use crate::pool::{Booking, Demand, Jump, Loads, Timeline, View, Waiter, during};
 use crate::tree::{Planned, Rule};
-use crate::{HoldLine, LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal};
+use crate::value::Window;
+use crate::{LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal, rules};
 
 /// Holds beyond so many deadlines count as lasting.
 const MAX_EXPIRIES: usize = 16_384;
@@ -20,8 +21,12 @@ const MAX_BOOKED_WINDOWS: usize = 16_384;
 
 /// The bound on the firm load of a place with guarantees below it.
 pub(crate) fn ceiling(state: &State, place: Place) -> Option<i128> {
-    let quota = state.quota_at(place).filter(|_| state.load_at(place, View::Promised) > 0)?;
-    lowest_ceiling(state, place, quota, None)
+    (state.load_at(place, View::Promised) > 0).then(|| bound(state, place)).flatten()
+}
+
+/// The lowest ceiling of any place from now on.
+pub(crate) fn bound(state: &State, place: Place) -> Option<i128> {
+    lowest_ceiling(state, place, state.quota_at(place)?, None)
 }
 
 /// From now on, through scheduled changes, overrides and the ends of loans other than `returned`.
@@ -55,24 +60,69 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<
     }
 
     // Without bookings the firm load only falls.
-    if !step.after.iter().any(|line| state.bookings.is_booked((state.root_of(line.scope), line.resource))) {
-        return overruns(cx, &loads.clone().with(demand, 1), &loads, demand);
+    let is_booked =
+        step.after.iter().any(|line| state.bookings.is_booked((state.root_of(line.scope), line.resource)));
+    let (found, is_fair) =
+        (overruns(cx, &loads.clone().with(demand, 1), &loads, demand), state.has(rules::FAIR_SHARING));
+    if !is_booked || is_fair && !found.is_empty() {
+        return found;
     }
-    intrusions(cx, &loads, jumps_of(cx, step), step.before, |_, _| true)
+    // A draw adds load only after its window, when a first combination may be over.
+    let windows = if is_fair && step.booking.is_none() { binding_bookings } else { bookings };
+    intrusions(cx, &loads, jumps_of(cx, step), windows, step.before, |_, _| true)
 }
 
-pub(crate) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
-    let before = step
-        .before
-        .into_iter()
-        .flat_map(|hold| span(cx, &hold.lines, cx.state.planned_end(hold), step.booking));
-    span(cx, step.after, step.planned_end(cx.state), step.booking)
+/// A place at which a demand raises a load beyond its bound, beside the bookings before a time; and its shortfall.
+pub(super) fn excess(
+    cx: Context<'_>,
+    mut without: Loads<'_>,
+    demand: &Demand,
+    places: &[Place],
+    until: LogTime,
+) -> Option<(Place, i128)> {
+    let state = cx.state;
+    let bounds: Vec<_> = places.iter().filter_map(|place| Some((*place, bound(state, *place)?))).collect();
+    let tops: BTreeSet<_> = places.iter().map(|place| (state.root_of(place.0), place.1)).collect();
+    let mut jumps: Vec<_> = tops.into_iter().flat_map(|top| binding_bookings(cx, top, until)).collect();
+    jumps.sort_unstable_by_key(|&(_, time, units)| (time, units));
+    let (mut with, mut jumps) = (without.clone().with(demand, 1), jumps.into_iter());
+    loop {
+        let mut shortfalls = bounds.iter().map(|&(at, bound)| (at, with.at(at) - bound.max(without.at(at))));
+        if let Some(found) = shortfalls.find(|(_, shortfall)| *shortfall > 0) {
+            return Some(found);
+        }
+        let (line, _, units) = jumps.next()?;
+        with.add(line, units);
+        without.add(line, units);
+    }
+}
+
+/// The windows and expiries that a firm request may have to read.
+pub(crate) fn sweep_size(state: &State, top: Place) -> usize {
+    let size = |it: &Timeline| state.bookings.binding_windows(top).len() + it.ends.len().min(MAX_EXPIRIES);
+    state.bookings.timeline(top).map_or(0, size)
+}
+
+/// As [`bookings`], without the repeats that cannot bind a request from now on.
+fn binding_bookings(cx: Context<'_>, top: Place, until: LogTime) -> Vec<Jump> {
+    let windows = cx.state.bookings.binding_windows(top).iter().take_while(|window| window.0 < until);
+    let jumps = windows.filter(|window| window.2 > cx.now).flat_map(|&window @ (start, _, end)| {
+        let lines = cx.state.bookings.undrawn(window).filter(move |(line, _)| line.1 == top.1);
+        lines.flat_map(move |(line, units)| during(line, Window { start: start.max(cx.now), end }, units))
+    });
+    jumps.collect()
+}
+
+pub(in crate::decide) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
+    let before = step.before.into_iter().flat_map(|hold| span(cx, cx.state.planned(hold), step.booking));
+    span(cx, step.planned(cx.state), step.booking)
+        .chain(step.overdraft_jumps(cx.state, cx.now))
         .chain(before.map(|(place, time, units)| (place, time, -units)))
         .collect()
 }
 
-/// The places at which holds and bookings together would take an unlent guarantee. A draw is never refused, so
-/// both are checked ahead.
+/// The places at which holds and bookings together would take an unlent guarantee. Before cluster version 15 a
+/// booking preempts nothing, so both are checked ahead.
 pub(crate) fn unlent(
     cx: Context<'_>,
     mut jumps: Vec<Jump>,
@@ -82,9 +132,11 @@ pub(crate) fn unlent(
     let state = cx.state;
     jumps.retain(|((scope, resource), ..)| {
         let top = (state.root_of(*scope), *resource);
-        state.load_at(top, View::Kept) > 0 && (is_booking || state.bookings.is_booked(top))
+        !state.has(rules::FAIR_SHARING)
+            && state.load_at(top, View::Kept) > 0
+            && (is_booking || state.bookings.is_booked(top))
     });
-    intrusions(cx, &state.loads(View::Current), jumps, hold, |place, time| {
+    intrusions(cx, &state.loads(View::Current), jumps, bookings, hold, |place, time| {
         is_booking || state.bookings.timeline(place).is_some_and(|timeline| timeline.booked.at(time) > 0)
     })
 }
@@ -108,7 +160,7 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
 }
 
 pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
-    let mut found = intrusions(cx, &cx.state.loads(View::Firm), jumps.clone(), None, |_, _| true);
+    let mut found = intrusions(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, |_, _| true);
     found.extend(unlent(cx, jumps, None, true));
     let Some(Overrun { blocking, .. }) = found.first() else { return Ok(()) };
     let problem = format!(
@@ -119,23 +171,19 @@ pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rej
 }
 
 /// When the lines of a hold count. A drawn line counts as its booking until the window ends.
-fn span(
-    cx: Context<'_>,
-    lines: &[HoldLine],
-    expires_at: Option<NonZeroU64>,
-    booking: Option<&Booking>,
-) -> impl Iterator<Item = Jump> {
-    lines.iter().flat_map(move |line| {
+fn span(cx: Context<'_>, hold: PlannedHold<'_>, booking: Option<&Booking>) -> std::vec::IntoIter<Jump> {
+    let jumps = hold.lines.iter().flat_map(|line| {
         let drawn = booking.filter(|booking| cx.state.tree.line_drawn_on(booking, line).is_some());
         let (place, start) =
             ((line.scope, line.resource), drawn.map_or(cx.now, |booking| booking.windows[0].end));
-        let end = expires_at.map(|end| (place, end.get().max(start), -line.held.units()));
+        let end = hold.end.map(|end| (place, end.get().max(start), -line.held.units()));
         std::iter::once((place, start, line.live().units())).chain(end)
-    })
+    });
+    jumps.collect::<Vec<_>>().into_iter()
 }
 
 fn expiry(cx: Context<'_>, hold: &PackedHold) -> impl Iterator<Item = Jump> {
-    span(cx, &hold.lines, cx.state.planned_end(hold), cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
+    span(cx, cx.state.planned(hold), cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
 }
 
 /// The undrawn parts of the bookings at or below a place, which start before a time.
@@ -165,14 +213,27 @@ fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Ju
 fn expiries<'a>(
     cx: Context<'_>,
     view: View,
-    jumps: impl Iterator<Item = &'a Jump>,
+    jumps: impl Iterator<Item = &'a Jump> + Clone,
     except: Option<&PackedHold>,
 ) -> Vec<Jump> {
     let state = cx.state;
-    let last =
-        jumps.filter(|jump| jump.2 > 0).map(|jump| jump.1).max().filter(|last| *last > cx.now).unwrap_or(0);
-    let due = state.holds.deadlines().take_while(|(time, _)| *time <= last).take(MAX_EXPIRIES);
-    let counted = due.map(|(_, id)| id).filter(|id| {
+    let last = jumps
+        .clone()
+        .filter(|jump| jump.2 > 0)
+        .map(|jump| jump.1)
+        .max()
+        .filter(|last| *last > cx.now)
+        .unwrap_or(0);
+    let mut due = BTreeSet::new();
+    if state.has(rules::FAIR_SHARING) {
+        let tops = jumps.filter(|_| last > 0).map(|(line, ..)| (state.root_of(line.0), line.1));
+        for top in tops.collect::<BTreeSet<_>>() {
+            due.extend(state.timeline(top).ends.range(..=(last, u64::MAX)).take(MAX_EXPIRIES));
+        }
+    } else {
+        due.extend(state.holds.deadlines().take_while(|(time, _)| *time <= last).take(MAX_EXPIRIES));
+    }
+    let counted = due.into_iter().map(|(_, id)| id).filter(|id| {
         (view != View::Firm || state.preemptible(*id).is_none()) && except.is_none_or(|hold| hold.id != *id)
     });
     counted
@@ -198,6 +259,7 @@ fn intrusions(
     cx: Context<'_>,
     loads: &Loads<'_>,
     mut own: Vec<Jump>,
+    windows: fn(Context<'_>, Place, LogTime) -> Vec<Jump>,
     hold: Option<&PackedHold>,
     applies: impl Fn(Place, LogTime) -> bool,
 ) -> Vec<Overrun> {
@@ -211,7 +273,7 @@ fn intrusions(
     let until = own.iter().map(|jump| jump.1).max().filter(|_| lasting.values().all(|units| *units <= 0));
     let tops: BTreeSet<Place> = lasting.keys().map(|place| (state.root_of(place.0), place.1)).collect();
     let mut others: Vec<Jump> =
-        tops.into_iter().flat_map(|top| bookings(cx, top, until.unwrap_or(LogTime::MAX))).collect();
+        tops.into_iter().flat_map(|top| windows(cx, top, until.unwrap_or(LogTime::MAX))).collect();
     others.extend(hold.into_iter().flat_map(|hold| expiry(cx, hold)));
     // Most requests fit without the search for expiries.
     if first_intrusions(cx, loads, &own, &others, &applies).is_empty() {

@@ -4,8 +4,11 @@ pub(crate) mod bill;
 pub(super) mod booked;
 pub(super) mod charge;
 mod explain;
-pub(super) mod firm;
+pub(crate) mod firm;
+pub(crate) mod forecast;
+pub(crate) mod heads;
 mod label_caps;
+pub(crate) mod old_earmarks;
 pub(super) mod overflow;
 pub(crate) mod shared;
 
@@ -15,12 +18,15 @@ use std::sync::Arc;
 use self::charge::{Admission, Change, Charge, Over};
 use super::{Context, booking, quota_name};
 use crate::event::{ItemizedCost, Overrun, Touched};
-use crate::hold::{HoldFlags, Tags};
+use crate::hold::{HoldFlags, PlannedHold, RunTime, Tags};
 use crate::outcome::Blocking;
-use crate::pool::{Booking, Waiter};
+use crate::pool::{Booking, Demand, Jump, Waiter, during};
 use crate::state::Reversal;
-use crate::value::Width;
-use crate::{HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ScopeId, State};
+use crate::value::{Width, Window};
+use crate::{
+    HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind, ScopeId, State,
+    rules,
+};
 
 /// What changes at the scope of a line, and so at all its ancestors.
 pub(super) type LineChange = (ScopeId, ResourceId, Change);
@@ -51,9 +57,13 @@ pub(super) struct Step<'a> {
     pub(super) used_at: Option<LogTime>,
     /// Of a new hold.
     pub(super) preemptible: bool,
+    pub(super) priority: i32,
     pub(super) waiter: Option<&'a Waiter>,
     /// `None` keeps those of `before`.
     pub(super) new_flags: Option<HoldFlags>,
+    pub(super) new_run: Option<RunTime>,
+    /// As in a `Reservation`.
+    pub(super) starts_in: Option<u64>,
     /// The scope of a move, which has charges and no lines.
     pub(super) moved: Option<ScopeId>,
     /// Of an accrual, which only charges a hold up to this time.
@@ -74,6 +84,36 @@ impl<'a> Step<'a> {
 
     pub(super) fn is_pooled(&self, state: &State) -> bool {
         self.after.iter().any(|line| state.is_pooled((line.scope, line.resource)))
+            || self.preemptible && state.has(rules::FAIR_SHARING)
+    }
+
+    fn is_firm(&self, state: &State) -> bool {
+        !self.preemptible && self.before.is_none_or(|hold| state.preemptible(hold.id).is_none())
+    }
+
+    fn run(&self, state: &State) -> Option<RunTime> {
+        self.new_run.or_else(|| state.job_terms(self.before?.id).run)
+    }
+
+    /// The growth of a forced draw beyond its booking.
+    fn overdraft(&self, state: &State) -> Demand {
+        let Some(booking) = self.booking.filter(|_| state.has(rules::FAIR_SHARING)) else {
+            return Demand::new();
+        };
+        let before = state.drawn_by(booking, self.before.into_iter().flat_map(|hold| &hold.lines));
+        let after = state.drawn_by(booking, self.after.iter());
+        let lines = booking.lines.iter().enumerate().map(|(position, line)| {
+            let left = (line.amount.units() - state.bookings.drawn_units(booking.id, position)).max(0);
+            ((line.scope, line.resource), after[position].units() - before[position].units() - left)
+        });
+        lines.filter(|(_, units)| *units > 0).collect()
+    }
+
+    fn overdraft_jumps(&self, state: &State, start: LogTime) -> impl Iterator<Item = Jump> {
+        let end = self.booking.map_or(start, |booking| booking.windows[0].end);
+        self.overdraft(state)
+            .into_iter()
+            .flat_map(move |(place, units)| during(place, Window { start, end }, units))
     }
 
     pub(super) fn labels(&self) -> Labels {
@@ -89,9 +129,10 @@ impl<'a> Step<'a> {
         self.new_flags.or_else(|| Some(state.hold_flags(self.before?.id))).unwrap_or_default()
     }
 
-    /// As [`State::planned_end`], of the hold afterwards.
-    pub(super) fn planned_end(&self, state: &State) -> Option<NonZeroU64> {
-        self.expires_at.filter(|_| !self.flags(state).lasting)
+    /// The hold afterwards.
+    fn planned(&self, state: &State) -> PlannedHold<'a> {
+        let planned = PlannedHold::new(self.after, self.expires_at, self.flags(state), self.run(state));
+        PlannedHold { end: planned.end.map(|end| end.saturating_add(self.starts_in.unwrap_or(0))), ..planned }
     }
 }
 
@@ -133,7 +174,9 @@ pub(super) fn admit<'a>(
             step.reversal.filter(|it| it.offsets.contains_key(&(charge.scope.id, charge.resource)));
         let receipted = reversal.filter(|it| admission.is_checked && !it.parts.is_empty());
         if let Some(quota) = charge.quota().filter(|_| charge.needs_room(admission) || receipted.is_some()) {
-            if charge.needs_room(admission) {
+            let is_vacated =
+                step.starts_in.is_some() && cx.state.resource(charge.resource).kind == ResourceKind::Capacity;
+            if charge.needs_room(admission) && !is_vacated {
                 findings.add(charge, over_limit());
             }
             if !quota.cap_uses().is_empty() {

@@ -194,7 +194,7 @@ impl Permit<'_> {
         self.also(Permission::Resources, None, "changing the prices that apply to a scope")
     }
 
-    fn also(self, permission: Permission, path: Option<&Path>, action: &str) -> Allowed {
+    pub(super) fn also(self, permission: Permission, path: Option<&Path>, action: &str) -> Allowed {
         if path.map_or(self.rights.top(), |path| self.rights.at(path.as_str())).has(permission) {
             return Ok(());
         }

@@ -82,6 +82,7 @@ impl<'a> Permit<'a> {
             Action::CreateBooking(booking) => self.amounts(Permission::Book, &booking.lines),
             Action::CancelBooking(id) => self.booking(Permission::Book, *id),
             Action::ExtendBooking(extend) => self.booking(Permission::Book, extend.booking),
+            Action::Reclaim(it) => self.rights.require(Permission::Quotas, Some(&it.scope)),
             Action::CreateScope(create) => self.place(&create.path),
             Action::UpdateScope(update) => self.change(Permission::Scopes, &update.path),
             Action::MoveScope(moved) => self.relocate(moved),
@@ -125,6 +126,9 @@ impl<'a> Permit<'a> {
         if let Settlement::Actual(actual) = settlement {
             return self.actual(id, actual);
         }
+        if let Settlement::Update(change) = settlement {
+            return self.update(id, change);
+        }
         self.hold(Permission::Settle, id, settlement.lines())?;
         match settlement {
             Settlement::Resize(lines) => self.resize(id, lines),
@@ -147,6 +151,7 @@ impl<'a> Permit<'a> {
     pub(crate) fn decision(self, Decision { body, actual_of, .. }: &Decision) -> Allowed {
         if self.state.has(rules::SIDE_EFFECT_PERMISSIONS) {
             self.side_effects(body)?;
+            self.sharing(body)?;
         }
         let overruns = match body {
             // An earlier part of a batch may have changed the scopes of the hold.

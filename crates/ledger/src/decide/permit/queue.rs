@@ -2,11 +2,13 @@
 
 use super::{Allowed, Permit};
 use crate::access::{Identity, Permission, credential_of, lacks, permission_denied};
+use crate::command::HoldChange;
 use crate::decide::Context;
 use crate::decide::quota::guarantee;
 use crate::pool::{Scheduling, Waiter};
+use crate::tree::{DEFAULT_NOTICE_MS, Planned};
 use crate::value::Setting;
-use crate::{Body, LogTime, Path, State, refusal};
+use crate::{Body, HoldId, LogTime, Path, Place, Policy, ResourceKind, State, refusal, rules};
 
 impl Permit<'_> {
     /// A hold that outlasts its notice can keep any team of the tree from its guarantee.
@@ -18,6 +20,58 @@ impl Permit<'_> {
             )));
         }
         Ok(())
+    }
+
+    pub(super) fn update(self, id: HoldId, change: HoldChange) -> Allowed {
+        let may = |permission| self.hold(permission, id, &[]);
+        match change {
+            HoldChange::Priority(_) => may(Permission::Quotas),
+            HoldChange::RunTime(_) => may(Permission::Settle).and_then(|()| may(Permission::Reserve)),
+            HoldChange::Acknowledge => may(Permission::Reserve),
+        }
+    }
+
+    /// A team's own policies must not keep room from the others.
+    #[inline]
+    pub(super) fn sharing(self, body: &Body) -> Allowed {
+        match body {
+            _ if body.is_routine() || !self.state.has(rules::FAIR_SHARING) => return Ok(()),
+            Body::QuotaSet { scope, resource, policy, .. } => self.notice((*scope, *resource), policy)?,
+            Body::QuotaScheduled { scope, resource, item, .. }
+                if let Planned::Change { policy, .. } = &item.plan =>
+            {
+                self.notice((*scope, *resource), policy)?;
+            }
+            _ => {}
+        }
+        guarantee::hoarded(Context::new(self.state, self.now), body).map_or(Ok(()), |(pool, _)| {
+            let action = "keeping idle room beyond the guarantee of a team, while its pool is full,";
+            self.also(Permission::Quotas, Some(&self.state.scope(pool).path), action)
+        })
+    }
+
+    /// A hold gets the longest notice of its resources, so that of any resource bears on every pool above.
+    fn notice(self, place @ (scope, resource): Place, new: &Policy) -> Allowed {
+        let (state, old) = (self.state, self.state.sharing_at(place).notice_ms);
+        let Some((notice, parent)) =
+            new.sharing().notice_ms.filter(|it| Some(*it) > old).zip(state.scope(scope).parent)
+        else {
+            return Ok(());
+        };
+        let inherited = |resource| state.tree.set_notice((parent, resource));
+        let accounts = state.path_up(parent).flat_map(|above| above.accounts());
+        let mut pooled = accounts
+            .filter(|it| it.limit().is_some() && state.resource(it.resource).kind == ResourceKind::Capacity);
+        if pooled
+            .all(|it| notice <= inherited(resource).or(inherited(it.resource)).unwrap_or(DEFAULT_NOTICE_MS))
+        {
+            return Ok(());
+        }
+        self.also(
+            Permission::Quotas,
+            Some(&state.scope(parent).path),
+            "a longer notice than that of the pool",
+        )
     }
 
     pub(super) fn new_waiter(self, path: &Path) -> Allowed {

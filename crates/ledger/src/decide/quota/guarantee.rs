@@ -77,8 +77,8 @@ impl Balance {
 /// A pool as it is, or after one change.
 struct Scenario<'a> {
     cx: Context<'a>,
-    /// Promised and firm.
-    loads: [Loads<'a>; 2],
+    /// Promised, firm and current.
+    loads: [Loads<'a>; 3],
     quota: Option<(Place, Quota)>,
     returned: Option<Revision>,
     /// Their paths are affected.
@@ -89,7 +89,7 @@ impl<'a> Scenario<'a> {
     fn present(cx: Context<'a>) -> Self {
         Self {
             cx,
-            loads: [View::Promised, View::Firm].map(|view| cx.state.loads(view)),
+            loads: [View::Promised, View::Firm, View::Current].map(|view| cx.state.loads(view)),
             quota: None,
             returned: None,
             changed: Vec::new(),
@@ -196,6 +196,15 @@ pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
 pub(crate) fn guard(cx: Context<'_>, body: &Body, is_forced: bool) -> Result<(), Rejection> {
     let refused = conflicts(cx, body).into_iter().find(|conflict| !(conflict.yields_to_force && is_forced));
     refused.map_or(Ok(()), |conflict| Err(conflict.rejection))
+}
+
+/// A full pool in which a decision raises the load of a team beyond its guarantee, by an unlent guarantee below the team.
+pub(crate) fn hoarded(cx: Context<'_>, body: &Body) -> Option<Place> {
+    let (state, scenario) = (cx.state, Scenario::after(cx, body)?);
+    let exceeds = |place, bound| scenario.loads[2].change(place) > 0 && scenario.loads[2].at(place) > bound;
+    let teams = scenario.places().filter(|team| exceeds(*team, state.sharing_at(*team).guaranteed()));
+    let pools = teams.filter_map(|(team, resource)| Some((state.scope(team).parent?, resource)));
+    pools.filter(|pool| state.enforced_ceiling(*pool, cx.now).is_some_and(|it| exceeds(*pool, it))).last()
 }
 
 /// Whether a guarantee that rises by schedule still fits.

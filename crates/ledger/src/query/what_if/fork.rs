@@ -59,7 +59,7 @@ impl Fork {
             }
         }
         events.append(&mut self.events);
-        self.scheduler.follow(&mut self.state, self.now, &mut events);
+        self.scheduler.follow(&mut self.state, self.now, &mut events, self.followed);
         self.followed = 0;
         self.state.changed.clear();
         events

@@ -142,8 +142,12 @@ impl Replay {
         if let Body::Rejected { rejection, .. } = &events[0].body {
             return self.replay_refused(request, commands, &events[0], rejection);
         }
-        // The further events of an extension are renewals, which the fork makes itself.
-        let events = if matches!(commands, [Command::ExtendBooking(_)]) { &events[..1] } else { events };
+        // The fork makes the renewals of an extension, and the notices of a reclaim, itself.
+        let events = if matches!(commands, [Command::ExtendBooking(_) | Command::Reclaim(_)]) {
+            &events[..1]
+        } else {
+            events
+        };
         // A batch has one event for each command, and a document any number for its one.
         let parts: Vec<_> = commands.iter().cycle().zip(events).collect();
         for run in parts.chunk_by(|left, right| requests::is_use(left.0) == requests::is_use(right.0)) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::report::{Report, Shift};
 use super::requests::lines_of;
 use super::{Replay, TICK_SLACK_MS};
-use crate::command::Subject;
+use crate::command::{HoldChange, Subject};
 use crate::event::{QueueChange, WaitEnd};
 use crate::{Body, Command, Event, HoldId, LogTime, QuotaName, Rejection, Request, Revision, State};
 
@@ -83,7 +83,7 @@ impl Replay {
                 self.report.assumed_holds += u64::from(spared.is_some());
             }
             Body::Queue(queue) => match &queue.change {
-                QueueChange::Preempted { .. } => self.report.preempted_in_fact += 1,
+                change if change.is_preemption() => self.report.preempted_in_fact += 1,
                 // The fork checks no permissions.
                 QueueChange::Dequeued(WaitEnd::Rejected(rejection)) if !self.is_up_to_limits(rejection) => {
                     if let Some(id) = self.id_in_fork(queue.hold) {
@@ -107,7 +107,7 @@ impl Replay {
         if let Some((id, status)) = dequeued(event) {
             self.update_wait(id, |wait| wait.under_plan = status);
         } else if let Body::Queue(queue) = &event.body
-            && matches!(queue.change, QueueChange::Preempted { .. })
+            && queue.change.is_preemption()
         {
             self.report.preempted_under_plan += 1;
             self.rescheduled.insert(queue.hold);
@@ -119,6 +119,9 @@ impl Replay {
         let (state, Subject::Hold(id)) = (&self.fork.state, command.subject()) else { return false };
         let needs_no_hold = match command {
             Command::Release(release) => release.lines.is_empty() && state.waiter(id).is_some(),
+            Command::UpdateHold(it) => {
+                !matches!(it.change, HoldChange::RunTime(_)) && state.waiter(id).is_some()
+            }
             Command::CommitActual(_) => state.holds.unsettled.get(id).is_some(),
             _ => false,
         };

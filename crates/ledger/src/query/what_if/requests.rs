@@ -66,6 +66,7 @@ impl Replay {
                 Granted::Hold { hold: id, .. }
                 | Granted::Waiting { hold: id, .. }
                 | Granted::Lease { hold: id, .. }
+                | Granted::Alternative { hold: id, .. }
                 | Granted::Booking(id),
             ) = (made_by(event), grant.what)
             {
@@ -250,11 +251,11 @@ fn drop_sequences(reserve: &mut Reserve) {
     if reserve.lines().iter().any(|line| line.if_sequence.is_some()) {
         let lines: Vec<_> =
             reserve.lines().iter().map(|line| Line { if_sequence: None, ..line.clone() }).collect();
-        let cost = reserve.cost.take();
+        let kept = (reserve.cost.take(), reserve.job.take());
         *reserve = Reserve::with(lines, reserve.mode, reserve.commit, reserve.ttl_ms, reserve.tags.clone())
             .expect("it was valid before")
             .with_flags(reserve.flags);
-        reserve.cost = cost;
+        (reserve.cost, reserve.job) = kept;
     }
 }
 

@@ -14,11 +14,13 @@ fn cases(kind: &str, count: usize) -> Vec<(Value, Ledger)> {
     let file: Value = serde_json::from_str(include_str!("../kueue/cases.json")).unwrap();
     let cases = file["cases"].as_array().unwrap().iter().filter(|case| case["kind"] == kind);
     assert_eq!(cases.clone().count(), count);
-    cases.map(|case| (case.clone(), tree(&case["as_quorate"]))).collect()
+    cases
+        .flat_map(|case| [14, 15].map(|version| (case.clone(), tree(version, &case["as_quorate"]))))
+        .collect()
 }
 
-fn tree(scopes: &Value) -> Ledger {
-    let mut ledger = ledger(3);
+fn tree(version: u32, scopes: &Value) -> Ledger {
+    let mut ledger = ledger(version, 3);
     for (path, terms) in entries(scopes) {
         ledger.grant(&format!("scope {path} {}", if path == "r" { "child_policy=unchecked" } else { "" }));
         for (resource, guarantee) in entries(&terms["guarantee"]) {

@@ -46,6 +46,11 @@ impl Laws {
         Self { state, resources, expected: None, has_forced: false, is_calm: true, tally: Tally::new() }
     }
 
+    /// From version 15 on, `promises` judges the order and the victims.
+    fn is_old(&self) -> bool {
+        self.state.version() == 14
+    }
+
     fn count(&mut self, situation: &'static str, is_met: bool) {
         *self.tally.entry(situation).or_default() += u64::from(is_met);
     }
@@ -104,7 +109,9 @@ impl Laws {
             ..Job::default()
         };
         ensure!(model.admits(&job), "the model admits each grant", reserved.hold);
-        let Some(granted) = state.waiter(reserved.hold).filter(|waiter| waiter.earmark.is_none()) else {
+        let Some(granted) =
+            state.waiter(reserved.hold).filter(|waiter| waiter.earmark.is_none() && self.is_old())
+        else {
             return Ok(());
         };
         let turn = |id| (model.anchors(model.waiter(id)).is_none(), Reverse(model.waiter(id).priority), id);
@@ -123,6 +130,7 @@ impl Laws {
 
     fn check_change(&mut self, &QueueEvent { hold, ref change, .. }: &QueueEvent, now: LogTime) -> Checked {
         match *change {
+            _ if !self.is_old() => {}
             QueueChange::Preempted { claimant, .. } => {
                 let terms = self.state.preemptible(hold);
                 ensure!(
@@ -186,9 +194,14 @@ impl Laws {
         let obstacle = state.obstacle(row, now);
         ensure!(obstacle.is_some(), "no waiter that fits is left waiting", id);
         if waiter.is_claimant() {
-            let is_bound = self.is_calm && waiter.earmark == Some(Earmark::Claim);
+            let is_bound = self.is_old() && self.is_calm && waiter.earmark == Some(Earmark::Claim);
             let victim = if is_bound { state.victims_of(id).next() } else { state.victims().next() };
             ensure!(victim.is_some(), "a claimant is granted once its victims have ended", (id, obstacle));
+            return Ok(());
+        }
+        if !self.is_old() {
+            let reason = state.why_no_reclaim(row, now).unwrap_or_default();
+            ensure!(!reason.contains("yet to reach"), "a waiter that can preempt does", id);
             return Ok(());
         }
         let Some(rules) = obstacle.as_ref().and_then(lacking).filter(|_| !has_bookings(state)) else {
@@ -246,7 +259,7 @@ impl Laws {
                 (scope, is_firm, room)
             );
         }
-        for waiter in state.waiters_from(0) {
+        for waiter in state.waiters_from(0).filter(|_| self.is_old()) {
             let is_entitled = model.anchors(model.waiter(waiter.id)).is_some();
             ensure!(state.is_entitled(waiter) == is_entitled, "entitlement is that of the model", waiter.id);
         }

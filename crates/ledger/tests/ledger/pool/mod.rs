@@ -3,9 +3,11 @@
 //! | file | subject |
 //! |---|---|
 //! | `model` | loads, admission and victims, computed from the rows alone |
-//! | `laws` | the checks of each event, and of a queue at rest |
+//! | `laws` | the checks of each event and of a queue at rest, with the exact rules of version 14 |
 //! | `trial` | runs a script under the laws, and shrinks one that fails |
 //! | `random` | random trees and commands |
+//! | `promises` | the promises of docs/sharing.md, under endless arrivals |
+//! | `replay` | the waits of a load, in virtual time |
 //! | `kueue` | the cases of Kueue's unit tests |
 //! | `scale` | long queues, the bounds on work, and fairness over time |
 
@@ -21,7 +23,9 @@ macro_rules! ensure {
 mod kueue;
 mod laws;
 mod model;
+mod promises;
 mod random;
+mod replay;
 mod scale;
 mod trial;
 
@@ -33,8 +37,8 @@ type Checked<T = ()> = Result<T, String>;
 
 const RESOURCES: [&str; 2] = ["gpu", "cpu"];
 
-fn ledger(decimals: u8) -> Ledger {
-    let mut ledger = Ledger::at(14);
+fn ledger(version: u32, decimals: u8) -> Ledger {
+    let mut ledger = Ledger::at(version);
     for name in RESOURCES {
         ledger.grant(&format!("resource {name} unit=unit decimals={decimals} kind=capacity"));
     }

@@ -16,7 +16,7 @@ pub struct Node {
     pub key: Option<(ScopeId, ResourceId)>,
     pub parent: Option<Place>,
     pub guarantee: i128,
-    kept: i128,
+    pub kept: i128,
     pub is_enforced: bool,
     pub ceiling: Option<i128>,
     /// The ceiling of firm holds.
@@ -26,7 +26,7 @@ pub struct Node {
 }
 
 /// A hold or a waiter.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Job {
     pub id: HoldId,
     pub lines: Vec<Line>,
@@ -109,7 +109,7 @@ impl Model {
         self.nodes.iter().position(|node| node.key == Some((scope, resource)))
     }
 
-    fn lines(&self, lines: &[HoldLine]) -> Vec<Line> {
+    pub fn lines(&self, lines: &[HoldLine]) -> Vec<Line> {
         lines
             .iter()
             .filter_map(|line| Some((self.place(line.scope, line.resource)?, line.live().units())))
@@ -132,7 +132,7 @@ impl Model {
         self.nodes[place].key.unwrap().0
     }
 
-    fn loads<'a>(&self, jobs: impl IntoIterator<Item = &'a Job>, floor: fn(&Node) -> i128) -> Vec<i128> {
+    pub fn loads<'a>(&self, jobs: impl IntoIterator<Item = &'a Job>, floor: fn(&Node) -> i128) -> Vec<i128> {
         let mut loads = vec![0; self.nodes.len()];
         jobs.into_iter().flat_map(|job| &job.lines).for_each(|(place, units)| loads[*place] += units);
         for (place, node) in self.nodes.iter().enumerate().rev() {

@@ -43,6 +43,10 @@ impl Random {
         }
     }
 
+    fn is_new(&self) -> bool {
+        self.trial.state.version() > 14
+    }
+
     fn chance(&mut self, percent: u32) -> bool {
         self.rng.random_ratio(percent, 100)
     }
@@ -134,6 +138,10 @@ impl Random {
             self.maybe(50, &[" priority=1", " priority=2", " priority=3"]),
             self.maybe(25, &[" commit", " ttl=1m", " ttl=4m", " ttl=1m lasting", " defer_cost"]),
         ];
+        if self.is_new() && self.chance(25) {
+            let other = format!(" or={}", self.line(&path));
+            lines += self.pick(&[&other, " for=3m", " for=20m"]);
+        }
         format!("reserve {lines}{}", terms.concat())
     }
 
@@ -152,6 +160,7 @@ impl Random {
             2 => format!("commit {name} {place}=1{}", self.maybe(50, &[" keep"])),
             3 => format!("renew {name} {}", self.pick(&["30s", "10m"])),
             4 if state.hold_flags(hold).defer_cost => format!("start_cost {name}"),
+            5 if self.is_new() => format!("update {name} {}", self.pick(&["priority=2", "for=5m"])),
             _ => format!("release {name}"),
         })
     }
@@ -165,6 +174,12 @@ impl Random {
             (format!("{path} {resource}"), self.maybe(50 * u32::from(self.may_force), &[" force"]));
         let later = self.maybe(25, &[" effective_in=1m"]);
         Some(match kind {
+            1 | 3 | 5 if self.is_new() && self.chance(50) => {
+                match self.maybe(60, &["max_run=4m", "half_life=1m", "notice=5m"]) {
+                    "" => format!("reclaim {quota}"),
+                    term => format!("patch {quota} {term}"),
+                }
+            }
             0 | 1 => format!("move_scope {other} {path}/m{}{force}", self.trial.steps.len()),
             2 | 3 => format!("patch {quota} guarantee={}{later}{force}", self.pick(&[0, small, large])),
             4 | 5 => format!("patch {quota} limit={large}{later}{force}"),
@@ -293,13 +308,18 @@ impl Random {
     fn run(&mut self) -> Checked {
         self.plant()?;
         self.churn()?;
+        if !self.is_new() && crate::recording::version().is_none() && self.chance(10) {
+            self.trial.step("preview upgrade 15")?;
+            self.trial.step("upgrade 15")?;
+            self.churn()?;
+        }
         self.settle()?;
         if self.chance(25) { self.drain() } else { Ok(()) }
     }
 }
 
-fn search(seeds: impl Iterator<Item = u64>) -> Tally {
-    let (empty, mut tally) = (ledger(0).state, Tally::new());
+fn search(version: u32, seeds: impl Iterator<Item = u64>) -> Tally {
+    let (empty, mut tally) = (ledger(version, 0).state, Tally::new());
     for seed in seeds {
         let mut random = Random::new(&empty, seed);
         let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| random.run()));
@@ -318,7 +338,7 @@ fn search(seeds: impl Iterator<Item = u64>) -> Tally {
     tally
 }
 
-fn check_trees(usual: u64) {
+fn check_trees(version: u32, usual: u64) {
     let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let (first, trees) =
         (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
@@ -327,18 +347,26 @@ fn check_trees(usual: u64) {
             let bound = |thread: usize| first + trees * thread as u64 / THREADS as u64;
             let seeds = bound(thread)..bound(thread + 1);
             let named = std::thread::Builder::new().name(format!("pool::random::{}", seeds.start));
-            named.spawn_scoped(scope, || search(seeds)).unwrap()
+            named.spawn_scoped(scope, move || search(version, seeds)).unwrap()
         });
         threads.map(|thread| thread.join().unwrap())
     });
     for tally in tallies {
-        assert!(trees < usual || tally.len() == 10 && tally.values().all(|count| *count > 0), "{tally:?}");
+        assert!(
+            trees < usual || version > 14 || tally.len() == 10 && tally.values().all(|count| *count > 0),
+            "{tally:?}"
+        );
     }
 }
 
 #[test]
 fn the_laws_hold_in_random_trees() {
-    check_trees(3_000);
+    check_trees(15, 1_500);
+}
+
+#[test]
+fn the_laws_of_version_14_hold_in_random_trees() {
+    check_trees(14, 3_000);
 }
 
 /// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines;
@@ -346,11 +374,11 @@ fn the_laws_hold_in_random_trees() {
 /// a hold that blocks an inner line from within the guarantee of an outer one.
 #[test]
 fn the_laws_hold_in_rare_trees() {
-    search([9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927, 743_278_840].into_iter());
+    search(14, [9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927, 743_278_840].into_iter());
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn the_laws_hold_in_100_000_random_trees() {
-    check_trees(100_000);
+    check_trees(15, 100_000);
 }

@@ -9,7 +9,7 @@ use crate::driver::MINUTE_MS;
 
 /// GPUs for the teams a, b and so on, each with its terms.
 fn pool(size: usize, teams: &[&str]) -> Ledger {
-    let mut ledger = ledger(0);
+    let mut ledger = ledger(15, 0);
     ledger.grant(&format!("quota acme gpu {size}"));
     for (team, terms) in ('a'..).zip(teams) {
         ledger.grant(&format!("scope acme/{team}"));

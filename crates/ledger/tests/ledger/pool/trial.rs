@@ -107,7 +107,10 @@ impl Trial {
         let is_compared = self.is_thorough && !self.named.is_empty();
         let others =
             is_compared.then(|| [State::from_rows(self.state.rows()).unwrap(), self.laws.state.clone()]);
-        let applied = crate::recording::apply(&mut self.state, self.now, requests);
+        let applied = match self.state.version() {
+            14 => crate::recording::apply(&mut self.state, self.now, requests),
+            _ => apply(&mut self.state, self.now, requests),
+        };
         ensure!(applied.events.len() < MAX_EVENTS, "an entry comes to rest", applied.events.len());
         for mut other in others.into_iter().flatten() {
             let theirs = apply(&mut other, self.now, requests);
@@ -139,8 +142,11 @@ impl Trial {
         }
         let resources =
             RESOURCES.map(|name| format!("(resource {name} unit=unit decimals=0 kind=capacity)\n")).concat();
-        let script =
-            format!("(upgrade 15 new)\n(scope acme)\n{resources}itemize\n{}\n---\n", steps.join("\n"));
+        let script = format!(
+            "(upgrade {} new)\n(scope acme)\n{resources}itemize\n{}\n---\n",
+            empty.version(),
+            steps.join("\n")
+        );
         format!("{failure}\n{}", goldenscript::generate(&mut Script::default(), &script).unwrap_or(script))
     }
 }

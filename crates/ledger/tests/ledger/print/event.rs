@@ -269,7 +269,11 @@ fn hold_body(event: &Event) -> String {
         Body::Released { hold, after, .. } => format!("hold {hold} released{}", left(after.as_ref())),
         Body::Expired { hold, after, .. } => format!("hold {hold} expired{}", left(after.as_ref())),
         Body::Renewed { hold, expires_at, .. } => {
-            format!("hold {hold} renewed until {}", time(expires_at.get()))
+            format!(
+                "hold {hold} renewed until {}{}",
+                time(expires_at.get()),
+                sharing::scheduled(&event.body, *hold)
+            )
         }
         Body::LeaseReported { hold, after, .. } => format!("lease {hold} reported{}", left(Some(after))),
         Body::CostStarted { hold, .. } => format!("hold {hold} starts to cost"),

@@ -18,7 +18,7 @@ mod event;
 mod money;
 mod outcome;
 mod over_time;
-mod sharing;
+pub mod sharing;
 mod show;
 
 use std::fmt::Write;

@@ -57,6 +57,7 @@ fn granted(grant: &Grant) -> String {
                 time(expires_at)
             )
         }
+        Granted::Alternative { hold, position, .. } => format!("{word}: hold {hold}, alternative {position}"),
         Granted::Version(version) => format!("{word}: version {version}"),
         Granted::Booking(id) => format!("{word}: booking {id}"),
         Granted::Waiting { hold, deadline } => format!("waiting: hold {hold} until {}", time(deadline)),

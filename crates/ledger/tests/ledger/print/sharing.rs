@@ -15,6 +15,8 @@ pub fn terms(sharing: &Sharing<Amount>) -> impl Iterator<Item = String> {
         sharing.lend.map(|amount| format!("lend {amount}")),
         sharing.weight.map(|weight| format!("weight {weight}")),
         sharing.notice_ms.map(|ms| format!("notice {}", duration_text(ms))),
+        sharing.max_run_ms.map(|ms| format!("max run {}", duration_text(ms))),
+        sharing.half_life_ms.map(|ms| format!("half-life {}", duration_text(ms))),
     ];
     terms.into_iter().flatten()
 }
@@ -39,7 +41,17 @@ pub fn scheduled(body: &Body, hold: HoldId) -> String {
     let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
     scheduled.map_or(String::new(), |scheduled| {
         let waiter = scheduled.queued.as_ref().map(|_| format!(", for waiter {hold}"));
-        scheduling(scheduled.scheduling, scheduled.flags) + &waiter.unwrap_or_default()
+        scheduling(scheduled.scheduling, scheduled.flags)
+            + &[
+                scheduled.job.run.map(|run| format!(", ends at {}", time(run.ends_at))),
+                (scheduled.job.alternative > 0)
+                    .then(|| format!(", alternative {}", scheduled.job.alternative)),
+                scheduled.job.acknowledge_by.map(|by| format!(", to be acknowledged by {}", time(by))),
+                waiter,
+            ]
+            .into_iter()
+            .flatten()
+            .collect::<String>()
     })
 }
 
@@ -69,7 +81,13 @@ pub fn event(QueueEvent { hold, lines, change, .. }: &QueueEvent) -> String {
         QueueChange::Dequeued(WaitEnd::Rejected(rejection)) => {
             format!("waiter {hold} rejected: {}", rejected(rejection))
         }
-        QueueChange::Preempted { claimant, until } => {
+        QueueChange::Withdrawn => format!("hold {hold} runs on"),
+        QueueChange::Prioritized(priority) => format!("waiter {hold} has priority {priority}"),
+        QueueChange::Acknowledged => format!("hold {hold} acknowledged"),
+        QueueChange::Preempted { until, cause: Some(cause), .. } => {
+            format!("hold {hold} has notice ({cause:?}) until {}: {lines}", time(*until))
+        }
+        QueueChange::Preempted { claimant, until, .. } => {
             format!("hold {hold} preempted for {claimant}, with notice until {}: {lines}", time(*until))
         }
         QueueChange::Overdue => format!("hold {hold} is overdue"),
@@ -94,7 +112,13 @@ pub fn waiter(state: &State, waiter: &Waiter) -> String {
 }
 
 pub fn obstacle(state: &State, waiter: &Waiter, now: LogTime) -> String {
+    let reason = state.why_no_reclaim(waiter, now).filter(|_| state.version() > 14);
+    let more = [
+        reason.map(|it| format!("\n  no reclaim: {it}")),
+        state.estimated_start(waiter, now).map(|it| format!("\n  should start at {}", time(it))),
+    ];
     state.obstacle(waiter, now).as_ref().map_or("it fits".into(), rejected)
+        + &more.into_iter().flatten().collect::<String>()
 }
 
 pub fn queue(state: &State, scope: &Scope) -> String {

@@ -35,7 +35,8 @@ fn redact_command(command: &mut Command) {
 
 impl Sight {
     pub(in crate::service) fn hold(&self, mut hold: v1::Hold) -> v1::Hold {
-        hold.lines.retain(|line| self.sees(&line.scope));
+        let all = hold.alternatives.iter_mut().map(|it| &mut it.lines).chain([&mut hold.lines]);
+        all.for_each(|lines| lines.retain(|line| self.sees(&line.scope)));
         hold
     }
 
@@ -173,9 +174,14 @@ impl Sight {
             | Body::BookingCreated(v1::BookingCreated { lines, .. })
             | Body::BookingExtended(v1::BookingExtended { lines, .. })
             | Body::BookingEnded(v1::BookingEnded { lines, .. })
-            | Body::Queued(v1::Queued { lines, .. })
+            | Body::NoticeWithdrawn(v1::NoticeWithdrawn { lines, .. })
+            | Body::HoldUpdated(v1::HoldUpdated { lines, .. })
             | Body::Earmarked(v1::Earmarked { lines, .. })
             | Body::PreemptionOverdue(v1::PreemptionOverdue { lines, .. }) => self.lines(lines),
+            Body::Queued(v1::Queued { lines, alternatives, .. }) => {
+                self.lines(lines);
+                alternatives.iter_mut().for_each(|it| self.lines(&mut it.lines));
+            }
             Body::Dequeued(v1::Dequeued { lines, rejection, .. }) => {
                 // The rejection may name the scope of any line.
                 rejection.take_if(|_| !lines.iter().all(|line| self.sees(&line.scope)));

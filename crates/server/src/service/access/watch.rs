@@ -155,6 +155,8 @@ fn changed_hold(body: &Body) -> Option<HoldId> {
         | Body::Reserved(v1::Reserved { hold_id, .. })
         | Body::Preempted(v1::Preempted { hold_id, .. })
         | Body::PreemptionOverdue(v1::PreemptionOverdue { hold_id, .. })
+        | Body::NoticeWithdrawn(v1::NoticeWithdrawn { hold_id, .. })
+        | Body::HoldUpdated(v1::HoldUpdated { hold_id, .. })
         | Body::CostStarted(v1::CostStarted { hold_id, .. })
         | Body::Renewed(v1::Renewed { hold_id, .. })
         | Body::Committed(v1::Committed { hold_id, .. })

@@ -15,6 +15,7 @@ pub(super) struct QueueCounters {
     timed_out: IntCounter,
     rejected: IntCounter,
     preemptions: IntCounter,
+    withdrawals: IntCounter,
 }
 
 fn seconds_between(start: LogTime, end: LogTime) -> f64 {
@@ -32,6 +33,10 @@ impl QueueCounters {
             cancelled: ends.with_label_values(&["cancelled"]),
             timed_out: ends.with_label_values(&["timed_out"]),
             rejected: ends.with_label_values(&["rejected"]),
+            withdrawals: register(
+                registry,
+                IntCounter::new("quorate_notices_withdrawn_total", "Preempted holds that ran on after all."),
+            ),
             preemptions: register(
                 registry,
                 IntCounter::new("quorate_preemptions_total", "Holds that got a notice."),
@@ -45,8 +50,13 @@ impl QueueCounters {
                 QueueChange::Dequeued(WaitEnd::Cancelled) => self.cancelled.inc(),
                 QueueChange::Dequeued(WaitEnd::TimedOut) => self.timed_out.inc(),
                 QueueChange::Dequeued(WaitEnd::Rejected(_)) => self.rejected.inc(),
-                QueueChange::Preempted { .. } => self.preemptions.inc(),
-                QueueChange::Queued(_) | QueueChange::Earmarked(_) | QueueChange::Overdue => {}
+                QueueChange::Preempted { .. } => self.preemptions.inc_by(queue.change.is_preemption().into()),
+                QueueChange::Withdrawn => self.withdrawals.inc(),
+                QueueChange::Queued(_)
+                | QueueChange::Earmarked(_)
+                | QueueChange::Prioritized(_)
+                | QueueChange::Acknowledged
+                | QueueChange::Overdue => {}
             }
         } else if let Some(scheduled) = event.body.itemization().and_then(|items| items.scheduled.as_ref())
             && let Some((queued_at, _)) = scheduled.queued

@@ -43,7 +43,7 @@ const NUMERIC: [&str; 18] = [
 ];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 19] = [
+const DURATIONS: [&str; 21] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -63,6 +63,8 @@ const DURATIONS: [&str; 19] = [
     "full_in_ms",
     "wait_ms",
     "notice_ms",
+    "run_ms",
+    "half_life_ms",
 ];
 
 /// The form of one value of a field.

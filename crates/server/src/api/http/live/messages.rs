@@ -102,6 +102,8 @@ fn queue_change(body: &Body) -> Option<(u64, &[v1::EventLine])> {
         | Body::Earmarked(v1::Earmarked { hold_id, lines, .. })
         | Body::Dequeued(v1::Dequeued { hold_id, lines, .. })
         | Body::Preempted(v1::Preempted { hold_id, lines, .. })
+        | Body::NoticeWithdrawn(v1::NoticeWithdrawn { hold_id, lines, .. })
+        | Body::HoldUpdated(v1::HoldUpdated { hold_id, lines, .. })
         | Body::PreemptionOverdue(v1::PreemptionOverdue { hold_id, lines, .. })
         | Body::Reserved(v1::Reserved { hold_id, lines, queued_at_ms: Some(_), .. }) => {
             Some((*hold_id, lines))

@@ -46,6 +46,9 @@ pub(super) async fn create(call: Call) -> Answer {
         lease: false,
         cost: asked.cost,
         if_unchanged: None,
+        alternatives: asked.alternatives,
+        run_ms: asked.run_ms,
+        acknowledge_within_ms: None,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
     let (status, state) = match granted.outcome() {
@@ -67,6 +70,8 @@ pub(super) async fn create(call: Call) -> Answer {
         notes: granted.notes,
         deadline_ms: granted.deadline_ms,
         notice_ends_at_ms: 0,
+        alternative: granted.alternative,
+        ends_at_ms: 0,
         lasting: asked.lasting,
         defer_cost: asked.defer_cost,
     };
@@ -85,6 +90,8 @@ pub(super) async fn read(call: Call) -> Answer {
         expires_at_ms,
         deadline_ms,
         notice_ends_at_ms,
+        alternative,
+        ends_at_ms,
         lasting,
         defer_cost,
         ..
@@ -98,6 +105,8 @@ pub(super) async fn read(call: Call) -> Answer {
         expires_at_ms,
         deadline_ms,
         notice_ends_at_ms,
+        alternative,
+        ends_at_ms,
         lasting,
         defer_cost,
         revision,

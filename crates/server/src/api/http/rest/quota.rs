@@ -82,6 +82,8 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         lend: text(policy.lend),
         weight: text(policy.weight),
         notice_ms: policy.notice_ms,
+        max_run_ms: policy.max_run_ms,
+        half_life_ms: policy.half_life_ms,
         share: quota.share,
         used: counters.used,
         held: counters.held,

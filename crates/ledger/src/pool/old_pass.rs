@@ -1,4 +1,4 @@
-//! One pass over the queue of a tree. Shares change with each grant, so each step starts at the root.
+//! One pass over a queue at cluster version 14. Shares change with each grant, so each step starts at the root.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
-//! Choosing victims: candidates are removed until the waiter fits, and then put back in reverse while it still does.
+//! Victims at cluster version 14: candidates are removed until the waiter fits, and put back in reverse while it does.
 
 use std::collections::BTreeSet;
 
-use super::admission::{Step, booked, firm, shared};
+use super::admission::{Step, booked, firm, old_earmarks};
 use super::{Context, reserve};
 use crate::pool::{Demand, Earmark, Loads, VictimOrder, View, Waiter};
 use crate::{HoldId, HoldLine, LogTime, PackedHold, Place, ScopeId, State};
@@ -126,7 +126,7 @@ fn grant_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Ste
 impl<'a> Search<'a> {
     fn run(&mut self) -> Option<Claim> {
         let state = self.cx.state;
-        let anchors = shared::anchors(state, &self.demand, Some(self.waiter));
+        let anchors = old_earmarks::anchors(state, &self.demand, Some(self.waiter));
         let mut short = self.short();
         if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings, &self.demand)) {
             return None;
@@ -178,7 +178,14 @@ impl<'a> Search<'a> {
     fn claim(&self, earmark: Option<Earmark>) -> Claim {
         let victims = self.victims.iter().map(|(candidate, hold)| {
             let held: Vec<_> = hold.lines.iter().map(|line| line.resource).collect();
-            (hold.id, self.cx.now.saturating_add(self.cx.state.tree.notice_at(candidate.place, &held)))
+            (
+                hold.id,
+                self.cx.now.saturating_add(self.cx.state.tree.notice_at(
+                    candidate.place.0,
+                    &[candidate.place.1],
+                    &held,
+                )),
+            )
         });
         Claim { victims: victims.collect(), earmark }
     }

@@ -1,0 +1,178 @@
+//! Appoints heads. A team has at most one safe and one unsafe head, each of the top priority of its scope.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Run;
+use crate::decide::admission::firm;
+use crate::decide::admission::heads::is_safe;
+use crate::decide::queue;
+use crate::event::QueueChange;
+use crate::pool::{Demand, Earmark, View, Waiter};
+use crate::value::Setting;
+use crate::{Body, HoldId, LogTime, Place, ScopeId};
+
+/// Of each kind, in one tree.
+const MAX_HEADS: usize = 64;
+
+/// The classes of a lane that are tested for being overtaken.
+const MAX_OVERTAKEN: usize = 16;
+
+/// The classes of a team among which the oldest is sought.
+const MAX_COMPARED: usize = 256;
+
+/// The grants of one request that count as overtaking.
+const MAX_GRANTS: usize = 4;
+
+/// A team, and whether the head is safe.
+type Seat = (ScopeId, bool);
+
+impl Run<'_> {
+    fn seat(&self, waiter: &Waiter) -> Seat {
+        (self.state.pool.team_of(&self.state.tree, waiter.home()), is_safe(self.context(), waiter))
+    }
+
+    fn seats(&self, root: ScopeId) -> BTreeSet<Seat> {
+        self.state.pool.heads(root).map(|head| self.seat(head)).collect()
+    }
+
+    fn aged_at(&self, waiter: &Waiter) -> LogTime {
+        waiter.queued_at.saturating_add(self.state.settings().get(Setting::BackfillWindow))
+    }
+
+    fn leaders(&self, scope: ScopeId, most: usize) -> Vec<&Waiter> {
+        let mut found = Vec::new();
+        for rank in self.state.pool.order_at(scope).into_iter().flat_map(|node| &node.ranks).take(most) {
+            self.state.pool.leaders(scope, rank.lane, most, &mut found);
+        }
+        found
+    }
+
+    /// Dismisses the heads that a higher priority or an earlier head has replaced.
+    pub(super) fn review_heads(&mut self, root: ScopeId) {
+        let mut seats = BTreeSet::new();
+        let replaced = self.state.pool.heads(root).filter(|head| {
+            self.state.pool.top_priority(head.home()) > Some(head.priority())
+                || !seats.insert(self.seat(head))
+        });
+        for id in replaced.map(|head| head.id).collect::<Vec<_>>() {
+            self.change(id, QueueChange::Earmarked(None));
+        }
+        self.spend(seats.len());
+    }
+
+    /// Gives a free seat to the oldest waiter that qualifies, and says whether there was one.
+    fn appoint(&mut self, seat: Seat, seats: &mut BTreeSet<Seat>) -> bool {
+        if seats.iter().filter(|it| it.1 == seat.1).count() >= MAX_HEADS || !seats.insert(seat) {
+            return false;
+        }
+        let mut waiters = self.leaders(seat.0, MAX_COMPARED);
+        waiters.retain(|waiter| waiter.earmark.is_none() && self.aged_at(waiter) <= self.now);
+        // A displaced head counts as a new arrival.
+        waiters.sort_by_key(|waiter| waiter.revision);
+        let mut steps = 0;
+        let mut variants = waiters.into_iter().flat_map(Waiter::variants);
+        let oldest = variants.find(|it| {
+            steps += self.steps_of(it);
+            self.seat(it) == seat && queue::lacks_only_room(self.context(), it)
+        });
+        let oldest = oldest.map(std::borrow::Cow::into_owned);
+        drop(variants);
+        self.spend(steps);
+        oldest.map(|waiter| self.earmark(&waiter, Earmark::Head)).is_some()
+    }
+
+    /// The places at which a waiter lacks room beside a further demand, with the part of its request that is free.
+    fn shortages(&self, waiter: &Waiter, further: &Demand) -> BTreeMap<Place, i128> {
+        let (state, demand) = (&*self.state, self.state.demand(&waiter.lines));
+        let [claimed, firm] =
+            [View::Claimed, View::Firm].map(|it| state.loads(it).with(further, 1).with(&demand, 1));
+        let short = state.spread(&demand).into_iter().filter_map(|(place, asked)| {
+            let by_limit = claimed.at(place) - state.enforced_ceiling(place, self.now)?;
+            let by_guarantees =
+                firm::ceiling(state, place).filter(|_| waiter.is_firm()).map(|it| firm.at(place) - it);
+            let excess = by_limit.max(by_guarantees.unwrap_or(0));
+            (excess > 0).then_some((place, asked - excess))
+        });
+        short.collect()
+    }
+
+    /// Appoints heads for the waiters that a request overtakes, and says whether there were any.
+    pub(super) fn appoint_ahead_of(
+        &mut self,
+        home: ScopeId,
+        (priority, id): (i32, HoldId),
+        demand: &Demand,
+    ) -> bool {
+        let (state, root, mut ahead) = (&*self.state, self.state.root_of(home), Vec::new());
+        for (scope, rank) in state.pool.ranks_of(&state.tree, home) {
+            for other in
+                state.pool.order_at(scope).into_iter().flat_map(|it| it.ranks.range(..rank)).take(MAX_HEADS)
+            {
+                state.pool.leaders(scope, other.lane, ahead.len() + MAX_OVERTAKEN, &mut ahead);
+            }
+        }
+        state.pool.leaders(home, home, ahead.len() + MAX_OVERTAKEN, &mut ahead);
+        ahead.retain(|it| {
+            let is_ahead = it.home() != home || (Reverse(it.priority()), it.id) < (Reverse(priority), id);
+            is_ahead && it.earmark.is_none() && self.aged_at(it) <= self.now
+        });
+        if ahead.is_empty() {
+            return false;
+        }
+        let (places, has_heads) = (state.spread(demand), state.pool.head(root).is_some());
+        let competes = |waiter: &Waiter| {
+            let short = self.shortages(waiter, demand);
+            let mut common =
+                state.spread(&state.demand(&waiter.lines)).into_keys().filter(|it| places.contains_key(it));
+            common.any(|it| {
+                short.contains_key(&it) || state.bookings.is_booked(it) || has_heads && waiter.is_firm()
+            })
+        };
+        let variants = ahead.iter().flat_map(|waiter| waiter.variants());
+        let wanted: Vec<_> = variants.filter(|it| competes(it)).map(|it| self.seat(&it)).collect();
+        let mut seats = self.seats(root);
+        self.spend(ahead.iter().map(|waiter| self.steps_of(waiter)).sum());
+        wanted.into_iter().filter(|seat| self.appoint(*seat, &mut seats)).count() > 0
+    }
+
+    /// A request that does not queue is decided at once, so the waiters that it overtook get their heads afterwards.
+    pub(super) fn appoint_after_grants(&mut self, first: usize) {
+        let granted = self.events[first..].iter().filter_map(|event| match event.body.plain() {
+            Body::Reserved(reserved) => Some((reserved.hold, event.flat().scheduling.priority)),
+            Body::Resized { hold, .. } | Body::Committed { hold, after: Some(_), .. } => Some((*hold, 0)),
+            _ => None,
+        });
+        for (id, priority) in granted.take(MAX_GRANTS).collect::<Vec<_>>() {
+            let counted: Demand = self.state.demand_of(id).into_iter().map(|(line, _)| (line, 0)).collect();
+            if let Some(&((home, _), _)) = counted.first() {
+                self.appoint_ahead_of(home, (priority, HoldId::MAX), &counted);
+            }
+        }
+    }
+
+    /// The first waiter beside free room becomes a head before a new request can take that room.
+    pub(super) fn earmark_free_room(&mut self, root: ScopeId) -> bool {
+        let leaders = self.leaders(root, MAX_OVERTAKEN);
+        let variants = leaders.iter().filter(|it| it.earmark.is_none()).flat_map(|waiter| waiter.variants());
+        let is_guarded = |waiter: &Waiter, place: &Place| {
+            self.state.pool.heads(root).any(|head| {
+                head.lines
+                    .iter()
+                    .any(|line| line.resource == place.1 && self.state.is_within(line.scope, place.0))
+                    && (is_safe(self.context(), head) || !is_safe(self.context(), waiter))
+            })
+        };
+        let first = variants.into_iter().find(|waiter| {
+            let short = self.shortages(waiter, &Demand::new());
+            short.values().all(|free| *free > 0)
+                && short.keys().any(|place| !is_guarded(waiter, place))
+                && queue::lacks_only_room(self.context(), waiter)
+        });
+        let first = first.map(|waiter| (self.aged_at(&waiter), self.seat(&waiter)));
+        self.spend(leaders.len());
+        let Some((aged_at, seat)) = first else { return false };
+        self.retry_by(Some(aged_at).filter(|time| *time > self.now));
+        aged_at <= self.now && self.appoint(seat, &mut self.seats(root))
+    }
+}

@@ -1,0 +1,96 @@
+//! Gives notices for bookings and run times, withdraws those that are no longer needed, and ends the others.
+
+use std::collections::BTreeSet;
+
+use super::Run;
+use crate::decide::admission::forecast::{self, Forecast};
+use crate::decide::reclaim::{self, Victim, ceilings};
+use crate::event::QueueChange;
+use crate::hold::{BookingId, JobTerms};
+use crate::pool::{Notice, NoticeCause, View};
+use crate::{HoldId, ScopeId};
+
+/// A tick comes a little late. That shortens a notice, and does not delay its booking.
+const TICK_SLACK_MS: u64 = 1000;
+
+impl Run<'_> {
+    fn due_notice(&self, id: HoldId) -> Option<Notice> {
+        self.state.preemptible(id)?.notice.filter(|notice| notice.until <= self.now && !notice.is_overdue)
+    }
+
+    pub(super) fn end_notice_if_due(&mut self, id: HoldId) {
+        if self.due_notice(id).is_some() {
+            self.end_notice(id);
+        }
+    }
+
+    /// An expiry or a timeout of the same moment may still spare a victim.
+    pub(super) fn end_notices(&mut self, victims: &[HoldId]) {
+        let roots: BTreeSet<_> = victims.iter().filter_map(|id| Some(self.due_notice(*id)?.root)).collect();
+        roots.into_iter().for_each(|root| self.withdraw_notices(root));
+        victims.iter().for_each(|id| self.end_notice_if_due(*id));
+    }
+
+    pub(super) fn end_job(&mut self, id: HoldId) {
+        let JobTerms { run, acknowledge_by, .. } = self.state.job_terms(id);
+        let Some(run) = run.filter(|_| acknowledge_by.is_none_or(|time| time > self.now)) else {
+            return self.evict(id);
+        };
+        if run.notice_at.is_some() {
+            let until = self.state.notice_end(id).map_or(run.ends_at, |until| until.min(run.ends_at));
+            self.change(id, QueueChange::Preempted { claimant: 0, until, cause: Some(NoticeCause::RunTime) });
+        }
+        if run.ends_at <= self.now {
+            self.end_notice(id);
+        }
+    }
+
+    /// The victims of a window run until it opens.
+    pub(super) fn make_room_for_bookings(&mut self, root: ScopeId) {
+        let openings = forecast::openings(self.context(), root, BookingId::MAX);
+        for opening in openings.chunks(1) {
+            let (cx, at, mut steps) = (self.context(), opening[0].at, opening[0].change.len());
+            let ceilings = ceilings(cx, forecast::booked_places(cx.state, opening).into_iter());
+            for id in reclaim::relieve(cx, ceilings, opening, &mut steps) {
+                let slack = if at > self.now { TICK_SLACK_MS } else { 0 };
+                let until = |until: u64| if until.saturating_sub(slack) <= at { at } else { until };
+                self.record(Victim { id, cause: NoticeCause::Booking }.event(self.context(), 0, until));
+                self.end_notice_if_due(id);
+            }
+            self.spend(steps);
+        }
+    }
+
+    /// The earliest notices stay, so that no claimant has to wait for a later one.
+    pub(super) fn withdraw_notices(&mut self, root: ScopeId) {
+        let (cx, state) = (self.context(), &*self.state);
+        let mut notices: Vec<_> = state.pool.notices(root).collect();
+        if notices.is_empty() {
+            return;
+        }
+        notices.sort_by_key(|(_, notice)| notice.until);
+        let (steps, openings) = (notices.len(), forecast::openings(cx, root, BookingId::MAX));
+        let booked = forecast::booked_places(state, &openings);
+        let mut loads = Forecast::new(&state.loads(View::Claimed), &openings);
+        notices.retain(|&(id, Notice { claimant, cause, .. })| {
+            let demand = state.demand_of(id);
+            let is_needed =
+                ceilings(cx, state.spread(&demand).into_keys()).into_iter().any(|(place, ceiling)| {
+                    let is_claimed = state.load_at(place, View::Earmarked) > 0 || booked.contains(&place);
+                    loads.at(place) > ceiling && (is_claimed || cause == Some(NoticeCause::Cut))
+                });
+            // The end of a victim in the claimant's own team may be the ground of its right to the others.
+            let team = |scope| state.pool.team_of(&state.tree, scope);
+            let is_ground = cause != Some(NoticeCause::Guest)
+                && state.waiter(claimant).is_some_and(|it| {
+                    it.is_claimant() && demand.iter().any(|(line, _)| team(line.0) == team(it.home()))
+                });
+            let stays = is_needed || is_ground || cause == Some(NoticeCause::RunTime);
+            loads.add_all(&demand, -i128::from(stays));
+            !stays
+        });
+        drop(loads);
+        self.spend(steps);
+        notices.into_iter().for_each(|(id, _)| self.change(id, QueueChange::Withdrawn));
+    }
+}

@@ -1,0 +1,186 @@
+//! One pass over a tree: bookings, claimants, and then the waiters in order.
+
+use std::sync::Arc;
+
+use super::walk::{Stage, Walk};
+use super::{Examined, Run};
+use crate::decide::admission::{firm, forecast};
+use crate::decide::queue;
+use crate::decide::reclaim::{self, DECISION_STEPS, ceilings, entitlement};
+use crate::event::{QueueChange, WaitEnd};
+use crate::pool::{Demand, Earmark, View, Waiter};
+use crate::{Body, Decision, HoldId, Rejection, ScopeId};
+
+/// The claimants whose terms are checked although their room is not free yet.
+const CHECKED_CLAIMANTS: usize = 16;
+
+impl Run<'_> {
+    /// A new waiter makes no room, so the others need a pass only if it changes something.
+    pub(super) fn follow_request(&mut self, first: usize) {
+        let arrival = match &self.events[first..] {
+            _ if self.scheduler.budget == 0 => return,
+            [event]
+                if let Body::Queue(it) = &event.body
+                    && matches!(it.change, QueueChange::Queued(_)) =>
+            {
+                it
+            }
+            _ => return self.appoint_after_grants(first),
+        };
+        let (id, root, revision) =
+            (arrival.hold, self.state.root_of(arrival.lines[0].scope), self.state.revision());
+        let progress = self.progress(root);
+        self.retry_at = progress.retry_at;
+        self.review_heads(root);
+        self.examine(id);
+        if self.state.revision() == revision && !self.earmark_free_room(root) {
+            self.save(root, progress.cursor);
+            self.state.woken.remove(&root);
+        }
+    }
+
+    /// Whether it reached all waiters that it could help; `None` when the budget ran out. It stops only after an
+    /// event, so that a repeat gets further.
+    pub(super) fn pass(&mut self, root: ScopeId) -> Option<bool> {
+        while self.scheduler.budget > 0 {
+            let revision = self.state.revision();
+            self.make_room_for_bookings(root);
+            self.start_claimants(root);
+            self.withdraw_notices(root);
+            self.review_heads(root);
+            if self.state.revision() != revision {
+                continue;
+            }
+            let is_complete = self.admit_waiters(root);
+            if self.state.revision() == revision && !self.earmark_free_room(root) {
+                self.retry_by(forecast::next_due(self.context(), root));
+                return Some(is_complete);
+            }
+        }
+        None
+    }
+
+    fn start_claimants(&mut self, root: ScopeId) {
+        let (cx, state) = (self.context(), &*self.state);
+        let (mut ahead, mut due, mut count) = (state.loads(View::Current), Vec::new(), 0);
+        for claimant in state.pool.claimants(root) {
+            let demand = state.demand(&claimant.lines);
+            let mut bounds = ceilings(cx, state.spread(&demand).into_keys());
+            let is_short =
+                bounds.iter().any(|(place, ceiling)| state.load_at(*place, View::Projected) > *ceiling);
+            bounds.iter_mut().for_each(|(place, bound)| *bound = ahead.at(*place).max(*bound));
+            ahead.add_all(&demand, 1);
+            let fits = bounds.iter().all(|(place, bound)| ahead.at(*place) <= *bound);
+            due.extend((fits || is_short || count < CHECKED_CLAIMANTS).then_some(claimant.id));
+            count += 1;
+        }
+        self.spend(count);
+        let revision = self.state.revision();
+        for id in due {
+            let is_spent = self.scheduler.budget == 0 && self.state.revision() != revision;
+            if is_spent || matches!(self.examine(id), Examined::Changed) {
+                return;
+            }
+        }
+    }
+
+    /// It goes on after a grant, which makes no room, and stops at any other change.
+    fn admit_waiters(&mut self, root: ScopeId) -> bool {
+        let mut walk = Walk::new(self.context(), root);
+        for stage in [Stage::Entitled, Stage::Any] {
+            walk.begin(stage);
+            loop {
+                let next = walk.next(self.context());
+                self.spend(walk.take_steps());
+                let Some(id) = next else { break };
+                let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
+                if stage == Stage::Entitled && !entitlement::goes_first(self.state, &waiter) {
+                    walk.skip(self.state, &waiter);
+                    continue;
+                }
+                match self.examine(id) {
+                    Examined::Blocked(cost) => walk.block(self.state, &waiter, cost),
+                    Examined::Left if self.scheduler.budget > 0 && !waiter.is_head() => {}
+                    Examined::Left | Examined::Changed => return false,
+                }
+            }
+        }
+        walk.is_complete()
+    }
+
+    /// The steps of deciding a waiter: a firm one sweeps the bookings, and meets each head.
+    pub(super) fn steps_of(&self, waiter: &Waiter) -> usize {
+        let (state, root) = (&*self.state, self.state.root_of(waiter.home()));
+        let lines = || waiter.choices().iter().flatten();
+        let swept: usize = lines().map(|line| firm::sweep_size(state, (root, line.resource))).sum();
+        let heads = if waiter.is_firm() { state.pool.heads(root).count() } else { 0 };
+        lines().count() * (DECISION_STEPS + heads) + swept * (1 + heads) / 2
+    }
+
+    pub(super) fn examine(&mut self, id: HoldId) -> Examined {
+        let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
+        let mut steps = self.steps_of(&waiter);
+        let examined = match self.decide(&waiter) {
+            _ if waiter.terms.deadline <= self.now => self.dismiss(id, WaitEnd::TimedOut),
+            Ok(decision) => self.start(&waiter, decision),
+            Err(Rejection::Denied(blocking)) => {
+                self.retry_by(queue::retry_at(self.context(), &waiter, &blocking));
+                self.preempt(&waiter, &mut steps)
+            }
+            Err(Rejection::Locked(_)) => self.drop_earmark(&waiter),
+            Err(rejection) => self.dismiss(id, WaitEnd::Rejected(rejection.into())),
+        };
+        self.spend(steps);
+        if let Examined::Blocked(_) = examined { Examined::Blocked(steps / DECISION_STEPS) } else { examined }
+    }
+
+    fn dismiss(&mut self, id: HoldId, end: WaitEnd) -> Examined {
+        self.change(id, QueueChange::Dequeued(end));
+        Examined::Left
+    }
+
+    fn start(&mut self, waiter: &Waiter, decision: Decision) -> Examined {
+        let lines = &waiter.choices()[decision.job.as_ref().map_or(0, |job| job.alternative.into())];
+        if self.overtakes(waiter, &self.state.demand(lines)) {
+            return Examined::Changed;
+        }
+        self.record(decision);
+        Examined::Left
+    }
+
+    /// Whether heads were appointed, which go before it.
+    fn overtakes(&mut self, waiter: &Waiter, demand: &Demand) -> bool {
+        !waiter.is_claimant() && self.appoint_ahead_of(waiter.home(), (waiter.priority(), waiter.id), demand)
+    }
+
+    /// A claimant keeps to its alternative, and takes further victims if its room has shrunk.
+    fn preempt(&mut self, waiter: &Waiter, steps: &mut usize) -> Examined {
+        let mut variants = waiter.variants().filter(|it| it.is_claimant() == waiter.is_claimant());
+        let claim = variants.find_map(|it| Some((reclaim::claim(self.context(), &it, steps).ok()?, it)));
+        let Some((victims, chosen)) = claim else {
+            let stays = waiter.is_head() && queue::lacks_only_room(self.context(), waiter);
+            return if stays { Examined::Blocked(1) } else { self.drop_earmark(waiter) };
+        };
+        if victims.is_empty() && waiter.is_claimant() {
+            return Examined::Blocked(1);
+        }
+        if self.overtakes(waiter, &self.state.demand(&chosen.lines)) {
+            return Examined::Changed;
+        }
+        victims.iter().for_each(|victim| self.record(victim.event(self.context(), waiter.id, |until| until)));
+        if !waiter.is_claimant() {
+            self.earmark(&chosen, if victims.is_empty() { Earmark::DependentClaim } else { Earmark::Claim });
+        }
+        victims.iter().for_each(|victim| self.end_notice_if_due(victim.id));
+        Examined::Changed
+    }
+
+    pub(super) fn earmark(&mut self, chosen: &Waiter, earmark: Earmark) {
+        self.record(queue::event_with(
+            self.state,
+            chosen.id,
+            &chosen.lines,
+            QueueChange::Earmarked(Some(earmark)),
+        ));
+    }
+}

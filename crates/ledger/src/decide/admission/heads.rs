@@ -1,0 +1,96 @@
+//! The earmarks of heads. They bind only firm requests: a preemptible one passes as a guest.
+
+use super::shared::overrun;
+use super::{Step, firm};
+use crate::decide::Context;
+use crate::event::Overrun;
+use crate::pool::{Demand, Loads, View, Waiter};
+use crate::tree::Rule;
+use crate::{LogTime, PackedHold, Place, State};
+
+/// The run times that are read to tell whether a request backfills.
+const MAX_RUN_ENDS: usize = 256;
+
+pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, mut demand: Demand) -> Option<Overrun> {
+    let (state, end) = (cx.state, step.run(cx.state).map(|run| run.ends_at));
+    if step.waiter.is_some_and(Waiter::is_claimant) {
+        return None;
+    }
+    // A longer run time is a new admission, except within the window of a booking.
+    let ends_later =
+        |hold: &&PackedHold| state.job_terms(hold.id).run.is_some_and(|run| Some(run.ends_at) < end);
+    let is_booked = step.booking.is_some_and(|booking| end <= Some(booking.windows[0].end));
+    let extended = step.before.filter(ends_later).filter(|_| !is_booked);
+    let held = extended.map(|hold| state.demand(&hold.lines)).unwrap_or_default();
+    demand.extend(&held);
+    let home = step.after.first()?.scope;
+    let heads = state
+        .pool
+        .heads(state.root_of(home))
+        .take_while(|head| step.waiter.is_none_or(|it| it.id != head.id));
+    let heads =
+        heads.filter(|head| head.home() != home || head.priority() >= step.priority || step.before.is_some());
+    let (place, shortfall) = in_the_way(cx, heads, &state.loads(View::Firm).with(&held, -1), &demand, end)?;
+    let asked = state.spread(&demand)[&place];
+    // Otherwise the limit itself says it all.
+    let is_free = state.enforced_ceiling(place, cx.now).is_none_or(|it| state.taken_at(place) + asked <= it);
+    (is_free || step.starts_in.is_some() || extended.is_some())
+        .then(|| overrun(state, place, Rule::Earmarked, asked, shortfall, true))
+}
+
+/// A place at which a firm demand fails the firm formula beside one of some heads, and its shortfall.
+pub(crate) fn in_the_way<'a>(
+    cx: Context<'_>,
+    mut heads: impl Iterator<Item = &'a Waiter>,
+    firm: &Loads<'_>,
+    demand: &Demand,
+    end: Option<LogTime>,
+) -> Option<(Place, i128)> {
+    let state = cx.state;
+    demand.iter().find(|(_, units)| *units > 0)?;
+    heads.find_map(|head| {
+        let (wanted, own) = (state.demand(&head.lines), state.spread(demand));
+        let (common, apart): (Vec<_>, Vec<_>) =
+            wanted.iter().flat_map(|(line, _)| state.places_up(*line)).partition(|it| own.contains_key(it));
+        common.first()?;
+        let mut loads = firm.clone().with(&wanted, 1);
+        // The head starts only once its team is within its own limits, so it needs no more than those from above.
+        for place in apart {
+            let excess = firm::bound(state, place).map_or(0, |bound| loads.at(place) - bound);
+            loads.add(place, -excess.clamp(0, loads.change(place).max(0)));
+        }
+        let found = firm::excess(cx, loads, demand, &common, horizon(cx, head))?;
+        (is_safe(cx, head) && !end.is_some_and(|end| is_blocked_until(state, head, end))).then_some(found)
+    })
+}
+
+/// The time before which bookings bear on a waiter.
+fn horizon(cx: Context<'_>, waiter @ Waiter { terms, .. }: &Waiter) -> LogTime {
+    let span = if waiter.is_firm() {
+        terms.run_ms.or(terms.ttl_ms.filter(|_| !terms.flags.lasting))
+    } else {
+        Some(1)
+    };
+    span.map_or(LogTime::MAX, |span| cx.now.saturating_add(span))
+}
+
+/// Whether a waiter passes the firm formula beside lasting holds and bookings alone.
+pub(crate) fn is_safe(cx: Context<'_>, waiter: &Waiter) -> bool {
+    let demand = cx.state.demand(&waiter.lines);
+    let places: Vec<_> = cx.state.spread(&demand).into_keys().collect();
+    firm::excess(cx, cx.state.loads(View::Lasting), &demand, &places, horizon(cx, waiter)).is_none()
+}
+
+/// Whether lasting holds, and firm holds with later run ends, keep a head from starting before a time.
+fn is_blocked_until(state: &State, head: &Waiter, time: LogTime) -> bool {
+    let wanted = state.demand(&head.lines);
+    let mut loads = state.loads(if head.is_firm() { View::Lasting } else { View::Kept });
+    let later = state.pool.run_ends(state.root_of(head.home()), time).take(MAX_RUN_ENDS);
+    later
+        .filter(|(_, id)| state.preemptible(*id).is_none())
+        .for_each(|(_, id)| loads.add_all(&state.demand_of(id), 1));
+    let with = loads.clone().with(&wanted, 1);
+    let is_over =
+        |place| firm::bound(state, place).is_some_and(|bound| with.at(place) > bound.max(loads.at(place)));
+    state.spread(&wanted).into_keys().any(is_over)
+}

@@ -1,0 +1,155 @@
+//! Finds the next victim below a place: by the highest share at each level, then the lowest priority, then the newest.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+
+use ethnum::I256;
+
+use crate::decide::Context;
+use crate::decide::admission::forecast::{self, Forecast, Opening};
+use crate::pool::{VictimOrder, View};
+use crate::{HoldId, Place, Revision, ScopeId, State};
+
+/// Most victims of one search.
+const MAX_VICTIMS: usize = 4096;
+
+/// Most borrowing children of a scope that one search compares.
+const MAX_BORROWERS: usize = 4096;
+
+/// Most holds and scopes that one search visits.
+const MAX_WORK: usize = 32_768;
+
+/// The holds that qualify, apart from their place.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Filter {
+    /// Only those admitted after this revision.
+    pub(super) after: Option<Revision>,
+    pub(super) max_priority: i64,
+}
+
+impl Filter {
+    pub(super) const ANY: Self = Self { after: None, max_priority: i64::MAX };
+}
+
+pub(super) struct Query<'q> {
+    pub(super) filter: Filter,
+    /// Whether a child, or a scope's own holds, are left out.
+    pub(super) skips: &'q dyn Fn(Place, ScopeId) -> bool,
+    pub(super) accepts: &'q dyn Fn(&Candidates<'_>, HoldId) -> bool,
+}
+
+type Borrower = (I256, Reverse<Option<VictimOrder>>, ScopeId);
+
+/// Shares only fall during a search, so a lane or a hold that was passed over is not visited again.
+pub(super) struct Candidates<'a> {
+    state: &'a State,
+    /// Projected, without the victims so far.
+    pub(super) loads: Forecast<'a>,
+    /// These may borrow by their bookings alone.
+    booked: BTreeSet<Place>,
+    pub(super) taken: BTreeSet<HoldId>,
+    freed: BTreeMap<Place, i128>,
+    heaps: BTreeMap<(Place, Filter), BinaryHeap<Borrower>>,
+    cursors: BTreeMap<(Place, Filter), VictimOrder>,
+    pub(super) work: usize,
+    is_cut_off: bool,
+}
+
+impl<'a> Candidates<'a> {
+    pub(super) fn new(Context { state, .. }: Context<'a>, openings: &[Opening]) -> Self {
+        Self {
+            state,
+            loads: Forecast::new(&state.loads(View::Projected), openings),
+            booked: forecast::booked_places(state, openings),
+            taken: BTreeSet::new(),
+            freed: BTreeMap::new(),
+            heaps: BTreeMap::new(),
+            cursors: BTreeMap::new(),
+            work: 0,
+            is_cut_off: false,
+        }
+    }
+
+    fn is_exhausted(&self) -> bool {
+        self.taken.len() >= MAX_VICTIMS || self.work >= MAX_WORK
+    }
+
+    /// Whether the search met a bound, so that another may find more.
+    pub(super) fn has_more(&self) -> bool {
+        self.is_cut_off || self.is_exhausted()
+    }
+
+    pub(super) fn take(&mut self, id: HoldId) {
+        let demand = self.state.demand_of(id);
+        self.loads.add_all(&demand, -1);
+        demand.into_iter().for_each(|(place, units)| *self.freed.entry(place).or_default() += units);
+        self.taken.insert(id);
+    }
+
+    pub(super) fn borrowed(&self, place: Place) -> i128 {
+        self.loads.at(place) - self.state.sharing_at(place).guaranteed()
+    }
+
+    /// `None` for a child within its guarantee.
+    fn borrower(&self, (scope, resource): Place, lane: ScopeId, filter: Filter) -> Option<Borrower> {
+        let (state, place) = (self.state, (lane, resource));
+        let (borrowed, weight) = match lane == scope {
+            true => (state.pool.own_use(&state.tree, place) - self.freed.get(&place).unwrap_or(&0), 1000),
+            false => {
+                (Some(self.borrowed(place)).filter(|it| *it > 0)?, state.sharing_at(place).weight_per_mille())
+            }
+        };
+        let next = state.pool.next_victim(place, self.cursors.get(&(place, filter)).copied());
+        Some(((I256::new(borrowed) << 64u32) / weight, Reverse(next), lane))
+    }
+
+    fn borrowers(&mut self, place: Place, query: &Query<'_>) -> BinaryHeap<Borrower> {
+        let state = self.state;
+        let children = state.pool.borrowing_children(place).take(MAX_BORROWERS);
+        let booked =
+            self.booked.iter().filter(|it| it.1 == place.1 && state.scope(it.0).parent == Some(place.0));
+        let lanes: BTreeSet<_> = children.chain(booked.copied()).chain([place]).map(|lane| lane.0).collect();
+        self.work += lanes.len();
+        self.is_cut_off |= lanes.len() > MAX_BORROWERS;
+        let open = lanes.into_iter().filter(|lane| !(query.skips)(place, *lane));
+        open.filter_map(|lane| self.borrower(place, lane, query.filter)).collect()
+    }
+
+    /// A hold on whose path below a place every scope borrows.
+    pub(super) fn below(&mut self, place: Place, query: &Query<'_>) -> Option<HoldId> {
+        let key = (place, query.filter);
+        let (mut heap, mut found) =
+            (self.heaps.remove(&key).unwrap_or_else(|| self.borrowers(place, query)), None);
+        while found.is_none()
+            && !self.is_exhausted()
+            && let Some(listed @ (.., lane)) = heap.pop()
+        {
+            let Some(current) = self.borrower(place, lane, query.filter) else { continue };
+            if current >= listed {
+                found =
+                    if lane == place.0 { self.at(place, query) } else { self.below((lane, place.1), query) };
+            }
+            heap.extend(Some(current).filter(|_| found.is_some() || current < listed));
+        }
+        self.heaps.insert(key, heap);
+        found
+    }
+
+    /// One of a scope's own holds.
+    pub(super) fn at(&mut self, place: Place, &Query { filter, accepts, .. }: &Query<'_>) -> Option<HoldId> {
+        while !self.is_exhausted() {
+            let next = self.state.pool.next_victim(place, self.cursors.get(&(place, filter)).copied());
+            let order @ (priority, Reverse(seniority), Reverse(id)) =
+                next.filter(|order| i64::from(order.0) <= filter.max_priority)?;
+            let is_senior = Some(seniority) <= filter.after;
+            // The rest of this priority is older still.
+            self.cursors
+                .insert((place, filter), if is_senior { (priority, Reverse(0), Reverse(0)) } else { order });
+            self.work += 1;
+            if !is_senior && !self.taken.contains(&id) && accepts(self, id) {
+                return Some(id);
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,187 @@
+//! Preemption: for a waiter, for a booking, or after a cut.
+
+mod candidates;
+pub(crate) mod entitlement;
+mod search;
+
+use std::collections::BTreeMap;
+
+use self::candidates::{Candidates, Filter, Query};
+use self::search::Search;
+use super::admission::forecast::{self, Forecast, Opening};
+use super::{Context, booking, find, queue, quota_name, reserve};
+use crate::command::Reclaim;
+use crate::event::{QueueChange, Touched};
+use crate::hold::BookingId;
+use crate::pool::{NoticeCause, View, Waiter, rescaled};
+use crate::tree::Rule;
+use crate::{Decision, HoldId, LogTime, Place, Rejection, ResourceId, ResourceKind, State, malformed};
+
+/// The work of deciding one waiter, in steps such as the visit of a scope or a hold.
+pub(crate) const DECISION_STEPS: usize = 8;
+
+/// A hold or a claimant.
+#[derive(Clone, Copy)]
+pub(crate) struct Victim {
+    pub(crate) id: HoldId,
+    pub(crate) cause: NoticeCause,
+}
+
+/// Why a waiter preempts nothing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NoReclaim {
+    NotRoom,
+    FirmRoom,
+    BehindHead,
+    OtherVictims,
+    Budgets,
+    Backoff,
+    GainsByPriority,
+    OwnLimit(ResourceId),
+    NoGuarantee(ResourceId),
+    OverGuarantee(ResourceId),
+    TooFewBorrowers(ResourceId),
+}
+
+impl Victim {
+    /// `until` adjusts the end of its notice. A claimant only loses its claim.
+    pub(crate) fn event(
+        self,
+        cx: Context<'_>,
+        claimant: HoldId,
+        until: impl Fn(LogTime) -> LogTime,
+    ) -> Decision {
+        let change = cx.state.live_hold(self.id).map_or(QueueChange::Earmarked(None), |hold| {
+            let until = until(cx.now.saturating_add(cx.state.tree.notice_of(&hold.lines)));
+            let until = cx.state.job_terms(self.id).run.map_or(until, |run| run.ends_at.min(until));
+            QueueChange::Preempted { claimant, until, cause: Some(self.cause) }
+        });
+        queue::event(cx.state, self.id, change)
+    }
+}
+
+pub(crate) fn ceilings(cx: Context<'_>, places: impl Iterator<Item = Place>) -> Vec<(Place, i128)> {
+    places.filter_map(|place| Some((place, cx.state.enforced_ceiling(place, cx.now)?))).collect()
+}
+
+/// The victims for the lines of a waiter that does not fit; none if those of others make its room.
+pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Result<Vec<Victim>, NoReclaim> {
+    let (state, demand) = (cx.state, cx.state.demand(&waiter.lines));
+    let notices =
+        demand.iter().filter(|_| !waiter.is_claimant()).map(|(line, _)| booking::notice(state, *line));
+    let probed = queue::probe(cx, waiter, notices.max().unwrap_or(0)).map_err(|it| beyond_victims(&it))?;
+    let openings = forecast::openings(cx, state.root_of(waiter.home()), BookingId::MAX);
+    let mut search = Search::new(cx, waiter, &openings);
+    let victims = search.run();
+    *work += search.candidates.work;
+    let victims = victims?;
+    if waiter.is_claimant() {
+        return Ok(victims);
+    }
+    if victims.is_empty() {
+        // A claim keeps notices in force, so a borrower gets none.
+        let live = Forecast::new(&state.loads(View::Claimed), &openings).with(&demand, 1);
+        let is_short =
+            |line| ceilings(cx, state.places_up(line)).iter().any(|(it, most)| live.at(*it) > *most);
+        if !entitlement::is_covered(state, waiter, is_short) {
+            return Err(NoReclaim::OtherVictims);
+        }
+    }
+    if is_affordable(cx, waiter, &probed.touched, work) { Ok(victims) } else { Err(NoReclaim::Budgets) }
+}
+
+fn beyond_victims(rejection: &Rejection) -> NoReclaim {
+    let Rejection::Denied(blocking) = rejection else { return NoReclaim::NotRoom };
+    let has_only = |rules: &[Rule]| blocking.iter().all(|blocking| rules.contains(&blocking.rule));
+    match () {
+        () if has_only(&[Rule::Earmarked]) => NoReclaim::BehindHead,
+        () if has_only(&[Rule::Earmarked, Rule::Guaranteed, Rule::Booked]) => NoReclaim::FirmRoom,
+        () => NoReclaim::NotRoom,
+    }
+}
+
+/// Whether budgets and rates cover a waiter together with the claimants.
+fn is_affordable(cx: Context<'_>, waiter: &Waiter, touched: &[Touched], work: &mut usize) -> bool {
+    let state = cx.state;
+    let room = |&Touched { scope, resource, .. }: &Touched| match state.resource(resource).kind {
+        ResourceKind::Budget => {
+            reserve::rooms(cx, scope, resource).next().filter(|it| it.0 == scope).map(|it| it.1)
+        }
+        ResourceKind::Capacity => Some(
+            state
+                .quota_at((scope, resource))
+                .filter(|it| it.is_enforced())?
+                .tokens_at(cx.now)?
+                .available()
+                .units(),
+        ),
+    };
+    let rooms =
+        touched.iter().filter_map(|it| Some(((it.scope, it.resource), room(it)? - growth(state, it))));
+    let mut rooms: BTreeMap<Place, i128> = rooms.collect();
+    rooms.is_empty()
+        || state.pool.claimants(state.root_of(waiter.home())).all(|claimant| {
+            *work += DECISION_STEPS;
+            queue::probe(cx, claimant, 0).iter().flat_map(|it| &it.touched).all(|it| {
+                let Some(room) = rooms.get_mut(&(it.scope, it.resource)) else { return true };
+                *room -= growth(state, it);
+                *room >= 0
+            })
+        })
+}
+
+fn growth(state: &State, touched: &Touched) -> i128 {
+    let decimals = state.resource(touched.resource).decimals.into();
+    [touched.used_change, touched.held_change]
+        .iter()
+        .map(|it| rescaled(it.mantissa(), it.scale(), decimals))
+        .sum()
+}
+
+/// The borrowers whose end brings some places as far under their ceilings as possible.
+pub(crate) fn relieve(
+    cx: Context<'_>,
+    mut ceilings: Vec<(Place, i128)>,
+    openings: &[Opening],
+    work: &mut usize,
+) -> Vec<HoldId> {
+    let (mut candidates, mut victims) = (Candidates::new(cx, openings), Vec::new());
+    let query = Query { filter: Filter::ANY, skips: &|_, _| false, accepts: &|_, _| true };
+    ceilings.retain(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
+    ceilings.sort_by_key(|(place, _)| std::cmp::Reverse(cx.state.path_up(place.0).count()));
+    for (place, ceiling) in &mut ceilings {
+        while candidates.loads.at(*place) > *ceiling
+            && let Some(id) = candidates.below(*place, &query)
+        {
+            candidates.take(id);
+            victims.push(id);
+        }
+        *ceiling = candidates.loads.at(*place).max(*ceiling);
+    }
+    victims.reverse();
+    victims.retain(|id| {
+        let demand = cx.state.demand_of(*id);
+        candidates.loads.add_all(&demand, 1);
+        let is_needed = ceilings.iter().any(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
+        candidates.loads.add_all(&demand, -i128::from(is_needed));
+        is_needed
+    });
+    *work += candidates.work;
+    victims
+}
+
+/// The notices after a cut.
+pub(crate) fn after_cut(cx: Context<'_>, command: &Reclaim) -> Result<Vec<Decision>, Rejection> {
+    let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
+    if cx.state.resource(resource).kind == ResourceKind::Budget {
+        return Err(malformed("resource", "is a budget; only a capacity can be reclaimed"));
+    }
+    scope
+        .quota(resource)
+        .ok_or_else(|| Rejection::UnknownQuotas(vec![quota_name(cx.state, scope, resource)]))?;
+    let victims = relieve(cx, ceilings(cx, [(scope.id, resource)].into_iter()), &[], &mut 0);
+    Ok(victims
+        .into_iter()
+        .map(|id| Victim { id, cause: NoticeCause::Cut }.event(cx, 0, |until| until))
+        .collect())
+}

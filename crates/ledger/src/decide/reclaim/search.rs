@@ -1,0 +1,260 @@
+//! The victims of one waiter: they are taken singly until it fits, and then spared in reverse while its rights hold.
+
+use std::collections::BTreeSet;
+
+use super::candidates::{Candidates, Filter, Query};
+use super::{NoReclaim, Victim, ceilings, entitlement};
+use crate::decide::Context;
+use crate::decide::admission::forecast::{Forecast, Opening};
+use crate::pool::{Demand, NoticeCause, View, Waiter};
+use crate::{HoldId, Place, ResourceId, ScopeId, State};
+
+pub(super) struct Search<'a> {
+    state: &'a State,
+    waiter: &'a Waiter,
+    demand: Demand,
+    /// The places of its paths, from the root down.
+    levels: Vec<Place>,
+    ceilings: Vec<(Place, i128)>,
+    /// The loads without it.
+    before: Forecast<'a>,
+    /// The resources that are short before any victim.
+    short: BTreeSet<ResourceId>,
+    /// With the contended ones during a backoff.
+    tested: BTreeSet<ResourceId>,
+    is_backing_off: bool,
+    pub(super) candidates: Candidates<'a>,
+    /// Each with its common ancestor.
+    victims: Vec<(Victim, ScopeId)>,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(cx: Context<'a>, waiter: &'a Waiter, openings: &[Opening]) -> Self {
+        let (state, demand) = (cx.state, cx.state.demand(&waiter.lines));
+        let mut candidates = Candidates::new(cx, openings);
+        let before = candidates.loads.clone().with(&demand, -i128::from(waiter.is_claimant()));
+        candidates.loads = before.clone().with(&demand, 1);
+        candidates.taken.insert(waiter.id);
+        let mut levels: Vec<_> = state.spread(&demand).into_keys().collect();
+        levels.sort_by_key(|place| state.path_up(place.0).count());
+        let ceilings = ceilings(cx, levels.iter().copied());
+        let over = ceilings.iter().filter(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
+        let short: BTreeSet<_> = over.map(|(place, _)| place.1).collect();
+        let released = state.pool.history(state.root_of(waiter.home())).map_or(0, |it| it.released);
+        let is_backing_off =
+            demand.iter().filter_map(|it| state.pool.history(it.0.0)).any(|it| it.preempted > released);
+        let wanted =
+            ceilings.iter().filter(|(it, most)| is_backing_off && state.load_at(*it, View::Wanted) > *most);
+        let tested = wanted.map(|(place, _)| place.1).chain(short.iter().copied()).collect();
+        let victims = Vec::new();
+        Self {
+            state,
+            waiter,
+            demand,
+            levels,
+            ceilings,
+            before,
+            short,
+            tested,
+            is_backing_off,
+            candidates,
+            victims,
+        }
+    }
+
+    /// Empty if it fits once the present victims have left.
+    pub(super) fn run(&mut self) -> Result<Vec<Victim>, NoReclaim> {
+        while !self.is_done() {
+            let Some(victim) = self.next() else {
+                if self.is_rest_borrowed() {
+                    return Ok(self.victims.iter().map(|it| it.0).collect());
+                }
+                return Err(self.reason());
+            };
+            self.candidates.take(victim.0.id);
+            self.victims.push(victim);
+        }
+        for position in (0..self.victims.len()).rev() {
+            let spared = self.victims.remove(position);
+            let demand = self.state.demand_of(spared.0.id);
+            self.candidates.loads.add_all(&demand, 1);
+            let reclaimed =
+                self.victims.iter().filter(|it| it.0.cause == NoticeCause::Guarantee).map(|it| it.1);
+            if !self.is_done()
+                || !reclaimed.collect::<BTreeSet<_>>().into_iter().all(|it| self.may_reclaim(it))
+            {
+                self.candidates.loads.add_all(&demand, -1);
+                self.victims.insert(position, spared);
+            }
+        }
+        Ok(self.victims.iter().map(|it| it.0).collect())
+    }
+
+    fn full(&self) -> impl Iterator<Item = Place> {
+        self.ceilings
+            .iter()
+            .filter(|(place, ceiling)| self.candidates.loads.at(*place) > *ceiling)
+            .map(|it| it.0)
+    }
+
+    fn is_below_full(&self, (scope, resource): Place) -> bool {
+        self.full().any(|full| full.1 == resource && self.state.is_within(scope, full.0))
+    }
+
+    fn is_done(&self) -> bool {
+        self.full().next().is_none() && !self.demand.iter().any(|(line, _)| self.gains_by_priority(*line))
+    }
+
+    /// A scope that borrowed more by priority would be reclaimed from, in a loop.
+    fn gains_by_priority(&self, line: Place) -> bool {
+        self.tested.contains(&line.1)
+            && self.candidates.loads.at(line) > self.before.at(line).max(self.state.tree.guarantee_at(line))
+            && self.tested.iter().any(|resource| self.state.is_shared((line.0, *resource)))
+            && self.victims.iter().rev().any(|it| it.0.cause == NoticeCause::Priority)
+    }
+
+    /// Its lines below a scope in those of some resources that a child of the scope is guaranteed.
+    fn contested(&self, level: ScopeId, among: &BTreeSet<ResourceId>) -> Vec<Place> {
+        let lines = self.demand.iter().map(|(line, _)| *line).filter(|line| among.contains(&line.1));
+        let is_guaranteed = |line: &Place| self.state.load_at((level, line.1), View::Promised) > 0;
+        lines.filter(|line| self.state.is_within(line.0, level)).filter(is_guaranteed).collect()
+    }
+
+    fn is_within_guarantee(&self, place: Place) -> bool {
+        self.candidates.loads.at(place) <= entitlement::guarantee(self.state, place)
+    }
+
+    /// The path of a line below a scope, from the line up.
+    fn side(&self, line: Place, level: ScopeId) -> impl Iterator<Item = Place> {
+        self.state.places_up(line).take_while(move |place| place.0 != level)
+    }
+
+    /// A contested line whose side would end beyond its guarantee.
+    fn borrowing_line(&self, level: ScopeId) -> Option<Place> {
+        let borrows =
+            |line: &Place| !self.side(*line, level).last().is_some_and(|it| self.is_within_guarantee(it));
+        self.contested(level, &self.short).into_iter().find(borrows)
+    }
+
+    /// Whether it may take the borrowers of other sides of a scope.
+    fn may_reclaim(&self, level: ScopeId) -> bool {
+        let tested = self.contested(level, &self.tested);
+        let passes = |(scope, _): Place| {
+            tested
+                .iter()
+                .all(|line| !self.state.is_within(line.0, scope) || self.is_within_guarantee((scope, line.1)))
+        };
+        // A line elsewhere must not borrow on the right of this one.
+        let mut elsewhere = self.demand.iter().map(|it| it.0).filter(|line| {
+            self.short.contains(&line.1)
+                && self.state.is_shared(*line)
+                && !self.state.is_within(line.0, level)
+        });
+        !self.contested(level, &self.short).is_empty()
+            && self.borrowing_line(level).is_none()
+            && tested.iter().all(|line| self.side(*line, level).any(passes))
+            && elsewhere.all(|line| self.state.places_up(line).any(|place| self.is_within_guarantee(place)))
+    }
+
+    /// From the most distant to its own scope.
+    fn next(&mut self) -> Option<(Victim, ScopeId)> {
+        let open: Vec<_> = self.levels.iter().copied().filter(|level| self.is_below_full(*level)).collect();
+        let foreign = open.into_iter().find_map(|level| {
+            let borrower = self.borrower(level).map(|id| Victim { id, cause: NoticeCause::Guarantee });
+            Some((
+                borrower.or_else(|| Some(Victim { id: self.guest(level)?, cause: NoticeCause::Guest }))?,
+                level.0,
+            ))
+        });
+        foreign.or_else(|| {
+            Some((Victim { id: self.outranked()?, cause: NoticeCause::Priority }, self.waiter.home()))
+        })
+    }
+
+    fn beside(
+        &mut self,
+        level: Place,
+        filter: Filter,
+        accepts: &dyn Fn(&Candidates<'_>, HoldId) -> bool,
+    ) -> Option<HoldId> {
+        let skips = &|place: Place, lane: ScopeId| match lane == place.0 {
+            true => self.demand.iter().any(|(line, _)| *line == place),
+            false => self.levels.contains(&(lane, place.1)),
+        };
+        self.candidates.below(level, &Query { filter, skips, accepts })
+    }
+
+    /// It must borrow a resource that gives the right.
+    fn borrower(&mut self, level: Place) -> Option<HoldId> {
+        let (state, contested) =
+            (self.state, self.may_reclaim(level.0).then(|| self.contested(level.0, &self.short))?);
+        self.beside(level, Filter::ANY, &|candidates, id| {
+            state.demand_of(id).into_iter().any(|(line, _)| {
+                let mut side = state.places_up(line).take_while(|place| place.0 != level.0);
+                contested.iter().any(|it| it.1 == line.1) && side.all(|place| candidates.borrowed(place) > 0)
+            })
+        })
+    }
+
+    fn has_guests(&self) -> bool {
+        self.state.waiter(self.waiter.id).is_some_and(|it| it.is_head() && it.lines == self.waiter.lines)
+    }
+
+    fn guest(&mut self, level: Place) -> Option<HoldId> {
+        let filter = Some(Filter { after: Some(self.waiter.seniority), ..Filter::ANY });
+        let filter = filter.filter(|_| self.has_guests() && !self.is_backing_off)?;
+        self.beside(level, filter, &|_, _| true).or_else(|| {
+            let is_own =
+                self.demand.iter().any(|(line, _)| *line == level) && self.candidates.borrowed(level) > 0;
+            self.own(
+                is_own.then_some(level)?,
+                Filter { max_priority: self.waiter.priority().into(), ..filter },
+            )
+        })
+    }
+
+    fn outranked(&mut self) -> Option<HoldId> {
+        let lines = || self.demand.iter().map(|(line, _)| *line);
+        let is_at_home = lines().all(|line| line.0 == self.waiter.home() || !self.short.contains(&line.1));
+        let open: Vec<_> = lines()
+            .filter(|it| is_at_home && (self.is_below_full(*it) || self.gains_by_priority(*it)))
+            .collect();
+        let filter = Filter { max_priority: i64::from(self.waiter.priority()) - 1, ..Filter::ANY };
+        open.into_iter().find_map(|line| self.own(line, filter))
+    }
+
+    fn own(&mut self, line: Place, filter: Filter) -> Option<HoldId> {
+        self.candidates.at(line, &Query { filter, skips: &|_, _| false, accepts: &|_, _| true })
+    }
+
+    /// Whether further searches will make the room: firm holds leave the guarantees theirs, so borrowers have it.
+    fn is_rest_borrowed(&self) -> bool {
+        self.candidates.has_more() && !self.victims.is_empty() && {
+            let is_counted = self.waiter.is_claimant() && self.waiter.is_firm();
+            let firm = self.state.loads(View::Firm).with(&self.demand, i128::from(!is_counted));
+            let mut lines = self.demand.iter().filter(|(line, _)| self.short.contains(&line.1));
+            let is_guaranteed = |line: Place| {
+                self.is_within_guarantee(line)
+                    || self.full().all(|it| self.state.is_shared(it) && self.may_reclaim(it.0))
+            };
+            self.victims.iter().all(|it| it.0.cause == NoticeCause::Guarantee)
+                && self.ceilings.iter().all(|(place, ceiling)| firm.at(*place) <= *ceiling)
+                && lines.all(|(line, _)| is_guaranteed(*line))
+        }
+    }
+
+    fn reason(&self) -> NoReclaim {
+        let Some(full @ (level, resource)) = self.full().min_by_key(|it| self.state.path_up(it.0).count())
+        else {
+            return NoReclaim::GainsByPriority;
+        };
+        match self.borrowing_line(level) {
+            _ if self.is_backing_off && self.has_guests() => NoReclaim::Backoff,
+            _ if self.demand.iter().any(|(line, _)| *line == full) => NoReclaim::OwnLimit(resource),
+            Some(line) => NoReclaim::OverGuarantee(line.1),
+            None if self.state.load_at(full, View::Promised) == 0 => NoReclaim::NoGuarantee(resource),
+            None if self.is_backing_off && !self.may_reclaim(level) => NoReclaim::Backoff,
+            None => NoReclaim::TooFewBorrowers(resource),
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Lower bounds on the requests in a subtree, by which a pass skips the waiters that it cannot help.
+
+use std::collections::BTreeMap;
+
+use smallvec::SmallVec;
+
+use super::{Waiter, count};
+use crate::{ResourceId, Tree};
+
+/// A subtree with more combinations of resources has no bound.
+const MAX_KINDS: usize = 16;
+
+/// The default bounds nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Need {
+    pub(crate) is_firm: bool,
+    /// Of capacities, sorted.
+    pub(crate) units: SmallVec<[(ResourceId, i128); 2]>,
+}
+
+impl Need {
+    /// One for each alternative.
+    pub(super) fn of(tree: &Tree, waiter: &Waiter) -> Vec<Self> {
+        let demands = waiter.choices().iter().map(|lines| tree.demand(lines));
+        demands
+            .map(|mut demand| {
+                // The guarantees of lines at other scopes are not indexed.
+                if demand.iter().any(|(place, _)| place.0 != waiter.home()) {
+                    return Self::default();
+                }
+                demand.sort_unstable();
+                let units = demand.into_iter().map(|(place, units)| (place.1, units)).collect();
+                Self { is_firm: waiter.is_firm(), units }
+            })
+            .collect()
+    }
+}
+
+type Kind = (bool, SmallVec<[ResourceId; 2]>);
+
+/// A multiset of needs: for each kind, its count and those of its amounts.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Needs(BTreeMap<Kind, (isize, Amounts)>);
+
+type Amounts = BTreeMap<(ResourceId, i128), isize>;
+
+impl Needs {
+    pub(super) fn add(&mut self, needs: &[Need], sign: isize) {
+        for need in needs {
+            let kind: Kind = (need.is_firm, need.units.iter().map(|units| units.0).collect());
+            let (number, amounts) = self.0.entry(kind.clone()).or_default();
+            need.units.iter().for_each(|units| count(amounts, *units, sign));
+            *number += sign;
+            if *number == 0 {
+                self.0.remove(&kind);
+            }
+        }
+    }
+
+    /// Each need is at least one of these.
+    pub(super) fn least(&self) -> Vec<Need> {
+        if self.0.len() > MAX_KINDS {
+            return vec![Need::default()];
+        }
+        let least = self.0.iter().map(|((is_firm, resources), (_, amounts))| {
+            let first = |resource: &ResourceId| Some(*amounts.range((*resource, 0)..).next()?.0);
+            Need { is_firm: *is_firm, units: resources.iter().filter_map(first).collect() }
+        });
+        least.collect()
+    }
+}

@@ -1,0 +1,224 @@
+//! Checks the promises on each event, and whenever the ledger is at rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_ledger::event::{QueueChange, QueueEvent, Reserved};
+use quorate_ledger::pool::{Earmark, NoticeCause};
+use quorate_ledger::{Body, Event, HoldId, LogTime, Revision, State};
+
+use super::super::Checked;
+use super::super::laws::Tally;
+use super::super::model::Job;
+use super::view::{View, resource};
+
+#[derive(Default)]
+pub struct Judge {
+    /// Folded from the events.
+    pub state: State,
+    /// The longest that the operator has set.
+    pub notice_ms: u64,
+    guaranteed_since: BTreeMap<HoldId, LogTime>,
+    appointed: BTreeMap<HoldId, Revision>,
+    /// Of a head, its appointment.
+    admitted: BTreeMap<HoldId, Revision>,
+    /// The pool before the preemption under way, and its victims.
+    preemption: Option<(View, Vec<HoldId>)>,
+    /// Safe waiters of top priority that have yet to be admitted.
+    pub awaited: BTreeSet<HoldId>,
+    /// Grants and notices.
+    pub trace: Vec<(LogTime, HoldId, bool)>,
+    pub tally: Tally,
+}
+
+impl Judge {
+    pub fn count(&mut self, situation: &'static str) {
+        *self.tally.entry(situation).or_default() += 1;
+    }
+
+    pub fn follow(&mut self, event: &Event) -> Checked {
+        let mut claimant = None;
+        match event.body.plain() {
+            Body::Reserved(reserved) => {
+                self.check_grant(event, reserved)?;
+                self.admit(reserved.hold, event.revision);
+                self.trace.push((event.time, reserved.hold, true));
+            }
+            Body::Resized { hold, .. } => drop(self.admitted.insert(*hold, event.revision)),
+            Body::Queue(queue) => claimant = self.follow_queue(event, queue)?,
+            _ => {}
+        }
+        // A claimant whose room has shrunk takes further victims without a new claim.
+        if !matches!(event.body, Body::Queue(_)) {
+            self.preemption = None;
+        }
+        self.state.evolve(event);
+        claimant.map_or(Ok(()), |id| self.check_claim(id, event.time))
+    }
+
+    fn admit(&mut self, id: HoldId, revision: Revision) {
+        self.awaited.remove(&id);
+        self.admitted.entry(id).or_insert(self.appointed.get(&id).copied().unwrap_or(revision));
+    }
+
+    /// Returns a new claimant.
+    fn follow_queue(
+        &mut self,
+        event: &Event,
+        &QueueEvent { hold, ref change, .. }: &QueueEvent,
+    ) -> Checked<Option<HoldId>> {
+        match *change {
+            QueueChange::Earmarked(Some(Earmark::Head)) => drop(self.appointed.insert(hold, event.revision)),
+            QueueChange::Earmarked(Some(_)) => {
+                self.admit(hold, event.revision);
+                return Ok(Some(hold));
+            }
+            QueueChange::Earmarked(None) => drop((self.appointed.remove(&hold), self.admitted.remove(&hold))),
+            QueueChange::Withdrawn => self.count("a withdrawn notice"),
+            QueueChange::Preempted { cause, claimant, until } if change.is_preemption() => {
+                ensure!(self.state.preemptible(hold).is_some(), "only preemptible holds are victims", hold);
+                ensure!(until <= event.time + self.notice_ms, "no tenant lengthens a notice", hold);
+                self.trace.push((event.time, hold, false));
+                if cause == Some(NoticeCause::Booking) {
+                    let is_due = self
+                        .state
+                        .bookings_from(0)
+                        .any(|it| it.windows[0].start <= event.time + self.notice_ms);
+                    ensure!(is_due, "a booking preempts only within a notice of its opening", hold);
+                    self.count("a victim of a booking");
+                } else if !self.state.waiter(claimant).unwrap().is_claimant() {
+                    self.preemption
+                        .get_or_insert_with(|| (View::of(&self.state, event.time), Vec::new()))
+                        .1
+                        .push(hold);
+                }
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn check_claim(&mut self, id: HoldId, now: LogTime) -> Checked {
+        let Some((before, victims)) = self.preemption.take() else { return Ok(()) };
+        let after = View::of(&self.state, now);
+        let (model, claimant) = (&after.model, after.model.waiter(id));
+        let short = model.over_ceilings(claimant, &before.loads(before.admitted().chain([claimant])));
+        let (loads, promised) = (after.loads(after.admitted()), model.promised());
+        let borrowed = before.loads(before.admitted().chain(&before.bookings));
+        for victim in model.holds.iter().filter(|hold| victims.contains(&hold.id)) {
+            let borrows = |place: usize| borrowed[place] > model.nodes[place].guarantee;
+            let is_borrower = victim.lines.iter().any(|&(line, _)| {
+                model.path(line).take_while(|it| *it != after.side(line, claimant).0).all(borrows)
+            });
+            ensure!(is_borrower, "a hold within its guarantee is no victim of another scope", victim.id);
+            if self.appointed.get(&id).is_some_and(|appointed| self.admitted[&victim.id] > *appointed) {
+                self.count("an evicted guest");
+            } else if after.is_at_home_of(victim, claimant) {
+                ensure!(
+                    victim.priority < claimant.priority,
+                    "a scope preempts only its lower priorities",
+                    victim.id
+                );
+                self.count("a victim by priority");
+            } else {
+                let sides = claimant
+                    .lines
+                    .iter()
+                    .map(|line| after.side(line.0, victim))
+                    .filter(|it| promised[it.0] > 0);
+                let is_within =
+                    |side: Option<usize>| side.is_some_and(|it| loads[it] <= model.nodes[it].guarantee);
+                let is_short = |common| short.iter().any(|it| resource(*it) == resource(common));
+                ensure!(
+                    sides.clone().any(|it| is_within(it.1))
+                        && sides.clone().all(|it| is_within(it.1) || !is_short(it.0)),
+                    "3. a side that ends beyond its guarantee preempts no other",
+                    (id, victim.id)
+                );
+                self.count("a reclaim");
+            }
+        }
+        Ok(())
+    }
+
+    fn check_grant(&mut self, event: &Event, reserved: &Reserved) -> Checked {
+        let view = View::of(&self.state, event.time);
+        let terms = event.body.itemization().and_then(|it| it.scheduled.clone()).unwrap_or_default();
+        let lines = reserved
+            .lines
+            .iter()
+            .filter_map(|it| Some((view.model.place(it.scope, it.resource)?, it.held.units())));
+        let job = Job { lines: lines.collect(), is_firm: !terms.scheduling.preemptible, ..Job::default() };
+        if matches!(&event.body, Body::Annotated(it) if it.booking.is_some()) {
+            let sums = view.model.sums(view.model.holds.iter().chain([&job]));
+            ensure!(view.fits(&job, &sums), "no draw passes a limit", reserved.hold);
+            return Ok(());
+        }
+        ensure!(view.model.admits(&job), "each grant passes both formulas", reserved.hold);
+        if !job.is_firm || self.admitted.contains_key(&reserved.hold) {
+            return Ok(());
+        }
+        let own = self.appointed.get(&reserved.hold).copied().unwrap_or(Revision::MAX);
+        // The event of a firm hold that did not wait has no priority, which may be the top one of its scope.
+        let is_urgent = |head| terms.queued.is_none() && view.is_at_home_of(head, &job);
+        for head in view
+            .heads()
+            .filter(|head| self.appointed[&head.id] < own && view.is_safe(head) && !is_urgent(head))
+        {
+            let fits = |job| view.fits(head, &view.firm_loads(view.firm().chain([head]).chain(job)));
+            ensure!(
+                !fits(None) || fits(Some(&job)),
+                "4. no firm request takes the room of a safe head",
+                (reserved.hold, head.id)
+            );
+        }
+        Ok(())
+    }
+
+    pub fn await_safe_waiters(&mut self) {
+        self.awaited = self.state.waiters_from(0).filter(|it| !it.is_claimant()).map(|it| it.id).collect();
+    }
+
+    pub fn check_rest(&mut self, now: LogTime) -> Checked {
+        let view = View::of(&self.state, now);
+        let contended = view.contended();
+        let guaranteed = view.choices.iter().filter(|it| view.is_guaranteed(it, contended));
+        let since = guaranteed.map(|it| (it.id, self.guaranteed_since.get(&it.id).copied().unwrap_or(now)));
+        self.guaranteed_since = since.collect();
+        if let Some((id, since)) = self.guaranteed_since.iter().min_by_key(|(_, since)| **since) {
+            ensure!(
+                now < since + self.notice_ms,
+                "1. a waiter within its guarantee starts within one notice",
+                id
+            );
+            self.count("a guaranteed waiter");
+        }
+        self.awaited.retain(|id| {
+            view.choices.iter().any(|it| it.id == *id && view.has_top_priority(it) && view.is_safe(it))
+        });
+        let due = || view.bookings.iter().filter(|booking| booking.since <= now + self.notice_ms);
+        let is_victim = |id: &HoldId| {
+            self.state.preemptible(*id).unwrap().notice.unwrap().cause != Some(NoticeCause::RunTime)
+        };
+        if let Some(victim) = self.state.victims().find(is_victim) {
+            let is_claimed = view.choices.iter().any(Job::is_claimant) || due().next().is_some();
+            ensure!(is_claimed, "a notice ends with the last claim", victim);
+        }
+        for waiter in view.choices.iter().filter(|it| !it.is_firm && self.state.victims().next().is_none()) {
+            let loads = view.loads(view.model.holds.iter().chain(due()).chain([waiter]));
+            ensure!(!view.fits(waiter, &loads), "5. a preemptible waiter that fits starts", waiter.id);
+        }
+        Ok(())
+    }
+
+    /// Of a denied renewal.
+    pub fn check_renewal(&self, id: HoldId, now: LogTime) -> Checked {
+        let view = View::of(&self.state, now);
+        let (hold, loads) = (
+            view.model.holds.iter().find(|it| it.id == id).unwrap(),
+            view.firm_loads(view.firm().chain(&view.bookings)),
+        );
+        let borrows = hold.lines.iter().any(|line| loads[line.0] > view.model.nodes[line.0].guarantee);
+        ensure!(hold.is_firm && borrows, "only a firm hold beyond its guarantee is denied a renewal", id);
+        Ok(())
+    }
+}

@@ -1,0 +1,60 @@
+//! The promises of docs/sharing.md, under endless arrivals and a tenant that tries for more.
+//!
+//! `QUORATE_POOL_SEED` sets the first seed, and `QUORATE_POOL_TREES` the number of runs.
+
+mod judge;
+mod view;
+mod world;
+
+use self::world::World;
+use super::laws::Tally;
+use super::{Checked, ledger};
+
+/// Every so many runs are repeated with a resource that is never contended.
+const TWIN_EVERY: u64 = 4;
+
+fn run(world: &mut World, twin: Option<World>) -> Checked {
+    world.run()?;
+    let Some(mut twin) = twin else { return Ok(()) };
+    twin.run()?;
+    let (trace, other) = (&world.judge.trace, &twin.judge.trace);
+    ensure!(
+        trace == other,
+        "2. a resource that is never contended changes nothing",
+        trace.iter().zip(other).find(|it| it.0 != it.1)
+    );
+    Ok(())
+}
+
+fn search(seeds: impl Iterator<Item = u64>) -> Tally {
+    let (empty, mut tally) = (ledger(15, 0).state, Tally::new());
+    for seed in seeds {
+        let twin = seed.is_multiple_of(TWIN_EVERY).then(|| World::new(&empty, seed, true));
+        let mut world = World::new(&empty, seed, false);
+        if let Err(failure) = run(&mut world, twin) {
+            panic!("{}\nQUORATE_POOL_SEED={seed} breaks: {failure}", world.report());
+        }
+        world.judge.tally.iter().for_each(|(situation, count)| *tally.entry(situation).or_default() += count);
+    }
+    tally
+}
+
+fn check_runs(usual: u64) {
+    let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
+    let (first, runs) =
+        (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
+    let tally = search(first..first + runs);
+    println!("{tally:?}");
+    assert!(runs < usual || tally.len() == 10, "{tally:?}");
+}
+
+#[test]
+fn the_promises_hold() {
+    check_runs(200);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn the_promises_hold_in_5_000_runs() {
+    check_runs(5_000);
+}

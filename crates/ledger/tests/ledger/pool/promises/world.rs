@@ -1,0 +1,400 @@
+//! A random pool with streams of jobs, bookings, and the tenant of `acme/a`.
+
+use std::collections::BTreeMap;
+
+use quorate_ledger::access::{Identity, SYSTEM};
+use quorate_ledger::pool::NoticeCause;
+use quorate_ledger::{Body, Event, HoldId, LogTime, Request, State, apply, preview};
+use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
+
+use super::super::{Checked, RESOURCES};
+use super::judge::Judge;
+use crate::arguments::Arguments;
+use crate::parse;
+use crate::print::{self, BEGIN_MS};
+use crate::requests::{request, request_id};
+
+const STEP_MS: u64 = 60_000;
+const TENANT: &str = "cert:tenant";
+
+/// The steps that stand for "eventually".
+const PATIENCE: usize = 1500;
+
+/// Keeps so many jobs of one kind waiting.
+#[derive(Clone)]
+struct Stream {
+    scope: String,
+    /// The largest amount of each resource.
+    sizes: [u32; 2],
+    is_either: bool,
+    terms: String,
+    backlog: usize,
+    percent: u32,
+}
+
+#[derive(Clone)]
+struct Task {
+    stream: usize,
+    command: String,
+    steps_left: u32,
+    was_preempted: bool,
+}
+
+pub struct World {
+    rng: SmallRng,
+    state: State,
+    now: LogTime,
+    pub judge: Judge,
+    /// Every job also takes `air`, of which there is plenty.
+    has_air: bool,
+    /// Each entry is also previewed, and decided by a reloaded state.
+    is_thorough: bool,
+    resources: usize,
+    scopes: Vec<String>,
+    streams: Vec<Stream>,
+    tasks: BTreeMap<HoldId, Task>,
+    /// Each with its line, and the time from which a draw must pass.
+    bookings: BTreeMap<u64, (String, LogTime)>,
+    booking_percent: u32,
+    trick_percent: u32,
+    log: Vec<(LogTime, String, Vec<Event>)>,
+}
+
+impl World {
+    pub fn new(empty: &State, seed: u64, has_air: bool) -> Self {
+        let (mut rng, mut judge) = (SmallRng::seed_from_u64(seed), Judge::default());
+        judge.state = empty.clone();
+        Self {
+            state: empty.clone(),
+            now: BEGIN_MS,
+            judge,
+            has_air,
+            is_thorough: seed % 32 == 1,
+            resources: rng.random_range(1..=3).min(2),
+            scopes: Vec::new(),
+            streams: Vec::new(),
+            tasks: BTreeMap::new(),
+            bookings: BTreeMap::new(),
+            booking_percent: rng.random_range(0..2) * 30,
+            trick_percent: rng.random_range(0..2) * 50,
+            log: Vec::new(),
+            rng,
+        }
+    }
+
+    fn chance(&mut self, percent: u32) -> bool {
+        self.rng.random_ratio(percent, 100)
+    }
+
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.rng.random_range(..choices.len())].clone()
+    }
+
+    fn maybe(&mut self, percent: u32, terms: &[&'static str]) -> &'static str {
+        if self.chance(percent) { self.pick(terms) } else { "" }
+    }
+
+    /// The revision of a grant.
+    fn enter(&mut self, line: &str, requests: &[Request]) -> Checked<Option<u64>> {
+        let reloaded = self.is_thorough.then(|| State::from_rows(self.state.rows()).unwrap());
+        requests
+            .iter()
+            .filter(|_| self.is_thorough)
+            .for_each(|it| drop(preview(&mut self.state, self.now, it)));
+        let applied = apply(&mut self.state, self.now, requests);
+        self.log.push((self.now, line.into(), applied.events.clone()));
+        ensure!(applied.events.len() < 500, "an entry comes to rest", line);
+        let is_same = reloaded.is_none_or(|mut other| apply(&mut other, self.now, requests) == applied);
+        ensure!(is_same, "a reloaded state decides the same", line);
+        for event in &applied.events {
+            self.judge.follow(event)?;
+            if let Body::Queue(it) = &event.body
+                && it.change.is_preemption()
+            {
+                self.tasks.entry(it.hold).and_modify(|task| task.was_preempted = true);
+            }
+        }
+        if !self.streams.is_empty() {
+            self.judge.check_rest(self.now)?;
+        }
+        Ok(applied.outcomes.first().filter(|it| it.verdict.is_ok()).map(|it| it.revision))
+    }
+
+    fn send_as(&mut self, principal: &str, line: &str) -> Checked<Option<u64>> {
+        let (verb, rest) = line.split_once(' ').unwrap();
+        let command = parse::command(verb, &Arguments::of_text(rest), self.now).unwrap().unwrap();
+        let actor = Identity::named(if self.state.has_auth() { principal } else { "" }).sign("");
+        let id = request_id(self.now, self.log.len() as u64 + 100);
+        self.enter(line, &[Request { actor, ..request(id, "", command) }])
+    }
+
+    fn send(&mut self, line: &str) -> Checked<Option<u64>> {
+        self.send_as(SYSTEM, line)
+    }
+
+    fn set_up(&mut self, line: &str) -> Checked {
+        ensure!(self.send(line)?.is_some(), "the set-up passes", line);
+        Ok(())
+    }
+
+    fn plant(&mut self) -> Checked {
+        let (sizes, notice) =
+            ([(); 2].map(|()| self.rng.random_range(6..=16u32)), self.rng.random_range(0..3));
+        self.judge.notice_ms = notice * STEP_MS;
+        let window = self.pick(&["0s", "0s", "3m"]);
+        self.set_up(&format!("settings backfill_window={window}"))?;
+        self.set_up("resource air unit=unit decimals=0 kind=capacity")?;
+        for (name, size) in RESOURCES.into_iter().zip(sizes).chain([("air", 1_000_000)]) {
+            self.set_up(&format!("quota acme {name} {size} notice={notice}m half_life=10m"))?;
+        }
+        // Each scope with the guarantees that it has left for its children, and its limits.
+        let mut scopes = vec![("acme".to_owned(), sizes, sizes)];
+        let shared = self.pick(&[0, 1, 1, 2, 2, 2, 2, 2]);
+        for name in ('a'..).take(self.rng.random_range(2..=7)) {
+            let parent = if name < 'c' { 0 } else { self.rng.random_range(..scopes.len()) };
+            let (path, mut guarantees, mut limits) =
+                (format!("{}/{name}", scopes[parent].0), [0; 2], scopes[parent].2);
+            self.set_up(&format!("scope {path}"))?;
+            self.set_up(&format!("quota {path} air inherit guarantee={}", u8::from(parent == 0)))?;
+            for (index, resource) in RESOURCES.iter().enumerate().take(shared) {
+                let left = &mut scopes[parent].1[index];
+                let guarantee = self.rng.random_range(*left / 4..=(*left * 3).div_ceil(4));
+                (*left, guarantees[index]) = (*left - guarantee, guarantee);
+                let mut limit = "inherit".to_owned();
+                if self.chance(20) {
+                    limits[index] = self.rng.random_range(guarantee..=limits[index]);
+                    limit = limits[index].to_string();
+                }
+                let term = self.maybe(25, &["lend=0", "lend=2", "weight=3", "weight=3", "notice=3m"]);
+                if term == "notice=3m" && parent == 0 {
+                    self.judge.notice_ms = 3 * STEP_MS;
+                }
+                self.set_up(&format!("quota {path} {resource} {limit} guarantee={guarantee} {term}"))?;
+            }
+            scopes.push((path, guarantees, limits));
+        }
+        self.set_up("init_auth root")?;
+        let role = self.pick(&["manager", "admin"]);
+        self.set_up(&format!("grant {TENANT} {role} acme/a"))?;
+        self.scopes = scopes.into_iter().map(|scope| scope.0).skip(self.chance(80).into()).collect();
+        let firm_percent = self.pick(&[0, 25, 60]);
+        self.streams = (0..self.rng.random_range(3..=7)).map(|_| self.stream(firm_percent)).collect();
+        Ok(())
+    }
+
+    fn stream(&mut self, firm_percent: u32) -> Stream {
+        let mut sizes = [(); 2].map(|()| self.pick(&[1, 2, 3, 5, 9]));
+        if self.resources == 1 || self.chance(40) {
+            sizes[1 - self.rng.random_range(..self.resources)] = 0;
+        }
+        let terms = [
+            self.maybe(100 - firm_percent, &["preemptible"]),
+            self.maybe(40, &["priority=1", "priority=2"]),
+            self.maybe(40, &["ttl=2m", "ttl=2m", "for=10m", "for=4m ttl=2m", "lasting"]),
+            self.maybe(90, &["wait=99d"]),
+        ];
+        Stream {
+            scope: self.pick(&self.scopes.clone()),
+            sizes,
+            is_either: self.chance(15),
+            terms: terms.join(" "),
+            backlog: self.rng.random_range(1..=2),
+            percent: self.pick(&[15, 50, 100]),
+        }
+    }
+
+    fn submit(&mut self, task: Task) -> Checked {
+        let id = self.send(&task.command)?;
+        self.tasks.extend(id.map(|id| (id, Task { was_preempted: false, ..task })));
+        Ok(())
+    }
+
+    fn arrive(&mut self) -> Checked {
+        for (stream, Stream { scope, sizes, is_either, terms, backlog, percent }) in
+            self.streams.clone().into_iter().enumerate()
+        {
+            let waiting =
+                self.tasks.iter().filter(|(id, it)| it.stream == stream && self.state.waiter(**id).is_some());
+            if waiting.count() >= backlog || !self.chance(percent) {
+                continue;
+            }
+            let asked = RESOURCES.iter().zip(sizes).filter(|(_, size)| *size > 0);
+            let mut lines: Vec<_> = asked
+                .map(|(name, size)| {
+                    format!("{scope}@{name}={}", self.rng.random_range(size.div_ceil(2)..=size))
+                })
+                .collect();
+            let air = if self.has_air { format!("{scope}@air=2") } else { String::new() };
+            if let [_, other] = &mut lines[..]
+                && is_either
+            {
+                *other = format!("or={other},{air}");
+            }
+            let (command, steps_left) =
+                (format!("reserve {} {air} {terms}", lines.join(" ")), self.rng.random_range(1..10));
+            self.submit(Task { stream, command, steps_left, was_preempted: false })?;
+        }
+        Ok(())
+    }
+
+    /// Victims leave early, shrink or stay to the end, and queue again.
+    fn work(&mut self, progresses: bool) -> Checked {
+        for (id, mut task) in self.tasks.clone() {
+            let Some(hold) = self.state.live_hold(id) else {
+                if self.state.waiter(id).is_none() && self.tasks.remove(&id).unwrap().was_preempted {
+                    self.submit(task)?;
+                }
+                continue;
+            };
+            let (line, notice) = (hold.lines[0], self.state.preemptible(id).and_then(|it| it.notice));
+            let place =
+                format!("{}@{}", self.state.scope(line.scope).path, self.state.resource(line.resource).name);
+            task.steps_left -= u32::from(progresses);
+            task.was_preempted =
+                task.steps_left > 0 && notice.is_some_and(|it| it.cause != Some(NoticeCause::RunTime));
+            self.tasks.insert(id, task.clone());
+            if task.steps_left == 0 || task.was_preempted && self.chance(30) {
+                self.send(&format!("release {id}"))?;
+                continue;
+            }
+            if progresses && self.chance(if task.was_preempted { 20 } else { 3 }) {
+                self.send(&format!(
+                    "resize {id} {place}={}",
+                    if task.was_preempted { 1 } else { line.held.units() + 1 }
+                ))?;
+            }
+            let renews = task.command.contains("ttl=") && self.state.live_hold(id).is_some();
+            if renews && self.send(&format!("renew {id} 2m"))?.is_none() {
+                self.judge.check_renewal(id, self.now)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn book(&mut self) -> Checked {
+        let (scope, resource) = (self.pick(&self.scopes.clone()), self.pick(&RESOURCES[..self.resources]));
+        let (line, start) =
+            (format!("{scope}@{resource}={}", self.rng.random_range(1..=5)), self.rng.random_range(0..7));
+        let end = start + self.rng.random_range(1..7);
+        let id = self.send(&format!("book {line} start_in={start}m end_in={end}m"))?;
+        self.bookings.extend(id.map(|id| (id, (line, self.now + self.judge.notice_ms.max(start * STEP_MS)))));
+        Ok(())
+    }
+
+    fn draw(&mut self) -> Checked {
+        self.bookings.retain(|id, _| self.state.booking(*id).is_ok_and(|booking| !booking.claimed));
+        for (id, (line, due)) in self.bookings.clone() {
+            if self.state.booking(id).unwrap().windows[0].start <= self.now && self.chance(70) {
+                let drawn = self.send(&format!("reserve {line} booking={id}"))?;
+                ensure!(drawn.is_some() || self.now < due, "a booking has its room after one notice", id);
+                self.judge.count("a draw");
+            }
+        }
+        Ok(())
+    }
+
+    fn trick(&mut self) -> Checked {
+        let own: Vec<_> = self.scopes.iter().filter(|it| it.starts_with("acme/a")).cloned().collect();
+        let (scope, other, resource) = (self.pick(&own), self.pick(&own), self.pick(&RESOURCES));
+        let amount = self.rng.random_range(1..6);
+        let lines = match self.rng.random_range(0..8) {
+            0 => vec![format!("patch {scope} {} limit=inherit notice=3650d", self.pick(&[resource, "air"]))],
+            1 => vec![format!("patch {scope} {resource} lend=0")],
+            2 => vec![format!("patch {scope} {resource} weight={amount}")],
+            _ => vec![
+                format!("patch {other} {resource} guarantee=0"),
+                format!("patch {scope} {resource} limit=inherit guarantee={amount}"),
+            ],
+        };
+        for line in lines {
+            let is_granted = self.send_as(TENANT, &line)?.is_some();
+            self.judge.count(if is_granted { "a change by the tenant" } else { "a refused change" });
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, is_busy: bool) -> Checked {
+        let (end, mut ticks) = (self.now + STEP_MS, 0..50);
+        while let Some(due) = self.state.next_deadline().filter(|due| *due <= end) {
+            ensure!(ticks.next().is_some(), "ticks come to rest", due);
+            self.now = self.now.max(due);
+            self.enter("tick", &[])?;
+        }
+        self.now = end;
+        self.draw()?;
+        self.work(is_busy)?;
+        if is_busy && self.chance(self.booking_percent) {
+            self.book()?;
+        }
+        if is_busy && self.chance(self.trick_percent) {
+            self.trick()?;
+        }
+        if is_busy { self.arrive() } else { Ok(()) }
+    }
+
+    pub fn run(&mut self) -> Checked {
+        self.plant()?;
+        (0..20).try_for_each(|_| self.step(true))?;
+        self.judge.await_safe_waiters();
+        for step in 0.. {
+            self.judge.check_rest(self.now)?;
+            if self.judge.awaited.is_empty() {
+                break;
+            }
+            ensure!(
+                step < PATIENCE,
+                "4. a safe waiter of top priority is eventually admitted",
+                self.judge.awaited
+            );
+            self.judge.count("a safe waiter");
+            self.step(true)?;
+        }
+        let (mut quiet, mut steps) = (0, 0..200);
+        while quiet < 5 {
+            ensure!(steps.next().is_some(), "6. without new jobs or releases, preemption stops", self.now);
+            let before = self.judge.trace.len();
+            self.step(false)?;
+            quiet = if self.judge.trace.len() == before { quiet + 1 } else { 0 };
+        }
+        Ok(())
+    }
+
+    /// The policies, the last entries, and the present holds and waiters.
+    pub fn report(&self) -> String {
+        let mut text = String::new();
+        for (position, (time, line, events)) in self.log.iter().enumerate() {
+            let is_policy =
+                events.iter().any(|it| matches!(it.body, Body::QuotaSet { .. })) && !line.contains("air");
+            if is_policy && position < 300 || position + 40 >= self.log.len() {
+                text += &format!(
+                    "{} {line} #{}\n",
+                    print::time(*time),
+                    events.first().map_or(0, |it| it.revision)
+                );
+                text.extend(events.iter().filter_map(|event| match event.body.plain() {
+                    Body::Queue(it) if event.cause.request().is_none() => {
+                        Some(format!("    {}\n", print::sharing::event(it)))
+                    }
+                    Body::Reserved(it) => Some(format!("    granted {}\n", it.hold)),
+                    Body::Expired { hold, .. } => Some(format!("    expired {hold}\n")),
+                    Body::Rejected { .. } => Some("    rejected\n".into()),
+                    _ => None,
+                }));
+            }
+        }
+        for (id, task) in self.tasks.iter().filter(|(id, _)| self.state.lines_named(**id).is_some()) {
+            let waiter =
+                self.state.waiter(*id).map(|it| (it.earmark, self.state.why_no_reclaim(it, self.now)));
+            text += &format!(
+                "{id}: {} {waiter:?} {:?}\n",
+                task.command,
+                self.state.notice_end(*id).map(print::time)
+            );
+        }
+        text.extend(self.state.bookings_from(0).map(|it| {
+            format!("booking {}: {:?} from {}\n", it.id, it.lines, print::time(it.windows[0].start))
+        }));
+        text
+    }
+}
