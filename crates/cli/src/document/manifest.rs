@@ -15,7 +15,7 @@ use super::quota_scopes::QuotaScopes;
 use super::read::{expected, text_of};
 use super::syntax::Event;
 use super::tree::{Documents, Key, Node, Value};
-use super::{limits, syntax};
+use super::{kueue, limits, syntax};
 
 const KIND: &str = "ResourceQuota";
 const MAX_NAME_BYTES: usize = 255;
@@ -71,6 +71,7 @@ pub(super) struct HardLimit {
 #[derive(Debug, Default)]
 pub(super) struct Manifests {
     pub(super) limits: Vec<HardLimit>,
+    pub(super) kueue: Vec<kueue::Object>,
     pub(super) notes: Vec<Problem>,
     /// Objects of other kinds: the first, and how many.
     skipped: Option<(Position, String, usize)>,
@@ -121,6 +122,10 @@ impl Manifests {
             (kind.strip_suffix("List"), object.get("items"))
         {
             return items.iter().try_for_each(|item| self.object(item, Some(of).filter(|of| !of.is_empty())));
+        }
+        if let Some(object) = kueue::Object::read(kind, object)? {
+            self.kueue.push(object);
+            return Ok(());
         }
         // The group of a custom resource has a dot.
         let is_custom =
@@ -187,7 +192,9 @@ impl Manifests {
         self.notes.splice(..0, uncounted(&self.limits));
         if let Some((at, kind, count)) = self.skipped.take() {
             let more = if count > 1 { format!(" and {} more objects", count - 1) } else { String::new() };
-            self.notes.push(at.problem(format!("skipped a {kind}{more}: only {KIND} of v1 is read")));
+            self.notes.push(
+                at.problem(format!("skipped a {kind}{more}: only {KIND} of v1 is read, and Kueue's quotas")),
+            );
         }
     }
 }
@@ -239,7 +246,7 @@ pub(super) fn check_fields(node: &Node, subject: &str, fields: &[&str]) -> Resul
 }
 
 /// The entries of a mapping in which no key is repeated.
-fn entries(node: &Node) -> Result<&[(Key, Node)], Problem> {
+pub(super) fn entries(node: &Node) -> Result<&[(Key, Node)], Problem> {
     let Value::Mapping(entries) = &node.value else { return Err(expected("a mapping", node)) };
     let mut keys = HashSet::new();
     match entries.iter().find(|(key, _)| !keys.insert(&key.name)) {
@@ -258,7 +265,7 @@ fn namespace(metadata: &Node) -> Result<Option<&str>, Problem> {
     Ok(name.filter(|name| !name.is_empty()))
 }
 
-fn amount(name: &str, node: &Node, notes: &mut Vec<Problem>) -> Result<Decimal, Problem> {
+pub(super) fn amount(name: &str, node: &Node, notes: &mut Vec<Problem>) -> Result<Decimal, Problem> {
     let text = text_of(node)?.trim();
     let about = |problem: String| node.at.problem(format!("\"{}\" {problem}", excerpt(text)));
     let (unit, decimals) = unit(name);

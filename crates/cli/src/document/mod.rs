@@ -17,6 +17,7 @@
 //! | `merge` | one plan from several documents; the place of what the server refuses |
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
+//! | `kueue` | Kueue's `ClusterQueue` and `Cohort` |
 //! | `sheet` | the header and the columns of a CSV of quotas or prices |
 //! | `quota_scopes` | the scopes of a `ResourceQuota` |
 //! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
@@ -33,6 +34,7 @@ mod folder;
 #[cfg(test)]
 mod format_tests;
 mod json_syntax;
+mod kueue;
 mod ledger_view;
 mod limits;
 mod manifest;

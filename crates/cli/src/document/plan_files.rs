@@ -21,7 +21,7 @@ use super::sheet::ColumnArgs;
 use super::source_map::Mark;
 use super::table::Row;
 use super::tree::{Documents, Node, Value};
-use super::{folder, ledger_view, manifest, merge, syntax, table};
+use super::{folder, kueue, ledger_view, manifest, merge, syntax, table};
 use crate::Failure;
 use crate::output::descriptor;
 
@@ -30,14 +30,14 @@ const MOST_NOTES: usize = 10;
 
 #[derive(Debug, Args)]
 pub(crate) struct PlanFiles {
-    /// A plan (YAML or JSON), a CSV of scope, resource and limit, or Kubernetes ResourceQuota manifests, or a
-    /// folder of these; '-' is standard input. Several are merged
+    /// A plan (YAML or JSON), a CSV of scope, resource and limit, or manifests of ResourceQuotas or of Kueue's
+    /// ClusterQueues and Cohorts, or a folder of these; '-' is standard input. Several are merged
     #[arg(short, long, value_name = "FILE", required = true)]
     file: Vec<PathBuf>,
     /// Also read the subfolders of a folder
     #[arg(short = 'R', long)]
     recursive: bool,
-    /// The scope below which the namespaces of manifests and the scopes of a CSV lie
+    /// The scope below which the namespaces and cohorts of manifests and the scopes of a CSV lie
     #[arg(long, value_name = "SCOPE")]
     under: Option<String>,
     #[command(flatten)]
@@ -69,13 +69,19 @@ impl PlanFiles {
             }
         }
         self.columns.check_used(&loader.headings)?;
-        if loader.encoder.documents == 0 && loader.hard_limits.is_empty() {
+        kueue::report(&loader.kueue);
+        let has_kueue = loader.kueue.iter().any(kueue::Object::has_quotas);
+        if loader.encoder.documents == 0 && loader.hard_limits.is_empty() && !has_kueue {
             let names: Vec<_> = self.file.iter().map(|file| super::name_of(file)).collect();
-            let problem = "there is no ResourceQuota in it with a limit to import";
+            let problem =
+                "there is no ResourceQuota in it with a limit to import, and no ClusterQueue with a quota";
             return Err(Position::default().problem(problem).in_file(&names.join(", ")));
         }
         if !loader.hard_limits.is_empty() {
             loader.add_hard_limits(ledger_view::resources(client).await?)?;
+        }
+        if has_kueue {
+            loader.add_kueue(ledger_view::resources(client).await?)?;
         }
         let Loader { encoder, rows, digest, .. } = loader;
         if self.under.is_some() && rows.is_empty() {
@@ -126,6 +132,8 @@ struct Loader {
     digest: [u8; 32],
     /// By file. They wait until the ledger's resources are known.
     hard_limits: Vec<(String, Vec<HardLimit>)>,
+    /// Of all files, since a cohort's quota is the sum of its members'.
+    kueue: Vec<kueue::Object>,
 }
 
 impl Loader {
@@ -140,7 +148,8 @@ impl Loader {
         let scopes = plan.get_field_by_name("scopes").expect("a plan has scopes");
         let (encoder, rows) = (Encoder::default(), Rows::default());
         let digest = sha256(&[under.as_deref().unwrap_or_default().as_bytes()]);
-        Ok(Self { under, plan, scopes, encoder, rows, digest, headings: Vec::new(), hard_limits: Vec::new() })
+        let (headings, hard_limits, kueue) = (Vec::new(), Vec::new(), Vec::new());
+        Ok(Self { under, plan, scopes, encoder, rows, digest, headings, hard_limits, kueue })
     }
 
     fn file(&mut self, file: &Path, is_of_folder: bool, columns: &ColumnArgs) -> Result<(), Failure> {
@@ -195,6 +204,8 @@ impl Loader {
             return Err(at.problem(problem));
         }
         notes.append(&mut manifests.notes);
+        manifests.kueue.iter_mut().for_each(|object| object.file = name.to_owned());
+        self.kueue.append(&mut manifests.kueue);
         if !manifests.limits.is_empty() {
             self.hard_limits.push((name.to_owned(), manifests.limits));
         }
@@ -263,6 +274,23 @@ impl Loader {
             let (scope, resource) = (namespace.unwrap_or_default().to_owned(), resource.to_owned());
             self.add_row(Row { at: limit.at, scope, resource, policy })
                 .map_err(|problem| problem.in_file(file))?;
+        }
+        Ok(())
+    }
+
+    fn add_kueue(&mut self, known: Vec<v1::Resource>) -> Result<(), Failure> {
+        let hierarchy = kueue::Hierarchy::new(std::mem::take(&mut self.kueue))?;
+        let known = known.into_iter().chain(self.encoder.planned_resources());
+        for resource in kueue::resources(hierarchy.objects(), known)? {
+            if resource.is_new {
+                let kueue::Object { file, at, .. } = resource.first;
+                self.encoder.map.enter_file(file);
+                self.add_resource(*at, &resource.target).map_err(|problem| problem.in_file(file))?;
+            }
+            for (file, row) in hierarchy.rows(&resource)? {
+                self.encoder.map.enter_file(file);
+                self.add_row(row).map_err(|problem| problem.in_file(file))?;
+            }
         }
         Ok(())
     }

@@ -1,0 +1,18 @@
+//! Kueue's `ClusterQueue` and `Cohort` manifests as shared pools.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `object` | one manifest |
+//! | `unsupported` | the settings that a plan cannot express |
+//! | `resources` | the ledger's resource for each flavor |
+//! | `hierarchy` | the scopes, and their quotas |
+
+mod hierarchy;
+mod object;
+mod resources;
+mod unsupported;
+
+pub(super) use self::hierarchy::Hierarchy;
+pub(super) use self::object::Object;
+pub(super) use self::resources::resources;
+pub(super) use self::unsupported::report;

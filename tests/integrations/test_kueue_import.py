@@ -1,0 +1,223 @@
+"""`apply -f` and `diff -f` with Kueue's ClusterQueues and Cohorts."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from harness import ROOT
+from nodes import Nodes
+
+EXAMPLE = ROOT / "examples/kueue/queues.yaml"
+CASES = json.loads((ROOT / "crates/ledger/tests/ledger/kueue/cases.json").read_text())["cases"]
+GPU, H100 = "nvidia.com/gpu", "concurrent_gpus.h100"
+Manifest = dict[str, Any]
+
+
+def group(resource: str, nominal: Any, flavor: str = "standard", **limits: Any) -> Manifest:
+    quota = {"name": resource, "nominalQuota": nominal, **limits}
+    return {"coveredResources": [resource], "flavors": [{"name": flavor, "resources": [quota]}]}
+
+
+def manifest(kind: str, name: str, *groups: Manifest, version: str = "v1beta2", **spec: Any) -> Manifest:
+    spec = {"resourceGroups": list(groups), **spec}
+    return {"apiVersion": f"kueue.x-k8s.io/{version}", "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def queue(name: str, *groups: Manifest, **spec: Any) -> Manifest:
+    return manifest("ClusterQueue", name, *groups, **spec)
+
+
+def cohort(name: str, *groups: Manifest, **spec: Any) -> Manifest:
+    return manifest("Cohort", name, *groups, **spec)
+
+
+def apply(node: Nodes, objects: list[Manifest], *flags: str, code: int = 0) -> str:
+    """Returns standard error. After a success, nothing is left to change."""
+    text = yaml.safe_dump_all(objects)
+    result = node.run("apply", "-f", "-", *flags, stdin=text, code=code)
+    if code == 0:
+        node.run("diff", "-f", "-", *flags, stdin=text)
+    return result.stderr
+
+
+def policies(node: Nodes) -> dict[str, dict[str, str]]:
+    plan = yaml.load(node.run("export").stdout, yaml.BaseLoader)
+    return {
+        f"{scope['path']}:{quota['resource']}": {k: v for k, v in quota["policy"].items() if v != "inherit"}
+        for scope in plan.get("scopes", [])
+        for quota in scope.get("quotas", [])
+    }
+
+
+def fits(node: Nodes, line: str) -> bool:
+    answer = node.json("reserve", line, "--preemptible", code=None)
+    if "hold_id" in answer:
+        node.run("release", str(answer["hold_id"]))
+    return "hold_id" in answer
+
+
+def test_the_example_becomes_a_pool(node: Nodes) -> None:
+    assert H100 in node.run("diff", "-f", EXAMPLE, code=5).stdout
+    assert not policies(node)
+    strict, flavors = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
+    assert "queues.yaml:43:21: spec.queueingStrategy: StrictFIFO" in strict
+    assert H100 in flavors
+    found = policies(node)
+    assert found["lab:vcpus"] == {"limit": "175.5", "guarantee": "175.5"}
+    assert found["lab:memory_gb"]["limit"] == "1099.511627776"
+    assert found[f"lab/research:{H100}"] == {"guarantee": "16", "weight": "2"}
+    assert found[f"lab/serving:{H100}"] == {"guarantee": "8", "lend": "4"}
+    before = node.json("quota", "get", "lab", H100)["quota"]
+    node.run("apply", "-f", EXAMPLE)
+    assert node.json("quota", "get", "lab", H100)["quota"] == before
+    assert fits(node, f"lab/research/vision:{H100}=18")
+    assert not fits(node, f"lab/research/vision:{H100}=19")
+    assert fits(node, "lab/research/speech:concurrent_gpus.a100=16")
+    assert not fits(node, f"lab/research/speech:{H100}=1")
+
+
+@pytest.mark.parametrize(("version", "of_queue"), [("v1beta1", "cohort"), ("v1beta2", "cohortName")])
+def test_the_trees_of_kueues_own_tests(node: Nodes, version: str, of_queue: str) -> None:
+    theirs, ours = {"cpu": "cpu", "gpu": GPU}, {"cpu": "vcpus", "gpu": "concurrent_gpus"}
+    fields = {"borrowing_limit": "borrowingLimit", "lending_limit": "lendingLimit"}
+    for index, case in enumerate(CASES):
+        objects, under = [], f"case{index}"
+        for path, given in case["tree"].items():
+            *above, name = path.split("/")
+            groups = [
+                group(theirs[r], n, r, **{to: given[of][r] for of, to in fields.items() if r in given.get(of, {})})
+                for r, n in given["nominal"].items()
+            ]
+            is_cohort = any(other.startswith(f"{path}/") for other in case["tree"])
+            make, key = (cohort, "parentName") if is_cohort else (queue, of_queue)
+            objects.append(make(name, *groups, version=version, **({key: above[-1]} if above else {})))
+        apply(node, objects[::-1], "--under", under)
+        assert {name: policy for name, policy in policies(node).items() if name.startswith(f"{under}/")} == {
+            f"{under}/{path}:{ours[r]}": {field: str(amounts[r]) for field, amounts in policy.items() if r in amounts}
+            for path, policy in case["as_quorate"].items()
+            for r in policy["guarantee"]
+        }, case["source"]
+        for path, room in case.get("expected_available_when_empty", {}).items():
+            assert fits(node, f"{under}/{path}:vcpus={room['cpu']}"), case["source"]
+            assert not fits(node, f"{under}/{path}:vcpus={room['cpu']}.001"), case["source"]
+
+
+def test_lists_files_and_folders_give_the_same_plan(node: Nodes, tmp_path: Path) -> None:
+    node.run("apply", "-f", EXAMPLE)
+    objects, folder = list(yaml.safe_load_all(EXAMPLE.read_text())), tmp_path / "manifests"
+    folder.mkdir()
+    for item in objects:
+        item["metadata"]["managedFields"] = [{"manager": "kubectl", "fieldsV1": {"f:spec": {".": {}}}}]
+        item["status"] = {"fairSharing": {"weightedShare": 0}}
+        if item["kind"] == "ClusterQueue":
+            item["spec"]["preemption"]["borrowWithinCohort"] = {"policy": "Never"}
+            item["spec"] |= {"queueingStrategy": "BestEffortFIFO", "stopPolicy": "None", "fairSharing": {"weight": "1"}}
+            item["spec"]["flavorFungibility"] = {"whenCanBorrow": "MayStopSearch", "whenCanPreempt": "TryNextFlavor"}
+        (folder / f"{item['metadata']['name']}.json").write_text(json.dumps(item))
+    listed = {"apiVersion": "v1", "items": objects, "kind": "List", "metadata": {"resourceVersion": ""}}
+    for text in yaml.safe_dump(listed), json.dumps(listed):
+        assert "not imported" not in node.run("diff", "--prune", "-f", "-", stdin=text).stderr
+    node.run("diff", "--prune", "-f", folder)
+    node.run("diff", "--prune", *(f"--file={file}" for file in folder.iterdir()))
+    # One member alone must not shrink the pool of the others.
+    before = policies(node)
+    assert node.run("apply", "-f", folder / "serving.json", code=None).returncode != 0
+    assert policies(node) == before
+
+
+def test_resources_quantities_and_separate_trees(node: Nodes) -> None:
+    objects = [
+        queue("solo", group("amd.com/gpu", "1k"), group("ephemeral-storage", "1.5Ki"), group("memory", "2e9", "spot")),
+        queue("a", group("pods", 10), group("memory", "1G", borrowingLimit="1Ti"), cohortName="a"),
+        queue("b", group("memory", "500M"), cohortName="a", fairSharing={"weight": "750m"}),
+        cohort("a", version="v1alpha1", parent="top"),
+    ]
+    assert "ClusterQueue b does not list pods" in apply(node, objects)
+    found = policies(node)
+    limits = {
+        "solo:requests.amd.com/gpu": "1000",
+        "solo:requests.ephemeral-storage": "1536",
+        "solo:memory_gb.spot": "2",
+        "solo:memory_gb.standard": "0",
+        "top:memory_gb.spot": "0",
+        "top/a/a:memory_gb.standard": "1.5",
+        "top:pods": "10",
+    }
+    assert {name: found[name]["limit"] for name in limits} == limits
+    assert found["top/a/b:pods"] == {"guarantee": "0", "weight": "0.75"}
+    assert fits(node, "solo:pods=11")
+
+
+def test_beside_a_resource_quota(node: Nodes) -> None:
+    quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"namespace": "web"}}
+    objects = [queue("a", group("amd.com/gpu", 4)), quota | {"spec": {"hard": {"requests.amd.com/gpu": 2}}}]
+    apply(node, objects, "--under", "eu")
+    assert set(policies(node)) == {"eu/a:requests.amd.com/gpu", "eu/web:requests.amd.com/gpu"}
+
+
+def test_a_later_import_replaces_only_what_kueue_says(node: Nodes) -> None:
+    first = queue("a", group(GPU, 8, "h100", lendingLimit=1, borrowingLimit=0), cohort="p", fairSharing={"weight": 3})
+    apply(node, [first, queue("b", group(GPU, 4, "a100"), cohort="p")])
+    node.run("apply", "-f", "-", stdin=f"scope,resource,limit,guarantee,notice\np/a,{H100},8,8,5m\n")
+    apply(node, [queue("a", group(GPU, 6, "h100"), cohort="p")], "--prune")
+    assert policies(node) == {
+        f"p:{H100}": {"limit": "6", "guarantee": "6"},
+        f"p/a:{H100}": {"guarantee": "6", "notice": "5m"},
+    }
+
+
+def test_all_that_is_left_out_is_named(node: Nodes) -> None:
+    settings = {
+        "stopPolicy": "HoldAndDrain",
+        "queueingStrategy": "StrictFIFO",
+        "namespaceSelector": {"matchLabels": {"team": "a"}},
+        "admissionChecks": ["capacity"],
+        "admissionChecksStrategy": {"admissionChecks": [{"name": "capacity"}]},
+        "admissionScope": {"admissionMode": "UsageBasedAdmissionFairSharing"},
+        "flavorFungibility": {"whenCanBorrow": "TryNextFlavor"},
+        "preemption": {"borrowWithinCohort": {"policy": "LowerPriority", "maxPriorityThreshold": 5}},
+        "fairSharing": {"weight": 0},
+        "futureSetting": True,
+    }
+    kinds = ["LocalQueue", "ResourceFlavor", "WorkloadPriorityClass", "AdmissionCheck", "Topology"]
+    queues = [queue(name, group(GPU, "1500m"), cohortName="p", **settings) for name in "ab"]
+    others = [manifest(kind, "x") for kind in kinds]
+    notes = apply(node, [*queues, *others, cohort("p", group(GPU, 1, lendingLimit=1))]).splitlines()
+    for field in *settings, "reclaimWithinCohort: Never", "withinClusterQueue: Never", "Threshold", "nominalQuota":
+        assert any(field in note and "(ClusterQueue a, ClusterQueue b)" in note for note in notes), field
+    assert any("lendingLimit" in note and "(Cohort p)" in note for note in notes)
+    for text in "\n".join(notes), apply(node, others, code=2):
+        assert all(f"{kind} x" in text for kind in kinds), text
+
+
+def test_input_that_would_give_a_wrong_pool_is_refused(node: Nodes) -> None:
+    cpu = group("cpu", 1)
+    refusals = {
+        "cycle of cohorts: y → x → y": [cohort("x", parentName="y"), cohort("y", parentName="x")],
+        "cycle of cohorts: x → x": [cohort("x", parentName="x")],
+        "limit of 16 scopes": [cohort(f"c{n}", parentName=f"c{n + 1}") for n in range(16)],
+        "ClusterQueue ok is defined twice": [queue("ok", cpu, cohortName="p")],
+        "would both be the scope ok": [queue("a", cpu, cohortName="ok")],
+        "would both be the scope p/a": [queue("a", cpu, cohortName="p"), cohort("a", parentName="p")],
+        "both would be the resource requests.x.io/y.a": [
+            queue("a", group("x.io/y", 1, "a"), group("x.io/y.a", 1)),
+            queue("b", group("x.io/y", 1, "b")),
+        ],
+        "cpu of standard is said twice (ClusterQueue a)": [queue("a", cpu, cpu)],
+        "contradicts cohortName": [queue("a", cohort="p", cohortName="q")],
+        "did you mean cohortName?": [queue("a", cohortname="p")],
+        "did you mean parentName?": [cohort("a", cohort="p")],
+        "did you mean ClusterQueue?": [manifest("Clusterqueue", "a")],
+        "borowingLimit: is no field": [queue("a", group("cpu", 1, borowingLimit=1))],
+        "nominalQuota: is missing": [queue("a", group("cpu", None))],
+        'nominalQuota: "many"': [queue("a", group("cpu", "many"))],
+        "negative": [queue("a", group("cpu", 2, borrowingLimit=-1), cohortName="p")],
+        "fairSharing.weight": [queue("a", fairSharing={"weight": -1})],
+        "memory must be in both": [queue("a", cpu | {"coveredResources": ["cpu", "memory"]})],
+        "is no Kubernetes name": [queue("a/b")],
+    }
+    for message, objects in refusals.items():
+        assert message in apply(node, [queue("ok", cpu), *objects], code=2)
+    assert not policies(node)
