@@ -147,11 +147,11 @@ def test_a_job_draws_on_a_booking_and_waits_for_it(pool: Nodes, consumer: str) -
 @pytest.mark.parametrize("policy", ["4", pytest.param("4 --max-ttl 3d", marks=pytest.mark.full)])
 def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, consumer: str, policy: str) -> None:
     pool.run("quota", "set", "acme", "concurrent_gpus", *policy.split())
-    with job(pool, f"{ML}=3 --preemptible --ttl 15s --grace 1ms {consumer}", STUBBORN) as run:
+    with job(pool, f"{ML}=2 --ttl 15s --grace 1ms {consumer}", STUBBORN) as run:
         line(run.stdout)
         book(pool, f"{WEB}=1 --from +1h --until +2h")
-        for window in ("--from +2d --until +3d", "--from +1d --until +2d"):
-            booking = pool.json("booking", "get", book(pool, f"{WEB}=2 {window}"))["booking"]
+        for window in ("--from +2d --until +3d", "--from +1d --until +36h"):
+            booking = pool.json("booking", "get", book(pool, f"{ML}=2 {window}"))["booking"]
             assert line(run.stdout) == "SIGURG"
             (announced,) = re.findall(r"must yield to a booking by (\S+)", line(run.stderr))
             early = booking["windows"][0]["start_ms"] / 1000 - datetime.fromisoformat(announced).timestamp()

@@ -317,7 +317,7 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
                 Some(v1::batch_command::Command::Reserve(reserve)) => reserve.clone(),
                 _ => v1::ReserveRequest::default(),
             };
-            granted(response, &reserve.lines, reserve.commit, now_ms)
+            granted(response, &reserve, now_ms)
         }
         Some(Answer::Booking(booked)) => {
             format!(

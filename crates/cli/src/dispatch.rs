@@ -218,11 +218,13 @@ impl Command {
             Self::Commit(hold::CommitArgs { preview, .. })
             | Self::Release(hold::ReleaseArgs { preview, .. })
             | Self::Hold(hold::HoldCommand::StartCost(hold::StartCostArgs { preview, .. }))
+            | Self::Hold(hold::HoldCommand::Extend(hold::ExtendArgs { preview, .. }))
             | Self::Renew(hold::RenewArgs { preview, .. })
             | Self::Resize(hold::ResizeArgs { preview, .. }) => !preview.is_wanted(),
             Self::Consume(arguments) => !arguments.preview.is_wanted(),
             Self::Refund(arguments) => !arguments.preview.is_wanted(),
             Self::Lease(command) => command.has_request_id(),
+            Self::Queue(command) => command.has_request_id(),
             Self::Charge(_) => false,
             Self::Invoice(command) => command.has_request_id(),
             Self::Credit(command) => command.has_request_id(),
@@ -247,7 +249,6 @@ impl Command {
             | Self::Run(_)
             | Self::Context(_)
             | Self::Hold(_)
-            | Self::Queue(_)
             | Self::Reconcile(_)
             | Self::Cost(_)
             | Self::Kube(_)

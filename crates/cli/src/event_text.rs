@@ -216,6 +216,7 @@ fn hold_event(event: &v1::Event, body: &Body) -> Option<String> {
         Body::Renewed(renewed) => {
             let hold = changed(event, renewed.hold_id, &renewed.origin);
             format!("renewed {hold} until {}", utc(renewed.expires_at_ms))
+                + &event_text_queue::of_renewal(renewed)
         }
         Body::CostStarted(started) => {
             format!("started the cost of {}", changed(event, started.hold_id, &started.origin))
@@ -623,6 +624,8 @@ mod tests {
             Body::Dequeued(Default::default()),
             Body::Preempted(Default::default()),
             Body::PreemptionOverdue(Default::default()),
+            Body::NoticeWithdrawn(Default::default()),
+            Body::HoldUpdated(Default::default()),
             Body::QueueScanned(Default::default()),
             Body::BookingExtended(Default::default()),
             Body::RulePut(Default::default()),

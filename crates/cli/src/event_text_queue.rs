@@ -7,6 +7,7 @@ use quorate_describe::sentence;
 use super::event_text::changed;
 use super::event_text_time::lines_text;
 use super::hold::{flag_words, scheduling_words};
+use super::job::job_words;
 use super::queue::earmark_text;
 use super::times::{span_text, utc};
 
@@ -15,10 +16,15 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
         Body::Queued(queued) => {
             let mut words = scheduling_words(queued.priority, queued.preemptible, queued.confirm_release);
             words.extend(flag_words(queued.lasting, queued.defer_cost));
+            words.extend(job_words(0, queued.run_ms(), queued.acknowledge_within_ms.is_some()));
+            let others = queued.alternatives.iter().skip(1).map(|it| &it.lines);
+            let choices = std::iter::once(&queued.lines)
+                .chain(others)
+                .map(|lines| lines_text(lines, |line| &line.held));
             format!(
                 "queued {}: {} until {}{}",
                 changed(event, queued.hold_id, &queued.origin),
-                lines_text(&queued.lines, |line| &line.held),
+                choices.collect::<Vec<_>>().join(" or "),
                 utc(queued.deadline_ms),
                 suffix(&words)
             )
@@ -46,7 +52,29 @@ pub(super) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
                 id => format!(" for hold {id}"),
             };
             let hold = changed(event, preempted.hold_id, &preempted.origin);
-            format!("preempted {hold}{claimant}, with notice until {}", utc(preempted.notice_ends_at_ms))
+            let until = utc(preempted.notice_ends_at_ms);
+            let cause = match preempted.cause() {
+                v1::NoticeCause::RunTime => {
+                    return Some(format!("the run time of {hold} ends, with notice until {until}"));
+                }
+                v1::NoticeCause::Unspecified => "",
+                v1::NoticeCause::Guarantee => "; a guarantee is reclaimed",
+                v1::NoticeCause::Guest => "; it is a guest on an earmark",
+                v1::NoticeCause::Priority => "; it has a lower priority",
+                v1::NoticeCause::Booking => "; a booking opens",
+                v1::NoticeCause::Cut => "; a limit was cut",
+            };
+            format!("preempted {hold}{claimant}, with notice until {until}{cause}")
+        }
+        Body::NoticeWithdrawn(withdrawn) => {
+            format!("withdrew the notice of {}", changed(event, withdrawn.hold_id, &withdrawn.origin))
+        }
+        Body::HoldUpdated(updated) => {
+            let hold = changed(event, updated.hold_id, &updated.origin);
+            match updated.priority {
+                Some(priority) => format!("set the priority of {hold} to {priority}"),
+                None => format!("acknowledged {hold}"),
+            }
         }
         Body::PreemptionOverdue(overdue) => {
             format!(
@@ -71,11 +99,22 @@ pub(super) fn of_grant(event: &v1::Event, reserved: &v1::Reserved) -> String {
     let mut words = scheduling_words(reserved.priority, reserved.preemptible, reserved.confirm_release);
     words.extend(flag_words(reserved.lasting, reserved.defer_cost));
     words.extend(reserved.lease.then(|| "lease".to_owned()));
+    words.extend(reserved.terms.as_ref().map(terms_words).unwrap_or_default());
     if let Some(queued_at_ms) = reserved.queued_at_ms {
         let waited = span_text(event.log_time_ms.saturating_sub(queued_at_ms));
         words.push(format!("{} waited {waited}", reserved.actor).trim_start().to_owned());
     }
     suffix(&words)
+}
+
+pub(super) fn of_renewal(renewed: &v1::Renewed) -> String {
+    suffix(&renewed.terms.as_ref().map(terms_words).unwrap_or_default())
+}
+
+fn terms_words(terms: &v1::JobTerms) -> Vec<String> {
+    let times = [("run time ends", terms.ends_at_ms), ("to be acknowledged by", terms.acknowledge_by_ms)];
+    let times = times.into_iter().filter(|(_, ms)| *ms > 0).map(|(label, ms)| format!("{label} {}", utc(ms)));
+    job_words(terms.alternative, 0, false).chain(times).collect()
 }
 
 fn suffix(words: &[String]) -> String {

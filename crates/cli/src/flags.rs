@@ -75,6 +75,11 @@ impl Verb {
         if field == "per_hour" {
             return Some("--per hour".to_owned());
         }
+        // An alternative is one argument, with all its lines.
+        let field = field
+            .split_once(".lines[")
+            .filter(|_| field.starts_with("alternatives["))
+            .map_or(field, |it| it.0);
         let (path, index, rest) = match field.split_once('[') {
             Some((path, rest)) => rest.rsplit_once(']').map(|(index, rest)| (path, Some(index), rest))?,
             None => (field, None, ""),

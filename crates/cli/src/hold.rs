@@ -7,12 +7,13 @@ use quorate_client::{Client, v1};
 use quorate_describe::hold_state;
 
 use super::charge::{charged, returned};
+use super::job::job_words;
 use super::output::{table, text_or_dash};
 use super::pages::{Extent, Page};
-use super::preview::{Preview, Told};
+use super::preview::{Preview, Told, show_change};
 use super::read::ReadArgs;
 use super::reserve::warnings;
-use super::times::{span, utc, utc_and_distance};
+use super::times::{span, span_text, utc, utc_and_distance};
 use super::{Context, Failure, arguments};
 
 #[derive(Debug, Args)]
@@ -131,6 +132,19 @@ pub enum HoldCommand {
     List(ListHoldsArgs),
     /// Start the cost of a hold that was reserved with --defer-cost
     StartCost(StartCostArgs),
+    /// Give a hold another run time, before its commit or its notice
+    Extend(ExtendArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct ExtendArgs {
+    #[command(flatten)]
+    name: HoldName,
+    /// The hold ends this long from now; the quotas' --max-run counts from its grant
+    #[arg(long = "for", value_name = "DURATION", value_parser = span)]
+    run: u64,
+    #[command(flatten)]
+    pub(super) preview: Preview,
 }
 
 #[derive(Debug, Args)]
@@ -286,6 +300,15 @@ impl HoldCommand {
                 Ok(())
             }
             Self::List(arguments) => arguments.run(context).await,
+            Self::Extend(ExtendArgs { name, run, preview }) => {
+                let (hold_id, hold_key, hold) = name.parts();
+                let (run_ms, validate_only) = (Some(run), preview.is_wanted());
+                let message =
+                    v1::UpdateHoldRequest { hold_id, hold_key, run_ms, validate_only, ..Default::default() };
+                let response = context.send(message, Client::update_hold).await?;
+                let done = format!("extended: hold {hold} to end in {}", span_text(run));
+                show_change(context, preview, &done, &response).await
+            }
             Self::StartCost(StartCostArgs { name, preview }) => {
                 let (hold_id, hold_key, hold) = name.parts();
                 let validate_only = preview.is_wanted();
@@ -354,8 +377,20 @@ fn notes(hold: &v1::Hold, now_ms: u64) -> String {
     let mut words = scheduling_words(hold.priority, hold.preemptible, hold.confirm_release);
     words.extend(flag_words(hold.lasting, hold.defer_cost));
     words.extend(hold.lease.then(|| "lease".to_owned()));
-    let notice = if hold.overdue { "overdue since" } else { "preempted with notice until" };
-    for (label, ms) in [("queued until", hold.deadline_ms), (notice, hold.notice_ends_at_ms)] {
+    // A waiter shows all its alternatives.
+    let granted = if hold.alternatives.is_empty() { hold.alternative } else { 0 };
+    words.extend(job_words(granted, hold.run_ms, hold.unacknowledged));
+    let notice = match hold.overdue {
+        true => "overdue since",
+        false if hold.notice_ends_at_ms == hold.ends_at_ms => "notice until",
+        false => "preempted with notice until",
+    };
+    let times = [
+        ("queued until", hold.deadline_ms),
+        ("run time ends", hold.ends_at_ms),
+        (notice, hold.notice_ends_at_ms),
+    ];
+    for (label, ms) in times {
         words.extend((ms > 0).then(|| format!("{label} {}", utc_and_distance(ms, now_ms))));
     }
     words.join(", ")
@@ -386,7 +421,9 @@ pub(super) fn summary(hold: &v1::Hold) -> String {
 }
 
 pub(super) fn lines_text(hold: &v1::Hold) -> String {
-    hold.lines.iter().map(line_text).collect::<Vec<_>>().join(" ")
+    let text = |lines: &[v1::HoldLine]| lines.iter().map(line_text).collect::<Vec<_>>().join(" ");
+    let choices: Vec<_> = hold.alternatives.iter().map(|it| text(&it.lines)).collect();
+    if choices.is_empty() { text(&hold.lines) } else { choices.join(" or ") }
 }
 
 fn hold_row(hold: &v1::Hold, now_ms: u64) -> Vec<String> {

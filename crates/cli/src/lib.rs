@@ -36,6 +36,7 @@ mod help;
 mod hold;
 mod insight;
 mod invoice;
+mod job;
 mod key;
 mod kube;
 mod lease;
@@ -215,10 +216,10 @@ pub enum Command {
     Resize(hold::ResizeArgs),
     /// Run a command under a hold: reserve, renew meanwhile, release at the end
     Run(Box<run::RunArgs>),
-    /// Show holds, or start their cost
+    /// Show holds, extend their run time, or start their cost
     #[command(subcommand)]
     Hold(hold::HoldCommand),
-    /// Show waiting reservations, and why they wait
+    /// Show and prioritize waiters, or reclaim from borrowers
     #[command(subcommand)]
     Queue(queue::QueueCommand),
     /// Compare holds with an inventory, and repair the drift

@@ -204,6 +204,8 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "lend" => text(&policy.lend),
             "weight" => text(&policy.weight),
             "notice_ms" => policy.notice_ms.map(span_text),
+            "max_run_ms" => policy.max_run_ms.map(span_text),
+            "half_life_ms" => policy.half_life_ms.map(span_text),
             "autoscale" => autoscale_text(policy),
             "carry_overage" => Some(policy.carry_overage.to_string()),
             "count_denials" => Some(policy.count_denials.to_string()),
@@ -298,7 +300,8 @@ pub(super) mod tests {
     fn the_names_in_the_mask_are_fields_of_the_policy() {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
                      --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
-                     --rate none --count-denials --cap 1/day,a=b --cap none --rate-refund --guarantee none --weight 2 --notice 0s";
+                     --rate none --count-denials --cap 1/day,a=b --cap none --rate-refund --guarantee none --weight 2 --notice 0s \
+                     --max-run 1h --half-life none";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::output::descriptor::<v1::Policy>().expect("described");

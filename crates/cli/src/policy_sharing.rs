@@ -1,4 +1,4 @@
-//! The guarantee, lending limit, weight and notice of a policy: their options, and how they read.
+//! The fields of a policy that share a pool: their options, and how they read.
 
 use clap::Args;
 use quorate_client::v1;
@@ -24,6 +24,12 @@ pub(super) struct SharingArgs {
     /// How long preempted holds live on: 0s for no time; 'none' inherits it [default: inherited, or 2m]
     #[arg(long, value_name = "DURATION", value_parser = arguments::notice)]
     notice: Option<Notice>,
+    /// The longest and the default run time of new holds of a capacity, here and below; or 'none'
+    #[arg(long, value_name = "DURATION", value_parser = arguments::span_or_none)]
+    max_run: Option<u64>,
+    /// How fast the fair share below forgets borrowing; 'none' inherits it [default: inherited, or 1d]
+    #[arg(long, value_name = "DURATION", value_parser = arguments::span_or_none)]
+    half_life: Option<u64>,
 }
 
 impl SharingArgs {
@@ -35,6 +41,8 @@ impl SharingArgs {
             ("lend", self.lend.is_some() || self.guarantee.as_deref() == Some("")),
             ("weight", self.weight.is_some()),
             ("notice_ms", self.notice.is_some()),
+            ("max_run_ms", self.max_run.is_some()),
+            ("half_life_ms", self.half_life.is_some()),
         ];
         fields.extend(given.iter().filter(|(_, is_given)| *is_given).map(|(name, _)| (*name).to_owned()));
         v1::Policy {
@@ -42,6 +50,8 @@ impl SharingArgs {
             lend: self.lend.unwrap_or_default(),
             weight: self.weight.unwrap_or_default(),
             notice_ms: self.notice.flatten(),
+            max_run_ms: self.max_run.filter(|ms| *ms > 0),
+            half_life_ms: self.half_life.filter(|ms| *ms > 0),
             ..policy
         }
     }
@@ -54,6 +64,8 @@ pub(super) fn sharing_terms(policy: &v1::Policy) -> impl Iterator<Item = (&'stat
         ("lend", policy.lend.clone()),
         ("weight", policy.weight.clone()),
         ("notice", policy.notice_ms.map(span_text).unwrap_or_default()),
+        ("max-run", policy.max_run_ms.map(span_text).unwrap_or_default()),
+        ("half-life", policy.half_life_ms.map(span_text).unwrap_or_default()),
     ];
     terms.into_iter().filter(|(_, value)| !value.is_empty())
 }
@@ -69,6 +81,8 @@ pub(super) fn sharing_rows(policy: &v1::Policy, share: Option<&v1::Share>) -> Ve
         let inherited = || ("notice", format!("{} (inherited)", span_text(share.notice_ms)));
         rows.extend(policy.notice_ms.is_none().then(inherited));
         rows.push(("share", share_text(share)));
+        let average = &share.average_borrowed;
+        rows.extend((!average.is_empty()).then(|| ("average borrowed", average.clone())));
         rows.push(("preemptible", share.preemptible.clone()));
         rows.push(("earmarked", share.earmarked.clone()));
         let decimal = |per_mille: u64| format!("{}.{:03}", per_mille / 1_000, per_mille % 1_000);

@@ -1,12 +1,14 @@
-//! The verbs that show the queue.
+//! The verbs of the queue.
 
 use clap::{Args, Subcommand};
-use quorate_client::v1;
+use quorate_client::{Client, v1};
 use quorate_describe::reasons_at;
 
 use super::hold::{HoldName, lines_text, purpose, summary};
+use super::job::job_words;
 use super::output::{fields, table, text_or_dash};
 use super::pages::{Extent, Page};
+use super::preview::{Preview, show_change};
 use super::read::ReadArgs;
 use super::times::{distance, utc_and_distance};
 use super::{Context, Failure, arguments};
@@ -17,6 +19,31 @@ pub enum QueueCommand {
     List(ListArgs),
     /// Show the position of a waiter, and why it waits
     Explain(ExplainArgs),
+    /// Change the priority of a waiter; needs the permission quotas
+    Prioritize(PrioritizeArgs),
+    /// Give notice to borrowers until a quota's use fits its limit, as after a cut; needs the permission quotas
+    Reclaim(ReclaimArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct PrioritizeArgs {
+    #[command(flatten)]
+    name: HoldName,
+    /// A higher one is granted earlier, and preempted later
+    #[arg(allow_negative_numbers = true)]
+    priority: i32,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Debug, Args)]
+pub struct ReclaimArgs {
+    /// The scope of the limit
+    scope: String,
+    /// A capacity
+    resource: String,
+    #[command(flatten)]
+    preview: Preview,
 }
 
 #[derive(Debug, Args)]
@@ -42,9 +69,38 @@ pub struct ExplainArgs {
 }
 
 impl QueueCommand {
+    pub(super) fn has_request_id(&self) -> bool {
+        match self {
+            Self::List(_) | Self::Explain(_) => false,
+            Self::Prioritize(PrioritizeArgs { preview, .. }) | Self::Reclaim(ReclaimArgs { preview, .. }) => {
+                !preview.is_wanted()
+            }
+        }
+    }
+
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         match self {
             Self::List(arguments) => arguments.run(context).await,
+            Self::Prioritize(PrioritizeArgs { name, priority, preview }) => {
+                let (hold_id, hold_key, hold) = name.parts();
+                let done = format!("prioritized: hold {hold} with priority {priority}");
+                let (priority, validate_only) = (Some(priority), preview.is_wanted());
+                let message = v1::UpdateHoldRequest {
+                    hold_id,
+                    hold_key,
+                    priority,
+                    validate_only,
+                    ..Default::default()
+                };
+                let response = context.send(message, Client::update_hold).await?;
+                show_change(context, preview, &done, &response).await
+            }
+            Self::Reclaim(ReclaimArgs { scope, resource, preview }) => {
+                let (done, validate_only) = (format!("reclaimed: {scope} {resource}"), preview.is_wanted());
+                let message = v1::ReclaimRequest { scope, resource, validate_only, ..Default::default() };
+                let response = context.send(message, Client::reclaim).await?;
+                show_change(context, preview, &done, &response).await
+            }
             Self::Explain(ExplainArgs { name, read }) => {
                 let (hold_id, hold_key, _) = name.parts();
                 let message = v1::ExplainWaiterRequest { hold_id, hold_key, ..Default::default() };
@@ -111,7 +167,8 @@ fn row(waiter: &v1::Waiter, now_ms: u64) -> Vec<String> {
 fn standing(waiter: &v1::Waiter, hold: &v1::Hold) -> String {
     let kind = if hold.preemptible { "preemptible" } else { "firm" };
     let words = [Some(kind), waiter.entitled.then_some("entitled"), earmark_text(waiter.earmark())];
-    words.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    let terms = job_words(0, hold.run_ms, hold.unacknowledged);
+    words.into_iter().flatten().map(str::to_owned).chain(terms).collect::<Vec<_>>().join(", ")
 }
 
 pub(super) fn earmark_text(earmark: v1::Earmark) -> Option<&'static str> {
@@ -146,5 +203,13 @@ fn explanation(response: &v1::ExplainWaiterResponse, now_ms: u64) -> String {
     rows.extend(
         (response.victims_omitted > 0).then(|| ("victim", format!("and {} more", response.victims_omitted))),
     );
+    if !response.no_reclaim_reason.is_empty() {
+        rows.push(("no reclaim", response.no_reclaim_reason.clone()));
+    }
+    let start = match response.estimated_start_ms {
+        0 => "no estimate: holds ahead have no run time, or something other than room blocks it".to_owned(),
+        ms => format!("estimated by {}", utc_and_distance(ms, now_ms)),
+    };
+    rows.push(("start", start));
     fields(&rows)
 }

@@ -7,6 +7,7 @@ use quorate_client::{Client, ClientError, v1};
 use quorate_describe::over_text;
 
 use super::hold::summary;
+use super::job::{JobArgs, choice_text};
 use super::output::{notes, one_line, replayed};
 use super::run::Signals;
 use super::times::{span, utc_and_distance};
@@ -17,6 +18,9 @@ All lines are granted together with all scopes above them, or nothing is. An amo
 unit of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
 Exit codes: 0 granted, 3 denied, locked or not granted within --wait, 4 another sequence.";
 
+/// How long the grant of a killed `reserve --wait` lasts.
+const ACKNOWLEDGE_WITHIN_MS: u64 = 60_000;
+
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 pub struct ReserveArgs {
@@ -24,6 +28,8 @@ pub struct ReserveArgs {
     /// quota is still at that sequence; with --partial also SCOPE:RESOURCE=LEAST..MOST
     #[arg(required = true, value_name = "LINE", value_parser = arguments::line)]
     lines: Vec<v1::Line>,
+    #[command(flatten)]
+    terms: JobArgs,
     /// Take what fits, in the order of the lines, each down to its least; without LEAST.. all of a
     /// line
     #[arg(long, group = "mode")]
@@ -101,9 +107,9 @@ impl ReserveArgs {
     }
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let (check, commit, blocks, no_block) = (self.check, self.commit, self.blocks(), self.no_block);
+        let (check, blocks, no_block) = (self.check, self.blocks(), self.no_block);
         let message = self.message().map_err(Failure::Usage)?;
-        let lines = message.lines.clone();
+        let request = message.clone();
         let response = if check {
             context.client.check(message).await?
         } else if blocks {
@@ -112,17 +118,18 @@ impl ReserveArgs {
             context.send(message, Client::reserve).await?
         };
         if no_block && !check {
-            waiting::check_replay(&context.client, &response).await?;
+            waiting::check_replay(context, &response).await?;
         }
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {
             true if response.outcome() == v1::Outcome::Waiting => would_wait(response),
             true => format!(
-                "it fits, as of revision {}{}",
+                "it fits, as of revision {}{}{}",
                 response.revision,
+                choice(&request, response),
                 warnings(&response.warnings, response.warnings_omitted) + &notes(&response.notes)
             ),
-            false => granted(response, &lines, commit, now_ms),
+            false => granted(response, &request, now_ms),
         })?;
         Ok(())
     }
@@ -138,6 +145,8 @@ impl ReserveArgs {
         };
         Ok(v1::ReserveRequest {
             lines: self.lines,
+            alternatives: self.terms.alternatives,
+            run_ms: self.terms.run,
             mode: mode.into(),
             commit: self.commit,
             ttl_ms: self.ttl,
@@ -161,9 +170,10 @@ impl ReserveArgs {
 
 async fn reserve_and_wait(
     context: &mut Context<'_>,
-    message: v1::ReserveRequest,
+    mut message: v1::ReserveRequest,
 ) -> Result<v1::ReserveResponse, Failure> {
     let request_id = Some(context.settle_request_id().await?);
+    message.acknowledge_within_ms = waiting::can_acknowledge(context).await?.then_some(ACKNOWLEDGE_WITHIN_MS);
     // Before the request is sent, so that no signal leaves a waiter behind.
     let mut signals =
         Signals::listen().map_err(|error| Failure::File(format!("listen for signals: {error}")))?;
@@ -182,6 +192,10 @@ async fn reserve_and_wait(
     }
 }
 
+fn choice(request: &v1::ReserveRequest, response: &v1::ReserveResponse) -> String {
+    choice_text(request, response).map(|text| format!("\n  {}", one_line(&text))).unwrap_or_default()
+}
+
 fn would_wait(response: &v1::ReserveResponse) -> String {
     let mut text = format!("it would wait, as of revision {}", response.revision);
     text.extend(
@@ -194,13 +208,8 @@ fn would_wait(response: &v1::ReserveResponse) -> String {
 }
 
 /// What a reservation got, in one sentence; below it the lines that got less, and the warnings.
-pub(super) fn granted(
-    response: &v1::ReserveResponse,
-    asked: &[v1::Line],
-    committed: bool,
-    now_ms: u64,
-) -> String {
-    let how = match (response.outcome(), committed) {
+pub(super) fn granted(response: &v1::ReserveResponse, asked: &v1::ReserveRequest, now_ms: u64) -> String {
+    let how = match (response.outcome(), asked.commit) {
         (v1::Outcome::Waiting, _) => return waiting::queued_text(response, now_ms) + &notes(&response.notes),
         (v1::Outcome::Partial, false) => "granted in part",
         (v1::Outcome::Partial, true) => "granted in part and committed",
@@ -214,10 +223,11 @@ pub(super) fn granted(
     let v1::ReserveResponse { hold_id, revision, replayed: again, .. } = response;
     let what = if response.ttl_ms > 0 { "lease" } else { "hold" };
     let mut text = format!("{how}: {what} {hold_id} at revision {revision}{until}{}", replayed(*again));
+    text.push_str(&choice(asked, response));
     if !response.held_cost.is_empty() {
         text.push_str(&format!("\n  held: {} cost_usd", response.held_cost));
     }
-    for (line, got) in asked.iter().zip(&response.granted) {
+    for (line, got) in asked.lines.iter().zip(&response.granted) {
         text.push_str(&format!("\n  {}:{}={got} of {}", line.scope, line.resource, line.amount));
     }
     text.push_str(&warnings(&response.warnings, response.warnings_omitted));
@@ -257,12 +267,13 @@ mod tests {
 
     #[test]
     fn a_grant_is_one_sentence_that_says_when_it_is_a_repeat() {
-        assert_eq!(granted(&response(), &[], false, 0), "granted: hold 17 at revision 17");
+        let asked = |commit| v1::ReserveRequest { commit, ..Default::default() };
+        assert_eq!(granted(&response(), &asked(false), 0), "granted: hold 17 at revision 17");
         let again = v1::ReserveResponse { replayed: true, ..response() };
-        assert_eq!(granted(&again, &[], false, 0), "granted: hold 17 at revision 17 (replayed)");
-        assert_eq!(granted(&response(), &[], true, 0), "granted and committed: hold 17 at revision 17");
+        assert_eq!(granted(&again, &asked(false), 0), "granted: hold 17 at revision 17 (replayed)");
+        assert_eq!(granted(&response(), &asked(true), 0), "granted and committed: hold 17 at revision 17");
         let ends = v1::ReserveResponse { expires_at_ms: 600_000, ..response() };
-        let text = granted(&ends, &[], false, 0);
+        let text = granted(&ends, &asked(false), 0);
         assert_eq!(text, "granted: hold 17 at revision 17, until 1970-01-01T00:10:00.000Z (in 10 min)");
     }
 
@@ -276,7 +287,7 @@ mod tests {
             ..response()
         };
         assert_eq!(
-            granted(&part, &asked.lines, false, 0),
+            granted(&part, &asked, 0),
             "granted in part: hold 17 at revision 17\n  acme:gpu=9 of 16\n  acme:cpu=4 of 4"
         );
     }

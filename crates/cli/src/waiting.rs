@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, WaitOutcome, v1};
+use quorate_ledger::value::rules::FAIR_SHARING;
 use tokio::time::timeout;
 
-use super::Failure;
 use super::output::replayed;
 use super::run::Signals;
 use super::times::utc_and_distance;
+use super::{Context, Failure};
 
 /// How long a signal waits for a reservation in flight, in order to release it.
 pub(super) const DRAIN: Duration = Duration::from_secs(2);
@@ -62,14 +64,36 @@ pub(super) async fn until_granted(
     }
 }
 
-/// Fails if a replayed answer names a hold that is known to have ended.
-pub(super) async fn check_replay(client: &Client, response: &v1::ReserveResponse) -> Result<(), Failure> {
-    if response.replayed
-        && let Ok(v1::GetHoldResponse { hold: Some(hold), .. }) =
-            Box::pin(client.get_hold(response.hold_id)).await
-        && matches!(hold.state(), v1::HoldState::Expired | v1::HoldState::Released)
+pub(super) async fn can_acknowledge(context: &Context<'_>) -> Result<bool, Failure> {
+    Ok(context.cluster_time().await?.is_some_and(|time| FAIR_SHARING.holds_at(time.cluster_version)))
+}
+
+/// Fails if a replayed answer names a hold that is known to have ended. Acknowledges that of a blocking attempt.
+pub(super) async fn check_replay(
+    context: &Context<'_>,
+    response: &v1::ReserveResponse,
+) -> Result<(), Failure> {
+    if !response.replayed {
+        return Ok(());
+    }
+    let (client, hold_id) = (&context.client, response.hold_id);
+    let may_expire = match Box::pin(client.get_hold(hold_id)).await.map(|read| read.hold.unwrap_or_default())
     {
-        return Err(Failure::WaitEnded(response.hold_id, hold.state()));
+        Ok(hold) if matches!(hold.state(), v1::HoldState::Expired | v1::HoldState::Released) => {
+            return Err(Failure::WaitEnded(hold_id, hold.state()));
+        }
+        Ok(hold) => hold.unacknowledged,
+        // The permission `reserve` can acknowledge a hold, but not read it.
+        Err(_) => can_acknowledge(context).await?,
+    };
+    if may_expire && let Err(error) = client.acknowledge(hold_id).await {
+        return match error.reason() {
+            Some(Reason::HoldClosed(closed)) if closed.state() != v1::HoldState::Committed => {
+                Err(Failure::WaitEnded(hold_id, closed.state()))
+            }
+            Some(Reason::HoldClosed(_) | Reason::UnknownHold(_)) => Ok(()),
+            _ => Err(error.into()),
+        };
     }
     Ok(())
 }

@@ -46,7 +46,7 @@ use self::cluster_time::ClusterTime;
 pub use self::connection::channel_settings;
 pub use self::credentials::Credentials;
 pub use self::error::{ClientError, code_name, rejection_of};
-pub use self::hold::{Lease, LeaseEvent, WaitOutcome};
+pub use self::hold::{Lease, LeaseEvent, WaitOutcome, granted_lines};
 pub use self::identity::{
     new_request_id, number_commands, numbered_request_id, request_id_of, request_time_ms,
 };

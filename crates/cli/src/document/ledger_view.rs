@@ -245,6 +245,8 @@ fn inherit_settings(
         lend,
         weight,
         notice_ms,
+        max_run_ms,
+        half_life_ms,
         tz_rule: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
@@ -274,6 +276,8 @@ fn inherit_settings(
     keep(&mut policy.lend, lend, has(25) || policy.guarantee.is_empty());
     keep(&mut policy.weight, weight, has(26));
     keep(&mut policy.notice_ms, notice_ms, has(27));
+    keep(&mut policy.max_run_ms, max_run_ms, has(29));
+    keep(&mut policy.half_life_ms, half_life_ms, has(30));
     match (&mut policy.autoscale, autoscale) {
         (Some(settings), Some(present)) => inherit_autoscale(settings, *present, of_autoscale),
         (settings, present) => keep(settings, present, has(AUTOSCALE)),

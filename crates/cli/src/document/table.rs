@@ -18,7 +18,7 @@ use super::tree::{Node, Value};
 use crate::arguments;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 35] = [
+const COLUMNS: [&str; 37] = [
     "scope",
     "resource",
     "limit",
@@ -54,10 +54,12 @@ const COLUMNS: [&str; 35] = [
     "lend",
     "weight",
     "notice",
+    "max_run",
+    "half_life",
 ];
 const REQUIRED: usize = 3;
 /// Read only beside `guarantee`: older tables may have a `weight` or a `notice` with another meaning.
-const SHARING: [&str; 4] = ["guarantee", "lend", "weight", "notice"];
+const SHARING: [&str; 6] = ["guarantee", "lend", "weight", "notice", "max_run", "half_life"];
 const SYNONYMS: [(&str, &str); 10] = [
     ("guaranteed", "guarantee"),
     ("cap", "caps"),
@@ -438,7 +440,7 @@ fn doubt(cell: &str, missing: &[&'static str]) -> Option<Doubt> {
         name,
         match name {
             "rate" | "caps" => |cell| is_amount(cell) && cell.matches('/').count() != 2 && cell.contains('/'),
-            "grace" | "notice" => |cell| duration::parse(cell).is_ok(),
+            "grace" | "notice" | "max_run" | "half_life" => |cell| duration::parse(cell).is_ok(),
             "anchor" => |cell| is_future(cell).is_some(),
             "tz" => |cell| jiff::tz::TimeZone::get(cell).is_ok(),
             _ if AMOUNTS.contains(&name) => is_amount,

@@ -14,7 +14,7 @@ use crate::{arguments, times};
 const MS: &str = "_ms";
 
 /// Fields that are lengths of time, without that end. Others that have it are points in time.
-const SPANS: [&str; 11] = [
+const SPANS: [&str; 15] = [
     "lapse_after",
     "grace",
     "max_burst",
@@ -26,6 +26,10 @@ const SPANS: [&str; 11] = [
     "within",
     "notice",
     "wait",
+    "max_run",
+    "half_life",
+    "run",
+    "acknowledge_within",
 ];
 
 /// The only length of time for which 0 differs from none.
@@ -74,7 +78,11 @@ pub(super) fn span_name(field: &FieldDescriptor) -> Option<&str> {
 
 /// A length of time in words; `None` leaves its field unset.
 pub(super) fn span(field: &FieldDescriptor, text: &str) -> Result<Option<u64>, String> {
-    if field.name() == NOTICE { arguments::notice(text) } else { times::span(text).map(Some) }
+    match field.name() {
+        NOTICE => arguments::notice(text),
+        "max_run_ms" | "half_life_ms" if text.eq_ignore_ascii_case("none") => Ok(None),
+        _ => times::span(text).map(Some),
+    }
 }
 
 /// The inverse of [`span`].

@@ -11,7 +11,7 @@ use tonic::Code;
 use super::recheck::{may_pass, until_it_fits};
 use super::signals::Signals;
 use super::{report, settle};
-use crate::{Failure, now_ms, waiting};
+use crate::{Failure, job, now_ms, waiting};
 
 /// Between the repeats of a call that an outage has failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -22,7 +22,7 @@ pub(super) async fn acquire(
     grace: Duration,
     wait: Duration,
     signals: &mut Signals,
-) -> Result<Lease, Failure> {
+) -> Result<(Lease, v1::ReserveResponse), Failure> {
     let deadline = Instant::now() + wait;
     let mut may_queue = request.booking_id == 0;
     loop {
@@ -47,7 +47,7 @@ pub(super) async fn acquire(
                     }
                 };
                 match lease {
-                    Ok(lease) => return Ok(lease),
+                    Ok(lease) => return Ok((lease, grant)),
                     Err(error)
                         if matches!(error.reason(), Some(Reason::HoldClosed(_)))
                             && Instant::now() < deadline =>
@@ -150,6 +150,9 @@ async fn queue(
         biased;
         outcome = waiting::until_granted(client, request, &response, signals, report) => match outcome {
             Ok(grant) => {
+                if let Some(choice) = job::choice_text(request, &grant) {
+                    report(&format!("granted {choice}"));
+                }
                 grant.warnings.iter().for_each(|warning| report(&format!("warning: {}", over_text(warning))));
                 Ok(Some(grant))
             }

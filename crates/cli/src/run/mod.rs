@@ -24,6 +24,7 @@ use quorate_describe::escape;
 use self::notice::NoticeSignal;
 pub(crate) use self::signals::Signals;
 use super::failure::DENIED;
+use super::job::{JobArgs, line};
 use super::times::span;
 use super::{Command, Failure, arguments};
 
@@ -40,10 +41,11 @@ const DEFAULT_GRACE_MS: u64 = 10_000;
 const HELP: &str = "\
 The hold is renewed while the command runs, and its id is in $QUORATE_HOLD. At the end,
 capacity is released and budgets are spent. If the hold is lost, the command is stopped.
+$QUORATE_LINES has the granted lines, and $QUORATE_ALTERNATIVE is 0, or N for the Nth --or.
 
 The exit code is the command's, or:
   123    denied or locked, also after --wait
-  124    the hold was lost or preempted, and the command was stopped
+  124    the hold was lost, preempted or out of run time, and the command was stopped
   125    any other failure before the command started
   126    the command cannot be executed
   127    the command was not found
@@ -56,6 +58,8 @@ pub struct RunArgs {
     /// SCOPE:RESOURCE=AMOUNT
     #[arg(required = true, value_name = "LINE", value_parser = arguments::hold_line)]
     lines: Vec<v1::HoldAmount>,
+    #[command(flatten)]
+    terms: JobArgs,
     /// Wait this long for room, in the queue [default: fail at once]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     wait: Option<u64>,
@@ -71,7 +75,7 @@ pub struct RunArgs {
     /// Borrow the idle guarantees of others, which can reclaim them after a notice
     #[arg(long, conflicts_with = "booking")]
     preemptible: bool,
-    /// The signal that tells the command that it is preempted
+    /// The signal that tells the command that it is preempted, or that its run time ends
     #[arg(long, value_name = "SIGNAL", value_enum, default_value_t = NoticeSignal::Term)]
     notice_signal: NoticeSignal,
     /// The signal that warns of a booking or a denied renewal; a command without a handler ignores URG
@@ -111,14 +115,10 @@ impl RunArgs {
     }
 
     fn request(&self) -> Result<v1::ReserveRequest, Failure> {
-        let line = |v1::HoldAmount { scope, resource, amount }| v1::Line {
-            scope,
-            resource,
-            amount,
-            ..Default::default()
-        };
         Ok(v1::ReserveRequest {
             lines: self.lines.iter().cloned().map(line).collect(),
+            alternatives: self.terms.alternatives.clone(),
+            run_ms: self.terms.run,
             mode: v1::Mode::Strict.into(),
             ttl_ms: Some(self.ttl),
             priority: self.priority,

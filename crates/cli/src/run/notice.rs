@@ -42,9 +42,13 @@ impl From<NoticeSignal> for Signal {
 pub(super) struct Announcer(Vec<JoinHandle<()>>);
 
 impl Announcer {
-    #[allow(clippy::disallowed_methods)] // No simulation runs a command.
     pub(super) fn announce(&mut self, processes: &Descendants, signal: NoticeSignal, text: String) {
         processes.signal_child(signal.into());
+        self.say(text);
+    }
+
+    #[allow(clippy::disallowed_methods)] // No simulation runs a command.
+    pub(super) fn say(&mut self, text: String) {
         self.0.retain(|write| !write.is_finished());
         self.0.push(tokio::task::spawn_blocking(move || report(&text)));
     }

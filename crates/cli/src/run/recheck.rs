@@ -47,7 +47,8 @@ pub(super) async fn until_it_fits(
         let earliest = Instant::now() + MIN_PAUSE;
         let quota = last.reason().and_then(obstacle);
         let mut watcher = None;
-        if let Some(name) = quota.as_ref().filter(|_| quota != forbidden) {
+        // Each alternative has quotas of its own in its way, so they are polled.
+        if let Some(name) = quota.as_ref().filter(|_| quota != forbidden && request.alternatives.is_empty()) {
             match Box::pin(watch(client, name)).await {
                 Ok(open) => watcher = Some(open),
                 Err(error @ ClientError::Rejected { .. }) => {

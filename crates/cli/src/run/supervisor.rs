@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use quorate_client::{ClientError, Lease, LeaseEvent};
+use quorate_client::{ClientError, Lease, LeaseEvent, granted_lines, v1};
 use quorate_describe::sentence;
 use rustix::process::{Signal, setsid};
 
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::times::utc_and_distance;
 use crate::waiting::LEFT_BEHIND;
-use crate::{Context, Failure, now_ms};
+use crate::{Context, Failure, job, now_ms};
 
 enum End {
     Exited(u8),
@@ -33,16 +33,17 @@ impl RunArgs {
         let mut processes = Descendants::adopt().map_err(|error| system_failure("adopt orphans", &error))?;
         let mut signals = Signals::listen().map_err(|error| system_failure("listen for signals", &error))?;
         let wait = Duration::from_millis(self.wait.unwrap_or_default());
-        let mut lease = match Box::pin(acquire(client, request.clone(), grace, wait, &mut signals)).await {
-            // The usual advice, to repeat under the same request id, would have two commands share a hold.
-            Err(failure @ Failure::Client(ClientError::Unknown { .. })) if !context.output.is_json() => {
-                report(&format!("{failure}; the command was not started; {LEFT_BEHIND}"));
-                return exit_with(FAILED);
-            }
-            result => result?,
-        };
-        let hold_id = lease.hold_id();
-        if let Err(code) = self.start(hold_id, &mut processes, &mut signals) {
+        let (mut lease, grant) =
+            match Box::pin(acquire(client, request.clone(), grace, wait, &mut signals)).await {
+                // The usual advice, to repeat under the same request id, would have two commands share a hold.
+                Err(failure @ Failure::Client(ClientError::Unknown { .. })) if !context.output.is_json() => {
+                    report(&format!("{failure}; the command was not started; {LEFT_BEHIND}"));
+                    return exit_with(FAILED);
+                }
+                result => result?,
+            };
+        let (hold_id, lines) = (lease.hold_id(), granted_lines(&request, &grant));
+        if let Err(code) = self.start(&grant, lines, &mut processes, &mut signals) {
             settle::release(client, hold_id).await;
             return exit_with(code);
         }
@@ -65,7 +66,7 @@ impl RunArgs {
         };
         if has_stopped
             && !lease.is_closed()
-            && let Err(error) = settle::settle(client, hold_id, &request.lines).await
+            && let Err(error) = settle::settle(client, hold_id, lines).await
         {
             report(&format!("warning: settle hold {hold_id}: {error}"));
         }
@@ -87,7 +88,8 @@ impl RunArgs {
                 biased;
                 end = follow(processes, signals) => return match end {
                     End::Exited(code) if is_preempted && code == killed_by_notice => {
-                        End::HoldLost("it was preempted".to_owned())
+                        let why = if lease.is_out_of_time() { "its run time ends" } else { "it was preempted" };
+                        End::HoldLost(why.to_owned())
                     }
                     end => end,
                 },
@@ -98,7 +100,17 @@ impl RunArgs {
                 LeaseEvent::Lost(why) => return End::HoldLost(why),
                 LeaseEvent::Preempted { until_ms } => {
                     is_preempted = true;
-                    (self.notice_signal, format!("is preempted, and ends by {}", time(until_ms)))
+                    let news = if lease.is_out_of_time() {
+                        "reaches the end of its run time at"
+                    } else {
+                        "is preempted, and ends by"
+                    };
+                    (self.notice_signal, format!("{news} {}", time(until_ms)))
+                }
+                // `is_preempted` stays: the command may still die of the signal that it got.
+                LeaseEvent::NoticeWithdrawn => {
+                    announcer.say(format!("hold {} runs on: its notice is withdrawn", lease.hold_id()));
+                    continue;
                 }
                 LeaseEvent::Booked { at_ms } => {
                     (self.warning_signal, format!("must yield to a booking by {}", time(at_ms)))
@@ -112,13 +124,22 @@ impl RunArgs {
     }
 
     /// The error is the exit code.
-    fn start(&self, hold_id: u64, processes: &mut Descendants, signals: &mut Signals) -> Result<(), u8> {
+    fn start(
+        &self,
+        grant: &v1::ReserveResponse,
+        lines: &[v1::Line],
+        processes: &mut Descendants,
+        signals: &mut Signals,
+    ) -> Result<(), u8> {
         if let Some(code) = signals.interruption().now_or_never() {
             return Err(code);
         }
         let (program, arguments) = self.command.split_first().expect("clap requires the command");
         let mut command = Command::new(program);
-        command.args(arguments).env_remove(launcher::VARIABLE).env("QUORATE_HOLD", hold_id.to_string());
+        command.args(arguments).env_remove(launcher::VARIABLE).env("QUORATE_HOLD", grant.hold_id.to_string());
+        command
+            .env("QUORATE_ALTERNATIVE", grant.alternative.to_string())
+            .env("QUORATE_LINES", job::lines_text(lines));
         if let Err(error) = processes.spawn(&mut command) {
             report(&format!("{}: {error}", program.to_string_lossy()));
             return Err(if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_EXECUTABLE });

@@ -8,7 +8,7 @@ use super::lookahead::Lookahead;
 use super::watch::HoldWatch;
 use crate::v1::event::Body;
 use crate::v1::rejection::Reason;
-use crate::{Client, ClientError, Read, v1};
+use crate::{Client, ClientError, Read, granted_lines, v1};
 
 /// Between renewals that fail.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -16,7 +16,7 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// News for the holder of a [`Lease`]. Times are log times.
 #[derive(Debug, Clone, PartialEq)]
 pub enum LeaseEvent {
-    /// The hold is being reclaimed: save the work, and release it.
+    /// The hold is being reclaimed, or [its run time ends](Lease::is_out_of_time): save the work, and release it.
     Preempted {
         /// The end of the notice.
         until_ms: u64,
@@ -30,6 +30,8 @@ pub enum LeaseEvent {
     RenewalDenied(v1::Rejection),
     /// The work must stop within [`Lease::grace`], for this reason.
     Lost(String),
+    /// The hold is no longer preempted, and the work may go on. Another notice may follow.
+    NoticeWithdrawn,
 }
 
 /// Renews a hold while [`Lease::next`] is awaited. It never commits or releases: dropped, it lets the hold expire.
@@ -62,11 +64,28 @@ pub struct Lease {
     renew_at: Instant,
     expiry: Deadline,
     notice: Option<Deadline>,
+    /// Stops the work if the notice of its run time does not arrive.
+    run_end: Option<Instant>,
+    /// As last read; `None` before the first try.
+    ends: Option<Ends>,
     undelivered: Option<LeaseEvent>,
     /// Of the last renewal.
     problem: Option<String>,
     is_denied: bool,
     is_closed: bool,
+}
+
+/// The log times to which renewals are clamped; 0 for none.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+struct Ends {
+    notice_ms: u64,
+    run_ms: u64,
+}
+
+impl Ends {
+    fn of(hold: &v1::Hold) -> Self {
+        Self { notice_ms: hold.notice_ends_at_ms, run_ms: hold.ends_at_ms }
+    }
 }
 
 /// The times at which work must begin to stop, and must have stopped.
@@ -113,11 +132,13 @@ impl Lease {
             grace: grace.min(ttl / 2),
             is_preemptible: request.preemptible,
             watch: HoldWatch::new(client, request, grant),
-            lookahead: Lookahead::new(grant.hold_id, &request.lines),
+            lookahead: Lookahead::new(grant.hold_id, granted_lines(request, grant)),
             renewed_ms: None,
             renew_at: sent_at + ttl / 5,
             expiry: Deadline::new(sent_at, ttl, ttl, grace),
             notice: None,
+            run_end: None,
+            ends: None,
             undelivered: None,
             problem: None,
             is_denied: false,
@@ -127,7 +148,9 @@ impl Lease {
         if grant.replayed || request.booking_id != 0 || Instant::now() > lease.renew_at {
             match Box::pin(lease.renew()).await {
                 Err(error) if matches!(error.reason(), Some(Reason::Denied(_))) => {
-                    lease.expiry = lease.deadline_at(grant.expires_at_ms).await?;
+                    let (now, now_ms) = log_time(&lease.client).await?;
+                    let left = Duration::from_millis(grant.expires_at_ms.saturating_sub(now_ms));
+                    lease.expiry = Deadline::new(now, left, ttl, lease.grace);
                     lease.note_failure(error);
                 }
                 outcome => outcome?,
@@ -146,9 +169,15 @@ impl Lease {
         self.is_closed
     }
 
-    /// The time that the work has to stop, from now. That of a preemptible hold shrinks if the hold ends sooner.
+    /// Whether the hold has reached the end of its run time, or the notice of that end.
+    pub fn is_out_of_time(&self) -> bool {
+        self.ends.is_some_and(|ends| ends.run_ms > 0 && ends.notice_ms == ends.run_ms)
+            || self.run_end.is_some_and(|end| Instant::now() >= end)
+    }
+
+    /// The time that the work has to stop, from now. It shrinks if a notice or a preemptible hold ends sooner.
     pub fn grace(&self) -> Duration {
-        if !self.is_preemptible {
+        if !self.is_preemptible && self.notice.is_none() {
             return self.grace;
         }
         let kill_at = self.expiry.kill_at.min(self.notice.unwrap_or(self.expiry).kill_at);
@@ -160,16 +189,20 @@ impl Lease {
         loop {
             let now = Instant::now();
             let problem = self.problem.as_deref().unwrap_or("no answer");
+            let end = self.notice.map(|notice| notice.stop_at).into_iter().chain(self.run_end).min();
+            let has_ended = end.is_some_and(|end| now >= end);
             if let Some(event) = self.undelivered.take() {
                 return event;
+            } else if has_ended && self.is_out_of_time() {
+                return LeaseEvent::Lost("its run time ends".to_owned());
             } else if self.is_closed {
                 return LeaseEvent::Lost(problem.to_owned());
-            } else if self.notice.is_some_and(|notice| now >= notice.stop_at) {
+            } else if has_ended {
                 return LeaseEvent::Lost("it was preempted, and its notice ends".to_owned());
             } else if now >= self.expiry.stop_at {
                 return LeaseEvent::Lost(format!("it was not renewed in time ({problem})"));
             }
-            let stop_at = self.expiry.stop_at.min(self.notice.unwrap_or(self.expiry).stop_at);
+            let stop_at = self.expiry.stop_at.min(end.unwrap_or(self.expiry.stop_at));
             if let Ok(Err(error)) = timeout_at(stop_at, Box::pin(self.step())).await {
                 self.note_failure(error);
             }
@@ -180,13 +213,15 @@ impl Lease {
         Duration::from_millis(self.ttl_ms)
     }
 
-    fn awaits_notice(&self) -> bool {
-        self.is_preemptible && self.notice.is_none()
-    }
-
     /// Looks ahead, or renews when that is due or the hold has changed.
     async fn step(&mut self) -> Result<(), ClientError> {
-        let polled = self.awaits_notice().then_some(self.hold_id);
+        let Some(ends) = self.ends else {
+            // A grant does not name the run time that a quota gave it. After a failure, the first renewal reads it.
+            drop(timeout_at(self.renew_at, Box::pin(self.read_ends())).await);
+            self.ends.get_or_insert_default();
+            return Ok(());
+        };
+        let polled = (self.is_preemptible || ends.run_ms > 0).then_some((self.hold_id, ends));
         let now_ms = self.renewed_ms;
         tokio::select! {
             biased;
@@ -206,7 +241,7 @@ impl Lease {
         let sent_at = Instant::now();
         let outcome = Box::pin(client.with_new_id(|id| client.renew(id, hold_id, ttl_ms))).await;
         let renewal = match outcome {
-            Ok(renewed) => Ok(renewed.expires_at_ms.checked_sub(ttl_ms)),
+            Ok(renewed) => Ok(Some(renewed.expires_at_ms)),
             Err(error) => match error.reason() {
                 // The holder may commit the hold, which then lives without renewals.
                 Some(Reason::HoldClosed(closed)) if closed.state() == v1::HoldState::Committed => {
@@ -225,20 +260,38 @@ impl Lease {
             self.expiry = Deadline::new(sent_at, self.ttl(), self.ttl(), self.grace);
             (self.problem, self.is_denied) = (None, false);
         }
-        // A renewal does not say that it was clamped to a notice. It counts even if that read fails.
-        let is_informed = !self.awaits_notice()
-            || matches!(timeout(interval, Box::pin(self.read_notice())).await, Ok(Ok(())));
-        self.renewed_ms = renewal?.filter(|_| is_informed && self.notice.is_none());
+        // A renewal does not say that it was clamped. It counts even if that read fails.
+        let (old_ends, old_notice) = (self.ends.unwrap_or_default(), self.notice);
+        let is_informed = matches!(timeout(interval, Box::pin(self.read_ends())).await, Ok(Ok(())));
+        let ends = self.ends.unwrap_or_default();
+        let is_unclamped = |ms: &u64| is_informed && self.notice.is_none() && *ms != ends.run_ms;
+        self.renewed_ms = renewal.as_ref().ok().and_then(|ms| ms.filter(is_unclamped)?.checked_sub(ttl_ms));
         self.renew_at = sent_at + if is_informed { interval } else { interval.min(MAX_RETRY_PAUSE) };
-        Ok(())
+        if ends != old_ends && old_ends != Ends::default() {
+            // The hold may still expire at its old end, until it is renewed again.
+            self.expiry = old_notice.filter(|old| old.kill_at < self.expiry.kill_at).unwrap_or(self.expiry);
+            (self.renew_at, self.renewed_ms) = (sent_at, None);
+        }
+        renewal.map(drop)
     }
 
-    async fn read_notice(&mut self) -> Result<(), ClientError> {
+    async fn read_ends(&mut self) -> Result<(), ClientError> {
         let (client, hold_id) = (&self.client, self.hold_id);
-        let until_ms = Box::pin(client.get_hold(hold_id)).await?.hold.unwrap_or_default().notice_ends_at_ms;
-        if until_ms > 0 {
-            self.notice = Some(self.deadline_at(until_ms).await?);
-            self.undelivered = Some(LeaseEvent::Preempted { until_ms });
+        let hold = Box::pin(client.get_hold(hold_id)).await?.hold.unwrap_or_default();
+        let (old, new) = (self.ends.unwrap_or_default(), Ends::of(&hold));
+        // A closed hold has no notice either.
+        if new == old || hold.lines.is_empty() {
+            return Ok(());
+        }
+        let (now, now_ms) = log_time(client).await?;
+        let left = |end_ms: u64| (end_ms > 0).then(|| Duration::from_millis(end_ms.saturating_sub(now_ms)));
+        (self.ends, self.run_end) = (Some(new), left(new.run_ms).map(|left| now + left));
+        if new.notice_ms != old.notice_ms {
+            self.notice = left(new.notice_ms).map(|left| Deadline::new(now, left, self.ttl(), self.grace));
+            self.undelivered = Some(match new.notice_ms {
+                0 => LeaseEvent::NoticeWithdrawn,
+                until_ms => LeaseEvent::Preempted { until_ms },
+            });
         }
         Ok(())
     }
@@ -256,30 +309,30 @@ impl Lease {
             (self.undelivered, self.is_denied) = (Some(LeaseEvent::RenewalDenied(*rejection)), true);
         }
     }
-
-    /// It asks the cluster for the time, as the clock of this machine may be wrong.
-    fn deadline_at(&self, end_ms: u64) -> impl Future<Output = Result<Deadline, ClientError>> {
-        // No borrow of `self` is awaited, as its watch is not `Sync`.
-        let (client, ttl, grace) = (&self.client, self.ttl(), self.grace);
-        Box::pin(async move {
-            let asked_at = Instant::now();
-            let time = client.get_time(v1::GetTimeRequest {}).await?;
-            let left_ms = end_ms.saturating_sub(time.log_time_ms.max(time.time_of_day_ms));
-            Ok(Deadline::new(asked_at, Duration::from_millis(left_ms), ttl, grace))
-        })
-    }
 }
 
-/// Without a watch only a hold that awaits a notice is `polled`. The next renewal finds the end of any other.
-async fn next_change(watch: &mut HoldWatch, client: &Client, polled: Option<u64>) {
-    let pick = |event: v1::Event| {
-        matches!(event.body?, Body::Released(_) | Body::Expired(_) | Body::Consumed(_) | Body::Preempted(_))
-            .then_some(())
+/// The log time, and an instant not after it. The clock of this machine may be wrong.
+async fn log_time(client: &Client) -> Result<(Instant, u64), ClientError> {
+    let asked_at = Instant::now();
+    let time = Box::pin(client.get_time(v1::GetTimeRequest {})).await?;
+    Ok((asked_at, time.log_time_ms.max(time.time_of_day_ms)))
+}
+
+/// Without a watch only a hold that can get a notice is `polled`. The next renewal finds the end of any other.
+async fn next_change(watch: &mut HoldWatch, client: &Client, polled: Option<(u64, Ends)>) {
+    let pick = |event: v1::Event| match event.body? {
+        Body::Released(_)
+        | Body::Expired(_)
+        | Body::Consumed(_)
+        | Body::Preempted(_)
+        | Body::NoticeWithdrawn(_) => Some(()),
+        Body::Renewed(renewed) => renewed.terms.map(drop),
+        _ => None,
     };
     while watch.find(pick).await.is_none() {
-        if let Some(hold_id) = polled
+        if let Some((hold_id, ends)) = polled
             && let Ok(v1::GetHoldResponse { hold: Some(hold), .. }) = Box::pin(client.get_hold(hold_id)).await
-            && (hold.notice_ends_at_ms > 0 || hold.lines.is_empty())
+            && (Ends::of(&hold) != ends || hold.lines.is_empty())
         {
             return;
         }

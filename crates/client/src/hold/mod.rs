@@ -6,4 +6,4 @@ mod wait;
 mod watch;
 
 pub use self::lease::{Lease, LeaseEvent};
-pub use self::wait::WaitOutcome;
+pub use self::wait::{WaitOutcome, granted_lines};

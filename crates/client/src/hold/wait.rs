@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 use super::watch::{HoldWatch, POLL};
@@ -27,10 +27,17 @@ pub enum WaitOutcome {
     Ended(v1::HoldState),
 }
 
+/// The lines of the alternative that a request was granted.
+pub fn granted_lines<'a>(request: &'a v1::ReserveRequest, grant: &v1::ReserveResponse) -> &'a [v1::Line] {
+    let other = grant.alternative.checked_sub(1).and_then(|index| request.alternatives.get(index as usize));
+    other.map_or(&request.lines, |alternative| &alternative.lines)
+}
+
 impl Client {
     /// Waits until a reservation with `wait_ms` has left the queue. A `response` that is a new grant is returned at once.
     ///
     /// It needs the permission `settle`. Dropping the future keeps the place: [`Client::release`] gives it up.
+    /// It acknowledges a grant that has `acknowledge_within_ms`.
     ///
     /// # Errors
     ///
@@ -85,13 +92,38 @@ impl Client {
                 Ok(WaitOutcome::Ended(v1::HoldState::Committed))
             }
             v1::HoldState::Held | v1::HoldState::Committed => {
-                Ok(grant.unwrap_or_else(|| granted(response, hold.revision, hold.expires_at_ms, Vec::new())))
+                while hold.unacknowledged
+                    && let Err(error) = self.acknowledge(hold.hold_id).await
+                {
+                    if let Some(Reason::HoldClosed(closed)) = error.reason() {
+                        return Ok(WaitOutcome::Ended(closed.state()));
+                    }
+                    let is_outage =
+                        matches!(error, ClientError::Unavailable { .. } | ClientError::Unknown { .. });
+                    if !is_outage || started.elapsed() >= wait {
+                        return Err(Box::pin(self.abandon_wait(request, response, error)).await);
+                    }
+                    sleep(POLL).await;
+                }
+                Ok(grant.unwrap_or_else(|| {
+                    granted(response, hold.revision, hold.expires_at_ms, hold.alternative, Vec::new())
+                }))
             }
             v1::HoldState::Waiting | v1::HoldState::Unspecified => {
                 let error = ClientError::Unavailable { last: "the answer has no known state".to_owned() };
                 Err(Box::pin(self.abandon_wait(request, response, error)).await)
             }
         }
+    }
+
+    /// Lifts the `acknowledge_within_ms` of a hold or a waiter. Needs cluster version 15.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Client::update_hold`].
+    pub async fn acknowledge(&self, hold_id: u64) -> Result<(), ClientError> {
+        let update = v1::UpdateHoldRequest { hold_id, acknowledge: true, ..Default::default() };
+        Box::pin(self.with_new_id(|id| self.update_hold(id, update.clone()))).await.map(drop)
     }
 
     /// Cancels a waiter that cannot be followed. Returns `error` only if nothing is left of the request.
@@ -125,7 +157,8 @@ fn outcome_of(event: v1::Event, queued: &v1::ReserveResponse) -> Option<Result<W
             let loud =
                 reserved.overruns.into_iter().filter(|over| over.reason() != v1::OverrunReason::Shadow);
             let warnings = loud.filter_map(|over| over.blocking).collect();
-            Ok(granted(queued, event.revision, reserved.expires_at_ms, warnings))
+            let alternative = reserved.terms.map_or(0, |terms| terms.alternative);
+            Ok(granted(queued, event.revision, reserved.expires_at_ms, alternative, warnings))
         }
         Body::Dequeued(dequeued) => match dequeued.cause() {
             v1::WaitEnd::TimedOut => Ok(WaitOutcome::TimedOut),
@@ -142,12 +175,14 @@ fn granted(
     queued: &v1::ReserveResponse,
     revision: u64,
     expires_at_ms: u64,
+    alternative: u32,
     warnings: Vec<v1::Blocking>,
 ) -> WaitOutcome {
     WaitOutcome::Granted(Box::new(v1::ReserveResponse {
         outcome: v1::Outcome::Granted.into(),
         revision,
         expires_at_ms,
+        alternative,
         warnings,
         deadline_ms: 0,
         ..queued.clone()
