@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate::codec::command::Message;
+use quorate::ledger::version::NEWEST;
 use quorate::proto::v1;
 
 use crate::over_time::{ENTRY, GPUS, Ledger, TEAMS, median_ratio, reserve, user};
@@ -35,7 +36,10 @@ pub fn measure(quick: bool) {
 
 fn ledger(users: usize) -> Ledger {
     let mut ledger = Ledger::new(users, GPUS, &v1::Policy::default());
-    ledger.apply([Message::UpgradeCluster(v1::UpgradeClusterRequest { version: 14, ..Default::default() })]);
+    ledger.apply([Message::UpgradeCluster(v1::UpgradeClusterRequest {
+        version: NEWEST,
+        ..Default::default()
+    })]);
     ledger
 }
 

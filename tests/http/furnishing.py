@@ -145,6 +145,7 @@ def valid_request(url, tenant, operation):
         "GetHistory": quota,
         "GetUsageSeries": quota | {"period": "minute"},
         "ListHolders": quota,
+        "Reclaim": quota,
         "ListHolds": {"scope": root},
         "ListQueue": {"scope": root},
         "ExtendBooking": {"end": "2040-01-03T00:00:00Z"},

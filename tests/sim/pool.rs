@@ -47,9 +47,13 @@ pub fn opening() -> Vec<Command> {
 /// `jobs` are its holds and waiters so far.
 pub fn next(random: &mut SmallRng, jobs: &[u64]) -> Command {
     let (job, ttl_ms) = (jobs.iter().rev().nth(random.random_range(0..6)), random.random_range(500..2_500));
-    match (random.random_range(0..8), job) {
+    match (random.random_range(0..10), job) {
         (0, Some(&hold_id)) => Command::Release(ReleaseRequest { hold_id, ..Default::default() }),
         (1, Some(&hold_id)) => Command::Renew(RenewRequest { hold_id, ttl_ms, ..Default::default() }),
+        (8, Some(&hold_id)) => {
+            let (priority, run_ms) = if random.random() { (Some(2), None) } else { (None, Some(ttl_ms)) };
+            Command::UpdateHold(UpdateHoldRequest { hold_id, priority, run_ms, ..Default::default() })
+        }
         (kind, _) => {
             // Only a reclaim ends most committed holds, so they are preemptible and need no confirmation.
             let (preemptible, commit, confirm_release) = (kind != 2, kind == 3, kind == 4);
@@ -60,6 +64,11 @@ pub fn next(random: &mut SmallRng, jobs: &[u64]) -> Command {
                 ..Default::default()
             };
             Command::Reserve(ReserveRequest {
+                alternatives: Vec::from_iter(
+                    (kind == 6)
+                        .then(|| Alternative { lines: vec![Line { amount: "1".into(), ..line.clone() }] }),
+                ),
+                run_ms: random.random_ratio(1, 5).then(|| random.random_range(500..2_500)),
                 lines: vec![line],
                 commit,
                 ttl_ms: (!commit).then_some(ttl_ms),

@@ -502,6 +502,7 @@ fn verdicts_come_back_as_they_were() {
         Ok(Grant::plain(Granted::Version(0))),
         Ok(Grant::plain(Granted::Booking(7))),
         Ok(Grant::plain(Granted::Waiting { hold: 3, deadline: 9 })),
+        Ok(Grant::plain(Granted::Alternative { hold: 3, expires_at, position: 7 })),
         Ok(Grant::plain(Granted::Lease { hold: 3, expires_at: 9, ttl_ms: 5 })),
         Ok(Grant::plain(Granted::Done)),
     ] {

@@ -154,6 +154,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             Some(Body::Earmarked(waiter)) => Some(waiter.hold_id),
             Some(Body::Dequeued(waiter)) => Some(waiter.hold_id),
             Some(Body::Preempted(victim)) => Some(victim.hold_id),
+            Some(Body::NoticeWithdrawn(victim)) => Some(victim.hold_id),
             Some(Body::PreemptionOverdue(victim)) => Some(victim.hold_id),
             _ => None,
         };

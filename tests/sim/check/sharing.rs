@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate::client::v1::event::Body;
-use quorate::client::v1::{Event, Reserved, WaitEnd};
+use quorate::client::v1::{Event, NoticeCause, Reserved, WaitEnd};
 
 use super::{Verdict, is_by_time};
 use crate::pool::{GUARANTEE, LIMIT, NOTICE_MS, POOL, TEAMS};
@@ -55,6 +55,11 @@ impl Pool {
                 require(is_waiting == is_by_time(event), "a grant has no waiter")?;
                 self.holds.insert(it.hold_id, it.clone());
             }
+            Some(Body::Preempted(it)) if it.cause() == NoticeCause::RunTime => {
+                require(self.run_end(it.hold_id) <= now + NOTICE_MS, "a run time ends early")?;
+                self.notices.insert(it.hold_id, it.notice_ends_at_ms);
+            }
+            Some(Body::NoticeWithdrawn(it)) => drop(self.notices.remove(&it.hold_id)),
             Some(Body::Preempted(it)) => {
                 require(
                     self.holds.get(&it.hold_id).is_some_and(|hold| hold.preemptible),
@@ -62,7 +67,7 @@ impl Pool {
                 )?;
                 require(self.deadlines.contains_key(&it.claimant_id), "a claimant does not wait")?;
                 require(
-                    self.notices.insert(it.hold_id, now + NOTICE_MS).is_none(),
+                    self.notices.insert(it.hold_id, self.run_end(it.hold_id).min(now + NOTICE_MS)).is_none(),
                     "a victim has two claimants",
                 )?;
             }
@@ -70,7 +75,10 @@ impl Pool {
                 require(is_over(self.notices.remove(&it.hold_id)), "a victim is overdue early")?;
             }
             Some(Body::Renewed(it)) => {
-                self.holds.entry(it.hold_id).and_modify(|hold| hold.expires_at_ms = it.expires_at_ms);
+                self.holds.entry(it.hold_id).and_modify(|hold| {
+                    (hold.expires_at_ms, hold.terms) = (it.expires_at_ms, it.terms.or(hold.terms))
+                });
+                require(it.expires_at_ms <= self.run_end(it.hold_id), "a renewal passes the run time")?;
             }
             Some(Body::Released(it)) => {
                 self.holds.remove(&it.hold_id);
@@ -84,6 +92,14 @@ impl Pool {
             _ => {}
         }
         Ok(())
+    }
+
+    fn run_end(&self, id: u64) -> u64 {
+        self.holds
+            .get(&id)
+            .and_then(|hold| Some(hold.terms?.ends_at_ms))
+            .filter(|end| *end > 0)
+            .unwrap_or(u64::MAX)
     }
 
     fn check_room(&self, event: &Event) -> Verdict {

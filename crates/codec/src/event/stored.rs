@@ -174,7 +174,11 @@ impl<'a> Gist<'a> {
             Body::RESERVED => self.reserved(body)?,
             Body::QUEUED => Happened::Reserved(hold_and_origin(body)?.1),
             Body::DEQUEUED => hold_and_origin(body).map(|(hold, origin)| Happened::Closed(hold, origin))?,
-            Body::EARMARKED | Body::PREEMPTED | Body::PREEMPTION_OVERDUE => changed(body, false)?,
+            Body::EARMARKED
+            | Body::PREEMPTED
+            | Body::NOTICE_WITHDRAWN
+            | Body::HOLD_UPDATED
+            | Body::PREEMPTION_OVERDUE => changed(body, false)?,
             Body::COMMITTED
             | Body::RENEWED
             | Body::RESIZED

@@ -52,6 +52,7 @@ pub(super) fn encode(row: &PoolRow) -> Message {
             own: Some(encode_lane(&it.own)),
             preempted: it.preempted,
             released: it.released,
+            appointed_at_ms: it.appointed_at,
         }),
         PoolRow::Retired(root, it) => Message::Retired(storage::RetiredRow {
             root_scope_id: root.0,
@@ -143,7 +144,13 @@ fn decode_lane(lane: storage::history_row::Lane) -> Result<LaneHistory, Corrupt>
 
 pub(super) fn decode_history(row: storage::HistoryRow) -> Result<PoolRow, Corrupt> {
     let [subtree, own] = [row.subtree, row.own].map(|lane| decode_lane(required(lane, WHAT, "a lane")?));
-    let history = History { subtree: subtree?, own: own?, preempted: row.preempted, released: row.released };
+    let history = History {
+        subtree: subtree?,
+        own: own?,
+        preempted: row.preempted,
+        released: row.released,
+        appointed_at: row.appointed_at_ms,
+    };
     Ok(PoolRow::History(ScopeId(row.scope_id), history.into()))
 }
 

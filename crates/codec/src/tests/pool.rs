@@ -1,9 +1,10 @@
 //! Guarantees, waiters, victims and extended bookings: samples for the round trips, and their own tests.
 
 use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, Scheduled, WaitEnd};
-use quorate_ledger::hold::HoldFlags;
+use quorate_ledger::hold::{HoldFlags, JobTerms, RunTime};
 use quorate_ledger::pool::{
-    Cursor, Earmark, Notice, PoolRow, Preemptible, Progress, Scheduling, WaitTerms, Waiter,
+    Borrowing, Cursor, Earmark, History, LaneHistory, Notice, NoticeCause, PoolRow, Preemptible, Progress,
+    Retired, Scheduling, WaitTerms, Waiter,
 };
 use quorate_ledger::tree::{Pacing, Sharing, Timing};
 use quorate_ledger::value::Window;
@@ -16,6 +17,11 @@ const LOWEST: Scheduling = Scheduling { priority: i32::MIN, preemptible: true, c
 const FIRM: Scheduling = Scheduling { priority: 0, preemptible: false, confirm_release: false };
 const LASTING: HoldFlags = HoldFlags { lasting: true, defer_cost: false, lease: false };
 const DEFERRED: HoldFlags = HoldFlags { lasting: false, defer_cost: true, lease: false };
+const JOB: JobTerms = JobTerms {
+    run: Some(RunTime { ends_at: 9, notice_at: Some(8), is_declared: true }),
+    alternative: 7,
+    acknowledge_by: Some(6),
+};
 const EARMARKS: [Option<Earmark>; 4] =
     [None, Some(Earmark::Claim), Some(Earmark::DependentClaim), Some(Earmark::Head)];
 const PROGRESS: [Progress; 3] = [
@@ -31,6 +37,8 @@ fn pacing<A>(of: fn(&str) -> A) -> Pacing<A> {
         lend: Some(of("0")),
         weight: Some(number("0.125")),
         notice_ms: Some(0),
+        max_run_ms: Some(1),
+        half_life_ms: Some(2),
     };
     Pacing { sharing, ..Pacing::default() }
 }
@@ -43,6 +51,8 @@ fn terms() -> WaitTerms {
         commit: false,
         ttl_ms: Some(8),
         tags: tags(),
+        run_ms: Some(7),
+        acknowledge_within_ms: Some(6),
     }
 }
 
@@ -54,11 +64,13 @@ fn request(change: fn(&mut v1::ReserveRequest)) -> Message {
     Message::Reserve(message)
 }
 
-fn reservations() -> [Command; 5] {
+fn reservations() -> [Command; 7] {
     [
         request(|_| {}),
         request(|message| message.wait_ms = Some(1)),
         request(|message| message.priority = -1),
+        request(|message| message.run_ms = Some(1)),
+        request(|message| message.alternatives = vec![v1::Alternative { lines: message.lines.clone() }]),
         request(|message| message.preemptible = true),
         request(|message| (message.preemptible, message.confirm_release) = (true, true)),
     ]
@@ -82,6 +94,14 @@ pub(super) fn commands() -> Vec<Command> {
     let extend = Command::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
     let flagged = [
         request(|message| message.lasting = true),
+        Message::UpdateHold(v1::UpdateHoldRequest { hold_id: 3, priority: Some(0), ..Default::default() }),
+        Message::UpdateHold(v1::UpdateHoldRequest { hold_id: 3, run_ms: Some(1), ..Default::default() }),
+        Message::UpdateHold(v1::UpdateHoldRequest { hold_id: 3, acknowledge: true, ..Default::default() }),
+        Message::Reclaim(v1::ReclaimRequest {
+            scope: "acme".into(),
+            resource: "vcpus".into(),
+            ..Default::default()
+        }),
         request(|message| message.defer_cost = true),
         request(|message| (message.lease, message.ttl_ms) = (true, Some(5_000))),
         command::Message::ReportLease(v1::ReportLeaseRequest {
@@ -130,7 +150,7 @@ fn grants() -> [Body; 3] {
     ]
     .map(|(hold, scheduling, queued)| {
         let mut body = Body::Reserved(Reserved { hold, ..reserved() });
-        body.itemization_mut().scheduled = Some(Scheduled { scheduling, flags: LASTING, queued });
+        body.itemization_mut().scheduled = Some(Scheduled { scheduling, flags: LASTING, job: JOB, queued });
         body
     })
 }
@@ -138,13 +158,25 @@ fn grants() -> [Body; 3] {
 pub(super) fn bodies() -> Vec<Body> {
     let origin = Origin { actor: "bob".into(), consumer: Some("alice".into()), job: Some("job-1".into()) };
     let queue = |change| {
-        Body::Queue(Box::new(QueueEvent { hold: 3, origin: origin.clone(), lines: reserved().lines, change }))
+        let alternatives =
+            vec![reserved().lines; if matches!(change, QueueChange::Queued(_)) { 2 } else { 0 }];
+        Body::Queue(Box::new(QueueEvent {
+            hold: 3,
+            alternatives,
+            origin: origin.clone(),
+            lines: reserved().lines,
+            change,
+        }))
     };
     let ends = [WaitEnd::Cancelled, WaitEnd::TimedOut, WaitEnd::Rejected(Box::new(denial()))];
     let changes = [
         QueueChange::Queued(terms()),
         QueueChange::Queued(WaitTerms { scheduling: FIRM, commit: true, ttl_ms: None, ..terms() }),
-        QueueChange::Preempted { claimant: 7, until: 9 },
+        QueueChange::Preempted { claimant: 7, until: 9, cause: None },
+        QueueChange::Preempted { claimant: 0, until: 9, cause: Some(NoticeCause::RunTime) },
+        QueueChange::Withdrawn,
+        QueueChange::Prioritized(0),
+        QueueChange::Acknowledged,
         QueueChange::Overdue,
     ];
     let changes = changes
@@ -170,6 +202,8 @@ pub(super) fn rows() -> Vec<Row> {
         let lines = vec![HoldLine { scope: SCOPE, resource: RESOURCE, held, used }];
         PoolRow::Waiter(Arc::new(Waiter {
             id: 3,
+            alternatives: vec![lines.clone(); 2],
+            seniority: 2,
             lines,
             terms: terms(),
             queued_at: 4,
@@ -178,9 +212,26 @@ pub(super) fn rows() -> Vec<Row> {
             revision: 5,
         }))
     };
-    let notice = Notice { root: SCOPE, claimant: 7, until: 8, revision: 9, is_overdue: true };
-    let preemptible =
-        |notice| PoolRow::Preemptible(3, Preemptible { priority: -2, confirm_release: true, notice });
+    let notice = Notice {
+        root: SCOPE,
+        claimant: 7,
+        until: 8,
+        revision: 9,
+        is_overdue: true,
+        cause: Some(NoticeCause::Guest),
+    };
+    let subtree = LaneHistory {
+        admitted: 2,
+        borrowing: [(RESOURCE, Borrowing { since: 3, level: 4, average: i128::MAX })].into(),
+    };
+    let retired = PoolRow::Retired(SCOPE, Retired::from([("/a".into(), subtree.clone())]).into());
+    let history = PoolRow::History(
+        SCOPE,
+        History { subtree, own: LaneHistory::default(), preempted: 5, released: 6, appointed_at: 7 }.into(),
+    );
+    let preemptible = |notice| {
+        PoolRow::Preemptible(3, Preemptible { priority: -2, confirm_release: true, notice, seniority: 4 })
+    };
     let quota =
         Some(Quota::new(Policy::with_pacing(Limit::Inherit, Terms::default(), Timing::NONE, pacing(amount))));
     EARMARKS
@@ -189,6 +240,7 @@ pub(super) fn rows() -> Vec<Row> {
         .chain([None, Some(notice)].map(preemptible))
         .chain(PROGRESS.map(|progress| PoolRow::Progress(SCOPE, progress)))
         .chain([LASTING, DEFERRED].map(|flags| PoolRow::Flags(3, flags)))
+        .chain([PoolRow::Job(3, JOB), history, retired])
         .map(Row::Pool)
         .chain([Row::Account(
             SCOPE,
@@ -200,13 +252,17 @@ pub(super) fn rows() -> Vec<Row> {
 #[test]
 fn each_scheduling_field_changes_the_fingerprint() {
     let fingerprints = std::collections::BTreeSet::from(reservations().each_ref().map(batch::fingerprint));
-    assert_eq!(fingerprints.len(), 5);
+    assert_eq!(fingerprints.len(), 7);
+    let acknowledged = request(|it| (it.wait_ms, it.acknowledge_within_ms) = (Some(1), Some(2)));
+    assert!(fingerprints.contains(&batch::fingerprint(&command::decode(acknowledged).expect("a command"))));
 }
 
 #[test]
 fn scheduling_fields_that_do_not_go_together_are_named() {
     assert_eq!(refused(request(|it| it.wait_ms = Some(0))), "wait_ms");
     assert_eq!(refused(request(|it| (it.wait_ms, it.mode) = (Some(1), v1::Mode::Force.into()))), "wait_ms");
+    assert_eq!(refused(request(|it| it.run_ms = Some(0))), "run_ms");
+    assert_eq!(refused(request(|it| it.acknowledge_within_ms = Some(1))), "acknowledge_within_ms");
     assert_eq!(refused(request(|it| it.confirm_release = true)), "confirm_release");
     assert_eq!(refused(request(|it| (it.booking_id, it.wait_ms) = (7, Some(1)))), "booking_id");
     assert_eq!(refused(request(|it| (it.booking_id, it.priority) = (7, 1))), "booking_id");

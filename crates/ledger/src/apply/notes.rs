@@ -5,7 +5,7 @@
 use crate::automation::Source;
 use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, SetQuota, Settlement};
 use crate::decide::quota::pending;
-use crate::decide::{Context, credit, renewals};
+use crate::decide::{Context, credit, reclaim, renewals};
 use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
 use crate::money::{ChargeLine, Credit};
@@ -112,18 +112,19 @@ impl State {
         let Some(place) = self.scope_at(scope).map(|scope| scope.id).zip(self.resource_id(name)) else {
             return;
         };
+        let count = event.part.map_or(0, |part| part.of);
         let rest = match self
             .enforced_ceiling(place, event.time)
             .map(|it| self.load_at(place, View::Projected) - it)
         {
             None => "it has no enforced limit of its own".to_owned(),
             Some(..=0) => "the rest fits its limit".to_owned(),
+            Some(_) if count as usize >= reclaim::MAX_VICTIMS => "repeat this for the rest".to_owned(),
             Some(units) => format!(
                 "{} stay over its limit: firm holds and guarantees are not reclaimed",
                 self.zero(place.1).total(units)
             ),
         };
-        let count = event.part.map_or(0, |part| part.of);
         self.note_at(event, place.0, &format!("{name}: notice was given to {count} of its holds; {rest}"));
     }
 

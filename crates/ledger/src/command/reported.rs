@@ -18,9 +18,10 @@ impl Command {
         let places =
             |lines: &[HoldAmount]| lines.iter().map(|it| (it.scope.clone(), it.resource.clone())).collect();
         let (lines, field): (Vec<_>, _) = match &mut self {
-            Self::Reserve(it)
-                if !it.commit && it.mode != Mode::Partial && !it.flags.any() && it.job.is_none() =>
-            {
+            Self::Reserve(it) if it.job.is_some() => {
+                return Err(malformed("does not go with alternatives or a run time"));
+            }
+            Self::Reserve(it) if !it.commit && it.mode != Mode::Partial && !it.flags.any() => {
                 (it.lines().iter().map(|it| (it.scope.clone(), it.resource.clone())).collect(), &mut it.cost)
             }
             Self::Consume(it) => (places(&it.lines), &mut it.cost),
@@ -28,7 +29,7 @@ impl Command {
             _ => {
                 return Err(malformed(
                     "is for a spend, a commit of actual use, or a plain hold: not one that is partial, committed, \
-                     booked, scheduled or a lease",
+                     booked, waiting, preemptible or a lease",
                 ));
             }
         };

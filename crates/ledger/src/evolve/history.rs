@@ -91,6 +91,10 @@ impl State {
         }
     }
 
+    pub(super) fn note_appointment(&mut self, home: ScopeId) {
+        self.change_history(self.pool.team_of(&self.tree, home), |state, it| it.appointed_at = state.time);
+    }
+
     /// It survives a rename of the root.
     fn path_in_tree(&self, id: ScopeId) -> &str {
         let path = &self.scope(id).path;

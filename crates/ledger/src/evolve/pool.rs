@@ -4,7 +4,8 @@ use super::hold;
 use crate::event::{QueueChange, QueueEvent, QueueScanned, Touched, WaitEnd};
 use crate::hold::{BookingId, HoldFlags, JobTerms};
 use crate::pool::{
-    Booking, LaneHistory, Notice, NoticeCause, PoolKey, PoolRow, Preemptible, Progress, Scheduling, Waiter,
+    Booking, Earmark, LaneHistory, Notice, NoticeCause, PoolKey, PoolRow, Preemptible, Progress, Scheduling,
+    Waiter,
 };
 use crate::state::{Due, Row, RowKey};
 use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State, rules};
@@ -113,6 +114,8 @@ impl State {
                 let is_fair = self.has(rules::FAIR_SHARING);
                 if is_fair && self.pool.waiters()[&id].is_claimant() {
                     self.note_preemption(id);
+                } else if is_fair && *earmark == Some(Earmark::Head) {
+                    self.note_appointment(lines[0].scope);
                 }
                 self.change_waiter(id, |waiter| {
                     if is_fair && waiter.earmark.is_none() {
@@ -153,11 +156,14 @@ impl State {
                 self.change_preemptible(id, |terms| {
                     terms.notice.iter_mut().for_each(|it| it.is_overdue = true)
                 });
-                // It ends with its release now, so its run time is no deadline any more.
+                // Past its run time, only its release ends it.
                 let terms = self.job_terms(id);
                 self.set_job_terms(
                     id,
-                    JobTerms { run: terms.run.filter(|run| run.notice_at.is_some()), ..terms },
+                    JobTerms {
+                        run: terms.run.filter(|run| run.notice_at.is_some() || run.ends_at > event.time),
+                        ..terms
+                    },
                 );
             }
         }

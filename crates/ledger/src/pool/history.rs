@@ -22,6 +22,8 @@ pub struct History {
     pub preempted: Revision,
     /// Of a root: the last voluntary release in its tree.
     pub released: Revision,
+    /// Of a team: when it last got a head.
+    pub appointed_at: LogTime,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -203,6 +203,11 @@ impl Waiter {
         self.terms.scheduling.priority
     }
 
+    /// How long its hold would count beside bookings, if the request says so.
+    pub(crate) fn span_ms(&self) -> Option<u64> {
+        self.terms.run_ms.or(self.terms.ttl_ms.filter(|_| !self.terms.flags.lasting))
+    }
+
     pub(crate) fn is_firm(&self) -> bool {
         !self.terms.scheduling.preemptible
     }

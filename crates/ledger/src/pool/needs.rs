@@ -14,6 +14,8 @@ const MAX_KINDS: usize = 16;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Need {
     pub(crate) is_firm: bool,
+    /// The time for which a firm request is planned, unless its quotas shorten that.
+    pub(crate) span_ms: u64,
     /// Of capacities, sorted.
     pub(crate) units: SmallVec<[(ResourceId, i128); 2]>,
 }
@@ -21,16 +23,21 @@ pub(crate) struct Need {
 impl Need {
     /// One for each alternative.
     pub(super) fn of(tree: &Tree, waiter: &Waiter) -> Vec<Self> {
-        let demands = waiter.choices().iter().map(|lines| tree.demand(lines));
-        demands
-            .map(|mut demand| {
+        waiter
+            .choices()
+            .iter()
+            .map(|lines| {
+                let mut demand = tree.demand(lines);
+                // The quota of a budget may set a TTL, too.
+                let span_ms =
+                    waiter.span_ms().unwrap_or(if demand.len() < lines.len() { 1 } else { u64::MAX });
                 // The guarantees of lines at other scopes are not indexed.
                 if demand.iter().any(|(place, _)| place.0 != waiter.home()) {
                     return Self::default();
                 }
                 demand.sort_unstable();
                 let units = demand.into_iter().map(|(place, units)| (place.1, units)).collect();
-                Self { is_firm: waiter.is_firm(), units }
+                Self { is_firm: waiter.is_firm(), span_ms, units }
             })
             .collect()
     }
@@ -38,9 +45,9 @@ impl Need {
 
 type Kind = (bool, SmallVec<[ResourceId; 2]>);
 
-/// A multiset of needs: for each kind, its count and those of its amounts.
+/// A multiset of needs: for each kind, the counts of its spans and amounts.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Needs(BTreeMap<Kind, (isize, Amounts)>);
+pub(super) struct Needs(BTreeMap<Kind, (BTreeMap<u64, isize>, Amounts)>);
 
 type Amounts = BTreeMap<(ResourceId, i128), isize>;
 
@@ -48,10 +55,10 @@ impl Needs {
     pub(super) fn add(&mut self, needs: &[Need], sign: isize) {
         for need in needs {
             let kind: Kind = (need.is_firm, need.units.iter().map(|units| units.0).collect());
-            let (number, amounts) = self.0.entry(kind.clone()).or_default();
+            let (spans, amounts) = self.0.entry(kind.clone()).or_default();
             need.units.iter().for_each(|units| count(amounts, *units, sign));
-            *number += sign;
-            if *number == 0 {
+            count(spans, need.span_ms, sign);
+            if spans.is_empty() {
                 self.0.remove(&kind);
             }
         }
@@ -62,9 +69,10 @@ impl Needs {
         if self.0.len() > MAX_KINDS {
             return vec![Need::default()];
         }
-        let least = self.0.iter().map(|((is_firm, resources), (_, amounts))| {
+        let least = self.0.iter().map(|((is_firm, resources), (spans, amounts))| {
             let first = |resource: &ResourceId| Some(*amounts.range((*resource, 0)..).next()?.0);
-            Need { is_firm: *is_firm, units: resources.iter().filter_map(first).collect() }
+            let span_ms = spans.keys().next().copied().unwrap_or(0);
+            Need { is_firm: *is_firm, span_ms, units: resources.iter().filter_map(first).collect() }
         });
         least.collect()
     }

@@ -55,7 +55,7 @@ pub(crate) type Turn = (Reverse<i32>, HoldId);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
-    share: I256,
+    pub(crate) share: I256,
     admitted: Revision,
     arrival: HoldId,
     /// A child, or the scope itself.

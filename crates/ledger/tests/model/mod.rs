@@ -238,6 +238,8 @@ impl World {
             | Command::ReserveShared(_)
             | Command::ExtendBooking(_)
             | Command::StartCost(_)
+            | Command::UpdateHold(_)
+            | Command::Reclaim(_)
             | Command::ReportLease(_)
             | Command::Conditional(_)
             | Command::ResetQuota(_)

@@ -37,7 +37,8 @@ pub fn check_event(before: &State, event: &Event) {
                         before.waiter(queue.hold).is_some_and(|waiter| waiter.terms.deadline <= event.time)
                     }
                     QueueChange::Preempted { claimant, .. } => {
-                        before.waiter(claimant).is_some()
+                        (before.waiter(claimant).is_some()
+                            || claimant == 0 && before.bookings_from(0).next().is_some())
                             && before.preemptible(queue.hold).is_some_and(|terms| terms.notice.is_none())
                     }
                     QueueChange::Overdue => is_notice_over(queue.hold),

@@ -62,6 +62,8 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
             Happened::Changed(hold, seen),
             Body::Earmarked(v1::Earmarked { hold_id, origin, .. })
             | Body::Preempted(v1::Preempted { hold_id, origin, .. })
+            | Body::NoticeWithdrawn(v1::NoticeWithdrawn { hold_id, origin, .. })
+            | Body::HoldUpdated(v1::HoldUpdated { hold_id, origin, .. })
             | Body::PreemptionOverdue(v1::PreemptionOverdue { hold_id, origin, .. }),
         ) => changed(hold, seen, *hold_id, origin),
         (Happened::Reserved(seen), Body::Reserved(body)) if body.queued_at_ms.is_none() => {
@@ -122,6 +124,8 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
             | Body::Earmarked(_)
             | Body::Dequeued(_)
             | Body::Preempted(_)
+            | Body::NoticeWithdrawn(_)
+            | Body::HoldUpdated(_)
             | Body::PreemptionOverdue(_)
             | Body::Resized(_),
         ) => panic!("it is not seen: {message:?}"),

@@ -61,6 +61,24 @@ impl Run<'_> {
         self.spend(seats.len());
     }
 
+    /// Heads go first, so teams that took turns at them would borrow alike whatever their weights. Behind a lower share
+    /// whose heads keep starting, a team gets one head per half-life.
+    fn is_out_of_turn(&self, team: ScopeId, waiter: &Waiter) -> bool {
+        let (state, pool, tree) = (&*self.state, &self.state.pool, &self.state.tree);
+        let Some(parent) = state.scope(team).parent else { return false };
+        let appointed_at = |team| pool.history(team).map_or(0, |it| it.appointed_at);
+        let is_recent = |place| self.now.saturating_sub(appointed_at(team)) < tree.half_life_below(place);
+        let places = waiter.lines.iter().map(|line| (parent, line.resource));
+        let places: Vec<_> = places.filter(|it| is_recent(*it) && pool.is_contended(tree, *it)).collect();
+        pool.heads(state.root_of(team)).any(|head| {
+            let other = pool.team_of(tree, head.home());
+            head.lines.iter().any(|line| places.contains(&(parent, line.resource)))
+                && state.is_within(other, parent)
+                && appointed_at(other) > appointed_at(team)
+                && pool.rank(tree, parent, other).share < pool.rank(tree, parent, team).share
+        })
+    }
+
     /// Gives a free seat to the oldest waiter that qualifies, and says whether there was one.
     fn appoint(&mut self, seat: Seat, seats: &mut BTreeSet<Seat>) -> bool {
         if seats.iter().filter(|it| it.1 == seat.1).count() >= MAX_HEADS || !seats.insert(seat) {
@@ -79,7 +97,10 @@ impl Run<'_> {
         let oldest = oldest.map(std::borrow::Cow::into_owned);
         drop(variants);
         self.spend(steps);
-        oldest.map(|waiter| self.earmark(&waiter, Earmark::Head)).is_some()
+        oldest
+            .filter(|it| !self.is_out_of_turn(seat.0, it))
+            .map(|waiter| self.earmark(&waiter, Earmark::Head))
+            .is_some()
     }
 
     /// The places at which a waiter lacks room beside a further demand, with the part of its request that is free.
@@ -120,13 +141,17 @@ impl Run<'_> {
         if ahead.is_empty() {
             return false;
         }
-        let (places, has_heads) = (state.spread(demand), state.pool.head(root).is_some());
+        let places = state.spread(demand);
+        let is_earmarked =
+            |place| state.pool.head(root).is_some() && state.pool.is_contended(&state.tree, place);
         let competes = |waiter: &Waiter| {
             let short = self.shortages(waiter, demand);
             let mut common =
                 state.spread(&state.demand(&waiter.lines)).into_keys().filter(|it| places.contains_key(it));
             common.any(|it| {
-                short.contains_key(&it) || state.bookings.is_booked(it) || has_heads && waiter.is_firm()
+                short.contains_key(&it)
+                    || state.bookings.is_booked(it)
+                    || waiter.is_firm() && is_earmarked(it)
             })
         };
         let variants = ahead.iter().flat_map(|waiter| waiter.variants());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::Context;
-use crate::decide::admission::{firm, forecast};
+use crate::decide::admission::{firm, forecast, shared};
 use crate::decide::reclaim::DECISION_STEPS;
 use crate::hold::BookingId;
 use crate::pool::{Demand, LOOKAHEAD, Lane, Loads, Need, OrderNode, View, Waiter};
@@ -162,6 +162,17 @@ impl Walk {
                 || prospect == Prospect::Preempting && stage == Stage::Any && priority > lowest
         };
         let best = room.prospect(stage, scope, needs, false);
+        let top = state.pool.top_priority(scope).filter(|top| is_hopeful(best, *top))?;
+        if node.own.len() > 1 && needs.iter().all(|need| need.is_firm) {
+            let swept =
+                needs.iter().flat_map(|it| &it.units).map(|it| firm::sweep_size(state, (self.root, it.0)));
+            let steps = DECISION_STEPS + swept.sum::<usize>();
+            self.unpaid += steps;
+            if !needs.iter().any(|need| shared::has_firm_room(room.cx, scope, need, top)) {
+                self.charge(state, scope, steps);
+                return None;
+            }
+        }
         for (&(priority, id), needs) in node.own.iter().take_while(|(turn, _)| is_hopeful(best, turn.0.0)) {
             if !self.is_new(id) {
                 continue;

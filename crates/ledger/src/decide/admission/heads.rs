@@ -65,12 +65,8 @@ pub(crate) fn in_the_way<'a>(
 }
 
 /// The time before which bookings bear on a waiter.
-fn horizon(cx: Context<'_>, waiter @ Waiter { terms, .. }: &Waiter) -> LogTime {
-    let span = if waiter.is_firm() {
-        terms.run_ms.or(terms.ttl_ms.filter(|_| !terms.flags.lasting))
-    } else {
-        Some(1)
-    };
+fn horizon(cx: Context<'_>, waiter: &Waiter) -> LogTime {
+    let span = if waiter.is_firm() { waiter.span_ms() } else { Some(1) };
     span.map_or(LogTime::MAX, |span| cx.now.saturating_add(span))
 }
 

@@ -4,13 +4,13 @@ use std::num::NonZeroU64;
 
 use super::charge::Change;
 use super::forecast::{self, Forecast};
-use super::{Step, firm, heads, old_earmarks};
+use super::{Step, booked, firm, heads, old_earmarks};
 use crate::decide::quota::transfer::most;
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason};
-use crate::hold::BookingId;
+use crate::hold::{BookingId, RunTime};
 use crate::outcome::Blocking;
-use crate::pool::{Demand, Loads, View};
+use crate::pool::{Demand, Loads, Need, View};
 use crate::tree::Rule;
 use crate::{Amount, HoldLine, Place, ResourceKind, Revision, ScopeId, State, rules};
 
@@ -127,6 +127,29 @@ pub(super) fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Op
         state.enforced_ceiling(*place, cx.now).is_some_and(|ceiling| loads.at(*place) > ceiling)
     });
     short.map(|place| place.0).max_by_key(|scope| state.path_up(*scope).count())
+}
+
+/// Whether guarantees, bookings and heads leave room for the least firm request of a scope.
+pub(crate) fn has_firm_room(cx: Context<'_>, scope: ScopeId, need: &Need, priority: i32) -> bool {
+    let state = cx.state;
+    let quotas =
+        need.units.iter().flat_map(|it| state.places_up((scope, it.0))).filter_map(|it| state.quota_at(it));
+    let bounds = quotas
+        .map(|it| &it.policy)
+        .flat_map(|it| [it.terms().default_ttl_ms, it.terms().max_ttl_ms, it.sharing().max_run_ms]);
+    let ends_at = cx.now.saturating_add(bounds.flatten().fold(need.span_ms, u64::min));
+    let line = |&(resource, units): &(_, _)| {
+        let used = state.zero(resource);
+        (
+            HoldLine { scope, resource, held: used.clamped(units), used },
+            (scope, resource, Change::of(0, units)),
+        )
+    };
+    let (after, changes): (Vec<_>, Vec<_>) = need.units.iter().map(line).unzip();
+    let new_run = Some(RunTime { ends_at, notice_at: None, is_declared: true });
+    let step =
+        Step { after: &after, changes: &changes, new_run, priority, starts_in: Some(0), ..Step::default() };
+    booked::of_step(cx, &step).is_empty() && intrusions(cx, &step).is_empty()
 }
 
 pub(crate) fn fits_empty_pool(cx: Context<'_>, demand: &Demand) -> bool {

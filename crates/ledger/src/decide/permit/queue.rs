@@ -45,7 +45,7 @@ impl Permit<'_> {
             _ => {}
         }
         guarantee::hoarded(Context::new(self.state, self.now), body).map_or(Ok(()), |(pool, _)| {
-            let action = "keeping idle room beyond the guarantee of a team, while its pool is full,";
+            let action = "keeping more room unlent while the pool is full";
             self.also(Permission::Quotas, Some(&self.state.scope(pool).path), action)
         })
     }

@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 
 use crate::decide::Context;
+use crate::decide::admission::forecast::{self, Forecast};
 use crate::decide::admission::{booked, firm};
+use crate::hold::BookingId;
 use crate::pool::{Loads, View};
 use crate::tree::Planned;
 use crate::{Amount, Body, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal};
@@ -77,8 +79,8 @@ impl Balance {
 /// A pool as it is, or after one change.
 struct Scenario<'a> {
     cx: Context<'a>,
-    /// Promised, firm and current.
-    loads: [Loads<'a>; 3],
+    /// Promised, firm, current and projected.
+    loads: [Loads<'a>; 4],
     quota: Option<(Place, Quota)>,
     returned: Option<Revision>,
     /// Their paths are affected.
@@ -89,7 +91,8 @@ impl<'a> Scenario<'a> {
     fn present(cx: Context<'a>) -> Self {
         Self {
             cx,
-            loads: [View::Promised, View::Firm, View::Current].map(|view| cx.state.loads(view)),
+            loads: [View::Promised, View::Firm, View::Current, View::Projected]
+                .map(|view| cx.state.loads(view)),
             quota: None,
             returned: None,
             changed: Vec::new(),
@@ -198,13 +201,22 @@ pub(crate) fn guard(cx: Context<'_>, body: &Body, is_forced: bool) -> Result<(),
     refused.map_or(Ok(()), |conflict| Err(conflict.rejection))
 }
 
-/// A full pool in which a decision raises the load of a team beyond its guarantee, by an unlent guarantee below the team.
+/// A full pool whose load a decision raises by an unlent guarantee: beyond the guarantee of a team, or in the way of a
+/// claimant or a booking.
 pub(crate) fn hoarded(cx: Context<'_>, body: &Body) -> Option<Place> {
     let (state, scenario) = (cx.state, Scenario::after(cx, body)?);
-    let exceeds = |place, bound| scenario.loads[2].change(place) > 0 && scenario.loads[2].at(place) > bound;
-    let teams = scenario.places().filter(|team| exceeds(*team, state.sharing_at(*team).guaranteed()));
-    let pools = teams.filter_map(|(team, resource)| Some((state.scope(team).parent?, resource)));
-    pools.filter(|pool| state.enforced_ceiling(*pool, cx.now).is_some_and(|it| exceeds(*pool, it))).last()
+    let [.., current, projected] = &scenario.loads;
+    let hoarded = scenario.places().filter_map(|team| {
+        let pool = (state.scope(team.0).parent?, team.1);
+        let growth = Some(current.change(pool).max(projected.change(pool))).filter(|growth| *growth > 0)?;
+        let openings = forecast::openings(cx, state.root_of(pool.0), BookingId::MAX);
+        let load = Forecast::new(&state.loads(View::Claimed), &openings).at(pool) + growth;
+        let is_promised = state.load_at(pool, View::Earmarked) > 0
+            || forecast::booked_places(state, &openings).contains(&pool);
+        let borrows = current.change(team) > 0 && current.at(team) > state.sharing_at(team).guaranteed();
+        (load > state.enforced_ceiling(pool, cx.now)? && (borrows || is_promised)).then_some(pool)
+    });
+    hoarded.last()
 }
 
 /// Whether a guarantee that rises by schedule still fits.

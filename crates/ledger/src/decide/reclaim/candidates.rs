@@ -11,7 +11,7 @@ use crate::pool::{VictimOrder, View};
 use crate::{HoldId, Place, Revision, ScopeId, State};
 
 /// Most victims of one search.
-const MAX_VICTIMS: usize = 4096;
+pub(crate) const MAX_VICTIMS: usize = 4096;
 
 /// Most borrowing children of a scope that one search compares.
 const MAX_BORROWERS: usize = 4096;

@@ -17,6 +17,8 @@ use crate::pool::{NoticeCause, View, Waiter, rescaled};
 use crate::tree::Rule;
 use crate::{Decision, HoldId, LogTime, Place, Rejection, ResourceId, ResourceKind, State, malformed};
 
+pub(crate) use self::candidates::MAX_VICTIMS;
+
 /// The work of deciding one waiter, in steps such as the visit of a scope or a hold.
 pub(crate) const DECISION_STEPS: usize = 8;
 

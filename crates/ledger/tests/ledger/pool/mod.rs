@@ -9,6 +9,8 @@
 //! | `promises` | the promises of docs/sharing.md, under endless arrivals |
 //! | `replay` | the waits of a load, in virtual time |
 //! | `kueue` | the cases of Kueue's unit tests |
+//! | `fairness` | the shares of backlogged teams over time |
+//! | `work` | the work of one entry, counted in allocations |
 //! | `scale` | long queues, the bounds on work, and fairness over time |
 
 /// Fails with the name of a law, and the evidence on a second line.
@@ -20,6 +22,7 @@ macro_rules! ensure {
     };
 }
 
+mod fairness;
 mod kueue;
 mod laws;
 mod model;
@@ -28,6 +31,7 @@ mod random;
 mod replay;
 mod scale;
 mod trial;
+mod work;
 
 use quorate_ledger::{Name, Path, ResourceId, ScopeId, State};
 

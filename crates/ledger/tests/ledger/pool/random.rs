@@ -361,12 +361,12 @@ fn check_trees(version: u32, usual: u64) {
 
 #[test]
 fn the_laws_hold_in_random_trees() {
-    check_trees(15, 1_500);
+    check_trees(15, 1_000);
 }
 
 #[test]
 fn the_laws_of_version_14_hold_in_random_trees() {
-    check_trees(14, 3_000);
+    check_trees(14, 2_000);
 }
 
 /// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines;

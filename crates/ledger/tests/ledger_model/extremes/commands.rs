@@ -131,6 +131,12 @@ kinds! { d;
     ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
     ReserveShared, 30 => d.reserve_shared()?.into();
     StartCost, 6 => d.hold().0;
+    UpdateHold, 8 => {
+        use command::HoldChange::{Acknowledge, Priority, RunTime};
+        let changes = [Priority(d.pick(&[i32::MIN, 1, i32::MAX])), RunTime(d.duration()), Acknowledge];
+        command::UpdateHold::new(d.hold().0, d.pick(&changes)).ok()?
+    };
+    Reclaim, 4 => command::Reclaim { scope: d.path(), resource: d.resource() };
     ReportLease, 12 => d.report_lease()?.into();
     Conditional, 12 => {
         let (revision, key) = (d.pick(&[1, d.state.revision(), u64::MAX]), idempotency::key("key", &d.key()).ok());
@@ -329,7 +335,20 @@ impl Draw<'_> {
         let scheduling =
             Scheduling { priority, preemptible, confirm_release: preemptible && self.chance(20) };
         let wait_ms = self.maybe(if reserve.mode == Mode::Strict { 90 } else { 0 }, Self::duration);
-        command::ReserveShared::new(reserve, scheduling, wait_ms).ok()
+        let percent = if self.state.version() < 15 { 0 } else { 25 };
+        let other = self.maybe(percent, |draw| {
+            let lines = reserve.lines().iter().map(|line| {
+                let HoldAmount { resource, amount, .. } = draw.line();
+                command::Line { resource, amount, ..line.clone() }
+            });
+            lines.collect()
+        });
+        let job = command::JobRequest {
+            alternatives: Vec::from_iter(other),
+            run_ms: self.maybe(percent, Self::duration),
+            acknowledge_within_ms: wait_ms.and(self.maybe(percent, Self::duration)),
+        };
+        command::ReserveShared::new(reserve.with_job(job).ok()?, scheduling, wait_ms).ok()
     }
 
     /// Mostly a live hold, and amounts for some of its lines.

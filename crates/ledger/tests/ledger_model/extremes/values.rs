@@ -195,11 +195,14 @@ impl Draw<'_> {
     }
 
     pub fn sharing(&mut self, resource: &Name, guarantee: Decimal) -> Sharing<Decimal> {
+        let percent = if self.state.version() < 15 { 0 } else { 20 };
         Sharing {
             guarantee: Some(guarantee),
             lend: self.term(|draw| draw.amount(resource)),
             weight: self.term(|draw| Decimal::new(draw.pick(&[1, 1500, 999_999_999, 1_000_000_000]), 3)),
             notice_ms: self.maybe(60, |draw| draw.duration() - 1),
+            max_run_ms: self.maybe(percent, Self::duration),
+            half_life_ms: self.maybe(percent, Self::duration),
         }
     }
 

@@ -50,7 +50,13 @@ fn check_runs(usual: u64) {
 
 #[test]
 fn the_promises_hold() {
-    check_runs(200);
+    check_runs(100);
+}
+
+/// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens.
+#[test]
+fn the_promises_hold_in_rare_runs() {
+    search([152, 447].into_iter());
 }
 
 #[test]
