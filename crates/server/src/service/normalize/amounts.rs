@@ -224,6 +224,11 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
                 found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
                 found.amount(minimum, Some(resource), || format!("lines[{at}].minimum"));
             }
+            for (n, alternative) in request.alternatives.iter_mut().enumerate() {
+                for (at, v1::Line { resource, amount, .. }) in alternative.lines.iter_mut().enumerate() {
+                    found.amount(amount, Some(resource), || format!("alternatives[{n}].lines[{at}].amount"));
+                }
+            }
         }
         Message::Commit(v1::CommitRequest { lines, cost, .. })
         | Message::Consume(v1::ConsumeRequest { lines, cost, .. }) => {
