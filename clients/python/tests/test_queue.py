@@ -69,6 +69,20 @@ def test_polling_finds_a_grant_and_its_notice_whose_end_no_renewal_outlasts(node
     assert (seen.result(30), len(node.requests["Renew"])) == (100, 1)
 
 
+def test_polling_finds_an_alternative_and_a_withdrawal(node: ScriptedNode) -> None:
+    held = {"state": v1.HOLD_STATE_HELD, "alternative": 1}
+    reads = [v1.GetHoldResponse(hold=held | {"notice_ends_at_ms": end}, revision=9) for end in (3_600_000, 0, 1001)]
+    node.answers = ANSWERS | {"Watch": [failure("UNIMPLEMENTED")], "GetHold": reads}
+    with pytest.raises(HoldLost), node.client.hold(LINE, ttl=3600, wait=60, preemptible=True) as hold:
+        assert hold.wait_lost(30)
+    assert (hold.alternative, hold.notice.ends_at_ms, len(node.requests["Renew"])) == (1, 1001, 2)
+    # A node of version 14 would refuse it.
+    assert not any("notice_withdrawn" in watch.filter.kinds for watch in node.requests["Watch"])
+    for terms in ({"run_time": 1}, {"alternatives": [[LINE]]}):
+        with pytest.raises(Rejected, match="version 15"):
+            node.client.reserve(LINE, **terms)
+
+
 def test_a_failed_coroutine_callback_is_logged(
     node: ScriptedNode, run_async: Callable, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -10,7 +10,7 @@ import { Quotas } from "./gen/quorate/v1/quotas_pb.js";
 import { GrantedHold, type Hold, type HoldRequest, UngrantedHold } from "./hold.js";
 import { Limiter, type LimiterOptions } from "./limiter.js";
 import { Nodes } from "./nodes.js";
-import { type ClientOptions, positiveInteger } from "./options.js";
+import { type ClientOptions, longDuration, positiveInteger } from "./options.js";
 import { awaitGrant } from "./queue.js";
 import { bind, Caller, type Methods, validated } from "./rpc.js";
 import { Tracked } from "./tracker.js";
@@ -61,18 +61,13 @@ export class Client implements Disposable, AsyncDisposable {
   async hold(request: HoldRequest): Promise<Hold> {
     const ttlMs = positiveInteger("ttlMs", Number(request.ttlMs ?? 30_000));
     if (request.mode === Mode.CHECK) throw new TypeError("a check makes no hold: use ledger.check");
-    const waitMs = request.waitMs === undefined ? undefined : Number(request.waitMs);
-    if (waitMs !== undefined && !(Number.isSafeInteger(waitMs) && waitMs > 0))
-      throw new RangeError("waitMs must be a positive integer");
+    const waitMs = request.waitMs === undefined ? undefined : longDuration("waitMs", request.waitMs);
+    const runMs = request.runMs === undefined ? undefined : longDuration("runMs", request.runMs);
     request.signal?.throwIfAborted();
     let sentAt = performance.now();
     let reservation;
     try {
-      reservation = await this.ledger.reserve({
-        ...request,
-        ttlMs: BigInt(ttlMs),
-        waitMs: waitMs ? BigInt(waitMs) : undefined,
-      });
+      reservation = await this.ledger.reserve({ ...request, ttlMs: BigInt(ttlMs), waitMs, runMs });
     } catch (error) {
       if (this.#failOpen && isOutage(error) && !request.signal?.aborted) return new UngrantedHold(error);
       throw error;
@@ -80,7 +75,7 @@ export class Client implements Disposable, AsyncDisposable {
     const tracked = new Tracked(this.#nodes, this.#caller, reservation, ttlMs);
     if (reservation.outcome === Outcome.WAITING || request.signal?.aborted) {
       // The ledger has answered, so nothing fails open from here on.
-      const deadline = performance.now() + (waitMs ?? 0) + this.#nodes.timeoutMs;
+      const deadline = performance.now() + Number(waitMs ?? 0) + this.#nodes.timeoutMs;
       sentAt = await awaitGrant(tracked, this.#holdLedger, ttlMs, deadline, request.signal);
     } else if (reservation.replayed || performance.now() - sentAt > ttlMs / 2) {
       // A replayed or late grant may have expired already.

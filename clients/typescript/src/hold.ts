@@ -3,26 +3,29 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { HoldLostError, type QuorateError, RejectionError, UnknownOutcomeError } from "./errors.js";
 import type { CommitRequestSchema, ReserveRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import type { CommitResponse, Ledger, ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
+import { longDuration } from "./options.js";
 import type { Methods } from "./rpc.js";
-import type { Tracked } from "./tracker.js";
+import { POLL_MS, type Tracked } from "./tracker.js";
 
 type Plain<Init> = Extract<Init, { $typeName?: undefined }>;
 
 export type HoldRequest = Omit<
   Plain<MessageInitShape<typeof ReserveRequestSchema>>,
-  "ttlMs" | "waitMs" | "commit" | "lease"
+  "ttlMs" | "waitMs" | "runMs" | "commit" | "lease"
 > & {
   /** 30,000 by default. */
   ttlMs?: number | bigint;
   /** How long it may wait in the queue. Without it, a request that does not fit is denied. */
   waitMs?: number | bigint;
+  /** The run time: the hold ends this long after its grant. */
+  runMs?: number | bigint;
   /** Gives up the request and cancels its waiter. It has no effect once the hold is returned. */
   signal?: AbortSignal;
-  /** Called once if a `preemptible` hold is preempted. */
+  /** Called for each notice. */
   onNotice?: (notice: Notice) => unknown;
 };
 
-/** A hold was preempted. */
+/** A hold was preempted, or is near the end of its run time. */
 export interface Notice {
   readonly holdId: bigint;
   /** The end of the notice in log time. */
@@ -58,12 +61,22 @@ export class UngrantedHold implements AsyncDisposable {
 export class GrantedHold implements AsyncDisposable {
   readonly granted = true;
   readonly id: bigint;
+  /** 0 for the request's `lines`, 1 for the first of its `alternatives`, and so on. */
+  readonly alternative: number;
+  /** The lines of that alternative, as they were requested. */
+  readonly lines: NonNullable<HoldRequest["lines"]>;
   readonly #lost = new AbortController();
   /** Aborts with a HoldLostError when the hold is lost. */
   readonly signal: AbortSignal = this.#lost.signal;
   readonly #onClientClosed = () => this.#lose(this.clientClosed.reason);
   readonly #stopped = new AbortController();
+  readonly #follow: () => void;
+  #following?: Promise<void>;
+  #probe?: NodeJS.Timeout;
   #notice?: Notice;
+  /** Counts the renewals, since only the answer to the latest one tells how long the hold lives. */
+  #renewals = 0;
+  #expiresAt = 0;
   #hasActuals = false;
   #renewal?: NodeJS.Timeout;
   #expiry?: NodeJS.Timeout;
@@ -81,19 +94,32 @@ export class GrantedHold implements AsyncDisposable {
     terms: HoldRequest,
   ) {
     this.id = reservation.holdId;
+    this.alternative = reservation.alternative;
+    this.lines = [terms, ...(terms.alternatives ?? [])][this.alternative]?.lines ?? [];
+    this.#follow = () => void (this.#following ??= this.#followNotices(tracked, terms));
+    if (terms.preemptible || terms.runMs) this.#follow();
+    else this.#probe = setTimeout(() => void this.#findRunTime(tracked), terms.onNotice ? 0 : POLL_MS);
     this.#schedule(sentAt);
     clientClosed.addEventListener("abort", this.#onClientClosed);
     if (clientClosed.aborted) this.#onClientClosed();
-    if (terms.preemptible) void this.#followPreemption(tracked, terms);
   }
 
-  /** Set once it is preempted. */
+  /** Set from a notice until its withdrawal. */
   get notice(): Notice | undefined {
     return this.#notice;
   }
 
   get #active(): boolean {
     return !this.#stopped.signal.aborted;
+  }
+
+  /** Lets it end `runMs` from now. It is rejected after a notice or a commit. */
+  async extend(runMs: number | bigint): Promise<void> {
+    const request = { holdId: this.id, runMs: longDuration("runMs", runMs) };
+    this.#follow();
+    await this.ledger.updateHold(request);
+    // The old end may have cut its time to live.
+    if (this.#active) await this.#renew();
   }
 
   /**
@@ -149,47 +175,69 @@ export class GrantedHold implements AsyncDisposable {
 
   /** Counts from when the request was sent, so the local deadline is never later than the ledger's. */
   #schedule(sentAt: number): void {
-    const until = (offsetMs: number) => Math.max(0, sentAt + offsetMs - performance.now());
+    this.#expireAt(sentAt + this.ttlMs);
+    this.#renewal = setTimeout(() => void this.#renew(), msUntil(sentAt + this.ttlMs / 3));
+  }
+
+  #expireAt(time: number): void {
+    this.#expiresAt = time;
     clearTimeout(this.#expiry);
-    this.#expiry = setTimeout(() => void this.#loseUnlessCommitted(this.#renewalError), until(this.ttlMs));
-    this.#renewal = setTimeout(() => void this.#renew(), until(this.ttlMs / 3));
+    this.#expiry = setTimeout(() => void this.#loseUnlessCommitted(this.#renewalError), msUntil(time));
   }
 
   async #renew(): Promise<void> {
-    const sentAt = performance.now();
+    const [sentAt, number] = [performance.now(), ++this.#renewals];
+    const isLatest = () => this.#active && number === this.#renewals;
+    clearTimeout(this.#renewal);
     try {
       await this.ledger.renew({ holdId: this.id, ttlMs: BigInt(this.ttlMs) });
       this.#renewalError = undefined;
-      if (this.#active) this.#schedule(sentAt);
+      if (isLatest()) this.#schedule(sentAt);
     } catch (error) {
       this.#renewalError = error;
       if (error instanceof RejectionError) await this.#loseUnlessCommitted(error);
-      else if (this.#active) this.#renewal = setTimeout(() => void this.#renew(), Math.min(this.ttlMs / 10, 1000));
+      else if (isLatest()) this.#renewal = setTimeout(() => void this.#renew(), Math.min(this.ttlMs / 10, 1000));
     }
   }
 
-  async #followPreemption(hold: Tracked, { onNotice, confirmRelease }: HoldRequest): Promise<void> {
-    const { signal } = this.#stopped;
+  /** A grant does not tell of the run time that a quota gave it. Brief holds are spared this read. */
+  async #findRunTime(hold: Tracked): Promise<void> {
+    if (await hold.hasRunTime(this.#stopped.signal).catch(() => false)) this.#follow();
+  }
+
+  async #followNotices(hold: Tracked, { onNotice, confirmRelease }: HoldRequest): Promise<void> {
     try {
-      await hold.until(() => hold.isClosed || hold.noticeEndsAtMs > 0n, signal);
-      if (hold.noticeEndsAtMs > 0n) {
-        const deadline = await hold.localTime(hold.noticeEndsAtMs, signal);
-        const notice = (this.#notice = {
-          holdId: this.id,
-          endsAtMs: hold.noticeEndsAtMs,
-          get remainingMs() {
-            return Math.max(0, deadline - performance.now());
-          },
-        });
-        // Its errors are uncaught, like those of an event listener.
-        queueMicrotask(() => void onNotice?.(notice));
-        // Renewals succeed until the notice ends, but do not outlast it.
-        await hold.until(() => hold.isClosed, signal, confirmRelease ? Infinity : deadline);
+      for (;;) {
+        const end = hold.noticeEndsAtMs;
+        const why = !end ? "it was closed" : end === hold.endsAtMs ? "its run time ended" : "it was preempted";
+        if (!end) this.#notice = undefined;
+        const endsAt = end ? await this.#announce(hold, onNotice) : Infinity;
+        const deadline = confirmRelease ? Infinity : endsAt;
+        await hold.until(() => hold.isClosed || hold.noticeEndsAtMs !== end, this.#stopped.signal, deadline);
+        if (hold.isClosed || hold.noticeEndsAtMs === end) throw new Error(why);
+        // A renewal during the notice did not outlast it.
+        if (deadline < Infinity && this.#active) {
+          this.#expireAt(Math.min(this.#expiresAt, deadline));
+          await this.#renew();
+        }
       }
-      await this.#loseUnlessCommitted(new Error(this.#notice ? "it was preempted" : "it was closed"));
     } catch (error) {
       await this.#loseUnlessCommitted(error);
     }
+  }
+
+  async #announce(hold: Tracked, onNotice: HoldRequest["onNotice"]): Promise<number> {
+    const deadline = await hold.localTime(hold.noticeEndsAtMs, this.#stopped.signal);
+    const notice = (this.#notice = {
+      holdId: this.id,
+      endsAtMs: hold.noticeEndsAtMs,
+      get remainingMs() {
+        return msUntil(deadline);
+      },
+    });
+    // Its errors are uncaught, like those of an event listener.
+    queueMicrotask(() => void onNotice?.(notice));
+    return deadline;
   }
 
   /** A renewal is also rejected when the holder's own commit overtakes it. */
@@ -205,11 +253,14 @@ export class GrantedHold implements AsyncDisposable {
 
   #stop(): void {
     this.#stopped.abort();
+    clearTimeout(this.#probe);
     clearTimeout(this.#renewal);
     clearTimeout(this.#expiry);
     this.clientClosed.removeEventListener("abort", this.#onClientClosed);
   }
 }
+
+const msUntil = (time: number) => Math.max(0, time - performance.now());
 
 export function isGone(error: unknown): boolean {
   return error instanceof RejectionError && (error.reason === "HOLD_CLOSED" || error.reason === "UNKNOWN_HOLD");

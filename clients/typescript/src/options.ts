@@ -36,3 +36,9 @@ export function positiveInteger(name: string, value: number): number {
   if (Number.isInteger(value) && value > 0 && value <= MAX_TIMER_MS) return value;
   throw new RangeError(`${name} must be an integer from 1 to ${MAX_TIMER_MS}`);
 }
+
+/** A duration that only the ledger counts, so it may exceed the range of a timer. */
+export function longDuration(name: string, ms: number | bigint): bigint {
+  if (!(Number.isSafeInteger(Number(ms)) && ms > 0)) throw new RangeError(`${name} must be a positive integer`);
+  return BigInt(ms);
+}

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { create, type DescService } from "@bufbuild/protobuf";
 import { FaultError } from "./errors.js";
 import { Cluster } from "./gen/quorate/v1/cluster_pb.js";
-import { type Event, OverrunReason, WaitEnd, WatchRequestSchema } from "./gen/quorate/v1/events_pb.js";
+import { type Event, NoticeCause, OverrunReason, WaitEnd, WatchRequestSchema } from "./gen/quorate/v1/events_pb.js";
 import { Outcome, type ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
 import { Query } from "./gen/quorate/v1/query_pb.js";
 import type { Rejection } from "./gen/quorate/v1/rejection_pb.js";
@@ -15,17 +15,22 @@ import { bind, type Caller, type Methods } from "./rpc.js";
 import { watch } from "./watch.js";
 
 const KINDS = ["reserved", "dequeued", "preempted", "released", "expired"];
+// An older node refuses a filter with this kind.
+const WITHDRAWAL = { kind: "notice_withdrawn", since: 15 };
 // A node bounds the watches of a principal, and the streams of the connection that renewals need too.
 const MAX_WATCHES = 64;
-const POLL_MS = 1000;
+export const POLL_MS = 1000;
 
 export class Tracked {
   readonly id: bigint;
   state: HoldState;
   noticeEndsAtMs = 0n;
+  /** The end of its run time, once a read or a notice has told it. */
+  endsAtMs = 0n;
   /** Of a waiter that was rejected. */
   rejection?: Rejection;
   #revision?: bigint;
+  #kinds = KINDS;
   readonly #pollMs: number;
 
   constructor(
@@ -55,11 +60,20 @@ export class Tracked {
     signal?.throwIfAborted();
   }
 
+  /** True also if it has expired, which hides its run time. */
+  async hasRunTime(signal: AbortSignal): Promise<boolean> {
+    const { hold } = await this.#read(Query, signal, (query) => query.getHold({ holdId: this.id }));
+    return Boolean(hold?.endsAtMs) || hold?.state === HoldState.EXPIRED;
+  }
+
   /** The time by `performance.now`, erring early. The local time of day may be wrong. */
   localTime(logTimeMs: bigint, signal: AbortSignal): Promise<number> {
     return this.#read(Cluster, signal, async (cluster) => {
       const sentAt = performance.now();
-      return sentAt + Number(logTimeMs - (await cluster.getTime({})).logTimeMs);
+      const time = await cluster.getTime({});
+      // Every notice passes here before its withdrawal is watched for.
+      if (time.clusterVersion >= WITHDRAWAL.since) this.#kinds = [...KINDS, WITHDRAWAL.kind];
+      return sentAt + Number(logTimeMs - time.logTimeMs);
     });
   }
 
@@ -74,7 +88,7 @@ export class Tracked {
 
   async #watch(after: bigint, isDone: () => boolean, signal: AbortSignal): Promise<void> {
     const request = create(WatchRequestSchema, {
-      filter: { holdId: this.id, kinds: KINDS },
+      filter: { holdId: this.id, kinds: this.#kinds },
       start: { case: "fromRevision", value: after + 1n },
       bookmarkIntervalMs: POLL_MS,
     });
@@ -105,9 +119,14 @@ export class Tracked {
     if (body.case === "reserved") {
       const loud = body.value.overruns.filter(({ reason }) => reason !== OverrunReason.SHADOW);
       const warnings = loud.flatMap(({ blocking }) => blocking ?? []);
-      this.#grant({ revision, expiresAtMs: body.value.expiresAtMs, warnings });
+      const { expiresAtMs, terms } = body.value;
+      this.#grant({ revision, expiresAtMs, warnings, alternative: terms?.alternative ?? 0 });
     }
-    if (body.case === "preempted") this.noticeEndsAtMs = body.value.noticeEndsAtMs;
+    if (body.case === "preempted") {
+      this.noticeEndsAtMs = body.value.noticeEndsAtMs;
+      if (body.value.cause === NoticeCause.RUN_TIME) this.endsAtMs = this.noticeEndsAtMs;
+    }
+    if (body.case === "noticeWithdrawn") this.noticeEndsAtMs = 0n;
     if (body.case === "released" && !body.value.after) this.state = HoldState.RELEASED;
     if (body.case === "expired" && !body.value.after) this.state = HoldState.EXPIRED;
     if (body.case === "dequeued") {
@@ -116,7 +135,7 @@ export class Tracked {
     }
   }
 
-  #grant(terms: Pick<ReserveResponse, "revision" | "expiresAtMs" | "warnings">): void {
+  #grant(terms: Pick<ReserveResponse, "revision" | "expiresAtMs" | "warnings" | "alternative">): void {
     this.state = HoldState.HELD;
     this.reservation = { ...this.reservation, ...terms, outcome: Outcome.GRANTED, deadlineMs: 0n };
   }
@@ -125,9 +144,15 @@ export class Tracked {
     const { hold, revision } = await this.#read(Query, signal, (query) => query.getHold({ holdId: this.id }));
     if (!hold) throw new FaultError("BAD_RESPONSE", `the answer lacks hold ${this.id}`);
     if (this.state === HoldState.WAITING && hold.state === HoldState.HELD)
-      this.#grant({ revision: hold.revision, expiresAtMs: hold.expiresAtMs, warnings: [] });
+      this.#grant({
+        revision: hold.revision,
+        expiresAtMs: hold.expiresAtMs,
+        warnings: [],
+        alternative: hold.alternative,
+      });
     this.state = hold.state;
     this.noticeEndsAtMs = hold.noticeEndsAtMs;
+    this.endsAtMs = hold.endsAtMs;
     return (this.#revision = revision);
   }
 

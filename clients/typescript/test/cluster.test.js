@@ -8,6 +8,7 @@ import { setImmediate } from "node:timers/promises";
 import { inspect, promisify } from "node:util";
 import { Gateway } from "../examples/llm-gateway.js";
 import { Cluster, CONFORMANCE } from "./cluster.js";
+import { jobTests } from "./jobs.js";
 import { runScenario } from "./scenario.js";
 
 describe("three real nodes", () => {
@@ -36,6 +37,8 @@ describe("three real nodes", () => {
       );
     });
   }
+
+  jobTests(cluster);
 
   test("a change has its notes", async (t) => {
     const { client } = await budget(t, "noted", "8");

@@ -43,6 +43,19 @@ test("polling finds a grant and its notice, whose end no renewal outlasts", asyn
   assert.deepEqual([notices, hold.signal.reason.message], [[1100n], "hold 7 is lost: it was preempted"]);
 });
 
+test("polling finds an alternative, and a withdrawn notice does not end the hold", async (t) => {
+  const held = (noticeEndsAtMs) => ({ hold: { state: HoldState.HELD, alternative: 1, noticeEndsAtMs } });
+  const getHold = [held(3_600_000n), held(0n), held(1001n)];
+  const { client, requests } = await fakeNode(t, { ...script, watch: [failure("UNIMPLEMENTED")], getHold });
+  const hold = await client.hold({ ttlMs: 3_600_000, waitMs: 60_000, preemptible: true });
+  await once(hold.signal, "abort");
+  assert.deepEqual([hold.alternative, hold.notice.endsAtMs, requests.renew.length], [1, 1001n, 2]);
+  // A node of version 14 would refuse it.
+  assert.ok(requests.watch.every(({ filter }) => !filter.kinds.includes("notice_withdrawn")));
+  for (const terms of [{ runMs: 1 }, { alternatives: [{}] }])
+    await assert.rejects(client.hold(terms), { reason: "UPGRADE_REQUIRED" });
+});
+
 test("a waiter that is rejected says why", async (t) => {
   const rejection = { reason: { case: "preconditionFailed", value: { violations: ["no price"] } } };
   const watch = [stream({ case: "dequeued", value: { cause: WaitEnd.REJECTED, rejection } })];

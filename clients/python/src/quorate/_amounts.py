@@ -1,4 +1,4 @@
-"""Exact amounts, and their conversion from and to the protocol's text."""
+"""Exact amounts and durations, and their conversion from and to the protocol."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -37,6 +37,12 @@ def encode_cost(cost: Amount | None) -> str:
 
 def encode(kind: type[LineMessage], lines: Iterable[Line]) -> list[LineMessage]:
     return [kind(scope=line.scope, resource=line.resource, amount=str(line.amount)) for line in lines]
+
+
+def milliseconds(seconds: float, name: str = "ttl") -> int:
+    if not 0.001 <= seconds < float("inf"):
+        raise ValueError(f"{name} {seconds!r}: give a number of seconds, from 0.001")
+    return round(seconds * 1000)
 
 
 def _optional(text: str) -> Decimal | None:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from . import v1
+from ._amounts import Line
 from ._client import AsyncClient
 from ._errors import HoldLost, QuorateError
 from ._hold import AsyncHold
@@ -81,6 +82,15 @@ class Hold:
     def notice(self) -> Notice | None:
         return self._inner.notice
 
+    @property
+    def alternative(self) -> int:
+        return self._inner.alternative
+
+    @property
+    def lines(self) -> tuple[Line, ...]:
+        return self._inner.lines
+
+    extend = _blocking(AsyncHold.extend)
     wait_lost = _blocking(AsyncHold.wait_lost)
     commit = _blocking(AsyncHold.commit)
 

@@ -6,7 +6,7 @@ from typing import Self, TypedDict, Unpack
 from weakref import WeakSet
 
 from . import rpc, v1
-from ._amounts import Amount, Line, Usage, encode, encode_cost
+from ._amounts import Amount, Line, Usage, encode, encode_cost, milliseconds
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import QuorateError
@@ -44,10 +44,16 @@ class Terms(Tags, total=False):
     defer_cost: bool
 
 
-def _milliseconds(seconds: float, name: str = "ttl") -> int:
-    if not 0.001 <= seconds < float("inf"):
-        raise ValueError(f"{name} {seconds!r}: give a number of seconds, from 0.001")
-    return round(seconds * 1000)
+def _reservation(
+    choices: Sequence[Sequence[Line]], run_time: float | None, cost: Amount | None, terms: Terms
+) -> v1.ReserveRequest:
+    return v1.ReserveRequest(
+        lines=encode(v1.Line, choices[0]),
+        alternatives=[v1.Alternative(lines=encode(v1.Line, lines)) for lines in choices[1:]],
+        run_ms=None if run_time is None else milliseconds(run_time, "run_time"),
+        cost=encode_cost(cost),
+        **terms,
+    )
 
 
 class AsyncClient:
@@ -98,14 +104,19 @@ class AsyncClient:
         *lines: Line,
         ttl: float | None = None,
         commit: bool = False,
+        alternatives: Sequence[Sequence[Line]] = (),
+        run_time: float | None = None,
         cost: Amount | None = None,
         **tags: Unpack[Terms],
     ) -> v1.ReserveResponse:
-        """Takes all lines or none. Nothing renews the hold. `cost` is an estimate of the reported cost."""
-        ttl_ms = None if ttl is None else _milliseconds(ttl)
-        request = v1.ReserveRequest(
-            lines=encode(v1.Line, lines), ttl_ms=ttl_ms, commit=commit, cost=encode_cost(cost), **tags
-        )
+        """Takes all lines or none. Nothing renews the hold. `cost` is an estimate of the reported cost.
+
+        The answer's `alternative` is 0 for `lines`, 1 for the first of `alternatives`, and so on.
+        """
+        request = _reservation([lines, *alternatives], run_time, cost, tags)
+        request.commit = commit
+        if ttl is not None:
+            request.ttl_ms = milliseconds(ttl)
         return await self.call(rpc.Ledger.Reserve, request)
 
     async def commit(
@@ -135,7 +146,7 @@ class AsyncClient:
 
     async def renew(self, hold_id: int, ttl: float, **identity: Unpack[Identity]) -> v1.RenewResponse:
         """Lets a hold live for `ttl` from now."""
-        request = v1.RenewRequest(hold_id=hold_id, ttl_ms=_milliseconds(ttl), **identity)
+        request = v1.RenewRequest(hold_id=hold_id, ttl_ms=milliseconds(ttl), **identity)
         return await self.call(rpc.Ledger.Renew, request)
 
     async def consume(
@@ -160,18 +171,23 @@ class AsyncClient:
         *lines: Line,
         ttl: float = 60,
         wait: float | None = None,
+        alternatives: Sequence[Sequence[Line]] = (),
+        run_time: float | None = None,
         on_notice: OnNotice | None = None,
         cost: Amount | None = None,
         **tags: Unpack[Terms],
     ) -> AsyncHold:
         """A context manager that reserves, renews and releases.
 
-        It waits in the queue for up to `wait`. `on_notice` is called once if a `preemptible` hold is preempted.
+        It waits in the queue for up to `wait`, for `lines` or else one of `alternatives`. It ends `run_time` after its
+        grant. `on_notice` is called for each notice: of a preemption, or of the end of a run time.
         """
-        wait_ms = None if wait is None else _milliseconds(wait, "wait")
-        request = v1.ReserveRequest(lines=encode(v1.Line, lines), ttl_ms=_milliseconds(ttl), wait_ms=wait_ms, **tags)
-        request.cost = encode_cost(cost)
-        return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice)
+        choices = [lines, *alternatives]
+        request = _reservation(choices, run_time, cost, tags)
+        request.ttl_ms = milliseconds(ttl)
+        if wait is not None:
+            request.wait_ms = milliseconds(wait, "wait")
+        return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice, choices)
 
     def limiter(
         self,
@@ -193,7 +209,7 @@ class AsyncClient:
             lines=[v1.Line(scope=scope, resource=resource, minimum="1")],
             mode=v1.MODE_PARTIAL,
             lease=True,
-            ttl_ms=_milliseconds(ttl),
+            ttl_ms=milliseconds(ttl),
             job=job,
             consumer=consumer,
             labels=labels,

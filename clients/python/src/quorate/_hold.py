@@ -2,17 +2,17 @@
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Self
 
 from . import rpc, v1
-from ._amounts import Amount, Line, encode, encode_cost
+from ._amounts import Amount, Line, encode, encode_cost, milliseconds
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
 from ._notice import Notice, OnNotice, deliver
-from ._tracker import Tracker, is_closed
+from ._tracker import POLL_SECONDS, Tracker, is_closed
 
 RENEWALS_PER_TTL = 3
 GONE = ("HOLD_CLOSED", "UNKNOWN_HOLD")
@@ -22,7 +22,7 @@ class AsyncHold:
     """Reserves on entry, renews meanwhile, and releases on exit unless it was committed.
 
     `id` is None and `outage` says why if the client failed open. `lost` is set once the hold cannot be relied on.
-    `notice` is set once it is preempted.
+    `notice` is set from a notice until its withdrawal. `alternative` is 0 for the first lines of the request.
     """
 
     def __init__(
@@ -32,11 +32,15 @@ class AsyncHold:
         request: v1.ReserveRequest,
         tracker: Tracker | None = None,
         on_notice: OnNotice | None = None,
+        choices: Sequence[Sequence[Line]] = ((),),
     ) -> None:
         self.id: int | None = None
         self.outage: QuorateError | None = None
         self.lost: HoldLost | None = None
         self.notice: Notice | None = None
+        self.alternative = 0
+        self._choices = [tuple(lines) for lines in choices]
+        self._extended = asyncio.Event()
         self._caller = caller
         self._tracker = tracker or Tracker(caller._transport, caller)
         self._on_notice = on_notice
@@ -46,7 +50,7 @@ class AsyncHold:
         self._interval = self._ttl / RENEWALS_PER_TTL
         self._renewed_at = 0.0
         self._tasks: list[asyncio.Task[None]] = []
-        self._delivery: asyncio.Task[None] | None = None
+        self._deliveries: list[asyncio.Task[None]] = []
         self._ended = asyncio.Event()
         self._entered_by: asyncio.Task[Any] | None = None
         self._skip_release = False
@@ -57,6 +61,21 @@ class AsyncHold:
     def granted(self) -> bool:
         """Whether the ledger granted it; False if the client failed open."""
         return self.id is not None
+
+    @property
+    def lines(self) -> tuple[Line, ...]:
+        """The lines of the granted alternative, as they were requested."""
+        return self._choices[self.alternative]
+
+    async def extend(self, run_time: float) -> None:
+        """Lets it end `run_time` seconds from now. It is rejected after a notice or a commit."""
+        hold_id = self._granted_id()
+        request = v1.UpdateHoldRequest(hold_id=hold_id, run_ms=milliseconds(run_time, "run_time"))
+        self._extended.set()
+        await self._caller.call(rpc.Ledger.UpdateHold, request)
+        # The old end may have cut its time to live. The regular renewals report a failure.
+        with suppress(QuorateError):
+            await self._renew(hold_id)
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is lost, committed or left, or for `timeout` seconds. Returns whether it is lost."""
@@ -82,10 +101,9 @@ class AsyncHold:
         after the hold has expired. `estimated` marks them as an estimate on the statement. Under a markup, the
         reported `cost` replaces the prices.
         """
-        if not self.granted:
-            raise Fault("the ledger has not granted this hold", "NOT_GRANTED") from self.outage
+        hold_id = self._granted_id()
         request = v1.CommitRequest(
-            hold_id=self.id, lines=encode(v1.HoldAmount, lines), close=close, force=force, actual=actual, labels=labels
+            hold_id=hold_id, lines=encode(v1.HoldAmount, lines), close=close, force=force, actual=actual, labels=labels
         )
         request.estimated, request.cost = estimated, encode_cost(cost)
         # If this commit fails, actual use can still be charged to an expired hold, but not to a released one.
@@ -116,10 +134,9 @@ class AsyncHold:
         # The ledger has said that there is no room, so a waiter never fails open.
         if hold.state == v1.HOLD_STATE_WAITING:
             await self._wait(hold)
-        self.id = hold.hold_id
+        self.id, self.alternative = hold.hold_id, hold.alternative
         self._tasks.append(asyncio.create_task(self._keep_alive(self.id)))
-        if self._request.preemptible:
-            self._tasks.append(asyncio.create_task(self._follow_preemption(hold)))
+        self._tasks.append(asyncio.create_task(self._follow_notices(hold)))
         return self
 
     async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
@@ -131,6 +148,11 @@ class AsyncHold:
             raise error
         if error and raised is not None and raised is not error:
             raised.add_note(f"hold {self.id} was not released: {error}")
+
+    def _granted_id(self) -> int:
+        if self.id is None:
+            raise Fault("the ledger has not granted this hold", "NOT_GRANTED") from self.outage
+        return self.id
 
     async def _abandon(self, raised: BaseException) -> None:
         """For a blocking caller whose entry was interrupted: waits for its cleanup, or undoes its success."""
@@ -147,7 +169,8 @@ class AsyncHold:
         if not is_waiting and (response.replayed or now() > self._renewed_at + self._interval):
             await self._renew(response.hold_id)
         state = v1.HOLD_STATE_WAITING if is_waiting else v1.HOLD_STATE_HELD
-        return v1.Hold(hold_id=response.hold_id, state=state, revision=0 if response.replayed else response.revision)
+        revision = 0 if response.replayed else response.revision
+        return v1.Hold(hold_id=response.hold_id, state=state, revision=revision, alternative=response.alternative)
 
     async def _send(self) -> v1.ReserveResponse:
         call = self._caller.call(rpc.Ledger.Reserve, self._request)
@@ -218,41 +241,73 @@ class AsyncHold:
         await self._caller.call(rpc.Ledger.Renew, request, attempt_timeout=self._interval)
         self._renewed_at = sent_at
 
+    async def _renew_by(self, hold_id: int, deadline: float) -> None:
+        while True:
+            try:
+                async with asyncio.timeout_at(deadline), self._lock:
+                    return await self._renew(hold_id)
+            except (Fault, OutcomeUnknown) as error:
+                is_backpressure = "OVERLOADED" in (error.reason, getattr(error.__cause__, "reason", ""))
+                if not error.is_outage and not is_backpressure:
+                    raise
+
     async def _keep_alive(self, hold_id: int) -> None:
         try:
             while True:
                 await asyncio.sleep(self._renewed_at + self._interval - asyncio.get_running_loop().time())
-                try:
-                    async with asyncio.timeout_at(self._renewed_at + self._ttl), self._lock:
-                        await self._renew(hold_id)
-                except (Fault, OutcomeUnknown) as error:
-                    is_backpressure = "OVERLOADED" in (error.reason, getattr(error.__cause__, "reason", ""))
-                    if not error.is_outage and not is_backpressure:
-                        raise
+                await self._renew_by(hold_id, self._renewed_at + self._ttl)
         except TimeoutError as error:
             self._lose("it could not be renewed within its time to live", error)
         except Exception as error:  # noqa: BLE001 - a token callback may raise anything, and the user must hear of it
             self._lose(str(error), error)
 
-    async def _follow_preemption(self, hold: v1.Hold) -> None:
+    async def _follow_notices(self, hold: v1.Hold) -> None:
+        why = "it was closed"
         try:
-            await self._tracker.follow(hold, lambda _: is_closed(hold) or hold.notice_ends_at_ms > 0, self._interval)
-            ends_at = await self._announce(hold) if hold.notice_ends_at_ms else None
-            # Renewals succeed until the notice ends, but do not outlast it.
+            if not (self._request.preemptible or self._request.run_ms):
+                await self._await_run_time(hold)
             with suppress(TimeoutError):
-                async with asyncio.timeout_at(None if self._request.confirm_release else ends_at):
-                    await self._tracker.follow(hold, is_closed, self._interval)
+                while not is_closed(hold):
+                    if hold.notice_ends_at_ms:
+                        why = "its run time ended" if hold.notice_ends_at_ms == hold.ends_at_ms else "it was preempted"
+                        await self._outlast_notice(hold)
+                    else:
+                        self.notice, why = None, "it was closed"
+                        await self._await_change(hold)
             async with self._lock:
-                self._lose("it was preempted" if self.notice else "it was closed")
+                self._lose(why)
         except Exception as error:  # noqa: BLE001 - as in _keep_alive
             self._lose(str(error), error)
+
+    async def _await_run_time(self, hold: v1.Hold) -> None:
+        """A grant does not tell of the run time that a quota gave it. Brief holds are spared the read."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(0 if self._on_notice else POLL_SECONDS):
+                await self._extended.wait()
+        if not await self._tracker.has_run_time(hold.hold_id):
+            await self._extended.wait()
+
+    async def _await_change(self, hold: v1.Hold) -> None:
+        known = hold.notice_ends_at_ms
+        await self._tracker.follow(hold, lambda _: is_closed(hold) or hold.notice_ends_at_ms != known, self._interval)
+
+    async def _outlast_notice(self, hold: v1.Hold) -> None:
+        """Raises `TimeoutError` if the notice ends before it is withdrawn or replaced."""
+        ends_at = await self._announce(hold)
+        if self._request.confirm_release:
+            return await self._await_change(hold)
+        async with asyncio.timeout_at(ends_at):
+            await self._await_change(hold)
+        # A renewal during the notice did not outlast it.
+        if not is_closed(hold):
+            await self._renew_by(hold.hold_id, ends_at)
 
     async def _announce(self, hold: v1.Hold) -> float:
         ends_at = await self._tracker.local_time(hold.notice_ends_at_ms)
         deadline = time.monotonic() + ends_at - asyncio.get_running_loop().time()
         self.notice = Notice(hold.hold_id, hold.notice_ends_at_ms, deadline)
         if self._on_notice:
-            self._delivery = asyncio.create_task(deliver(self.notice, self._on_notice))
+            self._deliveries.append(asyncio.create_task(deliver(self.notice, self._on_notice)))
         return ends_at
 
     async def _stop_renewing(self) -> None:

@@ -1,4 +1,4 @@
-"""The notice of a preemption, and its delivery to a callback."""
+"""The notice of a preemption or of the end of a run time, and its delivery to a callback."""
 
 import asyncio
 import inspect
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Notice:
-    """A hold was preempted. Its notice ends at `ends_at_ms` in log time, and at `deadline` by `time.monotonic`."""
+    """A hold must end. Its notice ends at `ends_at_ms` in log time, and at `deadline` by `time.monotonic`."""
 
     hold_id: int
     ends_at_ms: int

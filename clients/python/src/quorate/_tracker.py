@@ -12,6 +12,8 @@ from ._transport import Transport
 from ._watch import AsyncWatch
 
 KINDS = ["reserved", "dequeued", "preempted", "released", "expired"]
+# An older node refuses a filter with this kind.
+WITHDRAWAL, WITHDRAWAL_SINCE = "notice_withdrawn", 15
 # A node bounds the watches of a principal, and the streams of the connection that renewals need too.
 MAX_WATCHES = 64
 POLL_SECONDS = 1.0
@@ -28,11 +30,16 @@ def _apply(event: v1.Event, hold: v1.Hold) -> None:
     match event.WhichOneof("body"):
         case "reserved":
             hold.state, hold.expires_at_ms = v1.HOLD_STATE_HELD, event.reserved.expires_at_ms
+            hold.alternative = event.reserved.terms.alternative
         case "dequeued":
             is_cancelled = event.dequeued.cause == v1.WAIT_END_CANCELLED
             hold.state = v1.HOLD_STATE_RELEASED if is_cancelled else v1.HOLD_STATE_EXPIRED
         case "preempted":
             hold.notice_ends_at_ms = event.preempted.notice_ends_at_ms
+            if event.preempted.cause == v1.NOTICE_CAUSE_RUN_TIME:
+                hold.ends_at_ms = hold.notice_ends_at_ms
+        case "notice_withdrawn":
+            hold.notice_ends_at_ms = 0
         case "released" if not event.released.HasField("after"):
             hold.state = v1.HOLD_STATE_RELEASED
         case "expired" if not event.expired.HasField("after"):
@@ -45,6 +52,7 @@ class Tracker:
         self._transport = transport
         self._caller = caller
         self._watches = asyncio.Semaphore(MAX_WATCHES)
+        self._kinds = KINDS
 
     async def follow(self, hold: v1.Hold, until: Condition, interval: float) -> None:
         """Updates the state and notice of `hold` until it meets the condition. Without a revision it is read first."""
@@ -61,14 +69,24 @@ class Tracker:
             if not until(hold):
                 await asyncio.sleep(min(interval, POLL_SECONDS))
 
+    async def has_run_time(self, hold_id: int) -> bool:
+        """True also if it has expired, which hides its run time. False if the caller may not read it."""
+        with suppress(QuorateError):
+            _, response = await self._read(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=hold_id))
+            return response.hold.ends_at_ms > 0 or response.hold.state == v1.HOLD_STATE_EXPIRED
+        return False
+
     async def local_time(self, log_time_ms: int) -> float:
         """The time of the event loop, erring early. The local time of day may be wrong."""
         sent_at, time = await self._read(rpc.Cluster.GetTime, v1.GetTimeRequest())
+        # Every notice passes here before its withdrawal is watched for.
+        if time.cluster_version >= WITHDRAWAL_SINCE:
+            self._kinds = [*KINDS, WITHDRAWAL]
         return sent_at + (log_time_ms - time.log_time_ms) / 1000
 
     async def _watch(self, hold: v1.Hold, until: Condition, interval: float) -> v1.Event | None:
         """The event that met the condition, or None if the watch failed."""
-        wanted = v1.EventFilter(hold_id=hold.hold_id, kinds=KINDS)
+        wanted = v1.EventFilter(hold_id=hold.hold_id, kinds=self._kinds)
         watch = AsyncWatch(self._transport, v1.WatchRequest(filter=wanted, from_revision=hold.revision + 1))
         with suppress(QuorateError, TimeoutError):
             async with self._watches, AsyncExitStack() as stack:
@@ -85,6 +103,7 @@ class Tracker:
         _, response = await self._read(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=hold.hold_id))
         hold.state, hold.notice_ends_at_ms = response.hold.state, response.hold.notice_ends_at_ms
         hold.revision, hold.expires_at_ms = response.revision, response.hold.expires_at_ms
+        hold.alternative, hold.ends_at_ms = response.hold.alternative, response.hold.ends_at_ms
 
     async def _read(self, method: Method[Request, Response], request: Request) -> tuple[float, Response]:
         """Outlasts outages, as a waiter does. Also returns when the successful call began."""
