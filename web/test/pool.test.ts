@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import type { Page } from "playwright-core";
 import { createKey, initAuth, signIn } from "./support/auth";
-import { button, card, confirm, field, link, sees } from "./support/browser";
+import { button, card, confirm, field, gone, link, sees } from "./support/browser";
 import { quotaPage, readQuota } from "./support/ledger";
 import type { Node } from "./support/node";
 import { scenario } from "./support/scenario";
@@ -8,11 +9,11 @@ import { scenario } from "./support/scenario";
 /** A waiter may leave between the read of the queue and that of its obstacle. */
 const expected = /status of 4.*\/queue\/\d+/;
 
-async function pool(node: Node): Promise<void> {
+async function pool(node: Node, more = {}): Promise<void> {
   const policies = {
-    pool: { limit: "16", notice: "1h" },
+    pool: { limit: "16", notice: "1h", half_life: "3650d" },
     "pool/a": { limit: "inherit", guarantee: "8" },
-    "pool/b": { limit: "12", guarantee: "8", lend: "6", weight: "2.5", notice: "0s" },
+    "pool/b": { limit: "12", guarantee: "8", lend: "6", weight: "2.5", notice: "0s", ...more },
   };
   const scopes = Object.entries(policies).map(([path, policy]) => ({ path, quotas: [{ resource: "vcpus", policy }] }));
   await node.call("POST", "/plans/apply", { plan: { scopes } });
@@ -21,6 +22,12 @@ async function pool(node: Node): Promise<void> {
 async function reserve(node: Node, scope: string, amount: string, terms: object, status?: number): Promise<number> {
   const body = { lines: [{ scope, resource: "vcpus", amount }], ...terms };
   return (await node.call<{ hold_id: number }>("POST", "/holds", body, { status })).hold_id;
+}
+
+/** Runs the equivalent command of the open dialog as a dry run. */
+async function triesCommand(page: Page, node: Node, text: RegExp): Promise<void> {
+  const line = await page.getByRole("dialog").getByText(text).innerText();
+  await node.shell(line.replace(/^quorate \w+ \w+/, "$& --preview"));
 }
 
 scenario("a pool shows its shares, its queue and a reclaim", { expected }, async (page, node) => {
@@ -33,7 +40,7 @@ scenario("a pool shows its shares, its queue and a reclaim", { expected }, async
   const rows = await card(page, "Pool").locator("tbody tr").allInnerTexts();
   assert.deepEqual(
     rows.map((row) => row.trim().replace(/\s+/g, " ")),
-    ["pool 16 0 4 12 0", "pool/a 8 4 0 12 0", "pool/b 8 0 8 0 0"],
+    ["pool 16 0 – 4 12 0", "pool/a 8 4 0 0 12 0", "pool/b 8 0 0 8 0 0"],
   );
   await sees(card(page, "Holds"), /Preemptible\s*sweep/);
   await sees(
@@ -65,6 +72,7 @@ scenario("a pool shows its shares, its queue and a reclaim", { expected }, async
     page.getByRole("row"),
     /Queued.*waits for 8 vcpus at pool\/b/,
     `must make room for hold ${serve} by`,
+    "as a guarantee is reclaimed",
     /Earmarked.*the room of its victims/,
     /Dequeued.*later.*cancelled/,
   );
@@ -73,9 +81,13 @@ scenario("a pool shows its shares, its queue and a reclaim", { expected }, async
 });
 
 scenario("an edit keeps the sharing fields that it does not change", {}, async (page, node) => {
-  await pool(node);
+  await pool(node, { max_run: "4h", half_life: "2h" });
   await page.goto(quotaPage("pool/b"));
-  await sees(card(page, "Policy"), /Guarantee\s*8\s*Lending limit\s*6\s*Weight\s*2.5\s*Notice\s*0s/);
+  await sees(
+    card(page, "Policy"),
+    /Guarantee\s*8\s*Lending limit\s*6\s*Weight\s*2.5\s*Notice\s*0s/,
+    /Longest run\s*4h\s*Half-life\s*2h/,
+  );
   const edit = async (label: string, value: string) => {
     await button(page, "Edit policy").click();
     await field(page, label).fill(value);
@@ -87,6 +99,49 @@ scenario("an edit keeps the sharing fields that it does not change", {}, async (
   assert.deepEqual(await edit("Limit", "14"), ["14", "8", "6", "2.5", 0]);
   assert.deepEqual(await edit("Guarantee", "7"), ["14", "7", "6", "2.5", 0]);
   assert.deepEqual(await edit("Notice", ""), ["14", "7", "6", "2.5", undefined]);
+  await sees(card(page, "Policy"), /Longest run\s*4h\s*Half-life\s*2h/);
+  await button(page, "Edit policy").click();
+  await field(page, "Longest run").fill("1h");
+  await field(page, "Half-life").fill("");
+  await triesCommand(page, node, /--max-run 1h --half-life none/);
+  await confirm(page, "Apply");
+  const { max_run_ms, half_life_ms } = await readQuota(node, "pool/b");
+  assert.deepEqual([max_run_ms, half_life_ms], [3_600_000, undefined]);
+});
+
+scenario("an operator sees when a waiter starts, and changes its priority", { expected }, async (page, node) => {
+  await pool(node);
+  await reserve(node, "pool/a", "8", { job: "train", run: "4h" });
+  const alternatives = [{ lines: [{ scope: "pool/a", resource: "vcpus", amount: "4" }] }];
+  const next = await reserve(node, "pool/a", "8", { job: "next", wait: "1d", run: "2h", alternatives });
+  await page.goto(quotaPage("pool"));
+  await sees(card(page, "Holds"), /train.*run ends in/);
+  await sees(card(page, "Waiters"), /8 of pool\/a.*or 4 of pool\/a.*for 2h.*Reclaims nothing: .+Estimated start in/);
+  await button(page, `Change the priority of waiter ${next}`).click();
+  await field(page, "Priority").fill("-3");
+  await triesCommand(page, node, /quorate queue prioritize.*-3/);
+  await confirm(page, "Apply");
+  await sees(card(page, "Waiters"), "Priority -3");
+  await page.goto("/#/events?kind=queue");
+  await sees(page.getByRole("row"), /Hold updated.*now has priority -3/, "or 4 vcpus at pool/a, to run for 2h");
+});
+
+scenario("an operator reclaims after a cut, and a raise withdraws the notice", {}, async (page, node) => {
+  await pool(node);
+  await reserve(node, "pool/a", "12", { job: "sweep", preemptible: true });
+  const limit = (limit: string) =>
+    node.call("PUT", "/scopes/pool%2Fa/quotas/vcpus", { policy: { limit, guarantee: "8" } });
+  await limit("10");
+  await page.goto(quotaPage("pool/a"));
+  await button(page, "Reclaim").click();
+  await sees(card(page, "Preview"), /Preempted.*sweep.*as a quota is over its limit/);
+  await triesCommand(page, node, /quorate queue reclaim/);
+  await confirm(page, "Give notice");
+  await sees(card(page, "Holds"), /Preempted\s*sweep/);
+  await limit("12");
+  await gone(button(page, "Reclaim"));
+  await page.goto("/#/events?kind=queue");
+  await sees(page.getByRole("row"), /Notice withdrawn.*sweep.*runs on/);
 });
 
 scenario("an overdue hold is marked, and can be alerted on", {}, async (page, node) => {
@@ -115,7 +170,7 @@ scenario(
     const token = await createKey(node, "ada", "viewer", "pool/a");
     await page.goto("/#/queue");
     await signIn(page, token);
-    await sees(card(page, "Waiters"), "without room (guaranteed to others)");
+    await sees(card(page, "Waiters"), "without room (guaranteed to others)", "No estimated start");
     assert.equal(await card(page, "Waiters").getByRole("button").count(), 0);
   },
 );

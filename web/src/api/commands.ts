@@ -100,6 +100,12 @@ export const cancelSchedule = (quota: QuotaName, id: number) =>
 
 export const releaseHold = (id: number) => post(`/holds/${id}/release`, {}, { verb: "release", args: [id] });
 
+export const setPriority = (id: number, priority: string) =>
+  post(`/holds/${id}/update`, { priority }, { verb: "queue prioritize", args: [id, priority] });
+
+export const reclaim = ({ scope, resource }: QuotaName) =>
+  post("/reclaim", { scope, resource }, { verb: "queue reclaim", args: [scope, resource] });
+
 // ---- Templates, plans and rules
 
 /** `version` is the one that is replaced, or 0. */

@@ -123,7 +123,12 @@ export interface components {
       notice_ends_at?: string;
       lasting: boolean;
       defer_cost: boolean;
+      alternative: number;
+      ends_at?: string;
       notes: string[];
+    };
+    Alternative: {
+      lines: components["schemas"]["Line"][];
     };
     AmendCreditRequest: {
       request_id: string;
@@ -306,6 +311,8 @@ export interface components {
       enable_invoices?: components["schemas"]["EnableInvoicesRequest"];
       disable_invoices?: components["schemas"]["DisableInvoicesRequest"];
       close_invoices?: components["schemas"]["CloseInvoicesRequest"];
+      update_hold?: components["schemas"]["UpdateHoldRequest"];
+      reclaim?: components["schemas"]["ReclaimRequest"];
     };
     BatchRequest: {
       request_id: string;
@@ -1070,6 +1077,11 @@ export interface components {
       invoices_enabled?: components["schemas"]["Enrollment"];
       invoices_disabled?: components["schemas"]["Enrollment"];
       statements_issued?: components["schemas"]["InvoicesClosed"];
+      notice_withdrawn?: components["schemas"]["NoticeWithdrawn"];
+      hold_updated?: components["schemas"]["HoldUpdated"];
+    };
+    EventAlternative: {
+      lines: components["schemas"]["EventLine"][];
     };
     EventLine: {
       scope_id: number;
@@ -1100,6 +1112,8 @@ export interface components {
       victims: components["schemas"]["Hold"][];
       victims_omitted: number;
       revision: number;
+      no_reclaim_reason: string;
+      estimated_start?: string;
     };
     ExportEventsResponse: {
       first_revision: number;
@@ -1342,11 +1356,19 @@ export interface components {
       defer_cost: boolean;
       lease: boolean;
       epoch_id: number;
+      ends_at?: string;
+      run_ms: number;
+      alternative: number;
+      unacknowledged: boolean;
+      alternatives: components["schemas"]["HoldAlternative"][];
       key: string;
     };
     HoldAfter: {
       lines: components["schemas"]["EventLine"][];
       expires_at?: string;
+    };
+    HoldAlternative: {
+      lines: components["schemas"]["HoldLine"][];
     };
     HoldAmount: {
       scope: string;
@@ -1380,6 +1402,12 @@ export interface components {
       actor: string;
       consumer: string;
       job: string;
+    };
+    HoldUpdated: {
+      hold_id: number;
+      lines: components["schemas"]["EventLine"][];
+      origin?: components["schemas"]["HoldOrigin"];
+      priority?: number;
     };
     Holder: {
       hold_id: number;
@@ -1434,6 +1462,13 @@ export interface components {
       receipt?: components["schemas"]["Receipt"];
       refund?: components["schemas"]["RefundReceipt"];
       reported?: components["schemas"]["ReportedCost"];
+    };
+    JobTerms: {
+      ends_at?: string;
+      notice_at?: string;
+      declared: boolean;
+      alternative: number;
+      acknowledge_by?: string;
     };
     LeaseReported: {
       hold_id: number;
@@ -1733,6 +1768,11 @@ export interface components {
       quorum_lost: boolean;
       no_backup: boolean;
     };
+    NoticeWithdrawn: {
+      hold_id: number;
+      lines: components["schemas"]["EventLine"][];
+      origin?: components["schemas"]["HoldOrigin"];
+    };
     Notification: {
       revision: number;
       log_time?: string;
@@ -1870,6 +1910,8 @@ export interface components {
       weight: string;
       notice_ms?: number;
       label_caps: string[];
+      max_run_ms?: number;
+      half_life_ms?: number;
     };
     Posting: {
       scope_id: number;
@@ -1887,6 +1929,8 @@ export interface components {
       origin?: components["schemas"]["HoldOrigin"];
       claimant_id: number;
       notice_ends_at?: string;
+      /** @enum {string} */
+      cause?: "guarantee" | "guest" | "priority" | "booking" | "cut" | "run_time";
     };
     PreemptionOverdue: {
       hold_id: number;
@@ -2003,6 +2047,9 @@ export interface components {
       };
       lasting: boolean;
       defer_cost: boolean;
+      run_ms?: number;
+      acknowledge_within_ms?: number;
+      alternatives: components["schemas"]["EventAlternative"][];
     };
     Quota: {
       id: string;
@@ -2064,6 +2111,8 @@ export interface components {
       share?: components["schemas"]["Share"];
       label_caps: string[];
       label_cap_windows: components["schemas"]["CapWindow"][];
+      max_run_ms?: number;
+      half_life_ms?: number;
       notes: string[];
       obtainable?: string;
       hidden_limit: boolean;
@@ -2248,6 +2297,13 @@ export interface components {
       /** @enum {string} */
       basis?: "estimated" | "forfeited" | "refunded";
       lines: components["schemas"]["ChargeLine"][];
+    };
+    ReclaimRequest: {
+      request_id: string;
+      scope: string;
+      resource: string;
+      validate_only: boolean;
+      key: string;
     };
     Recommendation: {
       /** @enum {string} */
@@ -2557,6 +2613,7 @@ export interface components {
       hold_id: number;
       expires_at?: string;
       origin?: components["schemas"]["HoldOrigin"];
+      terms?: components["schemas"]["JobTerms"];
     };
     Repayment: {
       scope_id: number;
@@ -2638,6 +2695,9 @@ export interface components {
       defer_cost: boolean;
       lease: boolean;
       cost: string;
+      alternatives: components["schemas"]["Alternative"][];
+      run_ms?: number;
+      acknowledge_within_ms?: number;
       if_unchanged?: components["schemas"]["HoldCondition"];
     };
     ReserveResponse: {
@@ -2655,6 +2715,7 @@ export interface components {
       displaced_omitted: number;
       ttl_ms: number;
       held_cost: string;
+      alternative: number;
       notes: string[];
       charge_id: number;
     };
@@ -2679,6 +2740,7 @@ export interface components {
       lasting: boolean;
       defer_cost: boolean;
       lease: boolean;
+      terms?: components["schemas"]["JobTerms"];
     };
     ResetQuotaRequest: {
       request_id: string;
@@ -2937,6 +2999,7 @@ export interface components {
       earmarked: string;
       share_per_mille?: number;
       notice_ms: number;
+      average_borrowed: string;
     };
     SignIn: {
       auth_enabled: boolean;
@@ -3137,6 +3200,16 @@ export interface components {
       validate_only: boolean;
       key: string;
     };
+    UpdateHoldRequest: {
+      request_id: string;
+      hold_id: number;
+      validate_only: boolean;
+      priority?: number;
+      run_ms?: number;
+      acknowledge: boolean;
+      key: string;
+      hold_key: string;
+    };
     UpdateResourceRequest: {
       request_id: string;
       resource: string;
@@ -3307,6 +3380,7 @@ export type AlertNotice = components["schemas"]["AlertNotice"];
 export type AlertSilenced = components["schemas"]["AlertSilenced"];
 export type AlertStatus = components["schemas"]["AlertStatus"];
 export type Allocation = components["schemas"]["Allocation"];
+export type Alternative = components["schemas"]["Alternative"];
 export type AmendCreditRequest = components["schemas"]["AmendCreditRequest"];
 export type ApiKey = components["schemas"]["ApiKey"];
 export type ApiKeyResponse = components["schemas"]["ApiKeyResponse"];
@@ -3402,6 +3476,7 @@ export type EnableInvoicesRequest = components["schemas"]["EnableInvoicesRequest
 export type Enrollment = components["schemas"]["Enrollment"];
 export type EpochStarted = components["schemas"]["EpochStarted"];
 export type Event = components["schemas"]["Event"];
+export type EventAlternative = components["schemas"]["EventAlternative"];
 export type EventLine = components["schemas"]["EventLine"];
 export type EventsCompacted = components["schemas"]["EventsCompacted"];
 export type ExchangedCode = components["schemas"]["ExchangedCode"];
@@ -3444,11 +3519,13 @@ export type GrantRoleRequest = components["schemas"]["GrantRoleRequest"];
 export type HistoryPoint = components["schemas"]["HistoryPoint"];
 export type Hold = components["schemas"]["Hold"];
 export type HoldAfter = components["schemas"]["HoldAfter"];
+export type HoldAlternative = components["schemas"]["HoldAlternative"];
 export type HoldAmount = components["schemas"]["HoldAmount"];
 export type HoldCondition = components["schemas"]["HoldCondition"];
 export type HoldDrift = components["schemas"]["HoldDrift"];
 export type HoldLine = components["schemas"]["HoldLine"];
 export type HoldOrigin = components["schemas"]["HoldOrigin"];
+export type HoldUpdated = components["schemas"]["HoldUpdated"];
 export type Holder = components["schemas"]["Holder"];
 export type HolderSum = components["schemas"]["HolderSum"];
 export type IdempotencyStatus = components["schemas"]["IdempotencyStatus"];
@@ -3456,6 +3533,7 @@ export type InitAuthRequest = components["schemas"]["InitAuthRequest"];
 export type InitializeResponse = components["schemas"]["InitializeResponse"];
 export type InvoicesClosed = components["schemas"]["InvoicesClosed"];
 export type Itemization = components["schemas"]["Itemization"];
+export type JobTerms = components["schemas"]["JobTerms"];
 export type LeaseReported = components["schemas"]["LeaseReported"];
 export type LimitOverride = components["schemas"]["LimitOverride"];
 export type LimitScaled = components["schemas"]["LimitScaled"];
@@ -3498,6 +3576,7 @@ export type Member = components["schemas"]["Member"];
 export type MoveNodeResponse = components["schemas"]["MoveNodeResponse"];
 export type MoveScopeRequest = components["schemas"]["MoveScopeRequest"];
 export type NodeStatus = components["schemas"]["NodeStatus"];
+export type NoticeWithdrawn = components["schemas"]["NoticeWithdrawn"];
 export type Notification = components["schemas"]["Notification"];
 export type OverrideQuotaRequest = components["schemas"]["OverrideQuotaRequest"];
 export type OverrideSwitched = components["schemas"]["OverrideSwitched"];
@@ -3549,6 +3628,7 @@ export type QuotaUsage = components["schemas"]["QuotaUsage"];
 export type QuotaVersion = components["schemas"]["QuotaVersion"];
 export type RebuildProjectionResponse = components["schemas"]["RebuildProjectionResponse"];
 export type Receipt = components["schemas"]["Receipt"];
+export type ReclaimRequest = components["schemas"]["ReclaimRequest"];
 export type Recommendation = components["schemas"]["Recommendation"];
 export type ReconcileResponse = components["schemas"]["ReconcileResponse"];
 export type ReconcileSkipped = components["schemas"]["ReconcileSkipped"];
@@ -3673,6 +3753,7 @@ export type Unchanged = components["schemas"]["Unchanged"];
 export type UnlockQuotaRequest = components["schemas"]["UnlockQuotaRequest"];
 export type UnusedRequestIds = components["schemas"]["UnusedRequestIds"];
 export type UpdateClusterSettingsRequest = components["schemas"]["UpdateClusterSettingsRequest"];
+export type UpdateHoldRequest = components["schemas"]["UpdateHoldRequest"];
 export type UpdateResourceRequest = components["schemas"]["UpdateResourceRequest"];
 export type UpdateScopeRequest = components["schemas"]["UpdateScopeRequest"];
 export type UpgradeClusterRequest = components["schemas"]["UpgradeClusterRequest"];

@@ -12,6 +12,7 @@ export type QuotaStatus = NonNullable<schema.Quota["status"]>;
 export type Rule = NonNullable<schema.Blocking["rule"]>;
 export type LiveType = NonNullable<schema.LiveMessage["type"]>;
 export type Earmark = NonNullable<schema.Waiter["earmark"]>;
+export type NoticeCause = NonNullable<schema.Preempted["cause"]>;
 export type QuotaSource = NonNullable<schema.QuotaAssignment["source"]>;
 export type Severity = NonNullable<schema.Alert["severity"]>;
 

@@ -15,10 +15,7 @@ export function CancelDialog({ hold }: { hold: Hold }) {
       change={releaseHold(hold.hold_id)}
       effect={cancels}
     >
-      <p>
-        {hold.job ? <strong>{hold.job}</strong> : "The request"} loses its place. Holds that were preempted for it stay
-        preempted.
-      </p>
+      <p>{hold.job ? <strong>{hold.job}</strong> : "The request"} loses its place.</p>
     </ChangeDialog>
   );
 }

@@ -9,7 +9,8 @@ import { Ago, In } from "./Time";
 
 export function Preemption({ hold }: { hold: Hold }) {
   if (hold.overdue) return <Badge tone="danger">Overdue</Badge>;
-  if (hold.notice_ends_at) return <Badge tone="warning">Preempted</Badge>;
+  if (hold.notice_ends_at)
+    return <Badge tone="warning">{hold.notice_ends_at === hold.ends_at ? "Ending" : "Preempted"}</Badge>;
   return hold.preemptible ? <Badge>Preemptible</Badge> : null;
 }
 
@@ -37,7 +38,16 @@ export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?
             <Ago time={hold.created_at} />
           </td>
           <td class="muted">
-            {hold.expires_at ? <In time={hold.expires_at} /> : !hold.notice_ends_at && "never"}
+            {hold.expires_at && hold.expires_at !== hold.ends_at ? (
+              <In time={hold.expires_at} />
+            ) : (
+              !hold.notice_ends_at && !hold.ends_at && "never"
+            )}
+            {hold.ends_at && hold.ends_at !== hold.notice_ends_at && (
+              <div>
+                run ends <In time={hold.ends_at} />
+              </div>
+            )}
             {hold.notice_ends_at && (
               <div>
                 notice {hold.overdue ? "ended" : "ends"} <In time={hold.notice_ends_at} />

@@ -2,11 +2,12 @@ import { explainWaiter, queue } from "../api/reads";
 import type { Hold, QuotaName, Waiter } from "../api/types";
 import { may } from "../auth/rights";
 import { CancelDialog } from "../changes/CancelDialog";
+import { PriorityDialog } from "../changes/PoolDialogs";
 import { briefly } from "../events/Explanation";
-import { EARMARKS } from "../events/queue";
+import { choicesOf, EARMARKS } from "../events/queue";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
-import { count, plural, words } from "../lib/format";
+import { count, duration, plural, words } from "../lib/format";
 import { unitOf } from "../lib/money";
 import { DialogButton } from "./Dialog";
 import { Figure } from "./Figure";
@@ -43,11 +44,15 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
         </div>
       </td>
       <td>
-        {hold.lines.map((line) => (
-          <div key={`${line.scope}:${line.resource}`}>
-            <Figure value={line.held} unit={unitOf(line.resource)} /> of <QuotaLink quota={line} />
-          </div>
-        ))}
+        {choicesOf(hold).map((lines, choice) =>
+          lines.map((line, index) => (
+            <div key={`${choice}:${index}`}>
+              {choice > 0 && index === 0 && "or "}
+              <Figure value={line.held} unit={unitOf(line.resource)} /> of <QuotaLink quota={line} />
+            </div>
+          )),
+        )}
+        {Boolean(hold.run_ms) && <div class="muted">for {duration(hold.run_ms)}</div>}
         {waiter.entitled && <Badge tone="ok">Entitled</Badge>} <Preemption hold={hold} />{" "}
         {hold.priority !== 0 && <Badge>Priority {hold.priority}</Badge>}
       </td>
@@ -62,6 +67,11 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
         </div>
       </td>
       <td class="number">
+        {hold.lines.every(({ scope }) => may("quotas", scope)) && (
+          <DialogButton label={`Change the priority of waiter ${hold.hold_id}`} dialog={<PriorityDialog hold={hold} />}>
+            Priority
+          </DialogButton>
+        )}{" "}
         {hold.lines.every(({ scope }) => may("settle", scope)) && (
           <DialogButton label={`Cancel waiter ${hold.hold_id}`} dialog={<CancelDialog hold={hold} />}>
             Cancel
@@ -76,6 +86,20 @@ function Obstacle({ id }: { id: number }) {
   const { data, error } = useQuery(id, (signal) => explainWaiter(id, signal));
   if (error || !data) return <span class="muted">{error?.message ?? "…"}</span>;
   const victims = data.victims.length + data.victims_omitted;
-  if (victims > 0) return <>The end of {plural(victims, "preempted hold")}</>;
-  return <>{data.obstacle ? briefly(data.obstacle) : "Its turn"}</>;
+  const obstacle = data.obstacle ? briefly(data.obstacle) : "Its turn";
+  return (
+    <>
+      {victims > 0 ? `The end of ${plural(victims, "preempted hold")}` : obstacle}
+      {data.no_reclaim_reason && <div class="muted">Reclaims nothing: {data.no_reclaim_reason}</div>}
+      <div class="muted">
+        {data.estimated_start ? (
+          <>
+            Estimated start <In time={data.estimated_start} />
+          </>
+        ) : (
+          "No estimated start"
+        )}
+      </div>
+    </>
+  );
 }

@@ -1,5 +1,5 @@
 import { Fragment } from "preact";
-import type { BookingCreated, Event, InvoicesClosed, PriceSet, Scheduled } from "../api/types";
+import type { BookingCreated, Event, InvoicesClosed, JobTerms, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
 import { count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { labelText } from "../lib/labels";
@@ -40,6 +40,7 @@ export function Summary({ event }: { event: Event }) {
           {lasting && ", lasting"}
           {defer_cost && ", cost deferred"}
           {queued_at && ", from the queue"}
+          {describeRun(event.reserved.terms)}
         </span>
       </>
     );
@@ -75,10 +76,18 @@ export function Summary({ event }: { event: Event }) {
       <>
         <Owner id={hold.hold_id} job={hold.origin?.job} />
         {back && `: ${back} given back`}
+        {describeRun(event.renewed?.terms)}
       </>
     );
   }
-  const queued = event.queued ?? event.earmarked ?? event.dequeued ?? event.preempted ?? event.preemption_overdue;
+  const queued =
+    event.queued ??
+    event.earmarked ??
+    event.dequeued ??
+    event.preempted ??
+    event.preemption_overdue ??
+    event.notice_withdrawn ??
+    event.hold_updated;
   if (queued)
     return (
       <>
@@ -201,6 +210,8 @@ function describePrice({ resource, budget, amount: price, labels }: PriceSet, is
 }
 
 const until = (end: string | undefined) => (end ? ` until ${dateTime(end)}` : "");
+
+const describeRun = (terms: JobTerms | undefined) => terms?.ends_at && `, runs${until(terms.ends_at)}`;
 
 function quotaDetail(event: Event): string | undefined {
   const unit = unitOf(event.touched[0]?.resource ?? "");

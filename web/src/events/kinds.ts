@@ -51,7 +51,8 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.alert_fired) return ["Alert fired", SEVERITY_TONES[event.alert_fired.severity ?? "warning"]];
   if (event.alert_resolved) return ["Alert resolved", "ok"];
   if (event.queued) return ["Queued", "info"];
-  if (event.preempted) return ["Preempted", "warning"];
+  if (event.preempted) return [event.preempted.cause === "run_time" ? "Ending" : "Preempted", "warning"];
+  if (event.notice_withdrawn) return ["Notice withdrawn", "ok"];
   if (event.preemption_overdue) return ["Overdue", "danger"];
   const kind = kindOf(event);
   if (["quota_locked", "clock_ended", "schedule_failed", "time_refused", "budget_exhausted"].includes(kind))

@@ -28,6 +28,8 @@ export function textsOf(policy: Partial<Policy> = {}) {
     lend: policy.lend ?? "",
     weight: policy.weight ?? "",
     notice: notice(policy.notice_ms),
+    max_run: duration(policy.max_run_ms),
+    half_life: duration(policy.half_life_ms),
     enforcement: String(policy.enforcement ?? "enforce"),
     on_reduce: String(policy.on_reduce ?? "freeze"),
     overcommit: policy.overcommit === "1" ? "" : (policy.overcommit ?? ""),

@@ -22,7 +22,10 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
   ],
   [
     "queue",
-    { title: "Queue and preemptions", kinds: ["queued", "earmarked", "dequeued", "preempted", "preemption_overdue"] },
+    {
+      title: "Queue and preemptions",
+      kinds: ["queued", "earmarked", "dequeued", "preempted", "preemption_overdue", "notice_withdrawn", "hold_updated"],
+    },
   ],
   [
     "policy",

@@ -4,6 +4,7 @@ import { BookDialog } from "../../changes/BookingDialogs";
 import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
 import { AddCreditDialog } from "../../changes/MoneyDialogs";
 import { DeleteQuotaDialog, PolicyDialog } from "../../changes/policy/PolicyDialogs";
+import { ReclaimDialog } from "../../changes/PoolDialogs";
 import { LendDialog, OverrideDialog } from "../../changes/ScheduleDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { useResources } from "../../hooks/useResources";
@@ -14,8 +15,10 @@ export function Actions({ quota }: { quota: Quota }) {
   const { scope, resource } = quota;
   const kind = useResources().find(resource)?.kind;
   const mayChange = mayChangeQuotas(scope);
+  const isOver = Number(quota.used) + Number(quota.held) > Number(quota.effective_limit);
   const actions = [
     kind === "capacity" && may("book", scope) && (["Book", <BookDialog scope={scope} resource={resource} />] as const),
+    kind === "capacity" && isOver && may("quotas", scope) && (["Reclaim", <ReclaimDialog quota={quota} />] as const),
     kind === "budget" &&
       may("credits", parentOf(scope)) &&
       (["Add credit", <AddCreditDialog quota={quota} />] as const),

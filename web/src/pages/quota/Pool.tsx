@@ -7,7 +7,7 @@ import { useList } from "../../hooks/useList";
 import { amount, words } from "../../lib/format";
 import { notice } from "../../lib/policy";
 
-const FIGURES = ["guaranteed", "borrowed", "idle", "preemptible", "earmarked"] as const;
+const FIGURES = ["guaranteed", "borrowed", "average_borrowed", "idle", "preemptible", "earmarked"] as const;
 const COLUMNS = ["Scope", "Use of the guarantee", ...FIGURES.map((figure) => `>${words(figure)}`)];
 
 const extent = ({ guaranteed, borrowed }: Share) => Number(guaranteed) + Number(borrowed);
