@@ -232,7 +232,7 @@ def test_a_manager_reclaims_after_a_cut(pool: Nodes, consumer: Nodes, manager: N
     assert "quotas" in run(consumer, "queue reclaim acme/ml h100", None)
     assert "a limit was cut" in run(manager, "queue reclaim acme/ml h100 --preview")
     assert events(pool, "preempted") == 0
-    assert "notice was given to 1 of its holds" in run(manager, "queue reclaim acme/ml h100")
+    assert "notices: 1" in run(manager, "queue reclaim acme/ml h100")
     assert get(consumer, hold)["notice_ends_at_ms"]
     assert "nothing to change" in run(manager, "queue reclaim acme/ml h100")
 

@@ -121,7 +121,7 @@ pub(super) fn threshold(text: &str) -> Result<u32, String> {
 pub(super) fn amount_or_none(text: &str) -> Result<String, String> {
     match text.to_ascii_lowercase().as_str() {
         "none" => Ok(String::new()),
-        _ => amount_of(text).map_err(|problem| format!("{problem}; 'none' says nothing of it")),
+        _ => amount_of(text).map_err(|problem| format!("{problem}; 'none' unsets it")),
     }
 }
 
@@ -129,7 +129,7 @@ pub(super) fn amount_or_none(text: &str) -> Result<String, String> {
 pub(super) fn span_or_none(text: &str) -> Result<u64, String> {
     match text.to_ascii_lowercase().as_str() {
         "none" => Ok(0),
-        _ => span(text).map_err(|problem| format!("{problem}; 'none' says nothing of it")),
+        _ => span(text).map_err(|problem| format!("{problem}; 'none' unsets it")),
     }
 }
 

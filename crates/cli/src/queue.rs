@@ -17,7 +17,7 @@ use super::{Context, Failure, arguments};
 pub enum QueueCommand {
     /// Show the waiters, in the order in which they would be examined now
     List(ListArgs),
-    /// Show the position of a waiter, and why it waits
+    /// Show the position of a waiter among those that you may see, and why it waits
     Explain(ExplainArgs),
     /// Change the priority of a waiter; needs the permission quotas
     Prioritize(PrioritizeArgs),
@@ -208,6 +208,9 @@ fn explanation(response: &v1::ExplainWaiterResponse, now_ms: u64) -> String {
     }
     let start = match response.estimated_start_ms {
         0 => "no estimate: holds ahead have no run time, or something other than room blocks it".to_owned(),
+        ms if ms > hold.deadline_ms => {
+            format!("estimated by {}, which is after its deadline", utc_and_distance(ms, now_ms))
+        }
         ms => format!("estimated by {}", utc_and_distance(ms, now_ms)),
     };
     rows.push(("start", start));

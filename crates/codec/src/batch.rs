@@ -29,12 +29,17 @@ const BATCH: u32 = 17;
 /// Tells repeats of a command from other commands: the start of the SHA-256 of its canonical
 /// encoding. Who asks is no part of it.
 pub fn fingerprint(command: &Command) -> Fingerprint {
-    if command.named_charges().next().is_some() || matches!(command.unkeyed(), Command::ReserveShared(_)) {
+    if command.named_charges().next().is_some() || may_need_acknowledgement(command) {
         return fingerprint_of(command::encode_logged(command));
     }
     let mut field = Vec::with_capacity(USUAL);
     write_command(&mut field, command);
     digest(&field)
+}
+
+#[inline]
+fn may_need_acknowledgement(command: &Command) -> bool {
+    matches!(command.unkeyed(), Command::ReserveShared(_) | Command::Conditional(_))
 }
 
 /// The fingerprint of a command in its canonical encoding. It leaves out attached receipts and the demand for an
@@ -101,7 +106,10 @@ impl Prepared {
         let (mut bytes, fingerprint) = begin(&request);
         let command = bytes.len();
         write_command(&mut bytes, &request.command);
-        request.fingerprint = digest(&bytes[command..]);
+        request.fingerprint = match may_need_acknowledgement(&request.command) {
+            true => self::fingerprint(&request.command),
+            false => digest(&bytes[command..]),
+        };
         bytes[fingerprint].copy_from_slice(&request.fingerprint);
         Self { request, bytes }
     }

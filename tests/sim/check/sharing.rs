@@ -76,7 +76,7 @@ impl Pool {
             }
             Some(Body::Renewed(it)) => {
                 self.holds.entry(it.hold_id).and_modify(|hold| {
-                    (hold.expires_at_ms, hold.terms) = (it.expires_at_ms, it.terms.or(hold.terms))
+                    (hold.expires_at_ms, hold.terms) = (it.expires_at_ms, it.terms.or(hold.terms));
                 });
                 require(it.expires_at_ms <= self.run_end(it.hold_id), "a renewal passes the run time")?;
             }

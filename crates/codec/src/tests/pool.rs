@@ -254,7 +254,12 @@ fn each_scheduling_field_changes_the_fingerprint() {
     let fingerprints = std::collections::BTreeSet::from(reservations().each_ref().map(batch::fingerprint));
     assert_eq!(fingerprints.len(), 7);
     let acknowledged = request(|it| (it.wait_ms, it.acknowledge_within_ms) = (Some(1), Some(2)));
-    assert!(fingerprints.contains(&batch::fingerprint(&command::decode(acknowledged).expect("a command"))));
+    let command = command::decode(acknowledged).expect("a command");
+    let prepared = batch::Prepared::new(Default::default(), "".into(), "".into(), command).request;
+    assert!(
+        fingerprints.contains(&prepared.fingerprint)
+            && prepared.fingerprint == batch::fingerprint(&prepared.command)
+    );
 }
 
 #[test]

@@ -158,7 +158,7 @@ impl Recorder<'_> {
     pub(crate) fn auto_create(&mut self, action: &Action<'_>, missing: &[Path]) -> Result<bool, Rejection> {
         let resources: BTreeSet<&Name> = match action {
             _ if self.state.automation.rules.is_empty() => return Ok(false),
-            Action::Reserve(it) => it.terms.lines().iter().map(|line| &line.resource).collect(),
+            Action::Reserve(it) => it.terms.choices().flatten().map(|line| &line.resource).collect(),
             Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
             _ => return Ok(false),
         };

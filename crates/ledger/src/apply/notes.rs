@@ -97,6 +97,15 @@ impl State {
             Body::Unchanged { .. } if let Action::AddCredit(add) = part_of(action, event) => {
                 self.note_kept_terms(event, add);
             }
+            Body::Reserved(it)
+                if let Some(run) = event.job.and_then(|job| job.run).filter(|run| !run.is_declared) =>
+            {
+                self.note_at(
+                    event,
+                    it.lines[0].scope,
+                    &format!("has a max-run, so this hold ends at {}", time_text(run.ends_at)),
+                );
+            }
             Body::BookingCreated { id, windows, .. } => self.note_renewals(event, *id, windows),
             Body::BookingExtended { id, window, previous_end, .. } => {
                 self.note_renewals(event, *id, &[Window { start: *previous_end, ..*window }]);
@@ -118,14 +127,14 @@ impl State {
             .map(|it| self.load_at(place, View::Projected) - it)
         {
             None => "it has no enforced limit of its own".to_owned(),
-            Some(..=0) => "the rest fits its limit".to_owned(),
+            Some(..=0) => "the holds without a notice fit its limit".to_owned(),
             Some(_) if count as usize >= reclaim::MAX_VICTIMS => "repeat this for the rest".to_owned(),
             Some(units) => format!(
                 "{} stay over its limit: firm holds and guarantees are not reclaimed",
                 self.zero(place.1).total(units)
             ),
         };
-        self.note_at(event, place.0, &format!("{name}: notice was given to {count} of its holds; {rest}"));
+        self.note_at(event, place.0, &format!("{name}, new notices: {count}; {rest}"));
     }
 
     fn note_kept_terms(&mut self, event: &FlatEvent<'_>, add: &AddCredit) {

@@ -41,15 +41,16 @@ fn checked_run(
     charges: &[Charge<'_>],
     asked: Option<u64>,
 ) -> Result<Option<u64>, Rejection> {
-    let bounds =
-        charges.iter().filter_map(|it| Some((it.quota()?.policy.sharing().max_run_ms?, it.resource)));
+    let bounds = charges.iter().filter_map(|it| Some((it.quota()?.max_run_ms()?, it.resource)));
     match (asked, bounds.min()) {
         (Some(asked), Some((most, resource))) if asked > most => {
             let [asked, most] = [asked, most].map(|ms| jiff::SignedDuration::from_millis(ms.cast_signed()));
             let name = &cx.state.resource(resource).name;
             Err(refusal(
                 "RUN_TOO_LONG",
-                format!("a hold of {name} may run for {most:#} here, and this one would run for {asked:#}"),
+                format!(
+                    "a hold of {name} may run for {most:#} here (max-run), and this one would run for {asked:#}"
+                ),
             ))
         }
         (_, bound) => Ok(asked.or(bound.map(|(most, _)| most))),

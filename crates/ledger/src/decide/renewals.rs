@@ -43,7 +43,7 @@ pub(crate) fn notes(state: &State, id: BookingId, windows: &[Window]) -> Vec<Not
 /// Warns of a window that opens before the borrowers in its way must leave.
 fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<Note> {
     let state = cx.state;
-    let openings = forecast::openings(cx, state.root_of(booking.lines[0].scope), BookingId::MAX);
+    let openings = forecast::openings(cx, state.root_of(booking.lines[0].scope));
     let loads = Forecast::new(&state.loads(View::Claimed), &openings);
     booking.lines.iter().filter(|_| !openings.is_empty()).find_map(|line| {
         let place = (line.scope, line.resource);

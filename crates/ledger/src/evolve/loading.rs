@@ -219,9 +219,6 @@ impl State {
         while let Some((id, parent, resource, limit)) = promise_of(self, account) {
             self.tree.promise_more(parent, resource, &limit.unwrap_or_default(), 1);
             self.pool.invalidate_account(&self.tree, (id, resource));
-            if self.sharing_at((id, resource)).notice_ms.is_some() {
-                self.pool.index_notice(&self.tree, id);
-            }
             account += 1;
         }
         self.pool.refresh_pool(&self.tree, self.time);

@@ -164,7 +164,6 @@ impl State {
     /// Updates the sums above a scope whose promise was `before`.
     pub(crate) fn replace_promise(&mut self, scope: ScopeId, resource: ResourceId, before: &Promise) {
         self.pool.invalidate_account(&self.tree, (scope, resource));
-        self.pool.index_notice(&self.tree, scope);
         let (parent, after) = (self.scope(scope).parent, self.promise(scope, resource));
         if after != *before {
             self.tree.promise_more(parent, resource, &after, 1);

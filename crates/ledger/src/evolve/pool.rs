@@ -8,7 +8,7 @@ use crate::pool::{
     Waiter,
 };
 use crate::state::{Due, Row, RowKey};
-use crate::{Body, FlatEvent, HoldId, HoldState, ResourceKind, State, rules};
+use crate::{Body, FlatEvent, HoldId, HoldState, LogTime, ResourceKind, State, rules};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -32,6 +32,12 @@ impl State {
         if self.job_terms(id).acknowledge_by.is_some() {
             self.set_job_terms(id, JobTerms { acknowledge_by: None, ..self.job_terms(id) });
         }
+    }
+
+    fn change_run_notice(&mut self, id: HoldId, change: impl Fn(Option<LogTime>) -> Option<LogTime>) {
+        let mut terms = self.job_terms(id);
+        terms.run.iter_mut().for_each(|run| run.notice_at = change(run.notice_at));
+        self.set_job_terms(id, terms);
     }
 
     fn change_waiter(&mut self, id: HoldId, change: impl FnOnce(&mut Waiter)) {
@@ -126,7 +132,7 @@ impl State {
                 });
             }
             &QueueChange::Prioritized(priority) => {
-                self.change_waiter(id, |it| it.terms.scheduling.priority = priority)
+                self.change_waiter(id, |it| it.terms.scheduling.priority = priority);
             }
             QueueChange::Acknowledged if self.waiter(id).is_some() => {
                 self.change_waiter(id, |waiter| waiter.terms.acknowledge_within_ms = None);
@@ -142,29 +148,27 @@ impl State {
             &QueueChange::Preempted { claimant, until, cause } => {
                 let root = self.root_of(lines[0].scope);
                 let notice = Some(Notice { root, claimant, until, revision, is_overdue: false, cause });
-                self.change_preemptible(id, |terms| terms.notice = notice);
+                // An earlier notice keeps its cause and its claimant.
+                self.change_preemptible(id, |terms| terms.notice = terms.notice.or(notice));
                 if cause == Some(NoticeCause::RunTime) {
-                    let mut terms = self.job_terms(id);
-                    terms.run.iter_mut().for_each(|run| run.notice_at = None);
-                    self.set_job_terms(id, terms);
+                    self.change_run_notice(id, |_| None);
                 } else if cause.is_some() {
                     self.note_preemption(id);
                 }
             }
-            QueueChange::Withdrawn => self.change_preemptible(id, |terms| terms.notice = None),
+            QueueChange::Withdrawn => {
+                self.change_preemptible(id, |terms| terms.notice = None);
+                self.change_run_notice(id, |due| due.or(Some(event.time)));
+            }
             QueueChange::Overdue => {
-                self.change_preemptible(id, |terms| {
-                    terms.notice.iter_mut().for_each(|it| it.is_overdue = true)
-                });
                 // Past its run time, only its release ends it.
-                let terms = self.job_terms(id);
-                self.set_job_terms(
-                    id,
-                    JobTerms {
-                        run: terms.run.filter(|run| run.notice_at.is_some() || run.ends_at > event.time),
-                        ..terms
-                    },
-                );
+                let mut job = self.job_terms(id);
+                let cause = job.run.take_if(|run| run.ends_at <= event.time).map(|_| NoticeCause::RunTime);
+                self.set_job_terms(id, job);
+                self.change_preemptible(id, |terms| {
+                    terms.notice =
+                        terms.notice.map(|it| Notice { is_overdue: true, cause: cause.or(it.cause), ..it });
+                });
             }
         }
     }

@@ -47,7 +47,6 @@ impl State {
         self.pool.invalidate_scope(id);
         self.add_timed_holds(&moved, -1);
         self.tree.move_scope(id, above, path);
-        self.pool.index_notice(&self.tree, id);
         if let Some((from, to)) = parent.zip(above).filter(|(from, to)| from != to) {
             self.holds.scope_moved(&self.tree, id, from, to);
         }
@@ -82,7 +81,6 @@ impl State {
         for account in &self.tree.remove_scope(id).accounts {
             self.deadlines.reschedule(Due::Quota(id, account.resource), deadline_of(account), None);
         }
-        self.pool.index_notice(&self.tree, id);
     }
 
     pub(super) fn delete_resource(&mut self, resource: ResourceId) {

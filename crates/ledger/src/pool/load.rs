@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use super::{Pool, toggle};
+use super::{Pool, count, toggle};
 use crate::tree::{DEFAULT_NOTICE_MS, Sharing};
 use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree};
 use View::{
-    Claimed, Current, Earmarked, Firm, FirmWanted, Kept, Lasting, Overdue, Preemptible, Projected, Promised,
-    Wanted,
+    Claimed, Current, Earmarked, Firm, FirmWanted, Kept, Lasting, Lent, Overdue, Preemptible, Projected,
+    Promised, Wanted,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +34,8 @@ pub(crate) enum View {
     Earmarked,
     /// The sum of overdue victims.
     Overdue,
+    /// The sum of all preemptible holds and claims.
+    Lent,
     /// `Current` with all waiters. This and the next two views need cluster version 15.
     Wanted,
     /// `Firm` with all firm waiters.
@@ -42,7 +44,7 @@ pub(crate) enum View {
     Lasting,
 }
 
-const VIEWS: [View; 12] = [
+const VIEWS: [View; 13] = [
     Promised,
     Kept,
     Firm,
@@ -52,6 +54,7 @@ const VIEWS: [View; 12] = [
     Preemptible,
     Earmarked,
     Overdue,
+    Lent,
     Wanted,
     FirmWanted,
     Lasting,
@@ -64,7 +67,7 @@ impl View {
         match self {
             Promised | Firm | FirmWanted | Lasting => sharing.guaranteed(),
             Kept | Current | Claimed | Projected | Wanted => sharing.kept(),
-            Preemptible | Earmarked | Overdue => 0,
+            Preemptible | Earmarked | Overdue | Lent => 0,
         }
     }
 
@@ -80,6 +83,8 @@ pub(crate) struct LoadNode {
     contribution: Sums,
     parent: Option<ScopeId>,
     borrows: bool,
+    /// Its own, while it has preemptible holds.
+    notice: Option<u64>,
 }
 
 impl LoadNode {
@@ -261,12 +266,14 @@ impl Pool {
             VIEWS.map(|view| extra[view as usize].max(view.floor(&sharing) - view.counted(taken)));
         let has_candidates = extra[Preemptible as usize] > 0 || self.is_fair && extra[Earmarked as usize] > 0;
         let borrows = has_candidates && taken + extra[Projected as usize] > sharing.guaranteed();
-        let new = LoadNode { extra, contribution, parent, borrows };
+        let notice = sharing.notice_ms.filter(|_| extra[Lent as usize] > 0);
+        let new = LoadNode { extra, contribution, parent, borrows, notice };
         let old = std::mem::replace(node, new.clone());
         if [extra, contribution] == [Sums::default(); 2] {
             self.loads.remove(&place);
         }
-        if (old.contribution, old.parent, old.borrows) == (contribution, parent, borrows) {
+        if (old.contribution, old.parent, old.borrows, old.notice) == (contribution, parent, borrows, notice)
+        {
             return;
         }
         let is_relisted = (old.parent, old.borrows) != (parent, borrows);
@@ -274,6 +281,9 @@ impl Pool {
             let Some(above) = node.parent.map(|parent| (parent, resource)) else { continue };
             let sums = &mut self.loads.entry(above).or_default().extra;
             sums.iter_mut().zip(node.contribution).for_each(|(sum, units)| *sum += sign * units);
+            if let Some(notice) = node.notice {
+                count(&mut self.child_notices, (above.0, notice), if sign > 0 { 1 } else { -1 });
+            }
             if is_relisted && node.borrows {
                 toggle(&mut self.borrowers, (above, scope), sign > 0);
             }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use crate::access::Identity;
 use crate::hold::{HoldFlags, JobTerms, Origin, Tags};
-use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId};
+use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId, Tree};
 
 pub use self::{booking::*, history::*};
 pub(crate) use self::{
@@ -206,6 +206,13 @@ impl Waiter {
     /// How long its hold would count beside bookings, if the request says so.
     pub(crate) fn span_ms(&self) -> Option<u64> {
         self.terms.run_ms.or(self.terms.ttl_ms.filter(|_| !self.terms.flags.lasting))
+    }
+
+    /// The same with the defaults of its quotas, and its run time.
+    pub(crate) fn spans(&self, tree: &Tree) -> [Option<u64>; 2] {
+        let [ttl, run] = tree.default_spans(self.lines.iter().map(|line| (line.scope, line.resource)));
+        let ttl = self.terms.ttl_ms.or(ttl).filter(|_| !self.terms.flags.lasting && !self.terms.commit);
+        [self.terms.run_ms.or(ttl.into_iter().chain(run).min()), self.terms.run_ms.or(run)]
     }
 
     pub(crate) fn is_firm(&self) -> bool {

@@ -11,7 +11,6 @@ use super::{
 };
 use crate::hold::Holds;
 use crate::tree::places_at;
-use crate::value::set_entry;
 use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree};
 
 /// Lowest priority first, then the newest: by seniority, or by time before cluster version 15.
@@ -46,9 +45,8 @@ pub(crate) struct Pool {
     pub(super) victims: BTreeSet<(HoldId, HoldId)>,
     /// The notices of live victims, by root.
     notices: BTreeSet<(ScopeId, Revision, HoldId)>,
-    /// The longest notice that a scope sets, with its parent; and the same by parent.
-    own_notices: BTreeMap<ScopeId, (ScopeId, u64)>,
-    child_notices: BTreeMap<(ScopeId, u64), isize>,
+    /// By parent: the notices that are set over preemptible holds.
+    pub(super) child_notices: BTreeMap<(ScopeId, u64), isize>,
     /// The ends of run times, by root.
     run_ends: BTreeSet<(ScopeId, LogTime, HoldId)>,
     claims: BTreeSet<(ScopeId, Awaits, Revision, HoldId)>,
@@ -148,19 +146,12 @@ impl Pool {
         self.retired.get(&root).map(Arc::as_ref)
     }
 
-    /// The longest notice of any hold in a pool. Deeper scopes cannot lengthen that of their team.
+    /// At least the longest notice of the preemptible holds in a pool. Deeper scopes cannot lengthen that of their team.
     pub(crate) fn longest_notice(&self, tree: &Tree, (scope, resource): Place) -> u64 {
         let of_teams = self.child_notices.range((scope, 0)..=(scope, u64::MAX)).next_back();
-        let set = tree.path_up(scope).flat_map(|above| tree.own_notices(above.id));
-        set.chain(of_teams.map(|(key, _)| key.1)).fold(tree.notice_at(scope, &[resource], &[]), u64::max)
-    }
-
-    /// After a change of a scope's policies or parent, or its deletion.
-    pub(crate) fn index_notice(&mut self, tree: &Tree, scope: ScopeId) {
-        let new = tree.find_scope(scope).and_then(|scope| scope.parent).zip(tree.own_notices(scope).max());
-        self.own_notices.get(&scope).into_iter().for_each(|old| count(&mut self.child_notices, *old, -1));
-        new.into_iter().for_each(|new| count(&mut self.child_notices, new, 1));
-        set_entry(&mut self.own_notices, scope, new);
+        let lent = self.resources_at(scope).filter(|place| self.load_at(tree, *place, View::Lent) > 0);
+        let set = lent.filter_map(|place| tree.set_notice(place)).chain(of_teams.map(|(key, _)| key.1));
+        set.fold(tree.notice_at(scope, &[resource], &[]), u64::max)
     }
 
     /// In the order of their claims. Before cluster version 15, those that are ready come first.
@@ -205,9 +196,7 @@ impl Pool {
             (_, Some(PoolRow::Progress(root, progress))) => drop(self.progress.insert(*root, *progress)),
             (_, Some(PoolRow::Flags(id, flags))) => holds.set_flags(*id, Some(*flags)),
             (_, Some(PoolRow::Job(id, terms))) => drop(holds.jobs.insert(*id, *terms)),
-            (_, Some(PoolRow::History(scope, history))) => {
-                drop(self.histories.insert(*scope, history.clone()))
-            }
+            (_, Some(PoolRow::History(scope, history))) => _ = self.histories.insert(*scope, history.clone()),
             (_, Some(PoolRow::Retired(root, retired))) => drop(self.retired.insert(*root, retired.clone())),
             (PoolKey::Preemptible(id), None) => drop(self.preemptible.remove(&id)),
             (PoolKey::Waiter(id), None) => drop(self.waiters.remove(&id)),
@@ -280,6 +269,7 @@ impl Pool {
                 self.adjust_load(place, view, sign as i128 * units);
             }
             if self.is_fair && !waiter.is_firm() {
+                self.adjust_load(place, View::Lent, sign as i128 * units);
                 let order = (waiter.priority(), Reverse(waiter.seniority), Reverse(waiter.id));
                 toggle(&mut self.candidates, (place, order), is_in);
             }
@@ -312,6 +302,7 @@ impl Pool {
             let units = if is_in { units } else { -units };
             self.adjust_load(place, View::Firm, -units);
             self.adjust_load(place, View::FirmWanted, -units);
+            self.adjust_load(place, View::Lent, units);
             if let Some(notice) = terms.notice {
                 self.adjust_load(place, View::Overdue, i128::from(notice.is_overdue) * units);
                 self.adjust_load(place, View::Projected, -units);

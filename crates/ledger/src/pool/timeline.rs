@@ -286,7 +286,7 @@ impl Bookings {
             match tree.pool_of(*top) {
                 Some(pool) => pools.extend([pool]),
                 None => {
-                    pools.extend(timeline.scopes.keys().filter_map(|scope| tree.pool_of((*scope, top.1))))
+                    pools.extend(timeline.scopes.keys().filter_map(|scope| tree.pool_of((*scope, top.1))));
                 }
             }
         }

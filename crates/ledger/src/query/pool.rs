@@ -52,14 +52,30 @@ impl State {
             };
             return Some(format!("{fact}, by the rules of cluster version 14"));
         }
-        let reasons =
-            waiter.variants().map(|it| match reclaim::claim(Context::new(self, now), &it, &mut 0) {
-                Ok(_) => "the queue has yet to reach it".to_owned(),
-                Err(reason) => self.reason_text(reason),
-            });
-        let mut reasons: Vec<_> = reasons.collect();
-        reasons.dedup();
-        Some(reasons.join("; "))
+        let reasons = waiter.variants().map(|it| {
+            let reason = self.reason_of(Context::new(self, now), &it);
+            if it.alternatives.is_empty() {
+                reason
+            } else {
+                format!("alternative {}: {reason}", it.alternative())
+            }
+        });
+        Some(reasons.collect::<Vec<_>>().join("; "))
+    }
+
+    fn reason_of(&self, cx: Context<'_>, waiter: &Waiter) -> String {
+        let demand = self.demand(&waiter.lines);
+        let Err(reason) = reclaim::claim(cx, waiter, &mut 0) else {
+            return "the queue has yet to reach it".into();
+        };
+        if !shared::fits_empty_pool(cx, &demand) {
+            return "it can never fit under the present limits".into();
+        }
+        let mut own = demand.iter().flat_map(|(line, _)| self.bookings.bookings_at(line.0, line.1));
+        let open = own
+            .find(|it| it.windows[0].start <= cx.now)
+            .map(|it| format!(" (its scope has the open booking {}, on which only --booking draws)", it.id));
+        self.reason_text(reason) + &open.unwrap_or_default()
     }
 
     fn reason_text(&self, reason: NoReclaim) -> String {

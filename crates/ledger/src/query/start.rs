@@ -7,7 +7,7 @@ use crate::decide::{Context, queue};
 use crate::pool::{Demand, Loads, View, Waiter, overlapping};
 use crate::{LogTime, Place, State, rules};
 
-/// An estimate tells of the holds of others, so it is rounded up to this.
+/// An estimate tells of the holds of others, so it is rounded up to this. That of a claimant tells only of a notice.
 const GRAIN_MS: u64 = 300_000;
 
 /// There is no estimate beyond so many waiters ahead, or so many ends.
@@ -38,6 +38,7 @@ impl State {
         let mut outlook = Outlook::new(cx, waiter);
         for _ in 0..MAX_ENDS {
             let time = outlook.advance()?;
+            pending.retain(|it| it.id == waiter.id || time < it.terms.deadline);
             let (mut started, mut earmarked) = (Vec::new(), [Demand::new(), Demand::new()]);
             for it in &pending {
                 if started.contains(&it.id) {
@@ -52,7 +53,7 @@ impl State {
                 }
             }
             if started.contains(&waiter.id) {
-                return time.checked_next_multiple_of(GRAIN_MS);
+                return time.checked_next_multiple_of(if waiter.is_claimant() { 1000 } else { GRAIN_MS });
             }
             pending.retain(|it| !started.contains(&it.id));
         }
@@ -100,11 +101,8 @@ impl<'a> Outlook<'a> {
     fn start(&mut self, waiter: &Waiter, time: LogTime, [claimed, head]: &[Demand; 2]) -> bool {
         let (state, demand) = (self.cx.state, self.cx.state.demand(&waiter.lines));
         let places: Vec<_> = state.spread(&demand).into_keys().collect();
-        let run_ms =
-            places.iter().filter_map(|it| state.sharing_at(*it).max_run_ms).chain(waiter.terms.run_ms).min();
-        let end = run_ms.map(|run_ms| time.saturating_add(run_ms));
-        let planned_end =
-            end.or(waiter.terms.ttl_ms.map(|ttl| time.saturating_add(ttl))).unwrap_or(LogTime::MAX);
+        let [planned_end, end] = waiter.spans(&state.tree).map(|span| Some(time.saturating_add(span?)));
+        let planned_end = planned_end.unwrap_or(LogTime::MAX);
         let fits = |loads: Loads<'_>, until, bound: &dyn Fn(Place) -> Option<i128>| {
             let without = loads.with(&booked(state, &places, time, until), 1);
             let with = without.clone().with(&demand, 1);

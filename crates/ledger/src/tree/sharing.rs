@@ -113,6 +113,11 @@ impl Policy {
 }
 
 impl Quota {
+    #[inline]
+    pub(crate) fn max_run_ms(&self) -> Option<u64> {
+        self.policy.sharing().max_run_ms.filter(|_| self.is_enforced())
+    }
+
     /// The enforced ceiling that remains when a burst, a grace or an override has ended.
     pub(crate) fn assured(&self) -> Option<i128> {
         let terms = self.policy.terms();
@@ -152,14 +157,18 @@ impl Tree {
         self.path_up(scope).find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
     }
 
-    /// The notices that a scope sets itself.
-    pub(crate) fn own_notices(&self, scope: ScopeId) -> impl Iterator<Item = u64> {
-        self.accounts(scope).iter().filter_map(|account| account.quota.as_ref()?.policy.sharing().notice_ms)
-    }
-
     /// A place and those above it.
     pub(crate) fn places_up(&self, (scope, resource): Place) -> impl Iterator<Item = Place> {
         self.path_up(scope).map(move |above| (above.id, resource))
+    }
+
+    /// The TTL and the run time that quotas give a hold of some lines.
+    pub(crate) fn default_spans(&self, lines: impl Iterator<Item = Place>) -> [Option<u64>; 2] {
+        let quotas: Vec<_> =
+            lines.flat_map(|line| self.places_up(line)).filter_map(|it| self.quota_at(it)).collect();
+        let ttl =
+            quotas.iter().filter_map(|it| it.policy.terms().default_ttl_ms.or(it.policy.terms().max_ttl_ms));
+        [ttl.min(), quotas.iter().filter_map(|quota| quota.max_run_ms()).min()]
     }
 
     /// The topmost limit of a path.

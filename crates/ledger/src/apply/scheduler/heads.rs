@@ -10,7 +10,7 @@ use crate::decide::queue;
 use crate::event::QueueChange;
 use crate::pool::{Demand, Earmark, View, Waiter};
 use crate::value::Setting;
-use crate::{Body, HoldId, LogTime, Place, ScopeId};
+use crate::{Body, HoldId, HoldLine, LogTime, Place, ScopeId};
 
 /// Of each kind, in one tree.
 const MAX_HEADS: usize = 64;
@@ -58,7 +58,7 @@ impl Run<'_> {
         for id in replaced.map(|head| head.id).collect::<Vec<_>>() {
             self.change(id, QueueChange::Earmarked(None));
         }
-        self.spend(seats.len());
+        self.spend(self.state.pool.heads(root).map(|head| self.sweep_steps(head)).sum());
     }
 
     /// Heads go first, so teams that took turns at them would borrow alike whatever their weights. Behind a lower share
@@ -168,6 +168,7 @@ impl Run<'_> {
             Body::Resized { hold, .. } | Body::Committed { hold, after: Some(_), .. } => Some((*hold, 0)),
             _ => None,
         });
+        let granted = granted.filter(|(id, _)| !self.state.demand_of(*id).is_empty());
         for (id, priority) in granted.take(MAX_GRANTS).collect::<Vec<_>>() {
             let counted: Demand = self.state.demand_of(id).into_iter().map(|(line, _)| (line, 0)).collect();
             if let Some(&((home, _), _)) = counted.first() {
@@ -180,13 +181,16 @@ impl Run<'_> {
     pub(super) fn earmark_free_room(&mut self, root: ScopeId) -> bool {
         let leaders = self.leaders(root, MAX_OVERTAKEN);
         let variants = leaders.iter().filter(|it| it.earmark.is_none()).flat_map(|waiter| waiter.variants());
+        let heads: Vec<_> =
+            self.state.pool.heads(root).map(|head| (head, is_safe(self.context(), head))).collect();
         let is_guarded = |waiter: &Waiter, place: &Place| {
-            self.state.pool.heads(root).any(|head| {
-                head.lines
-                    .iter()
-                    .any(|line| line.resource == place.1 && self.state.is_within(line.scope, place.0))
-                    && (is_safe(self.context(), head) || !is_safe(self.context(), waiter))
-            })
+            let is_below =
+                |line: &HoldLine| line.resource == place.1 && self.state.is_within(line.scope, place.0);
+            let guards = heads.iter().filter(|(head, _)| head.lines.iter().any(is_below));
+            guards
+                .map(|guard| guard.1)
+                .max()
+                .is_some_and(|has_safe| has_safe || !is_safe(self.context(), waiter))
         };
         let first = variants.into_iter().find(|waiter| {
             let short = self.shortages(waiter, &Demand::new());
@@ -195,7 +199,7 @@ impl Run<'_> {
                 && queue::lacks_only_room(self.context(), waiter)
         });
         let first = first.map(|waiter| (self.aged_at(&waiter), self.seat(&waiter)));
-        self.spend(leaders.len());
+        self.spend(leaders.iter().map(|waiter| self.sweep_steps(waiter)).sum());
         let Some((aged_at, seat)) = first else { return false };
         self.retry_by(Some(aged_at).filter(|time| *time > self.now));
         aged_at <= self.now && self.appoint(seat, &mut self.seats(root))

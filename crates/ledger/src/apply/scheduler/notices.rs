@@ -6,7 +6,7 @@ use super::Run;
 use crate::decide::admission::forecast::{self, Forecast};
 use crate::decide::reclaim::{self, Victim, ceilings};
 use crate::event::QueueChange;
-use crate::hold::{BookingId, JobTerms};
+use crate::hold::JobTerms;
 use crate::pool::{Notice, NoticeCause, View};
 use crate::{HoldId, ScopeId};
 
@@ -47,7 +47,7 @@ impl Run<'_> {
 
     /// The victims of a window run until it opens.
     pub(super) fn make_room_for_bookings(&mut self, root: ScopeId) {
-        let openings = forecast::openings(self.context(), root, BookingId::MAX);
+        let openings = forecast::openings(self.context(), root);
         for opening in openings.chunks(1) {
             let (cx, at, mut steps) = (self.context(), opening[0].at, opening[0].change.len());
             let ceilings = ceilings(cx, forecast::booked_places(cx.state, opening).into_iter());
@@ -69,7 +69,7 @@ impl Run<'_> {
             return;
         }
         notices.sort_by_key(|(_, notice)| notice.until);
-        let (steps, openings) = (notices.len(), forecast::openings(cx, root, BookingId::MAX));
+        let (steps, openings) = (notices.len(), forecast::openings(cx, root));
         let booked = forecast::booked_places(state, &openings);
         let mut loads = Forecast::new(&state.loads(View::Claimed), &openings);
         notices.retain(|&(id, Notice { claimant, cause, .. })| {

@@ -108,13 +108,22 @@ impl Run<'_> {
         walk.is_complete()
     }
 
-    /// The steps of deciding a waiter: a firm one sweeps the bookings, and meets each head.
+    /// The steps of sweeping the bookings of a waiter's resources.
+    pub(super) fn sweep_steps(&self, waiter: &Waiter) -> usize {
+        let root = self.state.root_of(waiter.home());
+        waiter
+            .choices()
+            .iter()
+            .flatten()
+            .map(|line| 1 + firm::sweep_size(self.state, (root, line.resource)) / 2)
+            .sum()
+    }
+
+    /// The steps of deciding a waiter: a firm one sweeps once more for each head.
     pub(super) fn steps_of(&self, waiter: &Waiter) -> usize {
-        let (state, root) = (&*self.state, self.state.root_of(waiter.home()));
-        let lines = || waiter.choices().iter().flatten();
-        let swept: usize = lines().map(|line| firm::sweep_size(state, (root, line.resource))).sum();
-        let heads = if waiter.is_firm() { state.pool.heads(root).count() } else { 0 };
-        lines().count() * (DECISION_STEPS + heads) + swept * (1 + heads) / 2
+        let heads = self.state.pool.heads(self.state.root_of(waiter.home())).filter(|_| waiter.is_firm());
+        waiter.choices().iter().flatten().count() * (DECISION_STEPS - 1)
+            + self.sweep_steps(waiter) * (1 + heads.count())
     }
 
     pub(super) fn examine(&mut self, id: HoldId) -> Examined {

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::decide::Context;
 use crate::decide::admission::{firm, forecast, shared};
 use crate::decide::reclaim::DECISION_STEPS;
-use crate::hold::BookingId;
 use crate::pool::{Demand, LOOKAHEAD, Lane, Loads, Need, OrderNode, View, Waiter};
 use crate::{HoldId, Place, ScopeId, State};
 
@@ -53,7 +52,7 @@ enum Prospect {
 
 impl Walk {
     pub(super) fn new(cx: Context<'_>, root: ScopeId) -> Self {
-        let open = forecast::openings(cx, root, BookingId::MAX).into_iter().next();
+        let open = forecast::openings(cx, root).into_iter().next();
         Self {
             root,
             stage: Stage::Entitled,

@@ -226,7 +226,9 @@ fn expiries<'a>(
         .unwrap_or(0);
     let mut due = BTreeSet::new();
     if state.has(rules::FAIR_SHARING) {
-        let tops = jumps.filter(|_| last > 0).map(|(line, ..)| (state.root_of(line.0), line.1));
+        let tops = jumps
+            .filter(|jump| jump.2 > 0 && jump.1 > cx.now)
+            .map(|(line, ..)| (state.root_of(line.0), line.1));
         for top in tops.collect::<BTreeSet<_>>() {
             due.extend(state.timeline(top).ends.range(..=(last, u64::MAX)).take(MAX_EXPIRIES));
         }

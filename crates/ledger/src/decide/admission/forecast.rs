@@ -8,21 +8,33 @@ use super::firm;
 use crate::decide::Context;
 use crate::hold::BookingId;
 use crate::pool::{BookedWindow, Demand, Loads, View};
-use crate::{LogTime, Place, ScopeId, State};
+use crate::{HoldId, LogTime, Place, ScopeId, State};
 
 /// Later openings count as part of the last.
 const MAX_OPENINGS: usize = 8;
 
-/// Further firm holds that end before an opening count as staying.
+/// Further holds that end before an opening count as staying.
 const MAX_LEAVING: usize = 1024;
 
 pub(crate) struct Opening {
     pub(crate) at: LogTime,
     /// The undrawn lines of the windows that are open then, less the holds that will have left.
     pub(crate) change: Demand,
+    /// The preemptible ones among those holds, whose preemption frees nothing more.
+    ended: BTreeSet<HoldId>,
 }
 
 impl Opening {
+    fn end_runs(&mut self, state: &State, root: ScopeId) {
+        let ends = state.pool.run_ends(root, 0).take_while(|end| end.0 <= self.at).take(MAX_LEAVING);
+        let leaves =
+            |id: &HoldId| state.preemptible(*id).is_some_and(|it| it.notice.is_none() && !it.confirm_release);
+        self.ended = ends.map(|end| end.1).filter(leaves).collect();
+        self.change.extend(
+            self.ended.iter().flat_map(|id| state.demand_of(*id)).map(|(place, units)| (place, -units)),
+        );
+    }
+
     pub(super) fn end_notices(&mut self, state: &State, root: ScopeId) {
         let ended = state.pool.notices(root).filter(|(id, notice)| {
             notice.until <= self.at
@@ -36,8 +48,7 @@ impl Opening {
 
 /// Whether a place has preemptible holds or claimants below it.
 pub(crate) fn is_lent(state: &State, place: Place) -> bool {
-    [View::Preemptible, View::Earmarked].iter().any(|view| state.load_at(place, *view) > 0)
-        || state.pool.notices(state.root_of(place.0)).next().is_some()
+    [View::Lent, View::Earmarked].iter().any(|view| state.load_at(place, *view) > 0)
 }
 
 /// The places at and above the undrawn lines.
@@ -68,11 +79,21 @@ pub(crate) fn next_due(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
 }
 
 /// In order, beginning with now; empty if no booking is that close.
-pub(crate) fn openings(cx: Context<'_>, root: ScopeId, made_before: BookingId) -> Vec<Opening> {
+pub(crate) fn openings(cx: Context<'_>, root: ScopeId) -> Vec<Opening> {
+    openings_for(cx, root, BookingId::MAX, 0)
+}
+
+/// Those of earlier bookings, for a hold that may have a longer notice than the present ones.
+pub(crate) fn openings_for(
+    cx: Context<'_>,
+    root: ScopeId,
+    made_before: BookingId,
+    notice_ms: u64,
+) -> Vec<Opening> {
     let state = cx.state;
     let (pools, mut due) = (state.bookings.booked_pools(&state.tree, root), Vec::new());
     for &pool in &pools {
-        let horizon = cx.now.saturating_add(state.pool.longest_notice(&state.tree, pool));
+        let horizon = cx.now.saturating_add(state.pool.longest_notice(&state.tree, pool).max(notice_ms));
         let close = windows(state, pool, 0).take_while(|it| it.0 <= horizon).filter(|it| it.1 < made_before);
         due.extend(close.map(|window| (window, pool)));
     }
@@ -85,9 +106,10 @@ pub(crate) fn openings(cx: Context<'_>, root: ScopeId, made_before: BookingId) -
                 .undrawn(window)
                 .filter(move |(line, _)| line.1 == pool.1 && state.is_within(line.0, pool.0))
         });
-        let mut opening = Opening { at, change: lines.collect() };
+        let mut opening = Opening { at, change: lines.collect(), ended: BTreeSet::new() };
         if at > cx.now {
             pools.iter().for_each(|pool| subtract_leaving(state, *pool, &mut opening));
+            opening.end_runs(state, root);
         }
         opening
     };
@@ -95,7 +117,7 @@ pub(crate) fn openings(cx: Context<'_>, root: ScopeId, made_before: BookingId) -
 }
 
 /// A firm hold leaves if its run time ends. One that only expires counts as renewed, as far as it could be.
-fn subtract_leaving(state: &State, pool: Place, Opening { at, change }: &mut Opening) {
+fn subtract_leaving(state: &State, pool: Place, Opening { at, change, .. }: &mut Opening) {
     let ends = state.bookings.timeline(pool).into_iter().flat_map(|it| it.ends.range(..=(*at, u64::MAX)));
     let mut ending: Vec<_> = ends
         .take(MAX_LEAVING)
@@ -138,6 +160,16 @@ impl<'a> Forecast<'a> {
 
     pub(crate) fn add_all(&mut self, demand: &Demand, sign: i128) {
         self.0.iter_mut().for_each(|loads| loads.add_all(demand, sign));
+    }
+
+    /// Adds or subtracts a hold or a claimant, at the openings that count it.
+    pub(crate) fn add_hold(&mut self, state: &State, openings: &[Opening], id: HoldId, sign: i128) {
+        let demand = state.demand_of(id);
+        for (position, loads) in self.0.iter_mut().enumerate() {
+            if openings.get(position).is_none_or(|opening| !opening.ended.contains(&id)) {
+                loads.add_all(&demand, sign);
+            }
+        }
     }
 
     /// The peak.

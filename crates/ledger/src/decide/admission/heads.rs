@@ -6,7 +6,7 @@ use crate::decide::Context;
 use crate::event::Overrun;
 use crate::pool::{Demand, Loads, View, Waiter};
 use crate::tree::Rule;
-use crate::{LogTime, PackedHold, Place, State};
+use crate::{LogTime, Place, State};
 
 /// The run times that are read to tell whether a request backfills.
 const MAX_RUN_ENDS: usize = 256;
@@ -16,11 +16,7 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, mut demand: Demand) -> O
     if step.waiter.is_some_and(Waiter::is_claimant) {
         return None;
     }
-    // A longer run time is a new admission, except within the window of a booking.
-    let ends_later =
-        |hold: &&PackedHold| state.job_terms(hold.id).run.is_some_and(|run| Some(run.ends_at) < end);
-    let is_booked = step.booking.is_some_and(|booking| end <= Some(booking.windows[0].end));
-    let extended = step.before.filter(ends_later).filter(|_| !is_booked);
+    let extended = step.extended(state);
     let held = extended.map(|hold| state.demand(&hold.lines)).unwrap_or_default();
     demand.extend(&held);
     let home = step.after.first()?.scope;
@@ -66,7 +62,7 @@ pub(crate) fn in_the_way<'a>(
 
 /// The time before which bookings bear on a waiter.
 fn horizon(cx: Context<'_>, waiter: &Waiter) -> LogTime {
-    let span = if waiter.is_firm() { waiter.span_ms() } else { Some(1) };
+    let span = if waiter.is_firm() { waiter.spans(&cx.state.tree)[0] } else { Some(1) };
     span.map_or(LogTime::MAX, |span| cx.now.saturating_add(span))
 }
 

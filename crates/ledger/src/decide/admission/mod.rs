@@ -95,6 +95,14 @@ impl<'a> Step<'a> {
         self.new_run.or_else(|| state.job_terms(self.before?.id).run)
     }
 
+    /// Its hold, if that runs longer and so is admitted anew. The window of a booking was admitted already.
+    fn extended(&self, state: &State) -> Option<&'a PackedHold> {
+        let end = self.new_run?.ends_at;
+        let ends_later =
+            |hold: &&PackedHold| state.job_terms(hold.id).run.is_some_and(|run| run.ends_at < end);
+        self.before.filter(ends_later).filter(|_| self.booking.is_none_or(|it| end > it.windows[0].end))
+    }
+
     /// The growth of a forced draw beyond its booking.
     fn overdraft(&self, state: &State) -> Demand {
         let Some(booking) = self.booking.filter(|_| state.has(rules::FAIR_SHARING)) else {

@@ -35,6 +35,7 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     if step.starts_in.is_none() {
         found.extend(behind_claims(cx, step, &demand));
         found.extend(behind_earlier_promises(cx, step, &drawn));
+        found.extend(into_openings(cx, step));
     }
     if found.is_empty() && step.is_firm(state) {
         found.extend(heads::of_step(cx, step, demand));
@@ -69,11 +70,13 @@ fn behind_claims(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overr
     let is_lent = |place: &Place| !step.is_firm(state) || forecast::is_lent(state, (root, place.1));
     let made_before = claim.map_or(BookingId::MAX, |claim| state.epoch().hold_offset().saturating_add(claim));
     let mut openings = if demand.iter().any(|(place, _)| is_lent(place)) {
-        forecast::openings(cx, root, made_before)
+        let notice_ms = if step.is_firm(state) { 0 } else { state.tree.notice_of(step.after) };
+        forecast::openings_for(cx, root, made_before, notice_ms)
     } else {
         Vec::new()
     };
-    openings.retain(|opening| step.run(state).is_none_or(|run| opening.at < run.ends_at));
+    let end = step.run(state).map(|run| run.ends_at);
+    openings.retain(|opening| end.is_none_or(|end| opening.at < end));
     if claim.is_some() {
         openings.iter_mut().for_each(|opening| opening.end_notices(state, root));
     }
@@ -96,6 +99,22 @@ fn behind_claims(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overr
     found.collect()
 }
 
+/// An opening that has counted on the end of a run time has no notice left to make further room.
+fn into_openings(cx: Context<'_>, step: &Step<'_>) -> Option<Overrun> {
+    let (state, hold) = (cx.state, step.extended(cx.state)?);
+    let (demand, added) =
+        (state.demand(&hold.lines), state.job_terms(hold.id).run?.ends_at..step.new_run?.ends_at);
+    let mut openings = forecast::openings(cx, state.root_of(demand.first()?.0.0));
+    openings.retain(|opening| added.contains(&opening.at));
+    openings.first()?;
+    let without = Forecast::new(&state.loads(View::Projected), &openings);
+    let with = without.clone().with(&demand, 1);
+    state.spread(&demand).into_iter().find_map(|(place, asked)| {
+        let shortfall = with.excess_over(&without, place, state.enforced_ceiling(place, cx.now)?);
+        (shortfall > 0).then(|| overrun(state, place, Rule::Booked, asked, shortfall, true))
+    })
+}
+
 fn claimed_before(state: &State, root: ScopeId, revision: Revision) -> Loads<'_> {
     let earlier = state.pool.claimants(root).take_while(|claimant| claimant.revision < revision);
     earlier.fold(state.loads(View::Current), |loads, claimant| loads.with(&state.demand(&claimant.lines), 1))
@@ -107,7 +126,7 @@ fn behind_earlier_promises(cx: Context<'_>, step: &Step<'_>, drawn: &Demand) -> 
     let root = state.root_of(drawn.first()?.0.0);
     state.pool.notices(root).next()?;
     let claimed = claimed_before(state, root, booking.id.saturating_sub(state.epoch().hold_offset()));
-    let mut openings = forecast::openings(cx, root, booking.id);
+    let mut openings = forecast::openings_for(cx, root, booking.id, 0);
     openings.retain(|opening| opening.at < booking.windows[0].end);
     openings.iter_mut().for_each(|opening| opening.end_notices(state, root));
     let without = Forecast::new(&claimed, &openings);
@@ -132,12 +151,10 @@ pub(super) fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Op
 /// Whether guarantees, bookings and heads leave room for the least firm request of a scope.
 pub(crate) fn has_firm_room(cx: Context<'_>, scope: ScopeId, need: &Need, priority: i32) -> bool {
     let state = cx.state;
-    let quotas =
-        need.units.iter().flat_map(|it| state.places_up((scope, it.0))).filter_map(|it| state.quota_at(it));
-    let bounds = quotas
-        .map(|it| &it.policy)
-        .flat_map(|it| [it.terms().default_ttl_ms, it.terms().max_ttl_ms, it.sharing().max_run_ms]);
-    let ends_at = cx.now.saturating_add(bounds.flatten().fold(need.span_ms, u64::min));
+    let lines = need.units.iter().map(|units| (scope, units.0));
+    let ends_at = cx
+        .now
+        .saturating_add(state.tree.default_spans(lines).into_iter().flatten().fold(need.span_ms, u64::min));
     let line = |&(resource, units): &(_, _)| {
         let used = state.zero(resource);
         (

@@ -8,7 +8,7 @@ use crate::decide::quota::guarantee;
 use crate::pool::{Scheduling, Waiter};
 use crate::tree::{DEFAULT_NOTICE_MS, Planned};
 use crate::value::Setting;
-use crate::{Body, HoldId, LogTime, Path, Place, Policy, ResourceKind, State, refusal, rules};
+use crate::{Body, HoldId, LogTime, Path, Place, Policy, ResourceKind, Scope, State, refusal, rules};
 
 impl Permit<'_> {
     /// A hold that outlasts its notice can keep any team of the tree from its guarantee.
@@ -59,7 +59,7 @@ impl Permit<'_> {
             return Ok(());
         };
         let inherited = |resource| state.tree.set_notice((parent, resource));
-        let accounts = state.path_up(parent).flat_map(|above| above.accounts());
+        let accounts = state.path_up(parent).flat_map(Scope::accounts);
         let mut pooled = accounts
             .filter(|it| it.limit().is_some() && state.resource(it.resource).kind == ResourceKind::Capacity);
         if pooled

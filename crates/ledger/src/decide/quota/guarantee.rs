@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use crate::decide::Context;
 use crate::decide::admission::forecast::{self, Forecast};
 use crate::decide::admission::{booked, firm};
-use crate::hold::BookingId;
 use crate::pool::{Loads, View};
 use crate::tree::Planned;
 use crate::{Amount, Body, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal};
@@ -209,7 +208,7 @@ pub(crate) fn hoarded(cx: Context<'_>, body: &Body) -> Option<Place> {
     let hoarded = scenario.places().filter_map(|team| {
         let pool = (state.scope(team.0).parent?, team.1);
         let growth = Some(current.change(pool).max(projected.change(pool))).filter(|growth| *growth > 0)?;
-        let openings = forecast::openings(cx, state.root_of(pool.0), BookingId::MAX);
+        let openings = forecast::openings(cx, state.root_of(pool.0));
         let load = Forecast::new(&state.loads(View::Claimed), &openings).at(pool) + growth;
         let is_promised = state.load_at(pool, View::Earmarked) > 0
             || forecast::booked_places(state, &openings).contains(&pool);

@@ -43,6 +43,7 @@ type Borrower = (I256, Reverse<Option<VictimOrder>>, ScopeId);
 /// Shares only fall during a search, so a lane or a hold that was passed over is not visited again.
 pub(super) struct Candidates<'a> {
     state: &'a State,
+    openings: &'a [Opening],
     /// Projected, without the victims so far.
     pub(super) loads: Forecast<'a>,
     /// These may borrow by their bookings alone.
@@ -56,9 +57,10 @@ pub(super) struct Candidates<'a> {
 }
 
 impl<'a> Candidates<'a> {
-    pub(super) fn new(Context { state, .. }: Context<'a>, openings: &[Opening]) -> Self {
+    pub(super) fn new(Context { state, .. }: Context<'a>, openings: &'a [Opening]) -> Self {
         Self {
             state,
+            openings,
             loads: Forecast::new(&state.loads(View::Projected), openings),
             booked: forecast::booked_places(state, openings),
             taken: BTreeSet::new(),
@@ -79,9 +81,13 @@ impl<'a> Candidates<'a> {
         self.is_cut_off || self.is_exhausted()
     }
 
+    pub(super) fn count(&mut self, id: HoldId, sign: i128) {
+        self.loads.add_hold(self.state, self.openings, id, sign);
+    }
+
     pub(super) fn take(&mut self, id: HoldId) {
         let demand = self.state.demand_of(id);
-        self.loads.add_all(&demand, -1);
+        self.count(id, -1);
         demand.into_iter().for_each(|(place, units)| *self.freed.entry(place).or_default() += units);
         self.taken.insert(id);
     }

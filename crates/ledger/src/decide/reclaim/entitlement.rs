@@ -27,11 +27,13 @@ pub(crate) fn is_covered(state: &State, waiter: &Waiter, matters: impl Fn(Place)
 }
 
 /// Whether its team, with its earlier heads, stays within its guarantee in the contended resources of an alternative.
+/// Those without guarantees are left out, or a borrower would start only to be preempted by it.
 pub(crate) fn goes_first(state: &State, waiter: &Waiter) -> bool {
     let (pool, tree) = (&state.pool, &state.tree);
     waiter.choices().iter().any(|lines| {
         let demand = state.demand(lines);
-        let contended = demand.iter().filter(|(line, _)| pool.is_contended(tree, *line));
+        let contended =
+            demand.iter().filter(|(line, _)| state.is_shared(*line) && pool.is_contended(tree, *line));
         let teams: Vec<_> = contended.map(|(line, _)| (pool.team_of(tree, line.0), line.1)).collect();
         let mut loads = projected(state, waiter, &demand);
         let earlier = pool.heads(state.root_of(waiter.home())).take_while(|head| head.id != waiter.id);

@@ -72,7 +72,8 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     let notices =
         demand.iter().filter(|_| !waiter.is_claimant()).map(|(line, _)| booking::notice(state, *line));
     let probed = queue::probe(cx, waiter, notices.max().unwrap_or(0)).map_err(|it| beyond_victims(&it))?;
-    let openings = forecast::openings(cx, state.root_of(waiter.home()), BookingId::MAX);
+    let notice_ms = if waiter.is_firm() { 0 } else { state.tree.notice_of(&waiter.lines) };
+    let openings = forecast::openings_for(cx, state.root_of(waiter.home()), BookingId::MAX, notice_ms);
     let mut search = Search::new(cx, waiter, &openings);
     let victims = search.run();
     *work += search.candidates.work;
@@ -95,10 +96,12 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
 fn beyond_victims(rejection: &Rejection) -> NoReclaim {
     let Rejection::Denied(blocking) = rejection else { return NoReclaim::NotRoom };
     let has_only = |rules: &[Rule]| blocking.iter().all(|blocking| rules.contains(&blocking.rule));
-    match () {
-        () if has_only(&[Rule::Earmarked]) => NoReclaim::BehindHead,
-        () if has_only(&[Rule::Earmarked, Rule::Guaranteed, Rule::Booked]) => NoReclaim::FirmRoom,
-        () => NoReclaim::NotRoom,
+    if has_only(&[Rule::Earmarked]) {
+        NoReclaim::BehindHead
+    } else if has_only(&[Rule::Earmarked, Rule::Guaranteed, Rule::Booked]) {
+        NoReclaim::FirmRoom
+    } else {
+        NoReclaim::NotRoom
     }
 }
 
@@ -162,10 +165,9 @@ pub(crate) fn relieve(
     }
     victims.reverse();
     victims.retain(|id| {
-        let demand = cx.state.demand_of(*id);
-        candidates.loads.add_all(&demand, 1);
+        candidates.count(*id, 1);
         let is_needed = ceilings.iter().any(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
-        candidates.loads.add_all(&demand, -i128::from(is_needed));
+        candidates.count(*id, -i128::from(is_needed));
         is_needed
     });
     *work += candidates.work;

@@ -29,7 +29,7 @@ pub(super) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(cx: Context<'a>, waiter: &'a Waiter, openings: &[Opening]) -> Self {
+    pub(super) fn new(cx: Context<'a>, waiter: &'a Waiter, openings: &'a [Opening]) -> Self {
         let (state, demand) = (cx.state, cx.state.demand(&waiter.lines));
         let mut candidates = Candidates::new(cx, openings);
         let before = candidates.loads.clone().with(&demand, -i128::from(waiter.is_claimant()));
@@ -76,14 +76,13 @@ impl<'a> Search<'a> {
         }
         for position in (0..self.victims.len()).rev() {
             let spared = self.victims.remove(position);
-            let demand = self.state.demand_of(spared.0.id);
-            self.candidates.loads.add_all(&demand, 1);
+            self.candidates.count(spared.0.id, 1);
             let reclaimed =
                 self.victims.iter().filter(|it| it.0.cause == NoticeCause::Guarantee).map(|it| it.1);
             if !self.is_done()
                 || !reclaimed.collect::<BTreeSet<_>>().into_iter().all(|it| self.may_reclaim(it))
             {
-                self.candidates.loads.add_all(&demand, -1);
+                self.candidates.count(spared.0.id, -1);
                 self.victims.insert(position, spared);
             }
         }

@@ -75,6 +75,10 @@ impl Replay {
     /// Before a recorded event is folded.
     pub(super) fn follow_actual_queue(&mut self, event: &Event) {
         match event.flat().body {
+            Body::Expired { hold, .. } if self.actual.job_terms(*hold).acknowledge_by.is_some() => {
+                self.release_in_fork(*hold);
+                self.settle();
+            }
             // Nobody will release it, unless it ends under the plan too.
             Body::Expired { hold, after: None, .. } if is_victim(&self.actual, *hold) => {
                 let spared = self.id_in_fork(*hold).filter(|id| {

@@ -163,7 +163,7 @@ impl Replay {
             // A scope that exists is unknown to a caller who may not see it.
             Rejection::UnknownScopes(paths) => paths.iter().all(|path| self.actual.scope_at(path).is_none()),
             Rejection::PreconditionFailed { reason, .. } => {
-                matches!(&**reason, "AUTO_CREATE_LIMIT" | "BOOKING_OVER_GUARANTEE")
+                matches!(&**reason, "AUTO_CREATE_LIMIT" | "BOOKING_OVER_GUARANTEE" | "RUN_TOO_LONG")
             }
             _ => false,
         }
@@ -196,7 +196,11 @@ impl Replay {
                 return self.translated(&by_key.on(hold), event);
             }
             Command::Reserve(reserve) => drop_sequences(reserve),
-            Command::ReserveShared(shared) => drop_sequences(&mut shared.reserve),
+            Command::ReserveShared(shared) => {
+                drop_sequences(&mut shared.reserve);
+                // Its client would have acknowledged a grant at any other time too.
+                shared.reserve.job.iter_mut().for_each(|job| job.acknowledge_within_ms = None);
+            }
             Command::ReserveBooked(booked) => {
                 drop_sequences(&mut booked.reserve);
                 booked.booking = self.id_in_fork(booked.booking)?;
@@ -235,7 +239,7 @@ pub(super) fn is_use(command: &Command) -> bool {
 
 /// Whether limits can refuse such a use.
 fn is_demand(command: &Command) -> bool {
-    !matches!(command.verb(), "Release" | "Refund" | "CancelBooking" | "StartCost")
+    !matches!(command.verb(), "Release" | "Refund" | "CancelBooking" | "StartCost" | "UpdateHold")
 }
 
 fn is_batch(request: &Request) -> bool {

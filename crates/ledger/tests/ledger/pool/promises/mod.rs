@@ -17,6 +17,9 @@ fn run(world: &mut World, twin: Option<World>) -> Checked {
     world.run()?;
     let Some(mut twin) = twin else { return Ok(()) };
     twin.run()?;
+    if world.judge.trace != twin.judge.trace {
+        println!("{}", world.rewind_to_difference(&mut twin));
+    }
     let (trace, other) = (&world.judge.trace, &twin.judge.trace);
     ensure!(
         trace == other,
@@ -53,10 +56,11 @@ fn the_promises_hold() {
     check_runs(100);
 }
 
-/// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens.
+/// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens; use that
+/// was remembered only beside a guarantee.
 #[test]
 fn the_promises_hold_in_rare_runs() {
-    search([152, 447].into_iter());
+    search([152, 447, 636].into_iter());
 }
 
 #[test]

@@ -360,6 +360,28 @@ impl World {
         Ok(())
     }
 
+    /// Cuts both logs after their first difference, and reports the other.
+    pub fn rewind_to_difference(&mut self, other: &mut Self) -> String {
+        let kinds = |events: &[Event]| {
+            Vec::from_iter(events.iter().map(|event| match event.body.plain() {
+                Body::Queue(it) => it.hold,
+                Body::Reserved(it) => it.hold,
+                _ => 0,
+            }))
+        };
+        let same = self
+            .log
+            .iter()
+            .zip(&other.log)
+            .take_while(|(own, theirs)| kinds(&own.2) == kinds(&theirs.2))
+            .count();
+        for world in [self, other] {
+            world.log.truncate(same + 1);
+            world.tasks.clear();
+        }
+        other.report()
+    }
+
     /// The policies, the last entries, and the present holds and waiters.
     pub fn report(&self) -> String {
         let mut text = String::new();
