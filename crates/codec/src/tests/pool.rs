@@ -90,7 +90,14 @@ pub(super) fn commands() -> Vec<Command> {
             if_version: None,
         }))
     };
-    let fields = vec![PolicyField::Guarantee, PolicyField::Lend, PolicyField::Weight, PolicyField::Notice];
+    let fields = vec![
+        PolicyField::Guarantee,
+        PolicyField::Lend,
+        PolicyField::Weight,
+        PolicyField::Notice,
+        PolicyField::MaxRun,
+        PolicyField::HalfLife,
+    ];
     let extend = Command::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
     let flagged = [
         request(|message| message.lasting = true),

@@ -23,11 +23,12 @@ impl Permit<'_> {
     }
 
     pub(super) fn update(self, id: HoldId, change: HoldChange) -> Allowed {
-        let may = |permission| self.hold(permission, id, &[]);
         match change {
-            HoldChange::Priority(_) => may(Permission::Quotas),
-            HoldChange::RunTime(_) => may(Permission::Settle).and_then(|()| may(Permission::Reserve)),
-            HoldChange::Acknowledge => may(Permission::Reserve),
+            HoldChange::Priority(_) => self.hold(Permission::Quotas, id, &[]),
+            HoldChange::RunTime(_) => {
+                self.hold(Permission::Settle, id, &[]).and_then(|()| self.hold(Permission::Reserve, id, &[]))
+            }
+            HoldChange::Acknowledge => self.hold(Permission::Reserve, id, &[]),
         }
     }
 

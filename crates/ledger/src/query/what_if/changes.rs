@@ -63,7 +63,7 @@ impl Replay {
             }
             Body::PriceSet { step, names, .. } => self.set_price(names, None, *step),
             Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
-            _ if matches!(command, Command::Reclaim(_)) => self.force(command),
+            _ if matches!(command, Command::Reclaim(_)) => self.fork.decide(command.clone()).ok().map(drop),
             Body::Credit(_) => self.force(command),
             Body::DenialsCounted { counts } => {
                 self.report.counted_denials = counts
