@@ -51,11 +51,14 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
         "guaranteed 32, borrowed 24, idle 0",
         "1",
         "firm, entitled, claimant",
+        "1",
+        "firm",
     ], output
     for text in ("preempted with notice until", "reached its deadline", "serving has its 16", "the launch is on"):
         assert text in output, output
     assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 2, output
-    assert [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)] == [("train", "32"), ("asr", "16")]
+    held = [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)]
+    assert held == [("train", "32"), ("asr", "16"), ("next", "8"), ("spare", "16")]
     history = node.run("events", "list", "--limit", "1000").stdout
     assert "something" not in history
     for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):
