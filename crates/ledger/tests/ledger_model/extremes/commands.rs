@@ -53,7 +53,7 @@ kinds! { d;
     };
     RegisterResource, 1 => d.definition()?;
     UpdateResource, 2 => command::UpdateResource::new(d.resource(), d.decimals()).ok()?;
-    DeleteResource, 1 => d.resource();
+    DeleteResource, 4 => d.resource();
     SetQuota, 16 => d.set_quota()?.into();
     AdjustQuota, 2 => {
         let HoldAmount { scope, resource, amount } = d.line();
