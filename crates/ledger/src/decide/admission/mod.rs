@@ -211,7 +211,7 @@ pub(super) fn admit<'a>(
         if intrusions.is_empty() && !cx.state.bookings.is_empty() {
             intrusions = firm::unlent(cx, firm::jumps_of(cx, step), step.before, false);
         }
-        intrusions.extend(shared::intrusions(cx, step));
+        intrusions.extend(shared::intrusions(Context { force: admission.force, ..cx }, step));
     }
     let is_blocked = !findings.denied.is_empty() || !findings.uncountable.is_empty();
     if is_blocked || !intrusions.is_empty() && !admission.force {

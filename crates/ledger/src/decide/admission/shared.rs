@@ -83,20 +83,26 @@ fn behind_claims(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overr
     let [current, with_claims] = [state.loads(View::Current), claimed.clone()].map(|it| it.with(demand, 1));
     let booked = Forecast::new(&claimed, &openings);
     let with_bookings = booked.clone().with(demand, 1);
-    let found =
-        state.spread(demand).into_iter().filter(|(_, asked)| *asked > 0).filter_map(|(place, asked)| {
-            let ceiling = state.enforced_ceiling(place, cx.now)?;
-            if current.at(place) > ceiling {
-                return lending_limit(state, demand, (place, asked), current.at(place), ceiling);
-            }
-            let by_claims = with_claims.at(place) - ceiling.max(claimed.at(place));
-            let by_bookings =
-                if is_lent(&place) { with_bookings.excess_over(&booked, place, ceiling) } else { 0 };
-            let (rule, shortfall) =
-                if by_claims > 0 { (Rule::Earmarked, by_claims) } else { (Rule::Booked, by_bookings) };
-            (shortfall > 0).then(|| overrun(state, place, rule, asked, shortfall, true))
+    let mut found = Vec::new();
+    for (place, asked) in state.spread(demand).into_iter().filter(|(_, asked)| *asked > 0) {
+        let Some(ceiling) = state.enforced_ceiling(place, cx.now) else { continue };
+        let over =
+            |rule, shortfall| (shortfall > 0).then(|| overrun(state, place, rule, asked, shortfall, true));
+        let is_full = current.at(place) > ceiling;
+        let by_claims = with_claims.at(place) - ceiling.max(claimed.at(place));
+        found.extend(if is_full {
+            lending_limit(state, demand, (place, asked), current.at(place), ceiling)
+        } else {
+            over(Rule::Earmarked, by_claims)
         });
-    found.collect()
+        // A denial names its first cause, but a forced borrower must learn that it delays a booking.
+        let warns =
+            cx.force && !step.is_firm(state) && forecast::booked_places(state, &openings).contains(&place);
+        if is_lent(&place) && (warns || !is_full && by_claims <= 0) {
+            found.extend(over(Rule::Booked, with_bookings.excess_over(&booked, place, ceiling)));
+        }
+    }
+    found
 }
 
 /// An opening that has counted on the end of a run time has no notice left to make further room.

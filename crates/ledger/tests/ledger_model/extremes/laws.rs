@@ -128,8 +128,7 @@ impl Journal {
         self.has_forced |= event.verdict().is_ok_and(is_told);
     }
 
-    /// An open booking can be drawn in full, unless a command was forced and told that it breaks one. From version 15
-    /// on, borrowers of its resource may first have to run out their notice; `pool::promises` bounds that time.
+    /// An open booking can be drawn in full, unless a command was forced and told that it breaks one.
     pub fn check_bookings(&self, state: &mut State, now: LogTime) {
         let open = state
             .bookings_from(0)
@@ -145,11 +144,6 @@ impl Journal {
                 minimum: None,
                 if_sequence: None,
             };
-            let mut leaving = state.victims().flat_map(|id| state.lines_named(id).unwrap());
-            if state.version() > 14 && leaving.any(|it| it.resource == booked.resource) {
-                continue;
-            }
-            drop(leaving);
             let reserve = command::Reserve::new(vec![line]).unwrap();
             let command =
                 Command::ReserveBooked(command::ReserveBooked { reserve, booking: booking.id }.into());
