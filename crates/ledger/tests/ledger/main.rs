@@ -366,26 +366,35 @@ scripts! {
 
 /// Released decisions stay as they are. A script hides its upgrade if its rules are also those of version 13.
 #[test]
-fn the_scripts_of_version_14_have_the_same_outcomes_at_13_and_the_newest() -> std::io::Result<()> {
+fn the_scripts_of_version_14_keep_their_outcomes_except_for_recorded_changes() -> std::io::Result<()> {
     let newest = quorate_ledger::value::version::NEWEST;
-    let (mut ran, mut differing) = (0, Vec::new());
+    let (mut ran, mut changed) = (0, Vec::new());
     for name in SCRIPTS {
         let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
         let older = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
         let newer = script
             .replace("upgrade 14", &format!("upgrade {newest}"))
             .replace("cluster version 12 → 14", &format!("cluster version 12 → {newest}"));
-        for other in [older, newer].into_iter().filter(|other| *other != script) {
-            let output = goldenscript::generate(&mut Script::default(), &other)?;
-            if output != other {
-                differing.push(*name);
-            }
+        if older != script {
+            assert_eq!(goldenscript::generate(&mut Script::default(), &older)?, older, "{name}");
             ran += 1;
+        }
+        if newer != script {
+            let output = goldenscript::generate(&mut Script::default(), &newer)?;
+            let blocks = output.split("\n\n").zip(newer.split("\n\n")).filter(|(new, old)| new != old);
+            changed.extend(blocks.map(|(new, _)| format!("## {name}\n{}\n", new.trim_end())));
         }
     }
     assert!(ran > 0);
-    // Version 15 corrects their refunds; `receipts.golden` has the outcomes.
-    assert_eq!(differing, ["double_refunds", "credit_debt", "caps", "credits"]);
+    // Version 15 changes refunds and the scheduler.
+    let (path, changed) = ("tests/ledger/changed_since_14.txt", changed.join("\n"));
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(path, &changed)?;
+    }
+    assert!(
+        changed == std::fs::read_to_string(path)?,
+        "run with UPDATE_GOLDENFILES=1 and read the diff of {path}"
+    );
     Ok(())
 }
 
