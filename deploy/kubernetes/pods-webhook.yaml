@@ -1,0 +1,59 @@
+# Gates the pods that opt in to the queue. Fill in both webhooks as in webhook.yaml.
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+metadata:
+  name: quorate-pods
+# All selectors of a webhook must match, so the pod's label and the namespace's label need one each.
+webhooks:
+  - name: pod.queue.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    reinvocationPolicy: IfNeeded
+    timeoutSeconds: 10
+    clientConfig:
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /mutate
+      caBundle: ""
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+    objectSelector:
+      matchExpressions:
+        - {key: quorate.io/queue, operator: In, values: ["true"]}
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+        scope: Namespaced
+  - name: namespace.queue.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    reinvocationPolicy: IfNeeded
+    timeoutSeconds: 10
+    clientConfig:
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /mutate
+      caBundle: ""
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+        - {key: quorate.io/queue, operator: In, values: ["true"]}
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+        scope: Namespaced
