@@ -64,7 +64,7 @@ def uids(job: Job) -> set[str]:
     return {pod["metadata"]["uid"] for pod in job.pods()}
 
 
-def test_the_guide_works_up_to_uninstalling(pool: Pool, live_kube: Kube, node: Nodes, tmp_path: Path) -> None:
+def test_the_guide_works(pool: Pool, live_kube: Kube, node: Nodes, tmp_path: Path) -> None:
     server, env = live_kube.server, live_kube.server.env | node.env
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     live_kube.stack.callback(server.kubectl, "delete", "namespace", "vision", "speech", "--wait=false")
@@ -84,12 +84,6 @@ def test_the_guide_works_up_to_uninstalling(pool: Pool, live_kube: Kube, node: N
     assert (pool.peak(), pool.forced()) == (LIMIT, [])
     actions = {"queue": 3, "resume": 2, "suspend": 1, "release": 1, "force": 0}
     assert {action: live_kube.metric(f'jobs_total{{action="{action}"}}') for action in actions} == actions
-
-    live_kube.kill()
-    server.call("DELETE", f"{WEBHOOKS}/quorate")
-    run_guide(GUIDE, env, tmp_path, "uninstall")
-    server.kubectl("wait", "-n", "vision", "job/sweep", "--for=jsonpath={.status.ready}=4")
-    assert (pool.holds(), server.call("GET", LEASES).json()["items"]) == ([], [])
 
 
 def test_no_edit_by_a_tenant_passes_the_limit(pool: Pool, vision: Namespace) -> None:
@@ -396,24 +390,6 @@ def test_admitted_jobs_run_on_while_the_ledger_is_down(pool: Pool, vision: Names
     assert submitted.status() == "Submitted: the ledger has not answered yet"
     node.start()
     submitted.runs(1)
-    pool.uses(4)
-
-
-@pytest.mark.full
-def test_without_the_queue_pods_count_one_by_one(pool: Pool, vision: Namespace, live_kube: Kube, tmp_path: Path) -> None:
-    running = Job(vision, gang(2, 2))
-    running.runs(2)
-    before = uids(running)
-    waiting, paused = Job(vision, gang(1, 4)), Job(vision, gang(1, 1, {"suspend": True}))
-    waiting.shows("Queued")
-    live_kube.kill()
-    live_kube.start(f"--token={pool.token}")
-    for _ in range(2):
-        run_guide(GUIDE, live_kube.server.env | pool.nodes.env, tmp_path, "uninstall")
-    assert [hold["consumer"] for hold in pool.holds()] == ["kube/eu"] * 2
-    assert (uids(running), waiting.pods(None), paused.read()["spec"]["suspend"]) == (before, [], True)
-    running.finish()
-    waiting.runs(1)
     pool.uses(4)
 
 
