@@ -1,5 +1,6 @@
 """The objects that the Helm chart renders. test_deploy.py installs and runs them."""
 
+import tomllib
 from pathlib import Path
 from typing import Any
 
@@ -83,6 +84,7 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
         return powers(by_name("---\n".join((ROOT / f"deploy/kubernetes/{name}.yaml").read_text() for name in names)))
 
     assert powers(render(tmp_path, None)) == plain("rbac", "webhook")
+    assert powers(render(tmp_path, "pod-queue")) == plain("rbac", "webhook", "pods-rbac", "pods-webhook")
     expected = plain("rbac", "webhook", "jobs-rbac", "jobs-webhook")
     kinds = [{"apiGroups": [""], "resources": ["secrets"]}, {"apiGroups": ["batch"], "resources": ["jobs"]}]
     expected["ClusterRole"][1:1] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
@@ -92,6 +94,31 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
     assert powers(objects) == expected
     flags = objects["Deployment/quorate-kube"]["spec"]["template"]["spec"]["containers"][0]["args"]
     assert flags[-4:] == ["--count=secrets", "--count=jobs.batch", "--missing-requests=refuse", "--queue-jobs=quorate"]
+
+
+def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Path) -> None:
+    own = '--set=webhook.config=[gpu_types.a100]\npool = "a"'
+    tokens = f"--set=auth.existingSecret=tokens,auth.adminTokenHash={'a' * 64}"
+    renders = [render(tmp_path, marker, own, tokens) for marker in (None, "pod-queue")]
+    plain, extended = (it["ConfigMap/quorate-kube"]["data"]["kube.toml"] for it in renders)
+    assert own == f"--set=webhook.config={plain}"
+    types = {"a100": {"pool": "a"}, "h100": {"nvidia.com/gpu.product": "NVIDIA-H100"}}
+    assert tomllib.loads(extended) == {"gpu_types": types}
+    before, after = (it["Deployment/quorate-kube"]["spec"]["template"] for it in renders)
+    assert before["metadata"]["annotations"] != after["metadata"]["annotations"]
+    assert after["spec"]["containers"][0]["args"] == [*before["spec"]["containers"][0]["args"], "--queue-pods=quorate"]
+
+
+def test_only_a_release_with_a_webhook_requires_its_token(tmp_path: Path) -> None:
+    for enabled in True, False:
+        [job] = [it for it in render(tmp_path, None, f"--set=webhook.enabled={enabled}").values() if it["kind"] == "Job"]
+        [token] = [it for it in job["spec"]["template"]["spec"]["containers"][0]["env"] if it["name"] == "KUBE_TOKEN"]
+        assert token["valueFrom"]["secretKeyRef"]["optional"] != enabled
+
+
+def test_an_old_helm_is_told_the_minimum(tmp_path: Path) -> None:
+    refused = execute(["helm-3.16", "template", CHART, IMAGE, WEBHOOK], isolated_env(tmp_path), code=1)
+    assert "needs Helm 3.17 or later" in refused.stderr
 
 
 def test_a_parent_chart_switches_the_subchart_and_includes_it_twice(tmp_path: Path) -> None:

@@ -149,6 +149,8 @@ def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
     release.job().completes()
     release.guide("connect")
     assert release.voters() == {1, 2, 3}
+    # For the webhooks of other clusters: this release has none.
+    assert "helm-kube" in release.quorate("auth", "whoami", "--token", release.token("kube"))
     for pod in pods:
         eventually(pod.probe, "readiness", release.ca)
         assert release.certificate(pod, pod.host) == release.certificate(pod, SERVICE)
@@ -206,6 +208,9 @@ def test_the_chart_accepts_staff_and_service_accounts(release: Release, network:
         (r"podLabels.app\.kubernetes\.io/name=other", "selects its pods by"),
         ("webhook.count={*}", "/webhook/count"),
         ("webhook.enabled=true,webhook.cluster=eu,networkPolicy.enabled=true", "set networkPolicy.apiServer"),
+        ("webhook.gpuTypes.h100=NVIDIA-H100", "/webhook/gpuTypes/h100"),
+        ("webhook.gpuTypes.h100.count=8", "/webhook/gpuTypes/h100/count"),
+        ("webhook.gpuTypes.h100.pool=a,webhook.config=[gpu_types.h100]", "already been defined"),
         ("webhook.fail=never", "/webhook/fail"),
     ],
 )

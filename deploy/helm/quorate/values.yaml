@@ -1,4 +1,4 @@
-# docs/deployment.md is the guide.
+# docs/deployment.md is the guide. The chart needs Helm 3.17 or later.
 
 # For a parent chart's `condition`. This chart does not read it.
 enabled: true
@@ -153,6 +153,10 @@ webhook:
   missingRequests: warn
   # Lets Jobs wait in the ledger's queue, and the webhook patch Jobs and delete pods. See docs/kubernetes-jobs.md.
   queueJobs: false
+  # Lets pods wait in that queue, and the webhook patch and delete pods and suspend their owners.
+  queuePods: false
+  # The node labels of each GPU type, such as {h100: {nvidia.com/gpu.product: NVIDIA-H100}}. Appended to `config`.
+  gpuTypes: {}
   # The TOML of --config.
   config: ""
   # Besides kube-system and the release's own. List those of network, DNS and storage drivers.

@@ -4,20 +4,24 @@
 {{- if .Values.generated.forWebhook }}{{ .Values.generated.ca.Cert }}{{ else }}{{ .Values.webhook.ca }}{{ end }}
 {{- end }}
 
-{{/* A webhook configuration, up to its side effects and rules. Takes (list $ NAME PATH). */}}
+{{/* The metadata of a webhook configuration. Takes (list $ SUFFIX). */}}
 {{- define "quorate.registration" -}}
+{{- $root := first . -}}
+metadata:
+  name: {{ include "quorate.name" $root }}-{{ last . }}.{{ $root.Release.Namespace }}
+  {{- if not (include "quorate.webhookCa" $root) }}
+  annotations:
+    cert-manager.io/inject-ca-from: {{ $root.Release.Namespace }}/{{ include "quorate.webhookSecret" $root }}
+  {{- end }}
+{{- end }}
+
+{{/* One of its webhooks, ending in the expressions of the namespaceSelector. Takes (list $ NAME PATH). */}}
+{{- define "quorate.webhook" -}}
 {{- $root := first . }}
 {{- $name := print (include "quorate.name" $root) "-kube" }}
 {{- $namespace := $root.Release.Namespace }}
 {{- $webhook := $root.Values.webhook }}
-{{- $ca := include "quorate.webhookCa" $root -}}
-metadata:
-  name: {{ $name }}.{{ $namespace }}
-  {{- if not $ca }}
-  annotations:
-    cert-manager.io/inject-ca-from: {{ $namespace }}/{{ include "quorate.webhookSecret" $root }}
-  {{- end }}
-webhooks:
+{{- $ca := include "quorate.webhookCa" $root }}
   - name: {{ index . 1 }}
     admissionReviewVersions: [v1]
     failurePolicy: {{ eq $webhook.fail "open" | ternary "Ignore" "Fail" }}

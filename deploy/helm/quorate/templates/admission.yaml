@@ -32,7 +32,9 @@ subjects:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
-{{ include "quorate.registration" (list $ "quota.quorate.io" "/validate") }}
+{{ include "quorate.registration" (list $ "kube") }}
+webhooks:
+  {{- include "quorate.webhook" (list $ "quota.quorate.io" "/validate") }}
     sideEffects: NoneOnDryRun
     rules:
       - apiGroups: [""]

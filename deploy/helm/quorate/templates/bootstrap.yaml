@@ -2,7 +2,7 @@
 {{- $name := include "quorate.name" . }}
 {{- $tokens := include "quorate.tokenSecret" . | quote }}
 {{- /* A Job cannot be changed, so each revision has its own. Under `helm template` the revision stays 1. */}}
-{{- $suffix := list .Release.Revision .Chart.Version (omit .Values "generated") | toJson | sha256sum | trunc 8 }}
+{{- $suffix := list .Release.Revision .Chart.Version (.Files.Get "files/bootstrap.sh") (omit .Values "generated") | toJson | sha256sum | trunc 8 }}
 {{- $join := list }}
 {{- $endpoints := list }}
 {{- range $ordinal, $id := .Values.nodes }}
@@ -53,10 +53,9 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ $tokens }}, key: admin}}
             - name: METRICS_TOKEN
               valueFrom: {secretKeyRef: {name: {{ $tokens }}, key: metrics}}
-            {{- if .Values.webhook.enabled }}
+            # Webhooks of other clusters use it too, but an existing Secret may lack it.
             - name: KUBE_TOKEN
-              valueFrom: {secretKeyRef: {name: {{ $tokens }}, key: kube}}
-            {{- end }}
+              valueFrom: {secretKeyRef: {name: {{ $tokens }}, key: kube, optional: {{ not .Values.webhook.enabled }}}}
           volumeMounts:
             - {name: script, mountPath: /etc/quorate/script, readOnly: true}
             - {name: ca, mountPath: /etc/quorate/ca, readOnly: true}

@@ -48,8 +48,9 @@ metadata:
     quorate.io/fixed: {{ pick .Values "cluster" "initialNodes" | toJson | quote }}
 data:
   {{- range $ordinal, $_ := .Values.nodes }}
-  {{- $config := include "quorate.nodeConfig" (list $ $ordinal) | fromToml }}
+  {{- $layers := dict "chart" (include "quorate.nodeConfig" (list $ $ordinal)) "user" $.Values.config }}
   {{ $name }}-{{ $ordinal }}.toml: |
-    {{- mergeOverwrite $config (fromToml $.Values.config) | toToml | nindent 4 }}
+    {{- /* tpl lets an old Helm reach the version check of validate.yaml. */}}
+    {{- tpl "{{ mergeOverwrite (fromToml .chart) (fromToml .user) | toToml }}" $layers | nindent 4 }}
   {{- end }}
 {{- end }}

@@ -1,10 +1,5 @@
 {{- if and .Values.webhook.enabled .Values.webhook.queueJobs }}
-{{- $name := print (include "quorate.name" .) "-kube" }}
-{{- $clusterWide := print $name "-jobs." .Release.Namespace }}
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: {{ $clusterWide }}
+{{ include "quorate.queueRbac" (list $ "jobs") }}
 rules:
   - apiGroups: [batch]
     resources: [jobs]
@@ -16,37 +11,15 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [delete]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: {{ $clusterWide }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $clusterWide }}}
-subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: {{ $name }}-jobs
-  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
-rules:
-  - apiGroups: [coordination.k8s.io]
-    resources: [leases]
-    verbs: [get, list, watch, create, update, delete]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: {{ $name }}-jobs
-  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-jobs}
-subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
+  - apiGroups: [resource.k8s.io]
+    resources: [resourceclaims, resourceclaimtemplates]
+    verbs: [get]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
-{{ include "quorate.registration" (list $ "queue.quorate.io" "/mutate") }}
+{{ include "quorate.registration" (list $ "kube") }}
+webhooks:
+  {{- include "quorate.webhook" (list $ "queue.quorate.io" "/mutate") }}
     sideEffects: None
     objectSelector:
       matchExpressions:

@@ -1,4 +1,8 @@
 {{/* Checks that values.schema.json cannot express, or cannot explain. */}}
+{{- /* Older versions lack fromToml. The chart calls it through tpl, or they would fail to parse before this check. */}}
+{{- if regexMatch `^v?3\.(\d|1[0-6])\b` .Capabilities.HelmVersion.Version }}
+  {{- fail (print "this chart needs Helm 3.17 or later, not " .Capabilities.HelmVersion.Version) }}
+{{- end }}
 {{- $name := include "quorate.name" . }}
 {{- $initial := int .Values.initialNodes }}
 {{- $webhook := .Values.webhook }}
@@ -20,8 +24,8 @@
     {{- fail "nodes lacks some of 1 to initialNodes, so the cluster would never form" }}
   {{- end }}
 {{- end }}
-{{- range $key, $text := dict "config" .Values.config "webhook.config" $webhook.config }}
-  {{- with (fromToml $text).Error }}{{ fail (printf "%s: %s" $key .) }}{{ end }}
+{{- range $key, $text := dict "config" .Values.config "webhook.config" (include "quorate.webhookConfig" .) }}
+  {{- with tpl `{{ get (fromToml .text) "Error" }}` (dict "text" $text) }}{{ fail (printf "%s: %s" $key .) }}{{ end }}
 {{- end }}
 {{- if and .Values.tls.issuerRef (not .Values.tls.issuerRef.name) }}
   {{- fail "set tls.issuerRef.name" }}

@@ -1,3 +1,11 @@
+{{- define "quorate.webhookConfig" -}}
+{{ .Values.webhook.config }}
+{{- range $type, $labels := .Values.webhook.gpuTypes }}
+[gpu_types.{{ toJson $type }}]
+{{ toToml $labels }}
+{{- end }}
+{{- end }}
+
 {{- define "quorate.webhookContainer" -}}
 {{- $webhook := .Values.webhook -}}
 {{ include "quorate.container" . }}
@@ -17,13 +25,14 @@ env:
 {{- include "quorate.generate" . }}
 {{- $name := print (include "quorate.name" .) "-kube" }}
 {{- $webhook := .Values.webhook }}
+{{- $config := include "quorate.webhookConfig" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
   {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
 data:
-  kube.toml: {{ toJson $webhook.config }}
+  kube.toml: {{ toJson $config }}
   client-ca.pem: {{ toJson $webhook.clientCa }}
   {{- with include "quorate.webhookCa" . }}
   # For Prometheus.
@@ -63,7 +72,7 @@ spec:
     metadata:
       labels: {{- include "quorate.podLabels" (list $ "webhook") | nindent 8 }}
       annotations:
-        checksum/config: {{ print $webhook.config (get .Values.generated.tokens "kube") $webhook.clientCa | sha256sum }}
+        checksum/config: {{ print $config (get .Values.generated.tokens "kube") $webhook.clientCa | sha256sum }}
         {{- with $webhook.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
@@ -98,6 +107,9 @@ spec:
             {{- end }}
             {{- if $webhook.queueJobs }}
             - --queue-jobs={{ .Release.Namespace }}
+            {{- end }}
+            {{- if $webhook.queuePods }}
+            - --queue-pods={{ .Release.Namespace }}
             {{- end }}
             {{- if $webhook.clientCa }}
             - --webhook-client-ca=/etc/quorate/config/client-ca.pem

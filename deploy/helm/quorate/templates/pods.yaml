@@ -1,0 +1,43 @@
+{{- if and .Values.webhook.enabled .Values.webhook.queuePods }}
+{{ include "quorate.queueRbac" (list $ "pods") }}
+rules:
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [patch, delete]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create]
+  - apiGroups: [resource.k8s.io]
+    resources: [resourceclaims, resourceclaimtemplates]
+    verbs: [get]
+  # Reclaim suspends the top owner of a pod.
+  - {apiGroups: [batch], resources: [jobs], verbs: [get, patch]}
+  - {apiGroups: [jobset.x-k8s.io], resources: [jobsets], verbs: [get, patch]}
+  - {apiGroups: [ray.io], resources: [rayjobs, rayclusters], verbs: [get, patch]}
+  - {apiGroups: [trainer.kubeflow.org], resources: [trainjobs], verbs: [get, patch]}
+  - {apiGroups: [kubeflow.org], resources: [pytorchjobs, mpijobs], verbs: [get, patch]}
+  - {apiGroups: [sparkoperator.k8s.io], resources: [sparkapplications], verbs: [get, patch]}
+  - {apiGroups: [workload.codeflare.dev], resources: [appwrappers], verbs: [get, patch]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+{{ include "quorate.registration" (list $ "kube-pods") }}
+# All selectors of a webhook must match, so the pod's label and the namespace's label need one each.
+webhooks:
+  {{- range list "pod" "namespace" }}
+  {{- include "quorate.webhook" (list $ (print . ".queue.quorate.io") "/mutate") }}
+    {{- if eq . "pod" }}
+    objectSelector:
+      matchExpressions:
+    {{- end }}
+        - {key: quorate.io/queue, operator: In, values: ["true"]}
+    sideEffects: None
+    reinvocationPolicy: IfNeeded
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+        scope: Namespaced
+  {{- end }}
+{{- end }}
