@@ -9,10 +9,20 @@ use crate::decide::queue;
 use crate::decide::reclaim::{self, DECISION_STEPS, ceilings, entitlement};
 use crate::event::{QueueChange, WaitEnd};
 use crate::pool::{Demand, Earmark, View, Waiter};
-use crate::{Body, Decision, HoldId, Rejection, ScopeId};
+use crate::{Body, Decision, Event, HoldId, Rejection, ScopeId};
 
 /// The claimants whose terms are checked although their room is not free yet.
 const CHECKED_CLAIMANTS: usize = 16;
+
+/// The waiters of a tree that are validated after a change of permissions or terms. The rest are at their turn.
+const VALIDATED_WAITERS: usize = 2048;
+
+fn may_invalidate_waiters(event: &Event) -> bool {
+    match &event.body {
+        Body::QuotaSet { policy, .. } => policy.terms().max_ttl_ms.or(policy.sharing().max_run_ms).is_some(),
+        body => matches!(body, Body::AccessChanged(_) | Body::ScopeMoved { .. } | Body::QuotaDeleted { .. }),
+    }
+}
 
 impl Run<'_> {
     /// A new waiter makes no room, so the others need a pass only if it changes something.
@@ -25,6 +35,10 @@ impl Run<'_> {
             {
                 it
             }
+            events if events.iter().any(may_invalidate_waiters) => {
+                self.appoint_after_grants(first);
+                return self.state.woken.clone().into_iter().for_each(|root| self.dismiss_invalid(root));
+            }
             _ => return self.appoint_after_grants(first),
         };
         let (id, root, revision) =
@@ -36,6 +50,25 @@ impl Run<'_> {
         if self.state.revision() == revision && !self.earmark_free_room(root) {
             self.save(root, progress.cursor);
             self.state.woken.remove(&root);
+        }
+    }
+
+    /// A pass would skip those that cannot fit.
+    fn dismiss_invalid(&mut self, root: ScopeId) {
+        let mut from = 0;
+        for _ in 0..VALIDATED_WAITERS {
+            let Some(id) = self.state.pool.next_scanned(root, from).filter(|_| self.scheduler.budget > 0)
+            else {
+                return;
+            };
+            let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
+            self.spend(self.steps_of(&waiter));
+            if let Err(rejection) = self.decide(&waiter)
+                && !matches!(rejection, Rejection::Denied(_) | Rejection::Locked(_))
+            {
+                self.dismiss(id, WaitEnd::Rejected(rejection.into()));
+            }
+            from = id.saturating_add(1);
         }
     }
 

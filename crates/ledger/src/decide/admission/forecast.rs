@@ -94,21 +94,25 @@ pub(crate) fn openings_for(
     let (pools, mut due) = (state.bookings.booked_pools(&state.tree, root), Vec::new());
     for &pool in &pools {
         let horizon = cx.now.saturating_add(state.pool.longest_notice(&state.tree, pool).max(notice_ms));
-        let close = windows(state, pool, 0).take_while(|it| it.0 <= horizon).filter(|it| it.1 < made_before);
+        let close = windows(state, pool, 0).take_while(|it| it.0 <= horizon);
         due.extend(close.map(|window| (window, pool)));
     }
-    let times: BTreeSet<_> = due.iter().flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
+    let earlier = due.iter().filter(|(window, _)| window.1 < made_before);
+    let times: BTreeSet<_> = earlier.flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
     let opening = |(number, at): (usize, LogTime)| {
         let open = due.iter().filter(|(it, _)| at < it.2 && (it.0 <= at || number == MAX_OPENINGS));
-        let lines = open.flat_map(|&(window, pool)| {
+        let lines = |&(window, pool): &(_, Place)| {
             state
                 .bookings
                 .undrawn(window)
                 .filter(move |(line, _)| line.1 == pool.1 && state.is_within(line.0, pool.0))
-        });
-        let mut opening = Opening { at, change: lines.collect(), ended: BTreeSet::new() };
+        };
+        let change = open.clone().filter(|(window, _)| window.1 < made_before).flat_map(lines).collect();
+        let mut opening = Opening { at, change, ended: BTreeSet::new() };
         if at > cx.now {
-            pools.iter().for_each(|pool| subtract_leaving(state, *pool, &mut opening));
+            // Later bookings deny renewals too.
+            let booked = open.flat_map(lines).collect();
+            pools.iter().for_each(|pool| subtract_leaving(state, *pool, &booked, &mut opening));
             opening.end_runs(state, root);
         }
         opening
@@ -117,7 +121,7 @@ pub(crate) fn openings_for(
 }
 
 /// A firm hold leaves if its run time ends. One that only expires counts as renewed, as far as it could be.
-fn subtract_leaving(state: &State, pool: Place, Opening { at, change, .. }: &mut Opening) {
+fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, change, .. }: &mut Opening) {
     let ends = state.bookings.timeline(pool).into_iter().flat_map(|it| it.ends.range(..=(*at, u64::MAX)));
     let mut ending: Vec<_> = ends
         .take(MAX_LEAVING)
@@ -125,7 +129,7 @@ fn subtract_leaving(state: &State, pool: Place, Opening { at, change, .. }: &mut
         .map(|&(_, id)| (state.job_terms(id).run.is_none_or(|run| run.ends_at > *at), id))
         .collect();
     ending.sort_unstable();
-    let mut firm = state.loads(View::Firm).with(change, 1);
+    let mut firm = state.loads(View::Firm).with(booked, 1);
     for (is_renewable, hold) in ending.into_iter().filter_map(|(it, id)| Some((it, state.live_hold(id)?))) {
         let planned = state.planned(hold);
         for line in

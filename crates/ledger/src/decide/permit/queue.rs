@@ -8,7 +8,7 @@ use crate::decide::quota::guarantee;
 use crate::pool::{Scheduling, Waiter};
 use crate::tree::{DEFAULT_NOTICE_MS, Planned};
 use crate::value::Setting;
-use crate::{Body, HoldId, LogTime, Path, Place, Policy, ResourceKind, Scope, State, refusal, rules};
+use crate::{Body, HoldId, LogTime, Path, Place, Policy, Quota, ResourceKind, Scope, State, refusal, rules};
 
 impl Permit<'_> {
     /// A hold that outlasts its notice can keep any team of the tree from its guarantee.
@@ -39,15 +39,27 @@ impl Permit<'_> {
             _ if body.is_routine() || !self.state.has(rules::FAIR_SHARING) => return Ok(()),
             Body::QuotaSet { scope, resource, policy, .. } => self.notice((*scope, *resource), policy)?,
             Body::QuotaScheduled { scope, resource, item, .. }
-                if let Planned::Change { policy, .. } = &item.plan =>
+                if let Planned::Change { policy, fields } = &item.plan =>
             {
                 self.notice((*scope, *resource), policy)?;
+                self.scheduled_lending((*scope, *resource), |old| old.changed(policy, fields.as_deref()))?;
             }
             _ => {}
         }
         guarantee::hoarded(Context::new(self.state, self.now), body).map_or(Ok(()), |(pool, _)| {
             let action = "keeping more room unlent while the pool is full";
             self.also(Permission::Quotas, Some(&self.state.scope(pool).path), action)
+        })
+    }
+
+    /// The pool may be full by then.
+    fn scheduled_lending(self, place: Place, change: impl Fn(&Policy) -> Policy) -> Allowed {
+        let old =
+            self.state.quota_at(place).map_or_else(|| Quota::inheriting().policy, |it| it.policy.clone());
+        let pool =
+            self.state.tree.pool_of(place).filter(|_| change(&old).sharing().kept() > old.sharing().kept());
+        pool.map_or(Ok(()), |(pool, _)| {
+            self.also(Permission::Quotas, Some(&self.state.scope(pool).path), "scheduling more unlent room")
         })
     }
 

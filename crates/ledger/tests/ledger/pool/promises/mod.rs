@@ -57,10 +57,10 @@ fn the_promises_hold() {
 }
 
 /// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens; use that
-/// was remembered only beside a guarantee.
+/// was remembered only beside a guarantee; a renewal that only a later booking denies.
 #[test]
 fn the_promises_hold_in_rare_runs() {
-    search([152, 447, 636].into_iter());
+    search([152, 447, 636, 8243].into_iter());
 }
 
 #[test]
