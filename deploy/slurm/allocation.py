@@ -1,113 +1,133 @@
-"""Computes the allocation of a job from its fields in squeue, or an upper bound while it is pending."""
+"""Computes the allocation of a job that has started, and estimates that of a pending one."""
 
 import re
-from decimal import Decimal
+from collections import Counter
 from math import ceil
-from typing import NamedTuple
 
-SIZE_FIELDS = [
-    *["MaxNodes", "MinCpus", "MinMemory", "NumTasks", "NTPerCore", "NTPerNode", "OverSubscribe", "Threads"],
-    *["cpus-per-task", "cpus-per-tres"],
-]
-NODE_FORMAT = "%R %c %X %Y %m %G"
+from cluster import NodeType, SlurmError, count_bytes, count_gpus, expand, number
+from squeue import GRES_FIELDS, Job
 
-
-class Size(NamedTuple):
-    nodes: int
-    cpus: int
-    gpus: int
-    memory_bytes: int
-
-    def amounts(self) -> dict[str, Decimal]:
-        return {
-            "instances": Decimal(self.nodes),
-            "vcpus": Decimal(self.cpus),
-            "concurrent_gpus": Decimal(self.gpus),
-            "memory_gb": Decimal(self.memory_bytes) / 10**9,
-        }
+# Amounts by node, cpu, mem (in bytes), gpu and gpu:TYPE. `|` takes the greater of each.
+Size = Counter[str]
 
 
-class NodeType:
-    """A line of sinfo in NODE_FORMAT."""
-
-    def __init__(self, line: str, select_parameters: str) -> None:
-        self.partition, cpus, sockets, cores, memory, gres = line.split()
-        self.cpus, self.gpus, self.memory_bytes = int(cpus), count_gpus(gres), count_bytes(memory)
-        consumables = {name.removesuffix("_MEMORY") for name in select_parameters.split(",")}
-        parts = int(sockets) * (1 if "CR_SOCKET" in consumables else int(cores))
-        # Slurm allocates CPUs in multiples of this: a socket, a core or a thread.
-        self.unit = ceil(self.cpus / parts) if parts and consumables & {"CR_SOCKET", "CR_CORE"} else 1
+class Unsizable(Exception):
+    """The allocation of a pending job cannot be estimated."""
 
 
-def count_gpus(gres: str) -> int:
-    """Sums a list such as gres:gpu:2,gres/gpu:a100=1 or gpu:a100:4(S:0-1)."""
-    total = 0
-    for entry in re.sub(r"\(.*?\)|gres[:/]", "", gres).split(","):
-        parts = re.split("[:=]", entry)
-        if parts[0] == "gpu":
-            total += int(parts[-1]) if parts[-1].isdigit() else 1
-    return total
+def total(gpus: Counter[str]) -> int:
+    return sum(gpus.values())
 
 
-def count_bytes(memory: str) -> int:
-    """Reads 1.5G, or a plain number of MiB."""
-    digits = memory.rstrip("KMGTP")
-    return int(Decimal(digits or 0) * 1024 ** " KMGTP".index(memory[len(digits) :] or "M"))
+def times(gpus: Counter[str], factor: int) -> Counter[str]:
+    return Counter({kind: count * factor for kind, count in gpus.items()})
 
 
-def number(text: str) -> int:
-    """0 for an option that is not set, which squeue shows in several ways."""
-    return int(text) if text.isdigit() else 0
+def gpu_size(gpus: Counter[str]) -> Size:
+    return Counter({f"gpu:{kind}": count for kind, count in gpus.items() if kind} | {"gpu": total(gpus)})
 
 
-def requested_gpus(fields: dict[str, str], nodes: int, tasks: int) -> int:
-    return max(
-        count_gpus(fields["tres-per-job"]),
-        count_gpus(fields["tres-per-node"]) * nodes,
-        count_gpus(fields["tres-per-task"]) * max(tasks, 1),
-    )
+def reported_size(job: Job) -> Size:
+    """Without GPUs: the allocation of a job that has started, and the minimum of any other."""
+    tres = dict(re.findall(r"([^,=]+)=([^,]+)", job.fields["tres-alloc"]))
+    return Counter(node=int(tres.get("node", 1)), cpu=int(tres.get("cpu", 1)), mem=count_bytes(tres.get("mem", "")))
 
 
-def reported_size(fields: dict[str, str]) -> Size:
-    """The allocation of a job that has started, and the minimum of any other."""
-    tres = dict(re.findall(r"([^,=]+)=([^,]+)", fields["tres-alloc"]))
-    nodes = int(tres.get("node", 1))
+def allocated(job: Job) -> Size:
+    size = reported_size(job)
+    if not any(node.gpus for node in job.cluster.node_types):
+        return size
     # GPUs are among the TRES only if AccountingStorageTRES names them.
-    gpus = int(tres.get("gres/gpu", 0)) or requested_gpus(fields, nodes, number(fields["NumTasks"]))
-    return Size(nodes, int(tres.get("cpu", 1)), gpus, count_bytes(tres.get("mem", "")))
+    found = job.details("JOB_GRES")
+    if not found:
+        raise SlurmError(f"scontrol shows no allocation of job {job.id}")
+    if len(found) == 1:
+        return size | gpu_size(count_gpus(found[0]))
+    # The job's name or comment imitates the field, so none can be trusted.
+    for node in job.node_types:
+        size |= gpu_size(times(node.gpus, size["node"]))
+    return size
 
 
-def upper_bound(fields: dict[str, str], node_types: list[NodeType]) -> Size:
-    least, partitions = reported_size(fields), fields["Partition"].split(",")
-    bounds = [bound_on(node, fields, least) for node in node_types if node.partition in partitions]
-    return Size(*map(max, zip(least, *bounds)))
+class Estimate:
+    """An upper bound, provided that Slurm uses no more nodes than the job names or needs."""
 
+    def __init__(self, job: Job, gpu_type: str = "") -> None:
+        """With `gpu_type`, on the nodes of that type only."""
+        self.job, self.fields, self.least = job, job.fields, reported_size(job)
+        self.tasks_per_gpu = min(map(number, job.details("NtasksPerTRES")), default=0)
+        self.gres = [count_gpus(job.fields[name]) for name in GRES_FIELDS]
+        self.named = {kind for gpus in self.gres for kind in gpus} - {""}
+        self.node_types = [node for node in job.node_types if node.cpus and (not gpu_type or node.gpus[gpu_type])]
+        if job.excluded:
+            self.node_types = [node for node in self.node_types if expand(node.hostlist) - expand(job.excluded)]
+        if any(self.gres) or self.tasks_per_gpu:
+            self.node_types = [node for node in self.node_types if node.gpus.keys() & (self.named or node.gpus)]
+        # This understands features joined by &. No node matches another expression, so all then remain.
+        features = set(re.split("[&,]", job.fields["Feature"]))
+        self.node_types = [node for node in self.node_types if features <= node.features] or self.node_types
+        if not self.node_types:
+            raise Unsizable(f"no node in {job.fields['Partition']} has the CPUs or GPUs that it asks for")
+        # MaxNodes is the top of a range, or else the result of Slurm's trial placement.
+        self.nodes = max(self.least["node"], number(self.fields["MaxNodes"]))
 
-def bound_on(node: NodeType, fields: dict[str, str], least: Size) -> Size:
-    # MaxNodes is the top of a range, or else the number of nodes that the tasks need.
-    nodes = max(least.nodes, number(fields["MaxNodes"]))
-    tasks = max(number(fields["NumTasks"]), nodes * (number(fields["NTPerNode"]) or 1))
-    per_task = number(fields["cpus-per-task"]) or 1
-    gpus = max(least.gpus, requested_gpus(fields, nodes, tasks))
-    cpus = max(least.cpus, nodes * number(fields["MinCpus"]), gpus * count_gpus(fields["cpus-per-tres"]))
-    if fields["OverSubscribe"] == "NO":
-        cpus, gpus = nodes * node.cpus, max(gpus, nodes * node.gpus)
-    # A job also gets the threads that it leaves idle.
-    if threads := number(fields["Threads"]):
-        cpus *= ceil(node.unit / threads)
-        per_task *= ceil(node.unit / threads)
-    elif number(fields["NTPerCore"]) == 1:
-        per_task = ceil(per_task / node.unit) * node.unit
-        cpus = max(cpus, tasks * per_task)
-    if per_task % node.unit or cpus != tasks * per_task:
-        # Each node rounds its share up.
-        cpus = (cpus + nodes * (node.unit - 1)) // node.unit * node.unit
-    cpus = min(cpus, nodes * node.cpus)
+    def size(self) -> Size:
+        size = self.least.copy()
+        for node in self.node_types:
+            size |= self.size_on(node, self.nodes) & self.capacity(node, self.nodes)
+        return size
 
-    # squeue does not say whether MinMemory is per CPU or per node. 0 is all of a node's.
-    memory = count_bytes(fields["MinMemory"])
-    if memory * least.cpus == least.memory_bytes:
-        memory *= cpus
-    elif memory:
-        memory = least.memory_bytes * nodes // max(least.nodes, 1)
-    return Size(nodes, cpus, gpus, min(memory or nodes * node.memory_bytes, nodes * node.memory_bytes))
+    def fits(self) -> bool:
+        suitable: Counter[str] = Counter()
+        for node in self.node_types:
+            if not self.size_on(node, self.nodes) - self.capacity(node, self.nodes):
+                suitable[node.partition] += len(expand(node.hostlist) - expand(self.job.excluded))
+        return any(count >= self.nodes for count in suitable.values())
+
+    def capacity(self, node: NodeType, nodes: int) -> Size:
+        return times(Counter(node=1, cpu=node.cpus, mem=node.memory_bytes) | gpu_size(node.gpus), nodes)
+
+    def size_on(self, node: NodeType, nodes: int) -> Size:
+        tasks = max(number(self.fields["NumTasks"]), nodes * (number(self.fields["NTPerNode"]) or 1))
+        size = self.gpus_on(node, nodes, tasks)
+        size["cpu"] = self.cpus_on(node, nodes, max(tasks, size["gpu"] * self.tasks_per_gpu), size["gpu"])
+        if self.job.is_exclusive or node.is_exclusive:
+            size |= gpu_size(times(node.gpus, nodes))
+            size["cpu"] = nodes * node.cpus
+        return size | Counter(node=nodes, mem=self.memory_on(node, nodes, size))
+
+    def gpus_on(self, node: NodeType, nodes: int, tasks: int) -> Size:
+        size: Size = Counter()
+        for gpus, factor in zip(self.gres, (1, nodes, nodes * node.sockets, tasks)):
+            size |= gpu_size(times(gpus, factor))
+        if self.tasks_per_gpu:
+            size |= Counter(gpu=max(nodes, ceil(tasks / self.tasks_per_gpu)))
+        # The GPUs without a type may be of any type that the node has.
+        untyped = size["gpu"] - sum(size[f"gpu:{kind}"] for kind in self.named)
+        for kind in filter(None, node.gpus):
+            size[f"gpu:{kind}"] += min(max(untyped, 0), nodes * node.gpus[kind])
+        return size
+
+    def cpus_on(self, node: NodeType, nodes: int, tasks: int, gpus: int) -> int:
+        per_task = number(self.fields["cpus-per-task"]) or 1
+        per_gpu = total(count_gpus(self.fields["cpus-per-tres"])) or number(node.setting("DefCpuPerGPU"))
+        cpus = max(self.least["cpu"], nodes * number(self.fields["MinCpus"]), gpus * per_gpu)
+        if self.tasks_per_gpu:
+            cpus = max(cpus, tasks * per_task)
+        # A job also gets the threads that it leaves idle.
+        if threads := number(self.fields["Threads"]):
+            cpus *= ceil(node.unit / threads)
+            per_task *= ceil(node.unit / threads)
+        elif number(self.fields["NTPerCore"]) == 1 or "CR_ONE_TASK_PER_CORE" in node.setting("SelectTypeParameters"):
+            per_task = ceil(per_task / node.unit) * node.unit
+            cpus = max(cpus, tasks * per_task)
+        if per_task % node.unit or cpus != tasks * per_task:
+            # Each node rounds its share up.
+            cpus = (cpus + nodes * (node.unit - 1)) // node.unit * node.unit
+        return cpus
+
+    def memory_on(self, node: NodeType, nodes: int, size: Size) -> int:
+        per_gpu = total(count_gpus(self.fields["mem-per-tres"])) or number(node.setting("DefMemPerGPU"))
+        memory = count_bytes(self.fields["MinMemory"]) * (size["cpu"] if self.job.details("MinMemoryCPU") else nodes)
+        # 0 is all of a node's.
+        return max(memory, size["gpu"] * per_gpu * 2**20) or nodes * node.memory_bytes

@@ -5,94 +5,61 @@ only after its job was seen held or gone, or has another hold. controller.sh sta
 """
 
 import argparse
-import json
 import logging
 import os
-import subprocess
 import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
-from decimal import Decimal
-from typing import Any
+from math import inf
 
-from squeue import Job, SlurmError, cluster_name, list_jobs, read_throttle
+import grant
+import prolog
+from allocation import Unsizable
+from cluster import RELEASES, Cluster, SlurmError
+from demand import Gang, allocated_lines, alternatives, is_free, is_preemptible, time_limit
+from ledger import (
+    Hold,
+    LedgerError,
+    Outage,
+    Rejection,
+    covers,
+    held_lines,
+    is_reclaimed,
+    is_waiting,
+    ledger,
+    list_holds,
+    read_max_run,
+    rejections,
+)
+from squeue import Job, list_jobs, read_throttle
 
-# Amounts by SCOPE:RESOURCE.
-Lines = dict[str, Decimal]
-Hold = dict[str, Any]
-# The components of a heterogeneous job, or any other job alone.
-Gang = list[Job]
-
-# Every rejection is an event in the ledger, so a rejected request is repeated only after this many passes.
 RETRY_PASSES = 12
-USAGE_ERROR = 2
 
 log = logging.getLogger("quorate")
 
 
-class Outage(Exception):
-    """No node answered. A command may still have taken effect, which the next pass sees."""
-
-
-class LedgerError(Exception):
-    """The command line failed for another reason, such as a bad token or backpressure."""
-
-
-class Rejection(LedgerError):
-    """The request is malformed, or the ledger has decided against it."""
-
-
-def ledger(*arguments: str | int) -> Any:
-    command = ["quorate", "--output=json", f"--timeout={os.environ['TIMEOUT']}", *map(str, arguments)]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
-    answer = json.loads(result.stdout or "{}")
-    if result.returncode:
-        error = answer.get("error", {})
-        message = error.get("message") or result.stderr.strip()
-        if error.get("rejection") or result.returncode == USAGE_ERROR:
-            raise Rejection(message)
-        raise Outage(message) if error.get("outage") else LedgerError(message)
-    return answer
-
-
-def held_lines(hold: Hold) -> Lines:
-    return {
-        f"{line['scope']}:{line['resource']}": Decimal(line["held"]) + Decimal(line["used"]) for line in hold["lines"]
-    }
-
-
-def needed_lines(gang: Gang) -> Lines:
-    lines: Lines = defaultdict(Decimal)
-    for job in gang:
-        scope = f"{os.environ['SCOPE']}/{job.fields['Account']}".rstrip("/")
-        for resource, amount in job.amounts.items():
-            if amount and resource in os.environ["RESOURCES"].split():
-                lines[f"{scope}:{resource}"] += amount
-    return dict(lines)
-
-
-def as_arguments(lines: Lines) -> list[str]:
-    return ["--", *(f"{name}={amount:f}" for name, amount in lines.items())]
-
-
-def is_preemptible(gang: Gang) -> bool:
-    partitions = {name for job in gang for name in job.fields["Partition"].split(",")}
-    return partitions <= set(os.environ["PREEMPTIBLE"].split())
-
-
-def is_waiting(hold: Hold) -> bool:
-    return bool(hold["state"] == "HOLD_STATE_WAITING")
+def is_valid(hold: Hold, gang: Gang) -> bool:
+    """The hold still answers the request of a pending job."""
+    wanted = list(alternatives(gang).values())
+    if is_waiting(hold):
+        is_same = all(held_lines(it) in wanted for it in hold.get("alternatives") or [hold])
+    elif any(job.is_held for job in gang):
+        is_same = held_lines(hold) in wanted
+    else:
+        # The grant has replaced the note of an earlier, larger allocation.
+        is_same = all(covers(hold, lines) for lines in wanted)
+    is_longer = time_limit(gang) > float(hold["labels"].get(grant.TIME_LIMIT, inf))
+    return is_same and hold["preemptible"] == is_preemptible(gang) and not is_longer and not is_reclaimed(hold)
 
 
 class Controller:
-    def __init__(self, cluster: str) -> None:
-        self.prefix = f"slurm/{cluster}/"
+    def __init__(self, prefix: str) -> None:
+        self.prefix = prefix
         self.depth = int(os.environ["QUEUE_DEPTH"])
         self.passes = 0
         self.has_failed = False
-        self.rejections: dict[tuple[str, ...], str] = {}
 
     @contextmanager
     def isolated(self, name: str) -> Iterator[None]:
@@ -106,10 +73,11 @@ class Controller:
     def reconcile(self) -> None:
         self.passes += 1
         if self.passes % RETRY_PASSES == 0:
-            self.rejections.clear()
-        holds = self.list_holds()
+            rejections.clear()
+        read_max_run.cache_clear()
+        holds = list_holds(self.prefix)
         gangs: dict[str, Gang] = defaultdict(list)
-        for job in list_jobs(self.depth):
+        for job in list_jobs(Cluster(), self.depth):
             gangs[self.prefix + job.id.split("+")[0]].append(job)
         pending = {name: gang for name, gang in gangs.items() if not any(job.has_started for job in gang)}
         # Running jobs come first, so that their room is not granted to others.
@@ -141,78 +109,68 @@ class Controller:
                         # Its other tasks would be rejected too.
                         throttles[array] = 0
 
-    def list_holds(self) -> dict[str, list[Hold]]:
-        holds = defaultdict(list)
-        for hold in ledger("hold", "list", "--include-waiters", "--", os.environ["SCOPE"])["holds"]:
-            if hold["job"].startswith(self.prefix):
-                holds[hold["job"]].append(hold)
-        return holds
-
     def count(self, name: str, gang: Gang, holds: list[Hold]) -> None:
         """Makes the ledger match the allocation of a job that has started."""
-        lines = needed_lines(gang)
         granted = [hold for hold in holds if not is_waiting(hold)]
-        for hold in granted:
-            if hold.get("defer_cost"):
-                ledger("hold", "start-cost", hold["hold_id"])
-            if hold.get("overdue"):
-                log.info("%s: evict", name)
-                gang[0].evict()
-        # A new hold would escape the notice.
-        if any(hold.get("notice_ends_at_ms") for hold in granted):
+        states = {job.fields["State"] for job in gang}
+        if any(hold["overdue"] and is_reclaimed(hold) for hold in granted):
+            log.info("%s: evict", name)
+            gang[0].evict()
+        # Force would admit an allocation that the prolog has yet to check, or has refused.
+        if states == {"COMPLETING"} or "CONFIGURING" in states and "PrologSlurmctld" in gang[0].cluster.config:
+            for hold in granted:
+                grant.extend(gang, hold, force=True)
             return
-        covering = (hold for hold in granted if all(held_lines(hold).get(key, 0) >= lines[key] for key in lines))
-        kept = next(covering, None) if lines else None
-        if kept and held_lines(kept) != lines:
-            ledger("resize", kept["hold_id"], *as_arguments(dict.fromkeys(held_lines(kept), Decimal()) | lines))
-        elif lines and not kept:
-            self.reserve(name, gang, "--force")
-            log.warning("%s: counted by force", name)
-        self.release([hold for hold in holds if hold is not kept])
+        lines = allocated_lines(gang)
+        if lines and [held_lines(hold) for hold in holds] != [lines]:
+            # The prolog may have changed them since the start of this pass.
+            holds = list_holds(name, f"--job={name}")[name]
+        self.release(grant.settle(name, gang, holds, force=True))
 
     def admit(self, gang: Gang, holds: list[Hold]) -> bool:
         """Lets Slurm schedule a pending job exactly if it has its grant. Returns whether it has yet to ask for one."""
-        lines, is_eligible = needed_lines(gang), all(job.is_eligible for job in gang)
-
-        def is_valid(hold: Hold) -> bool:
-            is_same = held_lines(hold) == lines and hold.get("preemptible", False) == is_preemptible(gang)
-            return is_eligible and is_same and not hold.get("notice_ends_at_ms")
-
-        kept = next(filter(is_valid, holds), None)
-        if (kept and not is_waiting(kept)) or (is_eligible and not lines):
-            for job in gang:
-                job.release()
-        elif not all(job.is_held for job in gang):
-            for job in gang:
-                job.hold()
+        is_eligible, is_held = all(job.is_eligible for job in gang), all(job.is_held for job in gang)
+        if is_eligible and is_free(gang):
+            self.release_jobs(gang)
+            self.release(holds)
             return False
-        elif holds:
-            gang[0].explain(f"waiting as hold {kept['hold_id']}" if kept else "held")
+        if is_held and not holds:
+            return is_eligible
+        try:
+            kept = next((hold for hold in holds if is_eligible and is_valid(hold, gang)), None)
+            if kept and not is_waiting(kept):
+                grant.extend(gang, kept, force=False)
+        except (Rejection, Unsizable):
+            kept = None
+        if kept and not is_waiting(kept):
+            self.hand_over(gang, kept)
+        else:
+            for job in gang:
+                job.hold(f"waiting as hold {kept['hold_id']}" if kept else "held")
+            if not is_held:
+                return False
         self.release([hold for hold in holds if hold is not kept])
-        return is_eligible and bool(lines) and not kept
+        return is_eligible and not kept
+
+    def hand_over(self, gang: Gang, hold: Hold) -> None:
+        gpu_type = next((kind for kind, lines in alternatives(gang).items() if lines == held_lines(hold)), "")
+        if gpu_type:
+            gang[0].set_gpu_type(gpu_type)
+        for job in gang:
+            job.release()
 
     def enqueue(self, name: str, gang: Gang) -> bool:
         try:
-            hold_id = self.reserve(name, gang, "--wait=7d", "--no-block", "--defer-cost")
-        except Rejection as error:
-            gang[0].explain(str(error))
+            hold = grant.request(name, gang)
+        except Unsizable as error:
+            gang[0].hold(f"cannot size the job: {error}")
             return False
-        log.info("%s: reserved hold %s", name, hold_id)
-        self.admit(gang, [ledger("hold", "get", hold_id)["hold"]])
+        except Rejection as error:
+            gang[0].hold(str(error))
+            return False
+        log.info("%s: reserved hold %s", name, hold["hold_id"])
+        self.admit(gang, [hold])
         return True
-
-    def reserve(self, name: str, gang: Gang, *flags: str) -> int:
-        if is_preemptible(gang):
-            flags += ("--preemptible", "--confirm-release")
-        request = (*flags, *as_arguments(needed_lines(gang)))
-        if request not in self.rejections:
-            # A plain key would replay the first outcome. `quorate reconcile` takes KEY#rN for KEY.
-            tags = [f"--key={name}#r{time.time_ns()}", f"--job={name}", f"--consumer={gang[0].fields['UserName']}"]
-            try:
-                return int(ledger("reserve", "--commit", *tags, *request)["hold_id"])
-            except Rejection as error:
-                self.rejections[request] = str(error)
-        raise Rejection(self.rejections[request])
 
     def release(self, holds: list[Hold]) -> None:
         for hold in holds:
@@ -232,11 +190,11 @@ class Controller:
                 self.has_failed = True
                 log.error("the ledger does not answer, and FAIL is %s: %s", os.environ["FAIL"], error)
                 if os.environ["FAIL"] == "open":
-                    self.release_jobs([job for job in list_jobs(self.depth) if job.is_eligible])
+                    self.release_jobs([job for job in list_jobs(Cluster(), self.depth) if job.is_eligible])
 
     def uninstall(self) -> None:
-        self.release_jobs(list_jobs(None))
-        for holds in self.list_holds().values():
+        self.release_jobs(list_jobs(Cluster(), inf))
+        for holds in list_holds(self.prefix).values():
             self.release(holds)
 
 
@@ -245,12 +203,20 @@ def main() -> bool:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--once", action="store_true", help="make one pass, and exit with 1 if any of it failed")
     mode.add_argument("--uninstall", action="store_true", help="release every job in Slurm, and its hold in the ledger")
+    mode.add_argument("--prolog", action="store_true", help="check the allocation of a job, as prolog.sh does")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
-    controller = Controller(cluster_name())
+    if arguments.prolog:
+        return not prolog.may_run()
+    cluster = Cluster()
+    controller = Controller(cluster.prefix)
     if arguments.uninstall:
         controller.uninstall()
         return controller.has_failed
+    if cluster.release not in RELEASES:
+        log.warning("Slurm %s may be miscounted: the supported releases are %s", cluster.release, ", ".join(RELEASES))
+    if "PrologSlurmctld" not in cluster.config:
+        log.warning("PrologSlurmctld is not set, so an allocation above its estimate can exceed a limit")
     while True:
         controller.run_pass()
         if arguments.once:

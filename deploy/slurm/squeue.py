@@ -2,39 +2,47 @@
 
 import os
 import re
-import subprocess
 import time
 from collections import Counter
 from dataclasses import dataclass
-from decimal import Decimal
+from functools import lru_cache
+from math import ceil, inf
+from zlib import crc32
 
-from allocation import NODE_FORMAT, SIZE_FIELDS, NodeType, reported_size, upper_bound
+from cluster import Cluster, NodeType, SlurmError, count_seconds, number, run
 
 # A held job has this much added to its begin time, as in job_submit.lua.
 CENTURY = 36525 * 24 * 3600
 SHAPE = ["Account", "Partition", "tres-alloc", "tres-per-job", "tres-per-node", "tres-per-task"]
-FIELDS = [
+GRES_FIELDS = ["tres-per-job", "tres-per-node", "tres-per-socket", "tres-per-task"]
+PLACEMENT = ["Feature", "ReqNodes", "Reservation"]
+REQUEST = [
     *SHAPE,
-    *SIZE_FIELDS,
-    *["JobID", "JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency"],
-    *["Requeue", "BatchFlag", "admin_comment"],
+    *PLACEMENT,
+    *["MaxNodes", "MinCpus", "MinMemory", "NumTasks", "NTPerCore", "NTPerNode", "NTPerSocket", "OverSubscribe"],
+    *["Threads", "CoreSpec", "cpus-per-task", "cpus-per-tres", "mem-per-tres", "tres-per-socket", "TimeLimit", "QOS"],
 ]
-# Slurm calls a job that is requeued and held by these names.
-PENDING = {"PENDING", "REQUEUED", "REQUEUE_HOLD", "SPECIAL_EXIT", "RESV_DEL_HOLD"}
+FIELDS = [
+    *REQUEST,
+    *["JobID", "JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency", "Reason"],
+    *["Requeue", "BatchFlag", "admin_comment", "SubmitTime", "TimeUsed"],
+]
+DETAILS = "JOB_GRES|NtasksPerTRES|MinMemoryCPU|ExcNodeList"
+# Slurm calls a job that is requeued by these names.
+PENDING = {"PENDING", "REQUEUED", "REQUEUE_HOLD", "SPECIAL_EXIT", "RESV_DEL_HOLD", "EXPEDITING"}
+# Reasons that the end of other jobs does not lift.
+OBSTACLES = re.compile(
+    r"Partition(Config|Inactive|NodeLimit|TimeLimit)|MaxMemPerLimit|Invalid(Account|QOS)|(Account|QOS)NotAllowed"
+    r"|(Assoc|QOS)Max\w+Per(Job|Node)(Limit)?|QOSMin\w+"
+)
+# A note is the start of a job's comment. It lasts until the fingerprint in brackets changes.
+NOTE = re.compile(r"quorate: ((?:allocated|Slurm cannot start it:) [^;\[]*?)(?: \[(\w+)\])?(?:;|$)")
 
 
-class SlurmError(Exception):
-    """A command of Slurm failed."""
-
-
-def run(*command: str) -> str:
-    # A variable such as SQUEUE_USERS would hide jobs, whose holds would then be released.
-    env = {name: value for name, value in os.environ.items() if not name.startswith(("SQUEUE_", "SINFO_"))}
-    env |= {"SLURM_TIME_FORMAT": "%s", "SLURM_BITSTR_LEN": "0", "TZ": "UTC"}
-    result = subprocess.run(command, env=env, capture_output=True, text=True, errors="replace", check=False)
-    if result.returncode:
-        raise SlurmError(f"{' '.join(command[:3])}: {(result.stderr or result.stdout).strip()}")
-    return result.stdout
+@lru_cache(maxsize=2**16)
+def read_details(job_id: str, _version: tuple[object, ...]) -> list[tuple[str, str]]:
+    """One job at a time: scontrol quotes nothing, so in a list a job's name could pass for another job's record."""
+    return re.findall(rf"(?<!\S)({DETAILS})=(\S*)", run("scontrol", "--all", "--details", "show", "job", job_id))
 
 
 @dataclass
@@ -43,7 +51,36 @@ class Job:
 
     id: str
     fields: dict[str, str]
-    amounts: dict[str, Decimal]
+    cluster: Cluster
+    # Changed to bypass the cache of details.
+    generation: int = 0
+
+    def details(self, name: str) -> list[str]:
+        """The values of a field that only scontrol shows."""
+        names = [*REQUEST, "SubmitTime", "EligibleTime", "admin_comment"]
+        # Some changes of a pending job do not show in squeue, so its details expire.
+        version = (self.generation, self.has_started or time.time() // 300, *map(self.fields.get, names))
+        return [value for key, value in read_details(self.id, version) if key == name]
+
+    @property
+    def node_types(self) -> list[NodeType]:
+        return [node for node in self.cluster.node_types if node.partition in self.fields["Partition"].split(",")]
+
+    @property
+    def is_exclusive(self) -> bool:
+        if "Exclusive" in self.fields:
+            return self.fields["Exclusive"] in ("NODE", "TOPO")
+        return self.fields["OverSubscribe"] in ("NO", "TOPO")
+
+    @property
+    def time_limit(self) -> float:
+        return count_seconds(self.fields["TimeLimit"])
+
+    @property
+    def time_used(self) -> float:
+        # With a skewed clock, squeue shows INVALID.
+        seconds = count_seconds(self.fields["TimeUsed"])
+        return seconds if self.has_started and seconds < inf else 0
 
     @property
     def has_started(self) -> bool:
@@ -61,16 +98,44 @@ class Job:
     def is_eligible(self) -> bool:
         """Nothing but the quota keeps the scheduler from considering the job."""
         is_due = self.begin_time % CENTURY <= time.time()
-        return is_due and self.fields["PriorityLong"] != "0" and not self.fields["Dependency"]
+        is_stuck = self.note.startswith("Slurm cannot")
+        return is_due and self.fields["PriorityLong"] != "0" and not self.fields["Dependency"] and not is_stuck
+
+    @property
+    def note(self) -> str:
+        """The result of the last attempt to start the job, which Slurm forgets once the job is held."""
+        # Slurm gives the reason of one partition, and another may still start the job.
+        is_final = "," not in self.fields["Partition"] or all(map(self.exceeds_limits, self.node_types))
+        if not self.is_held and is_final and OBSTACLES.fullmatch(self.fields["Reason"]):
+            return f"Slurm cannot start it: {self.fields['Reason']}"
+        found = NOTE.match(self.fields["admin_comment"])
+        return found[1] if found and found[2] in (None, self.fingerprint(found[1])) else ""
+
+    def exceeds_limits(self, node: NodeType) -> bool:
+        nodes = int(re.findall(r"node=(\d+)", self.fields["tres-alloc"] + ",node=1")[0])
+        most = min(number(node.setting(name)) or inf for name in ("MaxNodes", "TotalNodes"))
+        is_too_long = count_seconds(node.setting("MaxTime")) < self.time_limit < inf
+        return is_too_long or nodes > most or node.setting("State") == "INACTIVE"
+
+    def fingerprint(self, note: str) -> str:
+        facts: list[object] = [self.fields[name] for name in REQUEST]
+        if note.startswith("Slurm cannot"):
+            facts += map(self.cluster.partitions.get, self.fields["Partition"].split(","))
+            if not note.endswith(("TimeLimit", "NodeLimit", "Inactive")):
+                # The cause may be in the accounting database, so the job is tried every hour.
+                facts.append(time.time() // 3600)
+        return f"{crc32(repr(facts).encode()):08x}"
 
     @property
     def shape(self) -> str:
         return " ".join(filter(None, (self.fields[name] for name in SHAPE)))
 
-    def hold(self) -> None:
-        if not self.is_held:
+    def hold(self, reason: str = "held") -> None:
+        note = self.note and f"{self.note} [{self.fingerprint(self.note)}]; "
+        comment = note + " ".join(reason[:500].split())
+        if not self.is_held or self.fields["admin_comment"] != f"quorate: {comment}":
             # The plugin reserves a begin time of exactly CENTURY for itself.
-            self.update("held", CENTURY + max(self.begin_time, 1))
+            self.update(comment, CENTURY + max(self.begin_time % CENTURY, 1))
 
     def release(self) -> None:
         if self.is_held:
@@ -78,28 +143,31 @@ class Job:
 
     def update(self, comment: str, begin_time: int) -> None:
         start = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(begin_time)) if begin_time > time.time() else "now"
-        run("scontrol", "update", f"JobId={self.id}", f"AdminComment=quorate: {comment}", f"StartTime={start}")
+        self.set(f"AdminComment=quorate: {comment}", f"StartTime={start}")
 
-    def explain(self, reason: str) -> None:
-        comment = " ".join(reason[:500].split())
-        if self.fields["admin_comment"] != f"quorate: {comment}":
-            self.update(comment, CENTURY + max(self.begin_time % CENTURY, 1))
+    def set(self, *values: str) -> None:
+        run("scontrol", "update", f"JobId={self.id}", *values)
 
-    def evict(self) -> None:
+    @property
+    def excluded(self) -> str:
+        found = self.details("ExcNodeList")
+        return found[0] if len(found) == 1 and found != ["(null)"] else ""
+
+    def set_gpu_type(self, kind: str) -> None:
+        """Excludes the other nodes, since Slurm cannot add a type to a request."""
+        # The owner may have changed the list while the job waited.
+        self.generation = time.time_ns()
+        others = [node.hostlist for node in self.node_types if kind not in node.gpus]
+        self.set(f"ExcNodeList={','.join(filter(None, [self.excluded, *others]))}")
+
+    def limit_time(self, seconds: float) -> None:
+        if seconds < self.time_limit:
+            self.set(f"TimeLimit={ceil(seconds / 60)}")
+
+    def evict(self, may_requeue: bool = True) -> None:
         if self.fields["State"] != "COMPLETING":
-            can_requeue = self.fields["Requeue"] != "0" and self.fields["BatchFlag"] != "0"
+            can_requeue = may_requeue and self.fields["Requeue"] != "0" and self.fields["BatchFlag"] != "0"
             run(*(["scontrol", "requeue"] if can_requeue else ["scancel"]), self.id.split("+")[0])
-
-
-def read_config() -> dict[str, str]:
-    return dict(re.findall(r"(?m)^(\w+) += (.*)$", run("scontrol", "show", "config")))
-
-
-def cluster_name() -> str:
-    config = read_config()
-    if os.geteuid() != 0 and not config["SlurmUser"].endswith(f"({os.geteuid()})"):
-        raise SlurmError(f"run as root or as {config['SlurmUser']}: other users cannot see and change every job")
-    return config["ClusterName"]
 
 
 def read_throttle(job_id: str) -> int:
@@ -110,25 +178,23 @@ def read_throttle(job_id: str) -> int:
     return int(found[1]) if found else 0
 
 
-def list_jobs(array_depth: int | None) -> list[Job]:
+def list_jobs(cluster: Cluster, array_depth: float, *filters: str) -> list[Job]:
     """Unfinished jobs, oldest first. Of the tasks that still share their array's record, the first `array_depth`."""
-    select_parameters = read_config().get("SelectTypeParameters", "")
-    sinfo = run("sinfo", "--all", "-he", f"--format={NODE_FORMAT}")
-    node_types = [NodeType(line, select_parameters) for line in sinfo.splitlines()]
+    # From 26.05 on, OverSubscribe is NO for ordinary jobs too.
+    names = [*FIELDS, "Exclusive"] if cluster.release >= "26.05" else FIELDS
     # Users choose some of the fields, so they must not be able to guess the separator.
     separator = f"@{os.urandom(8).hex()}@"
-    layout = ",".join(f"{name}:0{separator}" for name in FIELDS)
+    layout = ",".join(f"{name}:0{separator}" for name in names)
     # Without --array, squeue merges pending tasks into their array's row, which hides their own fields.
-    output = run("squeue", "--all", "--array", "--local", "--noheader", "--noconvert", f"--Format={layout}")
+    output = run("squeue", "--all", "--array", "--local", "--noheader", "--noconvert", *filters, f"--Format={layout}")
     values = ["" if value in ("N/A", "(null)") else value for value in re.split(f"{separator}\n?", output)]
-    if values.pop() or len(values) % len(FIELDS):
+    if values.pop() or len(values) % len(names):
         raise SlurmError(f"squeue: unexpected output: {output[:200]}")
     jobs = []
     by_record: Counter[str] = Counter()
-    for start in range(0, len(values), len(FIELDS)):
-        fields = dict(zip(FIELDS, values[start : start + len(FIELDS)]))
+    for start in range(0, len(values), len(names)):
+        fields = dict(zip(names, values[start : start + len(names)]))
         by_record[fields["JobID"]] += 1
-        if array_depth is None or by_record[fields["JobID"]] <= array_depth:
-            size = upper_bound(fields, node_types) if fields["State"] in PENDING else reported_size(fields)
-            jobs.append(Job(fields["JobArrayID"], fields, size.amounts()))
+        if by_record[fields["JobID"]] <= array_depth:
+            jobs.append(Job(fields["JobArrayID"], fields, cluster))
     return sorted(jobs, key=lambda job: [int(number) for number in re.findall(r"\d+", job.id)])

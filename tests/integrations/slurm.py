@@ -1,7 +1,9 @@
-"""Debian's slurmctld and slurmd, as scripts/tools.sh --full unpacks them, with one node of 8 CPUs and 2 GPUs."""
+"""Debian's slurmctld and slurmd, as scripts/tools.sh --full unpacks them, with nodes of 8 CPUs and 2 GPUs."""
 
 import ctypes
+import fcntl
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -15,7 +17,8 @@ from guide import blocks
 from harness import ROOT, TOOLS, eventually, running
 from nodes import Nodes, execute, start_nodes
 
-PACKAGES = TOOLS.parent / "slurm"
+# Another release can be tested from a directory with the same layout.
+PACKAGES = Path(os.environ.get("QUORATE_TEST_SLURM", TOOLS.parent / "slurm"))
 CLONE_NEWNET = 0x40000000
 CONFIG = """
 ClusterName=hpc
@@ -44,6 +47,16 @@ PartitionName=batch Nodes=ALL Default=YES
 PartitionName=spare Nodes=ALL
 PartitionName=urgent Nodes=ALL PriorityTier=2
 """
+LAYOUT = "Sockets=2 CoresPerSocket=2 ThreadsPerCore=2"
+# The ports are in the test's own network namespace.
+THREE_NODES = re.sub(
+    "NodeName=.*",
+    "\n".join(
+        f"NodeName=n{n} NodeAddr=127.0.0.1 Port=700{n} {LAYOUT} RealMemory=8000 Features={kind} Gres=gpu:{kind}:2"
+        for n, kind in enumerate(["a100", "a100", "h100"], 1)
+    ),
+    CONFIG.replace("/spool", "/spool-%n").replace("slurmd.pid", "%n.pid").replace("CR_CPU", "CR_Core"),
+)
 
 
 class Controller:
@@ -70,6 +83,12 @@ class Controller:
         for resource in "instances", "memory_gb", "concurrent_gpus":
             self.node.run("quota", "set", "acme", resource, "100")
 
+    def count_types(self, **limits: int) -> None:
+        self.set(GPU_TYPES=" ".join(f"{kind}={kind}" for kind in limits))
+        for kind, limit in limits.items():
+            self.node.run("apply", "-f-", stdin=f"resources: [{{name: {kind}, unit: gpu, kind: capacity}}]")
+            self.node.run("quota", "set", "acme", kind, str(limit))
+
     def holds(self, resource: str = "vcpus") -> dict[str, str]:
         """By job id: the amount, or "waiting"."""
         found = [
@@ -92,7 +111,12 @@ class Slurm:
         for program in list(home.glob("usr/sbin/*-wlm")):
             program.rename(str(program).removesuffix("-wlm"))
         shutil.copy(ROOT / "deploy/slurm/job_submit.lua", home)
-        (home / "gres.conf").write_text("Name=gpu File=/dev/null\nName=gpu File=/dev/zero\n")
+        hosts = dict(re.findall(r"NodeName=(\w+) .*Gres=gpu:(?:(\w+):)?2", base))
+        with (home / "gres.conf").open("w") as file:
+            for host, kind in hosts.items():
+                for device, cores in ("null", "0-1"), ("zero", "2-3"):
+                    typed = kind and f"Type={kind} Cores={cores}"
+                    file.write(f"NodeName={host} Name=gpu File=/dev/{device} {typed}\n")
         (self.plugins,) = home.glob("usr/lib/*/slurm-wlm")
         self.env = node.env | {
             "PATH": f"{home}/usr/bin:{home}/usr/sbin:{node.env['PATH']}",
@@ -101,10 +125,15 @@ class Slurm:
             "TZ": "UTC",
         }
         self.controller = Controller(node, self.env)
+        for name in "hook.sh", "prolog.sh":
+            script = f"QUORATE_HOOK_CONFIG={self.controller.config} exec {ROOT}/deploy/slurm/{name}"
+            (home / name).write_text(f"#!/bin/sh\n/usr/bin/flock $0 /bin/true\n{script} 2>>{node.directory}/prolog.log\n")
+            (home / name).chmod(0o755)
         self.start()
         # In a PID namespace, so that the jobs end with slurmd.
         isolated = ["unshare", "--pid", "--mount-proc", "--kill-child"]
-        self.daemon("slurmd", *isolated, "slurmd", "-DNlocalhost", f"-d{home}/usr/sbin/slurmstepd")
+        for host in hosts:
+            self.daemon(f"slurmd-{host}", *isolated, "slurmd", f"-DN{host}", f"-d{home}/usr/sbin/slurmstepd")
 
     def daemon(self, name: str, *command: str) -> subprocess.Popen[bytes]:
         line = ["env", "-i", *map("=".join, self.env.items()), *command]
@@ -113,6 +142,7 @@ class Slurm:
     def start(self, config: str | None = None) -> None:
         """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
         config = blocks("docs/slurm.md", "slurm.conf")[0] if config is None else config
+        config = config.replace("/usr/local/lib/quorate/slurm", str(self.home))
         (self.home / "slurm.conf").write_text(self.base.format(home=self.home, plugins=self.plugins) + config)
         self.slurmctld = self.daemon("slurmctld", "slurmctld", "-D")
         eventually(self.admin, "squeue")
@@ -120,6 +150,12 @@ class Slurm:
     def stop(self) -> None:
         self.slurmctld.terminate()
         self.slurmctld.wait()
+
+    @contextmanager
+    def paused_prolog(self) -> Iterator[None]:
+        with (self.home / "prolog.sh").open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            yield
 
     def admin(self, command: str, code: int = 0) -> str:
         return execute(shlex.split(command), self.env, code=code).stdout.strip()
@@ -143,10 +179,12 @@ class Slurm:
         """Makes passes until there are these holds, and the granted jobs run, or else those of `running`."""
 
         def check() -> None:
-            started = set(self.admin("squeue -h -tR,CG,CF -o%i").split())
+            states = dict(map(str.split, self.admin("squeue -h -tR,CG,CF '-o%i %t'").splitlines()))
+            started = set(states)
             log = self.controller.run()
             assert (found := self.controller.holds()) == holds, (found, log)
             assert started == (running or {job for job in holds if holds[job] != "waiting"}), (started, log)
+            assert "CF" not in states.values()
 
         eventually(check)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from guide import run_guide
-from harness import ROOT, eventually
+from harness import eventually
 from slurm import CONFIG, Slurm, start_slurm
 
 pytestmark = pytest.mark.full
@@ -19,9 +19,7 @@ def slurm(tmp_path: Path) -> Iterator[Slurm]:
 
 
 def use_hooks(slurm: Slurm) -> None:
-    hook = slurm.home / "hook"
-    hook.write_text(f"#!/bin/sh\nQUORATE_HOOK_CONFIG={slurm.controller.config} exec {ROOT}/deploy/slurm/hook.sh\n")
-    hook.chmod(0o755)
+    hook = slurm.home / "hook.sh"
     slurm.stop()
     slurm.start(f"PrologSlurmctld={hook}\nEpilogSlurmctld={hook}\n")
 
@@ -155,8 +153,9 @@ def test_a_requeued_job_queues_again(slurm: Slurm) -> None:
 
 def test_a_range_of_nodes_asks_for_its_top_and_shrinks_at_the_start(slurm: Slurm) -> None:
     slurm.submit("-N1-2 -c2 -pbatch,spare")
-    slurm.controller.run()
-    has_holds(slurm, {"1": "4"})
+    with slurm.paused_prolog():
+        slurm.controller.run()
+        has_holds(slurm, {"1": "4"})
     slurm.settles({"1": "2"})
 
 

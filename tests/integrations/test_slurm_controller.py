@@ -5,9 +5,11 @@ import os
 import re
 import sys
 from pathlib import Path
+from typing import Any
 
 import pytest
-from nodes import Nodes
+from harness import eventually
+from nodes import Nodes, start_nodes
 from slurm import Controller
 
 SQUEUE = """
@@ -15,28 +17,53 @@ import json, re, sys
 for job in json.load(open(sys.argv[0] + ".json")):
     print("".join(job.get(name, "N/A") + end for name, end in re.findall(r"([\\w-]+):0([^,]*)", sys.argv[-1])))
 """
+SCONTROL = f"""#!/bin/sh
+echo "$@" >>"$0.log"
+case $* in
+--version) cat "$0.version" ;;
+*config) printf 'ClusterName = hpc\\nSlurmUser = slurm({os.geteuid()})\\nPrologSlurmctld = prolog.sh' ;;
+*details*) cat "$0.$5" ;;
+*hostnames*) echo "$3" ;;
+esac
+"""
+SINFO = """#!/bin/sh
+echo 'batch 2 1 2 8000 gpu:a100:2 (null) n1
+batch 2 1 2 8000 gpu:h100:2 (null) n2
+empty 0 0 0 0 (null) (null) '
+"""
 HELD = {"State": "PENDING", "EligibleTime": "3155760000", "Account": "ml", "Partition": "batch", "UserName": "pat"}
 
 
 class Stubs:
     def __init__(self, node: Nodes, directory: Path) -> None:
         self.directory = directory
-        config = f"ClusterName = hpc\nSlurmUser = slurm({os.geteuid()})"
         for name, script in {
             "squeue": f"#!{sys.executable} -S{SQUEUE}",
-            "sinfo": "#!/bin/sh\necho batch 2 1 2 8000 gpu:2\necho empty 0 0 0 0 '(null)'",
-            "scontrol": f'#!/bin/sh\necho "$@" >>"$0.log"\necho "{config}"',
+            "sinfo": SINFO,
+            "scontrol": SCONTROL,
+            "scontrol.version": "slurm-wlm 22.05.8",
+            "scancel": f'#!/bin/sh\necho "scancel $*" >>{directory}/scontrol.log',
         }.items():
             (directory / name).write_text(script)
             (directory / name).chmod(0o755)
         self.controller = Controller(node, node.env | {"PATH": f"{directory}:{node.env['PATH']}"})
 
-    def released(self, *jobs: dict[str, str], code: int = 0) -> list[str]:
-        """The ids that a pass over these jobs hands to the scheduler."""
+    def commands(self, *jobs: dict[str, str], code: int = 0, flag: str = "--once") -> str:
+        """The calls of scontrol and scancel in a pass over these jobs."""
         (self.directory / "squeue.json").write_text(json.dumps(jobs))
         (self.directory / "scontrol.log").write_text("")
-        self.controller.run(code=code)
-        return re.findall(r"JobId=(\S+) .*StartTime=now", (self.directory / "scontrol.log").read_text())
+        for job in jobs:
+            (self.directory / f"scontrol.{job['JobArrayID']}").write_text(job.get("details", "JOB_GRES=(null)"))
+        self.controller.run(flag, code)
+        return (self.directory / "scontrol.log").read_text()
+
+    def released(self, *jobs: dict[str, str], code: int = 0) -> list[str]:
+        """The ids that a pass over these jobs hands to the scheduler."""
+        return re.findall(r"JobId=(\S+) .*StartTime=now", self.commands(*jobs, code=code))
+
+    def prolog(self, job: dict[str, str], code: int = 0) -> str:
+        self.controller.set(SLURM_SCRIPT_CONTEXT="prolog_slurmctld", SLURM_JOB_ID=job["JobID"])
+        return self.commands(job | {"State": "CONFIGURING"}, code=code, flag="--prolog")
 
 
 def job(job_id: str, cpus: int, **fields: str) -> dict[str, str]:
@@ -69,6 +96,103 @@ def test_a_job_reserves_its_minimum_of_cpus_and_its_tasks_only_once(stubs: Stubs
     assert stubs.controller.holds() == {"1": "2", "2": "4"}
 
 
+def comment(commands: str) -> str:
+    return re.findall(r"(?m)AdminComment=(.*?)(?: StartTime|$)", commands)[-1]
+
+
+def only_hold(node: Nodes) -> Any:
+    (hold,) = node.json("hold", "list")["holds"]
+    return hold | {"minutes": (hold["ends_at_ms"] - hold["created_at_ms"]) / 60_000}
+
+
+def test_the_prolog_grows_a_hold_only_within_the_limit(stubs: Stubs) -> None:
+    stubs.released(job("1", 1))
+    stubs.prolog(job("1", 2))
+    for state in "CONFIGURING", "COMPLETING":
+        stubs.released(job("1", 5, State=state))
+    note = comment(stubs.prolog(job("1", 5), code=1))
+    assert stubs.controller.holds() == {"1": "2"}
+    note = comment(stubs.commands(job("1", 1, admin_comment=note)))
+    assert "requested 5" in note
+    assert stubs.released(job("1", 2, admin_comment=note)) == ["1"]
+
+
+def test_gpus_count_as_allocated_whatever_the_name_of_the_job_says(stubs: Stubs) -> None:
+    stubs.controller.count_everything()
+    stubs.released(
+        job("1", 1, State="RUNNING", details="JOB_GRES=gpu:a100:1"),
+        job("2", 1, State="RUNNING", details="JobName=x\n JOB_GRES=gpu:0\n JOB_GRES=gpu:a100:2"),
+        job("3", 2, NumTasks="2", details="NtasksPerTRES=1"),
+    )
+    assert stubs.controller.holds("concurrent_gpus") == {"1": "1", "2": "2", "3": "2"}
+
+
+def test_a_job_that_cannot_be_sized_stays_held_with_the_reason(stubs: Stubs) -> None:
+    stubs.controller.count_everything()
+    jobs = job("1", 1, Partition="empty"), job("2", 1) | {"tres-per-node": "gres/shard:1"}
+    assert stubs.commands(*jobs).count("quorate: cannot size the job") == 2
+    stubs.controller.set(GPU_SHARES="ignore")
+    assert stubs.released(*jobs) == ["2"]
+
+
+def test_a_job_that_slurm_cannot_start_gives_its_room_back(stubs: Stubs) -> None:
+    stubs.released(job("1", 4))
+    note = comment(stubs.commands(job("1", 4, EligibleTime="1", Reason="PartitionTimeLimit")))
+    assert stubs.released(job("1", 4, admin_comment=note), job("2", 4)) == ["2"]
+
+
+def test_a_job_is_kept_off_the_gpu_types_that_it_was_not_granted(stubs: Stubs) -> None:
+    stubs.controller.count_types(a100=0, h100=1)
+    assert "ExcNodeList=n1\n" in stubs.commands(job("1", 1) | {"tres-per-job": "gres/gpu=1"})
+    assert stubs.controller.holds("h100") == {"1": "1"}
+
+
+def test_newer_releases_show_whole_nodes_in_another_field_and_unknown_ones_warn(stubs: Stubs) -> None:
+    (stubs.directory / "scontrol.version").write_text("slurm 26.05.3")
+    stubs.released(job("1", 1, OverSubscribe="NO", Exclusive="NO"), job("2", 1, OverSubscribe="NO", Exclusive="NODE"))
+    assert stubs.controller.holds() == {"1": "1", "2": "2"}
+    (stubs.directory / "scontrol.version").write_text("slurm 26.11.0")
+    assert "WARNING Slurm 26.11" in stubs.controller.run()
+
+
+def test_a_hold_outlasts_the_time_limit_of_its_job(stubs: Stubs, node: Nodes) -> None:
+    stubs.released(job("1", 4, TimeLimit="30:00"))
+    assert only_hold(node)["minutes"] == 40
+    node.run("quota", "set", "acme/ml", "vcpus", "1", "--force")
+    stubs.released(job("1", 4, State="RUNNING", TimeLimit="1-00:00:00", TimeUsed="20:00"))
+    assert only_hold(node)["minutes"] == 1430
+
+
+def test_a_max_run_refuses_limits_or_cancels_a_job(stubs: Stubs, node: Nodes) -> None:
+    node.run("quota", "set", "acme", "vcpus", "8", "--max-run=1d90m")
+    assert "max-run of 1530 min" in stubs.commands(job("1", 1), job("2", 1, TimeLimit="2-00:00:00"))
+    assert "JobId=1 TimeLimit=1530" in stubs.prolog(job("1", 1))
+    assert "scancel 3" in stubs.commands(job("3", 1, State="RUNNING", TimeUsed="1-01:30:00"))
+    assert stubs.controller.holds() == {"3": "1"}
+
+
+@pytest.mark.full
+def test_a_late_start_yields_to_a_booking_but_not_to_a_head(stubs: Stubs, node: Nodes) -> None:
+    node.run("cluster", "settings", "--backfill-window=1ms")
+    node.run("reserve", "acme/ml:vcpus=4", "--commit", "--for=5m", "--job=slurm/hpc/1")
+    node.run("reserve", "acme/web:vcpus=8", "--wait=1h", "--no-block")
+    eventually(lambda: node.run("reserve", "acme/ml:vcpus=1", "--check", code=3))
+    assert stubs.released(job("1", 4, TimeLimit="30:00")) == ["1"]
+    assert only_hold(node)["minutes"] == 40
+    node.run("booking", "create", "acme/web:vcpus=8", "--from=+1h", "--until=+2h")
+    assert stubs.released(job("1", 4, TimeLimit="2:00:00")) == []
+    assert node.json("hold", "list")["holds"] == []
+
+
+@pytest.mark.full
+def test_a_ledger_without_run_times_gets_none(tmp_path: Path) -> None:
+    with start_nodes(tmp_path / "old", version=14) as node:
+        stubs = Stubs(node, tmp_path)
+        assert stubs.released(job("1", 1, TimeLimit="30:00")) == ["1"]
+        stubs.released(job("1", 6, TimeLimit="30:00", State="RUNNING"))
+        assert stubs.controller.holds() == {"1": "6"}
+
+
 @pytest.mark.full
 def test_a_hold_is_released_only_after_its_job_was_seen_held(stubs: Stubs) -> None:
     assert stubs.released(job("1", 3)) == ["1"]
@@ -93,7 +217,7 @@ def test_only_an_outage_fails_open_and_its_jobs_are_counted_afterwards(stubs: St
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("name", ["INTERVAL", "QUEUE_DEPTH", "RESOURCES", "FAIL"])
+@pytest.mark.parametrize("name", ["INTERVAL", "QUEUE_DEPTH", "RESOURCES", "FAIL", "GPU_TYPES", "GPU_SHARES"])
 def test_a_bad_setting_is_named(stubs: Stubs, name: str) -> None:
     stubs.controller.set(**{name: "0"})
     assert re.search(f'{name} (is|has) "0"', stubs.controller.run(code=1))

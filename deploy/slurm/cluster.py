@@ -1,0 +1,109 @@
+"""Runs Slurm's commands, and reads its configuration, partitions and nodes. Knows nothing of jobs."""
+
+import os
+import re
+import subprocess
+from collections import Counter
+from decimal import Decimal
+from functools import lru_cache
+from math import ceil, inf
+
+# The releases whose output formats were checked against their source.
+RELEASES = ["22.05", "23.02", "23.11", "24.05", "24.11", "25.05", "25.11", "26.05"]
+NODE_FORMAT = "%R %c %X %Y %m %G %f %N"
+
+
+class SlurmError(Exception):
+    """A command of Slurm failed."""
+
+
+def run(*command: str) -> str:
+    # A variable such as SQUEUE_USERS would hide jobs, whose holds would then be released.
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("SQUEUE_", "SINFO_"))}
+    env |= {"SLURM_TIME_FORMAT": "%s", "SLURM_BITSTR_LEN": "0", "TZ": "UTC"}
+    result = subprocess.run(command, env=env, capture_output=True, text=True, errors="replace", check=False)
+    if result.returncode:
+        raise SlurmError(f"{' '.join(command[:3])}: {(result.stderr or result.stdout).strip()}")
+    return result.stdout
+
+
+@lru_cache(maxsize=1024)
+def expand(hostlist: str) -> frozenset[str]:
+    return frozenset(run("scontrol", "show", "hostnames", hostlist).split() if hostlist else ())
+
+
+def number(text: str) -> int:
+    """0 for an option that is not set, which Slurm shows in several ways."""
+    return int(text) if text.isdecimal() else 0
+
+
+def count_gpus(gres: str) -> Counter[str]:
+    """Sums a list such as gres:gpu:2,gres/gpu:a100=1 or gpu:a100:4(S:0-1) by type. "" is no type."""
+    gpus: Counter[str] = Counter()
+    for entry in re.sub(r"\(.*?\)|gres[:/]|:no_consume", "", gres).split(","):
+        name, *parts = re.split("[:=]", entry)
+        if name == "gpu":
+            count = int(parts.pop()) if parts and parts[-1].isdecimal() else 1
+            gpus[":".join(parts)] += count
+    return +gpus
+
+
+def count_bytes(memory: str) -> int:
+    """Reads 1.5G, or a plain number of MiB."""
+    digits = memory.rstrip("KMGTP")
+    return int(Decimal(digits or 0) * 1024 ** " KMGTP".index(memory[len(digits) :] or "M"))
+
+
+def count_seconds(duration: str) -> float:
+    """Reads [[DAYS-]HOURS:]MINUTES:SECONDS. A word such as UNLIMITED is infinite."""
+    parts = re.findall(r"\d+", duration)
+    return sum(int(part) * unit for part, unit in zip(reversed(parts), (1, 60, 3600, 86400))) if parts else inf
+
+
+class NodeType:
+    """A line of sinfo in NODE_FORMAT. `settings` are those of its partition, over those of the cluster."""
+
+    def __init__(self, line: str, settings: dict[str, str]) -> None:
+        self.partition, cpus, sockets, cores, memory, gres, features, *hosts = line.split()
+        self.features, self.hostlist = set(features.split(",")), "".join(hosts)
+        self.cpus, self.gpus, self.memory_bytes = int(cpus), count_gpus(gres), count_bytes(memory)
+        self.sockets, self.settings = int(sockets), settings
+        consumables = {name.removesuffix("_MEMORY") for name in self.setting("SelectTypeParameters").split(",")}
+        parts = self.sockets * (1 if "CR_SOCKET" in consumables else int(cores))
+        # Slurm allocates CPUs in multiples of this: a socket, a core or a thread.
+        self.unit = ceil(self.cpus / parts) if parts and consumables & {"CR_SOCKET", "CR_CORE"} else 1
+
+    def setting(self, name: str) -> str:
+        return self.settings.get(name, "")
+
+    @property
+    def is_exclusive(self) -> bool:
+        return (
+            self.setting("SelectType") == "select/linear"
+            or self.setting("OverSubscribe") == "EXCLUSIVE"
+            or self.setting("Exclusive") in ("NODE", "TOPO")
+            or self.setting("ExclusiveTopo") == "YES"
+        )
+
+
+def read_settings(text: str) -> dict[str, str]:
+    """Reads NAME=VALUE pairs, also those within JobDefaults, and leaves out those that are not set."""
+    pairs = re.findall(r"(\w+)=(\S+)", text) + re.findall(r"(Def\w+PerGPU)=(\d+)", text)
+    return {name: value for name, value in pairs if value not in ("NONE", "UNLIMITED", "(null)")}
+
+
+class Cluster:
+    def __init__(self) -> None:
+        self.config = read_settings(re.sub(r"(\[\d+\])? += ", "=", run("scontrol", "show", "config")))
+        user = self.config["SlurmUser"]
+        if os.geteuid() != 0 and not user.endswith(f"({os.geteuid()})"):
+            raise SlurmError(f"run as root or as {user}: other users cannot see and change every job")
+        self.prefix = f"slurm/{self.config['ClusterName']}/"
+        # The commands format the output, and may be older than slurmctld.
+        self.release = run("scontrol", "--version").split()[-1][:5]
+        records = map(read_settings, run("scontrol", "--all", "--oneliner", "show", "partition").splitlines())
+        self.partitions = {record.get("PartitionName"): record for record in records}
+        self.node_types = [
+            NodeType(line, self.config | self.partitions.get(line.split()[0], {}))
+            for line in sorted(run("sinfo", "--all", "-he", f"--format={NODE_FORMAT}").splitlines())
+        ]

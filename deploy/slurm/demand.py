@@ -1,0 +1,87 @@
+"""Turns the size of a job into lines for the ledger, as the settings say."""
+
+import os
+import re
+from collections import Counter, defaultdict
+from contextlib import suppress
+from decimal import Decimal
+
+from allocation import Estimate, Size, Unsizable, allocated
+from ledger import Lines
+from squeue import GRES_FIELDS, PLACEMENT, Job
+
+# The components of a heterogeneous job, or any other job alone.
+Gang = list[Job]
+
+MAX_ALTERNATIVES = 8
+STANDARD = {"node": "instances", "cpu": "vcpus", "gpu": "concurrent_gpus", "mem": "memory_gb"}
+GPU_TYPES = dict(pair.split("=") for pair in os.environ["GPU_TYPES"].split())
+RESOURCES = {name: resource for name, resource in STANDARD.items() if resource in os.environ["RESOURCES"].split()}
+RESOURCES |= {f"gpu:{kind}": resource for kind, resource in GPU_TYPES.items()}
+
+
+def as_lines(gang: Gang, sizes: list[Size]) -> Lines:
+    lines: Lines = defaultdict(Decimal)
+    for job, size in zip(gang, sizes):
+        scope = f"{os.environ['SCOPE']}/{job.fields['Account']}".rstrip("/")
+        for name, resource in RESOURCES.items():
+            if size[name]:
+                lines[f"{scope}:{resource}"] += Decimal(size[name]) / (10**9 if name == "mem" else 1)
+    return dict(lines)
+
+
+def allocated_lines(gang: Gang) -> Lines:
+    return as_lines(gang, [allocated(job) if job.has_started else Counter() for job in gang])
+
+
+def alternatives(gang: Gang) -> dict[str, Lines]:
+    """The lines of a pending job for each GPU type that it can be given, or under "" for the job as it is."""
+    lines = as_lines(gang, [estimated(job) for job in gang])
+    if GPU_TYPES and len(gang) == 1:
+        choices = {kind: as_lines(gang, [size]) for kind, size in gpu_choices(gang[0]).items()}
+        if all(choices.values()) and any(choice != lines for choice in choices.values()):
+            return dict(list(choices.items())[:MAX_ALTERNATIVES])
+    return {"": lines}
+
+
+def estimated(job: Job) -> Size:
+    has_shares = any(re.search(r"(^|,|gres[:/])(mps|shard)\b", job.fields[name]) for name in GRES_FIELDS)
+    if has_shares and os.environ["GPU_SHARES"] == "hold" and (GPU_TYPES or "gpu" in RESOURCES):
+        raise Unsizable("shards and MPS are not whole GPUs")
+    refused: Size = Counter({name: int(amount) for name, amount in re.findall(r"(\S+)=(\d+)", job.note)})
+    return Estimate(job).size() | refused
+
+
+def note_refusal(job: Job, reason: str) -> None:
+    """Makes the job ask for its present allocation when it queues again."""
+    amounts = " ".join(f"{name}={amount}" for name, amount in allocated(job).items() if name in RESOURCES)
+    job.set(f"AdminComment=quorate: allocated {amounts}; {' '.join(reason[:500].split())}")
+
+
+def gpu_choices(job: Job) -> dict[str, Size]:
+    estimate = Estimate(job)
+    # A type could contradict the job's own choice of nodes.
+    is_placed = any(job.fields[name] for name in PLACEMENT)
+    kinds = {kind for node in estimate.node_types for kind in node.gpus}
+    is_mixed = "" in kinds or any(len(node.gpus) != 1 for node in estimate.node_types)
+    if estimate.named or not estimate.size()["gpu"] or is_placed or is_mixed or job.note:
+        return {}
+    typed = {kind: Estimate(job, kind) for kind in [*GPU_TYPES, *sorted(kinds)] if kind in kinds}
+    return {kind: it.size() for kind, it in typed.items() if it.fits()}
+
+
+def is_free(gang: Gang) -> bool:
+    """A pending job needs none of the counted resources."""
+    with suppress(Unsizable):
+        # The first test spares the estimates of jobs beyond QUEUE_DEPTH.
+        return not RESOURCES.keys() & {"node", "cpu", "mem"} and not any(alternatives(gang).values())
+    return False
+
+
+def is_preemptible(gang: Gang) -> bool:
+    partitions = {name for job in gang for name in job.fields["Partition"].split(",")}
+    return partitions <= set(os.environ["PREEMPTIBLE"].split())
+
+
+def time_limit(gang: Gang) -> float:
+    return max(job.time_limit for job in gang)

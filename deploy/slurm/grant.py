@@ -1,0 +1,134 @@
+"""Reserves the hold of a job, and keeps it as large as the allocation and longer than the run."""
+
+import logging
+import time
+from contextlib import suppress
+from decimal import Decimal
+from math import inf
+
+from cluster import SlurmError
+from demand import Gang, allocated_lines, alternatives, is_preemptible, time_limit
+from ledger import (
+    Hold,
+    Lines,
+    Rejection,
+    as_arguments,
+    covers,
+    get_hold,
+    held_lines,
+    is_reclaimed,
+    is_waiting,
+    ledger,
+    read_max_run,
+    replace,
+    seconds_left,
+)
+
+# Added to a run time: one half for Slurm to start the job, and the other to stop it.
+MARGIN_SECONDS = 600
+# The label of a hold with the time limit that it was admitted for, in seconds.
+TIME_LIMIT = "slurm_time_limit"
+
+log = logging.getLogger("quorate")
+
+
+def max_run(lines: Lines) -> float:
+    return read_max_run(*sorted(lines)) or inf
+
+
+def time_left(gang: Gang, most: float = inf) -> float:
+    return max(0, *(min(job.time_limit, most) - job.time_used for job in gang))
+
+
+def run_time(gang: Gang, lines: Lines) -> float:
+    most = read_max_run(*sorted(lines))
+    return min(time_left(gang, most) + MARGIN_SECONDS, most) if most else inf
+
+
+def request(name: str, gang: Gang) -> Hold:
+    """Queues a pending job."""
+    wanted, limit = list(alternatives(gang).values()), time_limit(gang)
+    allowed = [lines for lines in wanted if limit == inf or limit <= max_run(lines)]
+    if not allowed:
+        most = max(map(max_run, wanted))
+        raise Rejection(f"its time limit of {limit / 60:g} min exceeds the quota's max-run of {most / 60:g} min")
+    distinct = [lines for index, lines in enumerate(allowed) if lines not in allowed[:index]]
+    return reserve(name, gang, distinct, "--wait=7d", "--no-block")
+
+
+def reserve(name: str, gang: Gang, wanted: list[Lines], *flags: str) -> Hold:
+    if is_preemptible(gang):
+        flags += ("--preemptible", "--confirm-release")
+    if time_limit(gang) < inf and (seconds := min(run_time(gang, lines) for lines in wanted)) < inf:
+        flags += (f"--for={round(seconds * 1000)}ms", f"--label={TIME_LIMIT}={time_limit(gang)}")
+    flags += (*(f"--or={','.join(as_arguments(lines))}" for lines in wanted[1:]), "--", *as_arguments(wanted[0]))
+    # A plain key would replay the first outcome. `quorate reconcile` takes KEY#rN for KEY.
+    tags = [f"--key={name}#r{time.time_ns()}", f"--job={name}", f"--consumer={gang[0].fields['UserName']}"]
+    return get_hold(ledger("reserve", "--commit", "--defer-cost", *tags, *flags, identity=flags)["hold_id"])
+
+
+def extend(gang: Gang, hold: Hold, force: bool) -> Hold:
+    """Replaces a hold that would end too soon, as after a late start or a suspension."""
+    # A new hold would escape the notice.
+    if is_reclaimed(hold) or seconds_left(hold) >= time_left(gang) + MARGIN_SECONDS / 2:
+        return hold
+    lines = held_lines(hold)
+    seconds = run_time(gang, lines)
+    if seconds_left(hold) >= seconds - min(seconds, MARGIN_SECONDS) / 2:
+        return hold
+    enforce_max_run(gang, lines)
+    try:
+        return replace(hold, lines, seconds, force=False)
+    except Rejection as error:
+        # The job has had its turn, so it does not yield to later waiters.
+        if not error.rules or not (force or error.rules <= {"RULE_EARMARKED", "RULE_RATE"}):
+            raise
+        return replace(hold, lines, seconds, force=True)
+
+
+def enforce_max_run(gang: Gang, lines: Lines) -> None:
+    if max(job.time_used for job in gang) >= max_run(lines):
+        log.info("job %s: past the max-run", gang[0].id)
+        gang[0].evict(may_requeue=False)
+        return
+    for job in gang:
+        # Slurm refuses a limit below --time-min. Such a job is cancelled above.
+        with suppress(SlurmError):
+            if job.has_started:
+                job.limit_time(max_run(lines))
+
+
+def resize(name: str, gang: Gang, hold: Hold, lines: Lines, force: bool) -> Hold:
+    if held_lines(hold) == lines or (force and is_reclaimed(hold)):
+        return hold
+    try:
+        if lines.keys() - held_lines(hold).keys():
+            return replace(hold, lines, run_time(gang, lines), force=False)
+        ledger("resize", hold["hold_id"], "--", *as_arguments(dict.fromkeys(held_lines(hold), Decimal()) | lines))
+        return get_hold(hold["hold_id"])
+    except Rejection:
+        if not force:
+            raise
+        log.warning("%s: counted by force", name)
+        return replace(hold, lines, run_time(gang, lines), force=True)
+
+
+def settle(name: str, gang: Gang, holds: list[Hold], force: bool) -> list[Hold]:
+    """Gives a job that has started one hold of its allocation, or raises Rejection. Returns its other holds."""
+    lines = allocated_lines(gang)
+    if not lines:
+        return holds
+    granted = [hold for hold in holds if not is_waiting(hold)]
+    kept = max(granted, key=lambda hold: covers(hold, lines), default=None)
+    if kept:
+        hold = extend(gang, resize(name, gang, kept, lines, force), force)
+    elif force:
+        hold = reserve(name, gang, [lines], "--force")
+        log.warning("%s: counted by force", name)
+    else:
+        hold = reserve(name, gang, [lines])
+    if hold["defer_cost"]:
+        if seconds_left(hold) < inf:
+            enforce_max_run(gang, lines)
+        ledger("hold", "start-cost", hold["hold_id"])
+    return [hold for hold in holds if hold is not kept]

@@ -1,0 +1,132 @@
+"""Calls the ledger through the command line. Knows nothing of Slurm."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import time
+from collections import defaultdict
+from decimal import Decimal
+from functools import cache
+from math import inf
+from typing import Any
+
+# Amounts by SCOPE:RESOURCE.
+Lines = dict[str, Decimal]
+Hold = dict[str, Any]
+
+USAGE_ERROR = 2
+SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
+
+
+class Outage(Exception):
+    """No node answered. A command may still have taken effect, which the next pass sees."""
+
+
+class LedgerError(Exception):
+    """The command line failed for another reason, such as a bad token or backpressure."""
+
+
+class Rejection(LedgerError):
+    """The request is malformed, or the ledger has decided against it."""
+
+    def __init__(self, message: str, details: Any = None) -> None:
+        super().__init__(message)
+        self.details = details or {}
+        self.rules = {blocking["rule"] for blocking in self.details.get("denied", {}).get("blocking", [])}
+
+
+# Every rejection is an event in the ledger, so a rejected request is not repeated until this is cleared.
+rejections: dict[object, Rejection] = {}
+
+
+def ledger(*arguments: str | int, stdin: str = "", identity: object = None) -> Any:
+    """The last answer. Requests with the same `identity` share a rejection."""
+    if identity in rejections:
+        raise rejections[identity].with_traceback(None)
+    command = ["quorate", "--output=json", f"--timeout={os.environ['TIMEOUT']}", *map(str, arguments)]
+    result = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
+    answers = [json.loads(line) for line in result.stdout.split("\n") if line] or [{}]
+    if not result.returncode:
+        return answers[-1]
+    error = next((answer for answer in answers if answer.get("rejection")), answers[-1].get("error", {}))
+    message = error.get("message") or result.stderr.strip()
+    if error.get("rejection") or result.returncode == USAGE_ERROR:
+        rejection = Rejection(message, error.get("rejection"))
+        if identity:
+            rejections[identity] = rejection
+        raise rejection
+    raise Outage(message) if error.get("outage") else LedgerError(message)
+
+
+def list_holds(prefix: str, *filters: str) -> dict[str, list[Hold]]:
+    holds = defaultdict(list)
+    for hold in ledger("hold", "list", "--include-waiters", *filters, "--", os.environ["SCOPE"])["holds"]:
+        if hold["job"].startswith(prefix):
+            holds[hold["job"]].append(hold)
+    return holds
+
+
+def get_hold(hold_id: int) -> Hold:
+    return dict(ledger("hold", "get", hold_id)["hold"])
+
+
+def held_lines(hold: Hold) -> Lines:
+    return {
+        f"{line['scope']}:{line['resource']}": Decimal(line["held"]) + Decimal(line["used"]) for line in hold["lines"]
+    }
+
+
+def covers(hold: Hold, lines: Lines) -> bool:
+    return all(held_lines(hold).get(name, 0) >= amount for name, amount in lines.items())
+
+
+def is_waiting(hold: Hold) -> bool:
+    return bool(hold["state"] == "HOLD_STATE_WAITING")
+
+
+def is_reclaimed(hold: Hold) -> bool:
+    """The end of a run time has a notice too."""
+    return hold.get("notice_ends_at_ms", 0) not in (0, hold.get("ends_at_ms"))
+
+
+def seconds_left(hold: Hold) -> float:
+    return int(hold["ends_at_ms"]) / 1000 - time.time() if hold.get("ends_at_ms") else inf
+
+
+def as_arguments(lines: Lines) -> list[str]:
+    return [f"{name}={amount:f}" for name, amount in lines.items()]
+
+
+@cache
+def read_max_run(*names: str) -> float | None:
+    """The longest run time of these lines in seconds, or None if the ledger is too old for run times."""
+    # The token may not see the quotas above its scope, but a refusal names their bound.
+    try:
+        ledger("reserve", "--check", "--for=3650d", "--", *(f"{name}=1" for name in names))
+    except LedgerError as error:
+        if found := re.search(r"may run for (.+) here \(max-run\)", str(error)):
+            return sum(int(count) * SECONDS[unit] for count, unit in re.findall(r"(\d+)([a-z]+)", found[1]))
+        if re.search("needs cluster version|unexpected argument '--for'", str(error)):
+            return None
+        if not isinstance(error, Rejection):
+            raise
+    return inf
+
+
+def replace(hold: Hold, lines: Lines, run_seconds: float, force: bool) -> Hold:
+    """Swaps a hold for a new one atomically, since a committed hold cannot be extended."""
+    kept = "job", "consumer", "labels", "priority", "preemptible", "confirm_release", "defer_cost"
+    request = {name: hold[name] for name in kept}
+    request["lines"] = [
+        dict(zip(("scope", "resource"), name.rsplit(":", 1)), amount=f"{amount:f}") for name, amount in lines.items()
+    ]
+    if run_seconds < inf:
+        request["run_ms"] = round(run_seconds * 1000)
+    if force:
+        request["mode"] = "MODE_FORCE"
+    batch = json.dumps([{"release": {"hold_id": hold["hold_id"]}}, {"reserve": request | {"commit": True}}])
+    answer = ledger("batch", "--atomic", "--file=-", stdin=batch, identity=(hold["hold_id"], force))
+    return get_hold(answer["reserve"]["hold_id"])
