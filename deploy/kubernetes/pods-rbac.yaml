@@ -10,6 +10,8 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create]
+  # Clears the start time of a Job before it resumes.
+  - {apiGroups: [batch], resources: [jobs/status], verbs: [patch]}
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaims, resourceclaimtemplates]
     verbs: [get]

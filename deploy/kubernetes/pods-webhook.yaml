@@ -32,6 +32,13 @@ webhooks:
         operations: [CREATE]
         resources: [pods]
         scope: Namespaced
+      # For a warning if the label is not on their pod template.
+      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources:
+          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
+        scope: Namespaced
   - name: namespace.queue.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: None

@@ -96,13 +96,17 @@ class Pool:
         server.kubectl("apply", "--server-side", "-f", MANIFESTS / "jobs-rbac.yaml")
         kube.stack.callback(server.call, "DELETE", LEASES)
         kube.enforce(*self.flags)
-        config = yaml.safe_load((MANIFESTS / "jobs-webhook.yaml").read_text())
-        (webhook,) = config["webhooks"]
-        url = f"https://{kube.address}{webhook['clientConfig']['service']['path']}"
-        webhook["clientConfig"] = kube.webhook()["webhooks"][0]["clientConfig"] | {"url": url}
-        server.call("POST", MUTATING, config)
-        kube.stack.callback(server.call, "DELETE", f"{MUTATING}/quorate", check=False)
+        register(kube, "jobs-webhook.yaml")
         becomes(lambda: is_mutating(kube), True)
+
+    def connect_pods(self, kube: Kube, *flags: str) -> None:
+        """The same with the pod queue too."""
+        kube.server.kubectl("apply", "--server-side", "-f", MANIFESTS / "pods-rbac.yaml")
+        self.flags += ["--queue-pods=quorate", *flags]
+        self.connect(kube)
+        register(kube, "pods-webhook.yaml")
+        path, probe = "/api/v1/namespaces/default/pods?dryRun=All", gpu_pod(1, labels={QUEUE: "true"})
+        becomes(lambda: "schedulingGates" in kube.server.call("POST", path, probe).json()["spec"], True)
 
     def uses(self, gpus: int) -> None:
         settles(self.nodes, "pool", **{GPUS: gpus})
@@ -117,6 +121,15 @@ class Pool:
 
     def forced(self) -> list[Object]:
         return [event for event in events(self.nodes, "--kind", "reserved") if event["reserved"]["forced"]]
+
+
+def register(kube: Kube, manifest: str) -> None:
+    config = yaml.safe_load((MANIFESTS / manifest).read_text())
+    for webhook in config["webhooks"]:
+        url = f"https://{kube.address}{webhook['clientConfig']['service']['path']}"
+        webhook["clientConfig"] = kube.webhook()["webhooks"][0]["clientConfig"] | {"url": url}
+    kube.server.call("POST", MUTATING, config)
+    kube.stack.callback(kube.server.call, "DELETE", f"{MUTATING}/{config['metadata']['name']}", check=False)
 
 
 def is_mutating(kube: Kube) -> bool:

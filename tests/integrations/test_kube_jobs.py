@@ -109,7 +109,9 @@ def test_no_edit_by_a_tenant_passes_the_limit(pool: Pool, vision: Namespace) -> 
         assert message in refusal(vision.server.call("PATCH", path, {"metadata": metadata}, check=False))
 
     first.patch(spec={"parallelism": 9})
-    first.shows("Blocked: .*requested 18")
+    first.shows("Admitted: .*cannot grow.*requested 18")
+    assert member["metadata"]["uid"] in uids(first)
+    first.delete()
     second.runs(1)
     assert (first.pods(), pool.peak(), pool.forced()) == ([], 4, [])
 

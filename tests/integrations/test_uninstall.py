@@ -1,4 +1,4 @@
-"""The uninstall steps of docs/deployment.md, without Helm."""
+"""The uninstall steps of docs/deployment.md, without Helm. test_helm.py takes them with Helm."""
 
 from collections.abc import Callable
 
@@ -7,6 +7,7 @@ from guide import run_guide
 from kube_setup import Kube, Namespace
 from nodes import Nodes
 from queued_jobs import LEASES, MUTATING, Job, Pool, becomes, gang, gpu_pod, is_mutating
+from queued_pods import queued, runs, waits
 from test_deploy import GUIDE
 
 
@@ -69,3 +70,18 @@ def test_without_the_queue_pods_count_one_by_one(pool: Pool, live_kube: Kube, st
         workloads.running.server.kubelet.finish(pod)
     workloads.waiting.runs(1)
     pool.uses(4)
+
+
+@pytest.mark.full
+def test_uninstalling_strands_no_gated_pod(live_kube, node, step):
+    pool = Pool(node)
+    pool.connect_pods(live_kube)
+    vision = live_kube.namespace("pool/vision")
+    for _ in range(2):
+        vision.create(gpu_pod(4, **queued()))
+    waits(vision, 1, "Queued")
+    step("by-hand")
+    live_kube.kill()
+    step("pods")
+    runs(vision, 2)
+    assert (pool.holds(), live_kube.server.call("GET", LEASES).json()["items"]) == ([], [])

@@ -1,5 +1,7 @@
 //! `quorate kube`: its flags, and the life of its process.
 
+mod cleanup;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +25,16 @@ const BULK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The arguments of `quorate kube`.
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct KubeArgs {
+    #[command(subcommand)]
+    verb: Option<cleanup::Verb>,
+    #[command(flatten)]
+    serve: Option<ServeArgs>,
+}
+
+#[derive(Debug, Args)]
+struct ServeArgs {
     /// A name for this Kubernetes cluster: the same for all its replicas, and for no other cluster
     #[arg(long, value_name = "NAME", value_parser = cluster_name)]
     cluster: String,
@@ -42,7 +53,7 @@ pub struct KubeArgs {
     /// How to reach the API server; by default as the pod's service account
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// A TOML file that maps resources and sets up the log
+    /// A TOML file that maps resources and GPU types, and sets up the log
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Whether to admit (open) or refuse (closed) while the ledger does not answer
@@ -63,6 +74,12 @@ pub struct KubeArgs {
     /// Queue the Jobs that opt in, and keep their Leases in this namespace
     #[arg(long, value_name = "NAMESPACE", value_parser = namespace_name)]
     queue_jobs: Option<String>,
+    /// Queue the pods that opt in, and keep their Leases in this namespace
+    #[arg(long, value_name = "NAMESPACE", value_parser = namespace_name)]
+    queue_pods: Option<String>,
+    /// How long a queued Job or group has to become ready before it queues again; 0s for no limit
+    #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse, default_value = "30m")]
+    ready_timeout: u64,
 }
 
 fn admission_ttl(text: &str) -> Result<u64, String> {
@@ -100,6 +117,13 @@ fn bulk_client(global: &Global, credentials: &Credentials) -> Result<Client, Fai
     Ok(if discovery_is_on()? { client } else { client.without_discovery() })
 }
 
+fn failure(error: Error) -> Failure {
+    match error {
+        Error::Ledger(error) => Failure::Client(error),
+        other => Failure::Usage(other.to_string()),
+    }
+}
+
 impl KubeArgs {
     pub(super) async fn run(
         &self,
@@ -107,8 +131,25 @@ impl KubeArgs {
         global: &Global,
         credentials: &Credentials,
     ) -> Result<(), Failure> {
-        let file = self.config.as_deref().map(ConfigFile::read).transpose().map_err(Failure::Usage)?;
-        let ConfigFile { resources, log } = file.unwrap_or_default();
+        match (&self.verb, &self.serve) {
+            (Some(verb), _) => verb.run(context).await,
+            (None, Some(serve)) => serve.run(context, global, credentials).await,
+            (None, None) => Err(Failure::Usage("--cluster is missing".to_owned())),
+        }
+    }
+}
+
+impl ServeArgs {
+    async fn run(
+        &self,
+        context: &mut Context<'_>,
+        global: &Global,
+        credentials: &Credentials,
+    ) -> Result<(), Failure> {
+        let file =
+            self.config.as_deref().map(ConfigFile::read_with_queue).transpose().map_err(Failure::Usage)?;
+        let (ConfigFile { resources, log }, mut queue) = file.unwrap_or_default();
+        (queue.queue_pods, queue.ready_timeout_ms) = (self.queue_pods.clone(), self.ready_timeout);
         let settings = Settings {
             consumer: format!("kube/{}", self.cluster),
             fails_open: self.fail.eq_ignore_ascii_case("open"),
@@ -122,8 +163,14 @@ impl KubeArgs {
         };
         let tls = self.tls()?;
         let access = self.kubeconfig.clone().map_or(Access::InCluster, Access::Kubeconfig);
-        let kube = Kube::new(settings, access, context.client.clone(), bulk_client(global, credentials)?)
-            .map_err(Failure::Usage)?;
+        let kube = Kube::with_queue(
+            settings,
+            queue,
+            access,
+            context.client.clone(),
+            bulk_client(global, credentials)?,
+        )
+        .map_err(Failure::Usage)?;
         telemetry::init(&log).map_err(|error| Failure::Usage(error.to_string()))?;
         let (mut interrupt, mut terminate) =
             (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -147,10 +194,7 @@ impl KubeArgs {
                 _ = terminate.recv() => kube.stop(),
             }
         };
-        ended.map_err(|error| match error {
-            Error::Ledger(error) => Failure::Client(error),
-            other => Failure::Usage(other.to_string()),
-        })
+        ended.map_err(failure)
     }
 
     fn tls(&self) -> Result<Arc<Tls>, Failure> {

@@ -53,6 +53,13 @@ impl ReconcileArgs {
             owner_labels: inventory.owner_labels,
             skip_invalid: inventory.skip_invalid,
         };
+        if let Some(cluster) =
+            request.key_prefix.strip_prefix("kube/").and_then(|rest| rest.strip_suffix('/'))
+        {
+            context.output.note(&format!(
+                "this leaves out queued Jobs and pods; see: quorate kube cleanup --cluster {cluster}"
+            ));
+        }
         let response =
             Box::pin(context.client.reconcile(request)).await.map_err(|error| source.locate(&[], error))?;
         context.output.show(&response, |response| text(response, self.apply))?;

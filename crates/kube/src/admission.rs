@@ -11,14 +11,14 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::cache::Footprint;
+use super::claims::UserInfo;
 use super::object::{Kind, Object, Reference, Texts};
 use super::reserve::Demand;
 use super::usage::{Usage, growth};
-use super::{Error, Kube, jobs};
+use super::{Error, Kube, gangs};
 
 /// The words of a `ResourceQuota`, by which Argo and Tekton know to wait.
 const EXCEEDED: &str = "exceeded quota";
-const QUEUE_ANNOTATIONS: [&str; 2] = ["quorate.io/priority", "quorate.io/preemptible"];
 
 /// The outcome for the metrics, and the response.
 type Answer = (&'static str, Value);
@@ -36,6 +36,8 @@ struct Request {
     sub_resource: Option<String>,
     namespace: Option<String>,
     dry_run: Option<bool>,
+    #[serde(default)]
+    user_info: UserInfo,
     /// Unparsed, since it may be of any kind.
     object: Option<Box<RawValue>>,
     old_object: Option<Box<RawValue>>,
@@ -93,21 +95,23 @@ impl Kube {
             new.status.conditions.retain(|condition| condition.kind != "PodResizePending");
         }
         let old = request.old_object.as_deref().map(|old| parse(&kind, old)).transpose()?;
+        Box::pin(self.guard_claims(&kind, &new, old.as_ref(), &request.user_info)).await?;
+        let mut warnings = Vec::new();
         if kind == Kind::Pod {
-            let (namespace, is_dry_run) = (&new.metadata.namespace, request.dry_run == Some(true));
+            let is_dry_run = request.dry_run == Some(true);
+            warnings = gangs::warnings(self, &new, old.as_ref());
             if let Some(refusal) =
-                Box::pin(jobs::admit_pod(self, namespace, &new, old.as_ref(), is_dry_run)).await
+                Box::pin(gangs::admit_pod(self, &new, old.as_ref(), is_dry_run, waits_until)).await
             {
                 return Ok(refusal);
             }
         }
         let Some(mut demand) = self.demand(request, &kind, &new, old.as_ref(), waits_until).await? else {
-            return Ok(allow(None, Vec::new()));
+            return Ok(allow(None, warnings));
         };
         // Until then the ledger may show room that existing objects take.
         self.until_ready().await;
         demand.defer_cost = self.has_version_14();
-        let mut warnings = Vec::new();
         if kind == Kind::Pod && old.is_none() {
             match (self.missing_requests(client, &demand.scope, &new).await, self.settings.needs_requests) {
                 (Ok(Some(problem)), true) => return Err(Error::Invalid(problem)),
@@ -115,11 +119,7 @@ impl Kube {
                 (missing, _) => warnings.extend(missing.ok().flatten()),
             }
             if !self.is_left_to_gang(&demand.new) {
-                let annotations = &new.metadata.annotations;
-                demand.booking_id = jobs::booking(annotations).map_err(Error::Invalid)?;
-                let ignored = QUEUE_ANNOTATIONS.iter().filter(|name| annotations.contains_key(**name));
-                warnings
-                    .extend(ignored.map(|name| format!("{name} is ignored: it applies to queued Jobs only")));
+                demand.booking_id = gangs::booking(&new.metadata.annotations).map_err(Error::Invalid)?;
             }
         }
         Ok(allow(self.reserve_for(client, demand).await?, warnings))
@@ -151,7 +151,7 @@ impl Kube {
         }
         // Controllers repeat creates and ignore the conflict: each try would hold room for the whole TTL.
         if old.is_none()
-            && self.cache.has_name_of(&object)
+            && self.cache.by_name(&object).is_some()
             && self.api.get(kind, &object.namespace, &object.name).await?.is_some()
         {
             return Err(Error::AlreadyExists(object.job()));
@@ -163,7 +163,7 @@ impl Kube {
             waits_until,
             scope,
             old: old.map(|old| Footprint::new(kind, old, before.amounts)),
-            new: Footprint::new(kind, new, after.amounts),
+            new: self.with_claimant(Footprint::new(kind, new, after.amounts)).await?,
             booking_id: 0,
             defer_cost: false,
             is_dry_run: request.dry_run == Some(true),

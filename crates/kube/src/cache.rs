@@ -1,11 +1,12 @@
 //! The objects as the watches have shown them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::gangs::{self, Flavor};
 use super::object::{Kind, Object, Reference};
 use super::usage::{self, Amounts, Usage};
 
@@ -15,8 +16,10 @@ pub(super) struct Footprint {
     pub amounts: Amounts,
     /// Whether it is a pod without a node.
     pub is_unscheduled: bool,
-    /// Whether it is a pod of a queued Job.
-    pub is_member: bool,
+    /// The queue whose marks a pod carries.
+    pub gang: Option<Flavor>,
+    /// The pod that owns a device claim.
+    pub claimant: Option<Box<Reference>>,
 }
 
 impl Footprint {
@@ -25,7 +28,8 @@ impl Footprint {
         Self {
             amounts,
             is_unscheduled: is_pod && object.spec.node_name.is_empty(),
-            is_member: is_pod && super::jobs::is_member(object),
+            gang: Flavor::of(object).filter(|_| is_pod),
+            claimant: super::claims::claimant(kind, object).map(Box::new),
         }
     }
 
@@ -37,6 +41,8 @@ impl Footprint {
 #[derive(Clone, Default)]
 pub(super) struct View {
     pub scopes: BTreeMap<String, Option<String>>,
+    /// The namespaces whose pods opt in to the queue.
+    queued: BTreeSet<String>,
     pub objects: BTreeMap<Arc<Reference>, Arc<Footprint>>,
     /// When deleted pods stop counting. No event marks that moment.
     grace_ends: BTreeMap<Reference, Instant>,
@@ -47,6 +53,9 @@ impl View {
     pub(super) fn update(&mut self, kind: &Kind, object: &Object, is_deleted: bool) -> bool {
         if *kind == Kind::Namespace {
             let (name, scope) = (&object.metadata.name, object.scope());
+            self.queued.remove(name);
+            self.queued
+                .extend((!is_deleted && gangs::opts_in(object) == Ok(Some(true))).then(|| name.clone()));
             return match is_deleted {
                 true => self.scopes.remove(name).flatten().is_some(),
                 false => self.scopes.insert(name.clone(), scope.clone()).is_some_and(|old| old != scope),
@@ -92,7 +101,7 @@ impl Cache {
     pub(super) fn replace(&self, kind: &Kind, mut list: View) {
         let mut state = self.state();
         match kind {
-            Kind::Namespace => state.view.scopes = list.scopes,
+            Kind::Namespace => (state.view.scopes, state.view.queued) = (list.scopes, list.queued),
             Kind::Pod => state.view.grace_ends = list.grace_ends,
             _ => {}
         }
@@ -132,10 +141,19 @@ impl Cache {
         self.state().view.objects.get(object).cloned()
     }
 
-    /// Whether a counted object has this one's name, under any uid.
-    pub(super) fn has_name_of(&self, object: &Reference) -> bool {
+    pub(super) fn is_queued(&self, namespace: &str) -> bool {
+        self.state().view.queued.contains(namespace)
+    }
+
+    /// The counted object that has this one's name, under any uid.
+    pub(super) fn by_name(&self, object: &Reference) -> Option<Arc<Footprint>> {
         let with_uid = |uid: String| Reference { uid, ..object.clone() };
-        self.state().view.objects.range(with_uid(String::new())..with_uid(char::MAX.into())).next().is_some()
+        self.state()
+            .view
+            .objects
+            .range(with_uid(String::new())..with_uid(char::MAX.into()))
+            .next()
+            .map(|(_, found)| Arc::clone(found))
     }
 
     pub(super) fn snapshot(&self) -> View {

@@ -9,6 +9,7 @@ use quorate_client::{Client, ClientError, v1};
 use rust_decimal::Decimal;
 use tokio::time::Instant;
 
+use super::gpu_types::GpuTypes;
 use super::holds::lines;
 use super::object::{Kind, Object, Texts};
 use super::resources::Resources;
@@ -24,6 +25,7 @@ const MAX_LINES: usize = 64;
 pub(super) struct Catalog {
     overrides: Texts,
     kinds: Vec<Kind>,
+    gpu_types: GpuTypes,
     known: Mutex<Known>,
 }
 
@@ -42,11 +44,17 @@ enum Quota {
 
 impl Catalog {
     pub(super) fn new(overrides: Texts) -> Self {
-        Self { overrides, kinds: Kind::ALWAYS.into(), known: Mutex::default() }
+        Self {
+            overrides,
+            kinds: Kind::ALWAYS.into(),
+            gpu_types: GpuTypes::default(),
+            known: Mutex::default(),
+        }
     }
 
-    /// Adds the kinds of `--count`.
-    pub(super) fn counting(mut self, kinds: Vec<Kind>) -> Self {
+    /// Adds the kinds of `--count`, and the GPU types.
+    pub(super) fn counting(mut self, kinds: Vec<Kind>, gpu_types: GpuTypes) -> Self {
+        self.gpu_types = gpu_types;
         self.kinds.extend(kinds);
         self
     }
@@ -75,6 +83,11 @@ impl Catalog {
     }
 
     pub(super) fn check_overrides(&self) -> Result<(), String> {
+        if let Some(name) = self.gpu_types.names().iter().find(|name| !self.is_capacity(name)) {
+            return Err(format!(
+                "gpu_types.{name}: the ledger has no such capacity; see: quorate resource list"
+            ));
+        }
         for (name, resource) in self.overrides.iter().filter(|(_, resource)| !resource.is_empty()) {
             if self.convert(&Amounts::from([(name.clone(), Decimal::ONE)]))?.is_empty() {
                 return Err(format!(
@@ -87,7 +100,13 @@ impl Catalog {
 
     /// From names and units of Kubernetes to those of the ledger.
     pub(super) fn convert(&self, usage: &Amounts) -> Result<Amounts, String> {
-        self.known().resources.convert(usage)
+        let mut amounts = self.known().resources.convert(usage)?;
+        amounts.extend(self.gpu_types.convert(usage).into_iter().filter(|(name, _)| self.is_capacity(name)));
+        Ok(amounts)
+    }
+
+    pub(super) fn is_capacity(&self, resource: &str) -> bool {
+        self.known().resources.capacities.contains_key(resource)
     }
 
     /// The governed amounts, unless the ledger has to be asked.

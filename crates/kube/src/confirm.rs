@@ -90,7 +90,7 @@ impl Kube {
         Ok(())
     }
 
-    async fn batch(&self, commands: Vec<Command>) -> Result<Vec<v1::BatchResult>, Error> {
+    pub(super) async fn batch(&self, commands: Vec<Command>) -> Result<Vec<v1::BatchResult>, Error> {
         if commands.is_empty() {
             return Ok(Vec::new());
         }

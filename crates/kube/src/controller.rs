@@ -144,7 +144,8 @@ impl Kube {
     }
 
     pub(super) fn is_left_to_gang(&self, footprint: &Footprint) -> bool {
-        footprint.is_member && self.jobs.is_some()
+        let gang = footprint.gang.or_else(|| self.cache.footprint(footprint.claimant.as_ref()?)?.gang);
+        self.queues().any(|gangs| Some(gangs.flavor) == gang)
     }
 
     fn defers_cost(&self, footprint: &Footprint) -> bool {
@@ -162,11 +163,14 @@ impl Kube {
         Ok(Desired { scope: scope.to_owned(), amounts, defer_cost: self.defers_cost(footprint) })
     }
 
-    /// `None` if the namespace is newer than the cache.
+    /// `None` if the namespace, or the pod of a claim, is newer than the cache.
     pub(super) async fn cached(&self, object: &Reference) -> Result<Option<Desired>, Error> {
         match (self.cache.footprint(object), self.cache.scope(&object.namespace)) {
             (None, _) | (_, Some(None)) => Ok(Some(Desired::default())),
             (_, None) => Ok(None),
+            (Some(it), _) if it.claimant.as_ref().is_some_and(|pod| self.cache.footprint(pod).is_none()) => {
+                Ok(None)
+            }
             (Some(footprint), Some(Some(scope))) => self.desired(&scope, &footprint).await.map(Some),
         }
     }
@@ -184,7 +188,7 @@ impl Kube {
             return Ok(Desired::default());
         };
         self.refresh_catalog().await?;
-        let footprint = Footprint::of(&object.kind, &stored);
+        let footprint = self.with_claimant(Footprint::of(&object.kind, &stored)).await?;
         let amounts = self.governed_now(&self.client, &scope, self.convert(&footprint)?).await?;
         Ok(Desired { scope, amounts, defer_cost: self.defers_cost(&footprint) })
     }
@@ -247,6 +251,7 @@ impl Kube {
             key: self.key(object) + suffix,
             mode: v1::Mode::Force.into(),
             commit: true,
+            lasting: self.has_version_15(),
             if_unchanged,
             ..self.reservation(object, missing)
         };

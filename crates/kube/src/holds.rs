@@ -7,7 +7,7 @@ use super::plan::Desired;
 use super::usage::Amounts;
 use super::{Error, Kube};
 
-const CLUSTER_UID: &str = "cluster-uid";
+pub(super) const CLUSTER_UID: &str = "cluster-uid";
 /// The label of a hold for growth: a checksum of what the object took before.
 pub(super) const BASE: &str = "base";
 
@@ -29,7 +29,40 @@ pub(super) async fn reserve(
     Ok(Box::pin(client.reserve(id, request)).await?)
 }
 
+/// The holds and waiters of a job, or of all for "", with the revision of the first page.
+pub(super) async fn list(client: &Client, consumer: &str, job: &str) -> Result<v1::ListHoldsResponse, Error> {
+    let page = |page_token| {
+        Box::pin(client.list_holds(v1::ListHoldsRequest {
+            job: job.to_owned(),
+            consumer: consumer.to_owned(),
+            include_waiters: true,
+            page_size: 1_000,
+            page_token,
+            ..Default::default()
+        }))
+    };
+    let mut all = page(String::new()).await?;
+    while !all.next_page_token.is_empty() {
+        let mut next = page(all.next_page_token).await?;
+        all.holds.append(&mut next.holds);
+        all.next_page_token = next.next_page_token;
+    }
+    Ok(all)
+}
+
+pub(super) fn is_waiting(hold: &v1::Hold) -> bool {
+    hold.state() == v1::HoldState::Waiting
+}
+
 impl Kube {
+    /// The consumer of another family of this cluster's holds, such as `kube-jobs`.
+    pub(super) fn consumer(&self, family: &str) -> String {
+        format!(
+            "{family}/{}",
+            self.settings.consumer.strip_prefix("kube/").unwrap_or(&self.settings.consumer)
+        )
+    }
+
     /// The key of the hold that admitted the object's creation. Its other holds have a suffix.
     pub(super) fn key(&self, object: &Reference) -> String {
         format!("{}/{}", self.settings.consumer, object.uid)

@@ -16,7 +16,9 @@
 //! | `pending`, `confirm` | this replica's unconfirmed admissions; committing and renewing them |
 //! | `plan`, `controller` | the next change to an object's holds; making it |
 //! | `inventory`, `reconcile` | the full comparison |
-//! | `jobs` | Jobs that wait in the ledger's queue |
+//! | `gangs`, `standby` | Jobs and pods that wait in the ledger's queue; room that a denied pod reclaims for its retry |
+//! | `claims`, `gpu_types` | the device claims of pods; GPU types by node labels |
+//! | `cleanup` | the holds of a cluster that is gone |
 //! | `settings`, `metrics`, `error` | as named |
 
 #![forbid(unsafe_code)]
@@ -27,13 +29,16 @@ mod admission;
 mod api;
 mod cache;
 mod catalog;
+mod claims;
+mod cleanup;
 mod confirm;
 mod controller;
 mod error;
+mod gangs;
+mod gpu_types;
 mod holds;
 mod informer;
 mod inventory;
-mod jobs;
 mod kind;
 mod kubeconfig;
 mod metrics;
@@ -46,6 +51,7 @@ mod reconcile;
 mod reserve;
 mod resources;
 mod settings;
+mod standby;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -66,13 +72,16 @@ use tokio::task::JoinSet;
 use self::api::Api;
 use self::cache::Cache;
 use self::catalog::Catalog;
+pub use self::cleanup::{holds_of_cluster, release_hold};
 pub use self::error::Error;
+use self::gangs::{Flavor, Gangs};
+use self::gpu_types::GpuTypes;
 pub use self::kubeconfig::Access;
 use self::metrics::Metrics;
 use self::object::Kind;
 use self::pending::Pending;
 use self::queue::Queue;
-pub use self::settings::{ConfigFile, Settings};
+pub use self::settings::{ConfigFile, QueueSettings, Settings};
 
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(1);
@@ -94,7 +103,11 @@ pub struct Kube {
     pending: Pending,
     /// By scope: a quota's `max_ttl` that is below the admission TTL.
     max_ttls: Mutex<BTreeMap<String, u64>>,
-    jobs: Option<jobs::Jobs>,
+    jobs: Option<Gangs>,
+    pods: Option<Gangs>,
+    gpu_types: GpuTypes,
+    ready_timeout_ms: u64,
+    standbys: standby::Standbys,
     catalog: Catalog,
     metrics: Metrics,
     /// The uid of the namespace `kube-system`.
@@ -111,6 +124,17 @@ impl Kube {
         client: Client,
         bulk_client: Client,
     ) -> Result<Arc<Self>, String> {
+        Self::with_queue(settings, QueueSettings::default(), access, client, bulk_client)
+    }
+
+    pub fn with_queue(
+        settings: Settings,
+        queue: QueueSettings,
+        access: Access,
+        client: Client,
+        bulk_client: Client,
+    ) -> Result<Arc<Self>, String> {
+        let gpu_types = GpuTypes::new(queue.gpu_types);
         let mut kinds = Vec::from(Kind::ALWAYS);
         for name in &settings.count {
             let problem = || format!("--count {name}: write RESOURCE[.GROUP], like secrets or jobs.batch");
@@ -120,8 +144,15 @@ impl Kube {
         kinds.dedup();
         let metrics = Metrics::new().expect("the metrics have valid and distinct names");
         Ok(Arc::new(Self {
-            catalog: Catalog::new(settings.resources.clone()).counting(kinds.clone()),
-            jobs: settings.queue_jobs.clone().map(|namespace| jobs::Jobs::new(namespace, &metrics.registry)),
+            catalog: Catalog::new(settings.resources.clone()).counting(kinds.clone(), gpu_types.clone()),
+            jobs: settings
+                .queue_jobs
+                .clone()
+                .map(|namespace| Gangs::new(Flavor::Jobs, namespace, &metrics.registry)),
+            pods: queue.queue_pods.map(|namespace| Gangs::new(Flavor::Pods, namespace, &metrics.registry)),
+            gpu_types,
+            ready_timeout_ms: queue.ready_timeout_ms,
+            standbys: standby::Standbys::default(),
             settings,
             kinds,
             client,
@@ -163,8 +194,9 @@ impl Kube {
             tasks.spawn(Arc::clone(&self).keep_renewing());
             tasks.spawn(Arc::clone(&self).keep_time());
             tasks.spawn(Arc::clone(&self).keep_version_current());
-            if self.jobs.is_some() {
-                tasks.spawn(jobs::run(Arc::clone(&self)));
+            tasks.spawn(Arc::clone(&self).keep_standbys_current());
+            for gangs in self.queues() {
+                tasks.spawn(gangs::run(Arc::clone(&self), gangs.flavor));
             }
             Ok(tasks.join_next().await)
         };
@@ -184,7 +216,7 @@ impl Kube {
         self.api.discover(&self.kinds).await?;
         self.refresh_catalog().await?;
         self.refresh_version().await?;
-        Box::pin(jobs::check_setup(self)).await?;
+        Box::pin(gangs::check_setup(self)).await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
         // Shows a missing permission at once.
         self.position().await?;
@@ -194,6 +226,14 @@ impl Kube {
 
     fn has_version_14(&self) -> bool {
         self.cluster_version.load(Ordering::Relaxed) >= 14
+    }
+
+    fn has_version_15(&self) -> bool {
+        self.cluster_version.load(Ordering::Relaxed) >= 15
+    }
+
+    fn queues(&self) -> impl Iterator<Item = &Gangs> {
+        self.jobs.iter().chain(&self.pods)
     }
 
     async fn keep_version_current(self: Arc<Self>) {
@@ -206,7 +246,7 @@ impl Kube {
     }
 
     async fn refresh_version(&self) -> Result<(), Error> {
-        if !self.has_version_14() {
+        if !self.has_version_15() {
             let time = Box::pin(self.client.get_time(v1::GetTimeRequest {})).await?;
             self.cluster_version.fetch_max(time.cluster_version, Ordering::Relaxed);
         }

@@ -13,6 +13,7 @@ use serde::de::IgnoredAny;
 pub(super) use super::kind::Kind;
 
 const SCOPE: &str = "quorate.io/scope";
+const DEFAULT_GRACE_SECONDS: i64 = 30;
 const MAX_JOB_BYTES: usize = 255;
 
 pub(super) type Texts = BTreeMap<String, String>;
@@ -111,6 +112,20 @@ impl Object {
         Some(unicode_normalization::UnicodeNormalization::nfc(scope.trim().trim_end_matches('/')).collect())
     }
 
+    pub(super) fn is_ready(&self) -> bool {
+        self.status.conditions.iter().any(|it| it.kind == "Ready" && it.status == "True")
+    }
+
+    pub(super) fn is_terminating(&self) -> bool {
+        self.metadata.deletion_timestamp.is_some()
+    }
+
+    pub(super) fn grace_period_ms(&self) -> u64 {
+        u64::try_from(self.spec.termination_grace_period_seconds.unwrap_or(DEFAULT_GRACE_SECONDS))
+            .unwrap_or(0)
+            .saturating_mul(1_000)
+    }
+
     /// Whether it is a pod that will never run again.
     pub(super) fn has_finished(&self) -> bool {
         matches!(self.status.phase.as_str(), "Succeeded" | "Failed")
@@ -127,6 +142,8 @@ pub(super) struct Metadata {
     pub labels: Texts,
     pub annotations: Texts,
     pub generation: i64,
+    pub generate_name: String,
+    pub creation_timestamp: Option<String>,
     pub owner_references: Vec<Owner>,
     pub deletion_timestamp: Option<String>,
     pub deletion_grace_period_seconds: Option<i64>,
@@ -140,6 +157,7 @@ pub(super) struct Owner {
     pub uid: String,
     pub kind: String,
     pub name: String,
+    pub api_version: String,
     pub controller: bool,
 }
 
@@ -151,6 +169,11 @@ pub(super) struct Spec {
     pub init_containers: Vec<Container>,
     pub overhead: Texts,
     pub node_name: String,
+    pub node_selector: Texts,
+    pub scheduling_gates: Vec<Texts>,
+    pub resource_claims: Vec<PodClaim>,
+    pub restart_policy: String,
+    pub termination_grace_period_seconds: Option<i64>,
     pub priority_class_name: String,
     pub active_deadline_seconds: Option<i64>,
     pub affinity: Affinity,
@@ -173,6 +196,7 @@ impl Spec {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Affinity {
+    pub node_affinity: serde_json::Value,
     pub pod_affinity: PodAffinity,
     pub pod_anti_affinity: PodAffinity,
 }
@@ -205,6 +229,15 @@ pub(super) struct Devices {
     pub requests: Option<Vec<DeviceRequest>>,
 }
 
+/// A pod's reference to a device claim, or its status.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct PodClaim {
+    pub name: String,
+    pub resource_claim_name: Option<String>,
+    pub resource_claim_template_name: Option<String>,
+}
+
 /// A request or a subrequest. In `v1beta1` a request itself has the fields of `exactly`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -229,6 +262,8 @@ pub(super) struct Status {
     pub container_statuses: Vec<Container>,
     pub init_container_statuses: Vec<Container>,
     pub allocated_resources: Texts,
+    pub resources: Resources,
+    pub resource_claim_statuses: Vec<PodClaim>,
     pub qos_class: String,
     pub conditions: Vec<Condition>,
     pub current_volume_attributes_class_name: String,
@@ -240,6 +275,7 @@ pub(super) struct Status {
 pub(super) struct Condition {
     #[serde(rename = "type")]
     pub kind: String,
+    pub status: String,
     pub reason: String,
     pub observed_generation: Option<i64>,
 }

@@ -82,7 +82,7 @@ impl Kube {
         let skipped = |count: fn(v1::ReconcileSkipped) -> u32| -> u32 {
             answers.iter().filter_map(|answer| answer.skipped).map(count).sum()
         };
-        self.report_foreign(skipped(|skipped| skipped.other_owner));
+        self.report_foreign(&self.settings.consumer, skipped(|skipped| skipped.other_owner));
         // A reservation of our own may still pass, since a rule can create its scope. Otherwise it is reported.
         let mut rest: Batch = matching(&items, &answers, |drift| drift.outcome() == RepairOutcome::Rejected)
             .map(|object| (object.clone(), false))
@@ -196,7 +196,7 @@ impl Kube {
                 None => foreign += 1,
             }
         }
-        self.report_foreign(foreign);
+        self.report_foreign(&self.settings.consumer, foreign);
         let mut drifted = Batch::new();
         for Item { object, desired } in items {
             let own = holds.remove(&*object).unwrap_or_default();
@@ -215,11 +215,13 @@ impl Kube {
         Ok(drifted)
     }
 
-    fn report_foreign(&self, count: u32) {
+    pub(super) fn report_foreign(&self, consumer: &str, count: u32) {
         if count > 0 {
+            let cluster = consumer.split_once('/').map_or(consumer, |(_, cluster)| cluster);
             let problem = format!(
-                "{count} holds of {} are not of this cluster, and are left alone; does another have the same --cluster?",
-                self.settings.consumer
+                "{count} holds of {consumer} are not of this cluster, and are left alone; does another have the same \
+                 --cluster? After a rebuild, run: quorate kube cleanup --cluster {cluster} --keep {}",
+                self.cluster_uid.get().map_or("UID", String::as_str)
             );
             self.report("reconcile", &Error::Invalid(problem));
         }

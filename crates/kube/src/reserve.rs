@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::cache::Footprint;
 use super::holds::{self, BASE};
-use super::object::{Owner, Reference};
+use super::object::{Kind, Owner, Reference};
 use super::pending::Grant;
 use super::plan::{self, Desired};
 use super::usage::growth;
@@ -104,8 +104,13 @@ impl Kube {
             // An outage of the ledger fills the window too, and the failure mode decides then.
             Err(throttled) => return check_as_committed(client, request).await.and(Err(throttled)),
         };
-        let v1::ReserveResponse { hold_id, warnings, .. } =
-            self.reserve_lasting(client, request, ttl_ms).await?;
+        let mut reserved = self.reserve_lasting(client, request.clone(), ttl_ms).await;
+        if object.kind == Kind::Pod && demand.old.is_none() && demand.booking_id == 0 && self.has_version_15()
+        {
+            let request = v1::ReserveRequest { lasting: true, ttl_ms: Some(ttl_ms), ..request };
+            reserved = Box::pin(self.with_standby(demand, request, reserved)).await;
+        }
+        let v1::ReserveResponse { hold_id, warnings, .. } = reserved?;
         let at = Instant::now();
         slot.fill(Grant { id, object: object.clone(), hold_id, held, ttl_ms, admitted_at: at, at });
         Ok(Some(warnings))

@@ -13,7 +13,7 @@ use super::usage::{Amounts, scopes};
 #[derive(Default, PartialEq)]
 pub(super) struct Resources {
     overrides: Texts,
-    capacities: BTreeMap<String, v1::Resource>,
+    pub capacities: BTreeMap<String, v1::Resource>,
     /// The names with quota scopes, each with its plain name and its requirements.
     scoped: BTreeMap<String, (String, Vec<Requirement>)>,
 }

@@ -101,7 +101,7 @@ fn service(spec: &Spec) -> Amounts {
 }
 
 /// The worst case: of a request's alternatives, the largest of each class.
-fn devices(spec: &Spec) -> Amounts {
+pub(super) fn devices(spec: &Spec) -> Amounts {
     let mut total = Amounts::new();
     for request in spec.devices.requests.iter().flatten() {
         let mut worst = Amounts::new();
@@ -126,13 +126,13 @@ pub(super) fn ended(usage: &Amounts) -> Amounts {
     rest
 }
 
-fn add(total: &mut Amounts, more: Amounts) {
+pub(super) fn add(total: &mut Amounts, more: Amounts) {
     for (name, amount) in more {
         *total.entry(name).or_default() += amount;
     }
 }
 
-fn raise(peak: &mut Amounts, other: Amounts) {
+pub(super) fn raise(peak: &mut Amounts, other: Amounts) {
     for (name, amount) in other {
         let most = peak.entry(name).or_default();
         *most = amount.max(*most);

@@ -18,7 +18,7 @@ use quorate_config::tls::{Port, Tls};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{Kube, RETRY, jobs, until_set};
+use super::{Kube, RETRY, gangs, until_set};
 
 const MAX_CONNECTIONS: usize = 900;
 /// A review has an object twice, and the API server takes one of up to 3 MiB.
@@ -116,7 +116,7 @@ async fn review(kube: &Kube, uri: &Uri, body: Body) -> Response<Body> {
     let patience = waits_ms.map_or(PATIENCE, Duration::from_millis).min(PATIENCE) * 9 / 10;
     let answer = async {
         match uri.path() {
-            "/mutate" => Box::pin(jobs::mutate(kube, &body)).await,
+            "/mutate" => Box::pin(gangs::mutate(kube, &body)).await,
             _ => Ok(kube.review(serde_json::from_slice(&body)?, patience).await),
         }
     };

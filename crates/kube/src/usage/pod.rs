@@ -3,7 +3,8 @@
 use quorate_base::values::kubernetes::BANDWIDTHS;
 use rust_decimal::Decimal;
 
-use super::{Amounts, Usage, add, raise};
+use super::{Amounts, Usage, add, growth, raise, scopes};
+use crate::gpu_types::gpus;
 use crate::object::{Container, Kind, Object, Resources};
 
 /// A `ResourceQuota` on one of these requires it of every container.
@@ -31,6 +32,7 @@ impl Usage {
         for (name, limit) in self.read("requests", &pod.spec.resources.limits) {
             total.entry(name).or_insert(limit);
         }
+        total.append(&mut self.resizing(pod));
         add(&mut total, self.read("requests", &pod.spec.overhead));
         let mut on_limits = self.read("limits", &pod.spec.overhead);
         on_limits.retain(|name, _| total.get(name).is_some_and(|limit| !limit.is_zero()));
@@ -40,8 +42,26 @@ impl Usage {
                 total.insert(name.to_owned(), self.quantity(name, text));
             }
         }
+        if !gpus(&total).is_zero() {
+            total.append(&mut scopes::of_selector(&pod.spec.node_selector));
+        }
         total.insert(Kind::Pod.name().to_owned(), Decimal::ONE);
         total
+    }
+
+    /// Pod-level resources, by the same rule as a container's. The status includes the overhead.
+    fn resizing(&mut self, pod: &Object) -> Amounts {
+        let (desired, mut actual) =
+            (self.resources(&pod.spec.resources), self.resources(&pod.status.resources));
+        raise(&mut actual, self.read("requests", &pod.status.allocated_resources));
+        for side in ["requests", "limits"] {
+            actual = growth(&self.read(side, &pod.spec.overhead), &actual);
+        }
+        actual.retain(|name, _| desired.contains_key(name));
+        if !is_resize_infeasible(pod) {
+            raise(&mut actual, desired);
+        }
+        actual
     }
 
     /// During a resize: the largest of the desired, the allocated and the actual resources.

@@ -10,9 +10,10 @@ use quorate_base::values::kubernetes::selector::{
 use rust_decimal::Decimal;
 
 use super::Amounts;
-use crate::object::{Kind, Object, Spec};
+use crate::object::{Kind, Object, Spec, Texts};
 
 pub(super) const MARK: char = '@';
+const NODE: &str = "@Node/";
 
 pub(crate) fn markers(kind: &Kind, object: &Object) -> Amounts {
     let scopes = match kind {
@@ -21,6 +22,15 @@ pub(crate) fn markers(kind: &Kind, object: &Object) -> Amounts {
         _ => Vec::new(),
     };
     scopes.into_iter().map(|scope| (format!("{MARK}{scope}"), Decimal::ONE)).collect()
+}
+
+/// The markers of a node selector, which decides the GPU type.
+pub(crate) fn of_selector(selector: &Texts) -> Amounts {
+    selector.iter().map(|(label, value)| (format!("{NODE}{label}={value}"), Decimal::ONE)).collect()
+}
+
+pub(crate) fn selected_label(marker: &str) -> Option<&str> {
+    Some(marker.strip_prefix(NODE)?.split_once('=')?.0)
 }
 
 /// Whether the object with this usage meets a requirement. Of several classes, one has to.

@@ -105,7 +105,7 @@ fn growth_is_not_offset_by_what_shrinks() {
 }
 
 fn catalog(config: &str, resources: &[(&str, &str, u32)]) -> Catalog {
-    let catalog = Catalog::new(ConfigFile::parse(config).unwrap().resources);
+    let catalog = Catalog::new(ConfigFile::parse(config).unwrap().0.resources);
     let resources = resources.iter().map(|&(name, unit, decimals)| v1::Resource {
         name: name.to_owned(),
         unit: unit.to_owned(),
@@ -175,4 +175,21 @@ fn a_scoped_name_can_be_mapped() {
     assert_eq!(catalog.check_overrides(), Ok(()));
     assert_eq!(catalog.convert(&amounts("requests.cpu=2 @PriorityClass/high=1")), Ok(amounts("urgent=2")));
     assert_eq!(catalog.convert(&amounts("requests.cpu=2 @PriorityClass/higher=1")), Ok(amounts("")));
+}
+
+#[test]
+fn a_pod_level_downsize_counts_once_the_node_has_made_it() {
+    let cpus = |desired: &str, allocated: &str, actual: &str, reason: &str| {
+        let spec = json!({
+            "containers": [container("1")], "overhead": { "cpu": "1" }, "resources": { "requests": { "cpu": desired } },
+        });
+        let status = json!({
+            "allocatedResources": { "cpu": allocated },
+            "resources": { "requests": { "cpu": actual } },
+            "conditions": [{ "type": "PodResizePending", "reason": reason }],
+        });
+        usage(Kind::Pod, json!({ "spec": spec, "status": status }))["requests.cpu"].to_string()
+    };
+    assert_eq!([cpus("1", "7", "7", ""), cpus("1", "2", "7", ""), cpus("1", "2", "2", "")], ["7", "7", "2"]);
+    assert_eq!([cpus("9", "7", "7", "Deferred"), cpus("9", "7", "7", "Infeasible")], ["10", "7"]);
 }

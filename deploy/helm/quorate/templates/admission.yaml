@@ -45,7 +45,7 @@ webhooks:
       {{- range $webhook.count }}
       - apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
         apiVersions: ["*"]
-        operations: [CREATE]
+        operations: [CREATE{{ if eq . "resourceclaims.resource.k8s.io" }}, UPDATE{{ end }}]
         resources: [{{ splitList "." . | first | quote }}]
         scope: Namespaced
       {{- end }}

@@ -7,6 +7,8 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create]
+  # Clears the start time of a Job before it resumes.
+  - {apiGroups: [batch], resources: [jobs/status], verbs: [patch]}
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaims, resourceclaimtemplates]
     verbs: [get]
@@ -39,5 +41,14 @@ webhooks:
         operations: [CREATE]
         resources: [pods]
         scope: Namespaced
+      {{- if eq . "pod" }}
+      # For a warning if the label is not on their pod template.
+      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources:
+          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
+        scope: Namespaced
+      {{- end }}
   {{- end }}
 {{- end }}

@@ -1,30 +1,23 @@
 //! The fields, labels and annotations that are read of a Job.
 
-use std::num::NonZeroU64;
-use std::str::FromStr;
-
 use serde::Deserialize;
 
-use super::{gang_id, member};
-use crate::object::{Metadata, Object, Reference, Texts};
+use crate::Kube;
+use crate::gangs::Flavor;
+use crate::gangs::terms::{QUEUE, SUSPENDED, Terms, opts_in, parse};
+use crate::object::{Metadata, Object, Reference};
 
-/// The label by which a Job opts in.
-pub(super) const QUEUE: &str = "quorate.io/queue";
-/// The label of a Job that the queue suspended, as opposed to its owner.
-pub(super) const SUSPENDED: &str = "quorate.io/suspended";
-pub(super) const STATUS: &str = "quorate.io/status";
-const PRIORITY: &str = "quorate.io/priority";
-const PREEMPTIBLE: &str = "quorate.io/preemptible";
-const BOOKING: &str = "quorate.io/booking";
+/// The time between a grant and the start of the Job's own deadline.
+const START_SLACK_MS: u64 = 60_000;
 
 /// A record with this many members fits the 256 KiB of an object's annotations.
 pub(super) const MAX_SLOTS: usize = 4_000;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Job {
-    pub metadata: Metadata,
-    pub spec: Spec,
+pub(in crate::gangs) struct Job {
+    pub(super) metadata: Metadata,
+    pub(super) spec: Spec,
     status: Status,
 }
 
@@ -33,6 +26,7 @@ pub(super) struct Job {
 pub(super) struct Spec {
     pub suspend: bool,
     pub template: Object,
+    pub active_deadline_seconds: Option<i64>,
     /// Signed, since mutating admission precedes validation.
     parallelism: Option<i32>,
     completions: Option<i32>,
@@ -44,6 +38,7 @@ pub(super) struct Spec {
 struct Status {
     start_time: Option<String>,
     succeeded: i32,
+    failed_indexes: String,
     conditions: Vec<Condition>,
 }
 
@@ -53,22 +48,16 @@ struct Condition {
     status: String,
 }
 
-/// A Job's standing in the queue.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) struct Terms {
-    pub priority: i32,
-    pub is_preemptible: bool,
-    pub booking_id: u64,
-}
-
 impl Job {
-    pub(super) fn id(&self) -> Reference {
-        gang_id(&self.metadata.namespace, &self.metadata.name, &self.metadata.uid)
+    pub(in crate::gangs) fn id(&self) -> Reference {
+        Flavor::Jobs.id(&self.metadata.namespace, &self.metadata.name, &self.metadata.uid)
     }
 
     pub(super) fn opts_in(&self) -> Result<bool, String> {
         Ok(parse(&self.metadata.labels, QUEUE, "true or false")?.unwrap_or(false))
     }
+
+pub(super) fn has_queued_template(&self, kube: &Kube) -> bool { kube.pods.is_some() && opts_in(&self.spec.template) == Ok(Some(true)) }
 
     /// Whether it opts in, and no other controller decides when it runs.
     pub(super) fn is_eligible(&self) -> bool {
@@ -79,7 +68,7 @@ impl Job {
 
     /// Whether its template has its own marks, and not those of a Job that it was copied from.
     pub(super) fn is_adopted(&self) -> bool {
-        member::gang_of(&self.metadata.namespace, &self.spec.template) == Some(self.id())
+        Flavor::Jobs.gang_of(&self.metadata.namespace, &self.spec.template) == Some(self.id())
     }
 
     /// Kubernetes freezes the template at the first start.
@@ -92,7 +81,7 @@ impl Job {
     }
 
     /// Whether the queue manages it, and its owner wants it to run.
-    pub(super) fn wants_room(&self) -> bool {
+    pub(in crate::gangs) fn wants_room(&self) -> bool {
         (self.is_adopted() || self.is_eligible() && self.has_mutable_template())
             && (!self.spec.suspend || self.is_suspended_by_queue())
             && !self.has_ended()
@@ -104,6 +93,10 @@ impl Job {
         self.metadata.deletion_timestamp.is_some() || conditions.iter().any(|name| self.has_condition(name))
     }
 
+    pub(super) fn succeeded(&self) -> i32 {
+        self.status.succeeded
+    }
+
     pub(super) fn has_condition(&self, name: &str) -> bool {
         self.status.conditions.iter().any(|condition| condition.r#type == name && condition.status == "True")
     }
@@ -111,7 +104,9 @@ impl Job {
     /// The number of pods that Kubernetes keeps running for it from now on.
     pub(super) fn slots(&self) -> usize {
         let missing = match self.spec.completions {
-            Some(completions) => completions.saturating_sub(self.status.succeeded),
+            Some(completions) => {
+                completions.saturating_sub(self.status.succeeded).saturating_sub(self.failed_indexes())
+            }
             // A work queue starts no pod after its first success.
             None if self.status.succeeded > 0 => 0,
             None => i32::MAX,
@@ -119,29 +114,34 @@ impl Job {
         usize::try_from(self.spec.parallelism.unwrap_or(1).min(missing)).unwrap_or(0)
     }
 
-    pub(super) fn terms(&self) -> Result<Terms, String> {
-        let annotations = &self.metadata.annotations;
-        let terms = Terms {
-            priority: parse(annotations, PRIORITY, "a 32-bit integer")?.unwrap_or(0),
-            is_preemptible: parse(annotations, PREEMPTIBLE, "true or false")?.unwrap_or(false),
-            booking_id: booking(annotations)?,
-        };
-        if terms.booking_id != 0 && (terms.priority != 0 || terms.is_preemptible) {
-            return Err(format!("{BOOKING} does not go with {PRIORITY} or {PREEMPTIBLE}"));
-        }
+    pub(super) fn terms(&self, kube: &Kube) -> Result<Terms, String> {
         if self.slots() > MAX_SLOTS {
             return Err(format!("a Job with {QUEUE} runs at most {MAX_SLOTS} pods at once"));
         }
-        Ok(terms)
+        let seconds = self
+            .spec
+            .active_deadline_seconds
+            .filter(|_| kube.has_version_15())
+            .and_then(|it| i32::try_from(it).ok());
+        let run_ms = seconds.map(|it| {
+            (u64::from(it.unsigned_abs()) * 1_000 + START_SLACK_MS)
+                .saturating_add(self.spec.template.grace_period_ms())
+        });
+        let inherited = self.spec.template.metadata.annotations.clone().into_iter().filter(|_| self.has_queued_template(kube));
+let annotations = inherited.chain(self.metadata.annotations.clone()).collect();
+Ok(Terms { run_ms, ..Terms::read(kube, &annotations, &self.spec.template)? })
     }
-}
 
-/// The booking that a Job or a pod draws on, or 0.
-pub(crate) fn booking(annotations: &Texts) -> Result<u64, String> {
-    Ok(parse(annotations, BOOKING, "the id of a booking")?.map_or(0, NonZeroU64::get))
-}
-
-fn parse<T: FromStr>(texts: &Texts, name: &str, expected: &str) -> Result<Option<T>, String> {
-    let Some(text) = texts.get(name) else { return Ok(None) };
-    text.parse().map(Some).map_err(|_| format!("{name}: \"{text:.64}\" is not {expected}"))
+    /// The number of indexes that have failed for good, from a text like `1,3-5`.
+    fn failed_indexes(&self) -> i32 {
+        let ranges = self
+            .status
+            .failed_indexes
+            .split(',')
+            .map(|range| range.split_once('-').unwrap_or((range, range)));
+        let counts = ranges.filter_map(|(first, last)| {
+            last.parse::<i32>().ok()?.checked_sub(first.parse().ok()?)?.checked_add(1)
+        });
+        counts.fold(0, i32::saturating_add)
+    }
 }

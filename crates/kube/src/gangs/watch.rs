@@ -9,27 +9,28 @@ use futures_util::{StreamExt as _, stream};
 use kube::api::DynamicObject;
 use kube::runtime::scheduler::{ScheduleRequest, scheduler};
 use kube::runtime::watcher::Event;
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::api::{JOBS, LEASES, PODS};
-use super::ended::EndedPods;
-use super::job::{Job, QUEUE};
-use super::member::{self, JOB_UID};
-use super::sync::RECHECK;
-use super::{Gang, Jobs, ledger, record};
+use super::jobs::Job;
+use super::terms::QUEUE;
+use super::{Flavor, Gangs, RECHECK, blocked, lease};
 use crate::informer::watch;
 use crate::object::{Object, Reference};
-use crate::{Error, Kube, RETRY};
+use crate::{Error, Kube, RETRY, holds};
 
 const CONCURRENCY: usize = 8;
 /// Lets a burst of events cause one step.
 const DEBOUNCE: Duration = Duration::from_millis(50);
+/// Each step lists the pods, and each pod wakes its gang several times.
+const PAUSE_PER_POD: Duration = Duration::from_millis(15);
 const POLL: Duration = Duration::from_secs(1);
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct WorkQueue {
+    permits: Semaphore,
     sender: mpsc::UnboundedSender<ScheduleRequest<Reference>>,
     receiver: Mutex<mpsc::UnboundedReceiver<ScheduleRequest<Reference>>>,
 }
@@ -37,7 +38,7 @@ pub(super) struct WorkQueue {
 impl WorkQueue {
     pub(super) fn new() -> Self {
         let (sender, receiver) = mpsc::unbounded_channel();
-        Self { sender, receiver: Mutex::new(receiver) }
+        Self { permits: Semaphore::new(CONCURRENCY), sender, receiver: Mutex::new(receiver) }
     }
 
     pub(super) fn wake(&self, id: Reference) {
@@ -51,34 +52,44 @@ impl WorkQueue {
 }
 
 /// Never ends.
-pub(crate) async fn run(kube: Arc<Kube>) {
+pub(crate) async fn run(kube: Arc<Kube>, flavor: Flavor) {
     // Until then the ledger may show room that existing objects take.
     kube.until_ready().await;
-    let Jobs { namespace, queue, ended, .. } = jobs(&kube);
-    let wake = |id: Option<Reference>| id.into_iter().for_each(|id| queue.wake(id));
+    let (gangs, label) = (gangs(&kube, flavor), flavor.label());
+    let wake = |id: Option<Reference>| id.into_iter().for_each(|id| gangs.queue.wake(id));
+    let jobs = async {
+        if flavor == Flavor::Jobs {
+            watch(&kube, JOBS.resource(), None, QUEUE, |event| wake(on_job(event))).await;
+        }
+    };
+    let pods = watch(&kube, PODS.resource(), None, label, |event| wake(on_pod(event, gangs)));
+    let records = watch(&kube, LEASES.resource(), Some(&gangs.namespace), label, |event| {
+        wake(on_record(event, flavor))
+    });
     tokio::join!(
-        Box::pin(work(&kube)),
-        Box::pin(poll_ledger(&kube)),
-        Box::pin(watch(&kube, JOBS.resource(), None, QUEUE, |event| wake(on_job(event)))),
-        Box::pin(watch(&kube, PODS.resource(), None, JOB_UID, |event| wake(on_pod(event, ended)))),
-        Box::pin(watch(&kube, LEASES.resource(), Some(namespace), JOB_UID, |event| wake(on_record(event)))),
+        Box::pin(work(&kube, gangs)),
+        Box::pin(poll_ledger(&kube, gangs)),
+        Box::pin(blocked::recheck(&kube, gangs)),
+        Box::pin(jobs),
+        Box::pin(pods),
+        Box::pin(records)
     );
 }
 
-fn jobs(kube: &Kube) -> &Jobs {
-    kube.jobs.as_ref().expect("the controller runs only if Jobs are queued")
+fn gangs(kube: &Kube, flavor: Flavor) -> &Gangs {
+    kube.queues().find(|gangs| gangs.flavor == flavor).expect("only a queue that is switched on runs")
 }
 
-async fn work(kube: &Arc<Kube>) {
-    let mut receiver = jobs(kube).queue.receiver.lock().await;
+async fn work(kube: &Arc<Kube>, gangs: &Gangs) {
+    let mut receiver = gangs.queue.receiver.lock().await;
     let mut due = pin!(scheduler(stream::poll_fn(|context| receiver.poll_recv(context))));
     let (mut busy, mut steps) = (HashSet::<Reference>::new(), JoinSet::new());
     loop {
-        let mut ready = due.as_mut().hold_unless(|id| busy.len() < CONCURRENCY && !busy.contains(id));
+        let mut ready = due.as_mut().hold_unless(|id| !busy.contains(id));
         tokio::select! {
             Some(id) = ready.next() => {
                 busy.insert(id.clone());
-                steps.spawn(step(Arc::clone(kube), id));
+                steps.spawn(step(Arc::clone(kube), gangs.flavor, id));
             }
             Some(ended) = steps.join_next() => {
                 busy.remove(&ended.expect("no task panics"));
@@ -87,34 +98,52 @@ async fn work(kube: &Arc<Kube>) {
     }
 }
 
-async fn step(kube: Arc<Kube>, id: Reference) -> Reference {
-    let gang = Gang { kube: &kube, jobs: jobs(&kube), id: &id };
-    let next = timeout(STEP_TIMEOUT, Box::pin(gang.step())).await;
+async fn step(kube: Arc<Kube>, flavor: Flavor, id: Reference) -> Reference {
+    let gangs = gangs(&kube, flavor);
+    let (gang, permit) = (gangs.gang(&kube, &id), gangs.queue.permits.acquire().await);
+    gangs.blocked.forget(&id);
+    let next = match flavor {
+        Flavor::Jobs => timeout(STEP_TIMEOUT, Box::pin(gang.step_job())).await,
+        Flavor::Pods => timeout(STEP_TIMEOUT, Box::pin(gang.step_pods())).await,
+    };
     let delay = next.unwrap_or(Err(Error::Later("no answer in time"))).unwrap_or_else(|error| {
         kube.report(&format!("queue {}", id.job()), &error);
         Some(if error.is_transient() { RETRY } else { RECHECK })
     });
     if let Some(delay) = delay {
-        gang.jobs.queue.schedule(id.clone(), delay);
+        gangs.queue.schedule(id.clone(), delay);
+    }
+    drop(permit);
+    if delay != Some(Duration::ZERO) {
+        let pods = u32::try_from(gang.listed_pods.into_inner()).unwrap_or(u32::MAX);
+        sleep((PAUSE_PER_POD * pods).min(RECHECK)).await;
     }
     id
 }
 
 /// Polls, since a watch of the ledger would need the permission `events`.
-async fn poll_ledger(kube: &Kube) {
-    let mut before = BTreeSet::new();
+async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
+    let (consumer, mut before, mut reported_at) =
+        (kube.consumer(gangs.flavor.family()), BTreeSet::new(), None::<Instant>);
     loop {
         let start = Instant::now();
-        match ledger::list(kube, "").await {
+        match holds::list(&kube.client, &consumer, "").await {
             Ok(listed) => {
                 let states = listed.holds.iter().filter_map(|hold| {
                     Some((kube.owner(hold)?, hold.revision, hold.state, hold.notice_ends_at_ms, hold.overdue))
                 });
                 let now: BTreeSet<_> = states.collect();
-                now.symmetric_difference(&before).for_each(|(id, ..)| jobs(kube).queue.wake(id.clone()));
+                now.symmetric_difference(&before).for_each(|(id, ..)| gangs.queue.wake(id.clone()));
                 before = now;
+                if reported_at.is_none_or(|at| at.elapsed() > kube.settings.reconcile_interval) {
+                    kube.report_foreign(
+                        &consumer,
+                        listed.holds.iter().map(|hold| u32::from(kube.owner(hold).is_none())).sum(),
+                    );
+                    reported_at = Some(start);
+                }
             }
-            Err(error) => kube.report("list the holds of Jobs", &error),
+            Err(error) => kube.report(&format!("list the holds of {consumer}"), &error),
         }
         // A long queue must not keep the ledger busy.
         sleep((start.elapsed() * 10).clamp(POLL, RECHECK)).await;
@@ -129,21 +158,21 @@ fn on_job(event: Event<Job>) -> Option<Reference> {
     }
 }
 
-fn on_pod(event: Event<Object>, ended: &EndedPods) -> Option<Reference> {
+fn on_pod(event: Event<Object>, gangs: &Gangs) -> Option<Reference> {
     let (Event::InitApply(pod) | Event::Apply(pod) | Event::Delete(pod)) = &event else { return None };
     if pod.has_finished() || matches!(event, Event::Delete(_)) {
-        ended.insert(pod);
+        gangs.ended.insert(pod);
         if matches!(event, Event::InitApply(_)) {
             return None;
         }
     }
-    member::gang_of(&pod.metadata.namespace, pod)
+    gangs.flavor.gang_of(&pod.metadata.namespace, pod)
 }
 
 /// Ignores updates, or a rejected reservation would trigger its own retry.
-fn on_record(event: Event<DynamicObject>) -> Option<Reference> {
+fn on_record(event: Event<DynamicObject>, flavor: Flavor) -> Option<Reference> {
     match event {
-        Event::InitApply(lease) | Event::Delete(lease) => record::gang_of(&lease),
+        Event::InitApply(lease) | Event::Delete(lease) => lease::gang_of(flavor, &lease),
         Event::Apply(_) | Event::Init | Event::InitDone => None,
     }
 }

@@ -1,0 +1,123 @@
+//! Both webhooks. The limit depends only on the validating one, which never fails open: tenants can cause contention.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::member::{GANG, JOB_NAME, JOB_UID};
+use super::terms::QUEUE;
+use super::{Flavor, Gangs, jobs, pods};
+use crate::object::{Kind, Object, Texts};
+use crate::usage::{Usage, growth, scopes};
+use crate::{Error, Kube};
+
+#[derive(Deserialize)]
+struct Review {
+    request: Request,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Request {
+    uid: String,
+    resource: Texts,
+    namespace: Option<String>,
+    object: Option<Value>,
+    old_object: Option<Value>,
+}
+
+/// A JSON Patch, and warnings.
+pub(super) type Mutation = (Option<Value>, Vec<String>);
+
+fn refusal(code: u16, reason: &str, message: &str) -> Value {
+    json!({ "allowed": false, "status": { "code": code, "reason": reason, "message": message } })
+}
+
+/// Answers an `AdmissionReview`.
+pub(crate) async fn mutate(kube: &Kube, body: &[u8]) -> Result<Value, serde_json::Error> {
+    let Review { request: Request { uid, resource, namespace, object, old_object } } =
+        serde_json::from_slice(body)?;
+    let mutation = match (["group", "resource"].map(|it| resource.get(it).map_or("", String::as_str)), object)
+    {
+        (["batch", "jobs"], Some(job)) => {
+            let (job, old): (Box<_>, Option<Box<_>>) = serde_json::from_value(json!([job, old_object]))?;
+            Box::pin(jobs::mutate(kube, &job, old.as_deref())).await
+        }
+        (["", "pods"], Some(pod)) if old_object.is_none() => {
+            let pod: Box<_> = serde_json::from_value(pod)?;
+            Box::pin(pods::mutate(kube, &namespace.unwrap_or_default(), &uid, &pod)).await
+        }
+        (_, Some(owner)) if !owner["spec"].to_string().contains(QUEUE) && owner["kind"] != "Pod" => {
+            Ok((None, vec![format!("the label {QUEUE} is ignored here: put it on the pod template")]))
+        }
+        _ => Ok(Mutation::default()),
+    };
+    let mut response = match mutation {
+        Ok((None, warnings)) => json!({ "allowed": true, "warnings": warnings }),
+        Ok((Some(patch), warnings)) => {
+            let patch = STANDARD.encode(patch.to_string());
+            json!({ "allowed": true, "warnings": warnings, "patchType": "JSONPatch", "patch": patch })
+        }
+        Err(Error::Invalid(problem)) => refusal(403, "Forbidden", &problem),
+        Err(error) => {
+            kube.report("queue a workload", &error);
+            refusal(503, "ServiceUnavailable", &format!("the queue could not be checked: {error}"))
+        }
+    };
+    response["uid"] = uid.into();
+    Ok(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response }))
+}
+
+/// The outcome for the metrics and the response, if the pod is refused.
+pub(crate) async fn admit_pod(
+    kube: &Kube,
+    new: &Object,
+    old: Option<&Object>,
+    is_dry_run: bool,
+    deadline: Instant,
+) -> Option<(&'static str, Value)> {
+    for gangs in kube.queues() {
+        let decided =
+            tokio::time::timeout_at(deadline, Box::pin(denial(kube, gangs, new, old, is_dry_run))).await;
+        return Some(match decided.unwrap_or(Err(Error::Later("no answer in time"))) {
+            Ok(None) => continue,
+            Ok(Some(denial)) => ("denied", refusal(403, "Forbidden", &format!("exceeded quota: {denial}"))),
+            Err(error) if error.is_transient() => {
+                kube.report("admit a queued pod", &error);
+                (
+                    "failed_closed",
+                    refusal(503, "ServiceUnavailable", &format!("the quota could not be checked: {error}")),
+                )
+            }
+            Err(error) => ("rejected", refusal(403, "Forbidden", &error.to_string())),
+        });
+    }
+    None
+}
+
+async fn denial(
+    kube: &Kube,
+    gangs: &Gangs,
+    new: &Object,
+    old: Option<&Object>,
+    is_dry_run: bool,
+) -> Result<Option<String>, Error> {
+    let gang_of = |pod| gangs.flavor.gang_of(&new.metadata.namespace, pod);
+    if old.is_some_and(|old| gang_of(old) != gang_of(new)) {
+        return Err(Error::Invalid(format!("{GANG}, {JOB_UID} and {JOB_NAME} of a pod cannot change")));
+    }
+    let Some(id) = gang_of(new) else { return Ok(None) };
+    let (gang, amounts) = (gangs.gang(kube, &id), |pod| Usage::of(&Kind::Pod, pod).amounts);
+    if old.is_some_and(|old| {
+        growth(&amounts(old), &amounts(new)).keys().any(|it| scopes::selected_label(it).is_none())
+    }) {
+        return Err(Error::Invalid("a queued pod cannot grow".to_owned()));
+    }
+    match (gangs.flavor, old) {
+        (Flavor::Pods, _) => gang.guard_gate(new, old).await,
+        (Flavor::Jobs, None) => gang.draw(new, is_dry_run).await,
+        (Flavor::Jobs, Some(_)) => Ok(None),
+    }
+}

@@ -1,0 +1,168 @@
+//! A gang's request: from the sizes of its pods to a reservation with an alternative for each GPU type.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_client::v1;
+use quorate_client::v1::rejection::Reason;
+
+use super::terms::{GPU_TYPES, Terms};
+use super::{Gang, ledger, member};
+use crate::usage::{self, Amounts};
+use crate::{Error, Kube, holds};
+
+/// A gang that has waited this long queues anew.
+const WAIT_MS: u64 = 365 * 24 * 3_600_000;
+/// The label of a hold that has [`Terms::label`].
+pub(super) const TERMS: &str = "terms";
+const MAX_ALTERNATIVES: usize = 8;
+/// An admitted gang goes on while the ledger is down.
+const BUDGET_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Pods that start together, as Kubernetes describes them.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Workload {
+    pub scope: Option<String>,
+    /// The number of pods of each size.
+    pub sizes: BTreeMap<Amounts, usize>,
+    pub terms: Terms,
+}
+
+/// The governed room that a workload asks for.
+#[derive(Clone)]
+pub(super) struct Demand {
+    pub scope: String,
+    /// At least one, each with its GPU type.
+    pub choices: Vec<(Option<String>, Amounts)>,
+    pub terms: Terms,
+}
+
+pub(super) enum Enqueued {
+    Done,
+    /// The key would replay an earlier outcome, or this rejection.
+    KeySpent(Option<Error>),
+}
+
+impl Workload {
+    pub(super) fn amounts(&self, kube: &Kube, gpu_type: Option<&String>) -> Result<Amounts, Error> {
+        let mut total = Amounts::new();
+        for (size, count) in &self.sizes {
+            usage::add(
+                &mut total,
+                member::share(kube, &kube.gpu_types.select(size.clone(), gpu_type), *count)?,
+            );
+        }
+        Ok(total)
+    }
+
+    pub(super) async fn demand(&self, kube: &Kube) -> Result<Demand, Error> {
+        let (terms, mut choices) = (self.terms.clone(), Vec::new());
+        let is_open = self.sizes.keys().any(|size| kube.gpu_types.is_open(size));
+        let preferred = terms.gpu_types.first().filter(|_| is_open).cloned();
+        let Some(scope) = self.scope.clone() else {
+            return Ok(Demand { scope: String::new(), choices: vec![(preferred, Amounts::new())], terms });
+        };
+        kube.refresh_catalog().await?;
+        let types = if terms.gpu_types.is_empty() { kube.gpu_types.names() } else { terms.gpu_types.clone() };
+        for name in if is_open { types } else { Vec::new() } {
+            let amounts = kube.governed_now(&kube.client, &scope, self.amounts(kube, Some(&name))?).await?;
+            if amounts.contains_key(&name) && choices.iter().all(|(_, other)| *other != amounts) {
+                choices.push((Some(name), amounts));
+            }
+        }
+        if choices.is_empty() {
+            choices
+                .push((preferred, kube.governed_now(&kube.client, &scope, self.amounts(kube, None)?).await?));
+        }
+        let most = if terms.booking_id == 0 && kube.has_version_15() { MAX_ALTERNATIVES } else { 1 };
+        if choices.len() > most {
+            return Err(Error::Invalid(format!("name at most {most} of the GPU types in {GPU_TYPES}")));
+        }
+        Ok(Demand { scope, choices, terms })
+    }
+}
+
+impl Demand {
+    pub(super) fn is_empty(&self) -> bool {
+        self.choices[0].1.is_empty()
+    }
+
+    pub(super) fn gpu_type(&self, hold: Option<&v1::Hold>) -> Option<String> {
+        self.choices.get(hold.map_or(0, |hold| hold.alternative as usize))?.0.clone()
+    }
+
+    pub(super) fn matches(&self, hold: &v1::Hold) -> Result<bool, Error> {
+        let (shown, wanted) = (ledger::amounts(hold)?, || self.choices.iter().map(|(_, amounts)| amounts));
+        let all: Vec<_> =
+            hold.alternatives.iter().map(|it| ledger::amounts_of(&it.lines)).collect::<Result<_, _>>()?;
+        let is_same_waiter = (wanted().eq(&all) || all.is_empty() && self.choices.len() == 1)
+            && (hold.run_ms == 0 || self.terms.run_ms == Some(hold.run_ms));
+        Ok(wanted().nth(hold.alternative as usize) == Some(&shown)
+            && (is_same_waiter || !holds::is_waiting(hold))
+            && hold.lines.iter().all(|line| line.scope == self.scope)
+            && hold.labels.get(TERMS) == Some(&self.terms.label()))
+    }
+}
+
+impl Gang<'_> {
+    /// The reservation, if it may enter the queue. A check costs neither a key nor an event.
+    pub(super) async fn check(
+        &self,
+        Demand { scope, choices, terms }: &Demand,
+    ) -> Result<v1::ReserveRequest, Error> {
+        let alternatives =
+            choices[1..].iter().map(|(_, amounts)| v1::Alternative { lines: holds::lines(scope, amounts) });
+        let mut request = v1::ReserveRequest {
+            priority: terms.priority,
+            preemptible: terms.is_preemptible,
+            confirm_release: terms.is_preemptible,
+            booking_id: terms.booking_id,
+            wait_ms: (terms.booking_id == 0).then_some(WAIT_MS),
+            run_ms: terms.run_ms,
+            lasting: terms.is_lasting && !terms.is_preemptible,
+            alternatives: alternatives.collect(),
+            ..self.reservation(scope, &choices[0].1)
+        };
+        request.labels.insert(TERMS.to_owned(), terms.label());
+        loop {
+            match Box::pin(self.kube.client.check(request.clone())).await.map_err(Error::from) {
+                // A deadline is only an upper bound, so the quota's max-run takes its place.
+                Err(error) if error.precondition() == "RUN_TOO_LONG" && request.run_ms.is_some() => {
+                    request.run_ms = None
+                }
+                checked => return checked.map(|_| request),
+            }
+        }
+    }
+
+    pub(super) async fn enqueue(&self, key: String, demand: &Demand) -> Result<Enqueued, Error> {
+        let request = v1::ReserveRequest { key: key.clone(), ..self.check(demand).await? };
+        match Box::pin(holds::reserve(&self.kube.client, request)).await {
+            Ok(response) if !response.replayed => self.changed("queue", None).map(|()| Enqueued::Done),
+            Err(error) if error.is_transient() => Err(error),
+            Err(error) if !error.is_lost_race() => Ok(Enqueued::KeySpent(Some(error))),
+            _ if self.holds().await?.holds.iter().any(|hold| hold.key == key) => Ok(Enqueued::Done),
+            _ => Ok(Enqueued::KeySpent(None)),
+        }
+    }
+
+    /// Whether an exhausted or locked budget refuses further pods with these amounts.
+    pub(super) async fn lacks_budget(&self, scope: &str, amounts: Amounts) -> bool {
+        let checking = async {
+            let amounts = self.kube.governed(&self.kube.client, scope, amounts).await?;
+            if !amounts.is_empty() {
+                Box::pin(self.kube.client.check(self.reservation(scope, &amounts))).await?;
+            }
+            Ok::<_, Error>(())
+        };
+        let Ok(Err(error)) = tokio::time::timeout(BUDGET_TIMEOUT, checking).await else { return false };
+        let is_budget = |resource: &str| !self.kube.catalog.is_capacity(resource);
+        match error.reason() {
+            Some(Reason::Denied(denied)) => denied.blocking.iter().any(|it| is_budget(&it.resource)),
+            Some(Reason::Locked(locked)) => {
+                locked.locks.iter().flat_map(|it| &it.quota).any(|it| is_budget(&it.resource))
+            }
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Fits the holds of an open grant to its Job, without stopping a pod. Growth is recorded before it is asked for, and
+//! only while no shrink can be under way.
+
+use super::job::Job;
+use super::record::{Grant, Growth, Record};
+use super::sync::Snapshot;
+use crate::Error;
+use crate::gangs::demand::{Demand, Enqueued};
+use crate::gangs::{Gang, ledger, member};
+use crate::holds::is_waiting;
+use crate::usage::{self, Amounts, growth};
+
+pub(super) enum Fit {
+    Exact,
+    /// The record or a hold has changed.
+    Changed,
+    /// With the reasons why the growth waits.
+    Waiting(String),
+    Blocked(Error),
+}
+
+impl Gang<'_> {
+    /// `record` is as stored, with `grant`.
+    pub(super) async fn fit(
+        &self,
+        now: &Snapshot,
+        job: &Job,
+        record: &Record,
+        grant: &Grant,
+    ) -> Result<Fit, Error> {
+        let mut needed = member::share(self.kube, &grant.size, grant.slots)?;
+        if let Some(Growth { size, slots }) = &grant.growth {
+            usage::raise(&mut needed, member::share(self.kube, size, *slots)?);
+        }
+        let Some(missing) = self.trim_all(now, grant, needed).await? else { return Ok(Fit::Changed) };
+        let size = if record.real_size.is_empty() { &grant.size } else { &record.real_size };
+        let wanted = Some(Growth { size: size.clone(), slots: job.slots().max(grant.slots) });
+        let wanted = wanted.filter(|it| it.size != grant.size || it.slots != grant.slots);
+        let next = Grant { growths: grant.growths + 1, ..grant.clone() };
+        if wanted != grant.growth {
+            return self.regrant(record, Grant { growth: wanted, ..next }).await;
+        }
+        let missing = match &grant.scope {
+            Some(scope) => self.kube.governed(&self.kube.client, scope, missing).await?,
+            None => Amounts::new(),
+        };
+        let key = self.growth_key(record, grant.growths);
+        match (now.holds.iter().find(|hold| hold.key == key), wanted) {
+            (Some(hold), _) if is_waiting(hold) && ledger::amounts(hold)? == missing => {
+                Ok(self.explain(hold.hold_id).await?.map_or(Fit::Changed, |it| Fit::Waiting(it.text())))
+            }
+            (Some(_), _) => self.regrant(record, next).await,
+            (None, None) if missing.is_empty() => Ok(Fit::Exact),
+            (None, Some(Growth { size, slots })) if missing.is_empty() => {
+                self.regrant(record, Grant { size, slots, growth: None, ..next }).await
+            }
+            (None, _) => match Box::pin(self.grow(now, job, grant, key, missing)).await {
+                Ok(Enqueued::Done) => Ok(Fit::Changed),
+                Ok(Enqueued::KeySpent(error)) => {
+                    self.regrant(record, next).await.map(|fit| error.map_or(fit, Fit::Blocked))
+                }
+                Err(error) if error.is_transient() => Err(error),
+                Err(error) => Ok(Fit::Blocked(error)),
+            },
+        }
+    }
+
+    pub(super) fn growth_key(&self, record: &Record, number: impl std::fmt::Display) -> String {
+        format!("{}+{number}", self.attempt_key(&record.attempt_id()))
+    }
+
+    async fn regrant(&self, record: &Record, grant: Grant) -> Result<Fit, Error> {
+        let mut record = record.clone();
+        record.grant = Some(grant);
+        self.store(&mut record).await.map(|_| Fit::Changed)
+    }
+
+    /// The amounts that the holds lack, or `None` if one had a surplus.
+    async fn trim_all(
+        &self,
+        now: &Snapshot,
+        grant: &Grant,
+        mut needed: Amounts,
+    ) -> Result<Option<Amounts>, Error> {
+        // A resource that this replica's catalog lacks so far is kept.
+        let unknown = ledger::total(&now.holds)?
+            .into_iter()
+            .filter(|(name, _)| grant.slots > 0 && !self.kube.catalog.is_capacity(name));
+        needed.extend(unknown);
+        for hold in now.holds.iter().filter(|hold| !is_waiting(hold)) {
+            if self.trim(hold, &needed).await? {
+                return Ok(None);
+            }
+            needed = growth(&ledger::amounts(hold)?, &needed);
+        }
+        Ok(Some(needed))
+    }
+
+    /// A resize can neither wait nor add a resource; a further hold can.
+    async fn grow(
+        &self,
+        now: &Snapshot,
+        job: &Job,
+        grant: &Grant,
+        key: String,
+        missing: Amounts,
+    ) -> Result<Enqueued, Error> {
+        let mut terms = job.terms(self.kube).map_err(Error::Invalid)?;
+        if let Some(hold) = now.holds.first() {
+            let mut grown = ledger::amounts(hold)?;
+            usage::add(&mut grown, missing.clone());
+            if grown.len() == hold.lines.len() {
+                match self.resize(hold, &grown, "grow").await {
+                    Err(error) if !error.is_transient() => {}
+                    resized => return resized.map(|()| Enqueued::Done),
+                }
+            }
+            // With other terms, the growth could preempt its own Job.
+            terms.is_preemptible = hold.preemptible;
+            if hold.preemptible {
+                terms.priority = hold.priority;
+            }
+        }
+        let demand = |amounts| Demand {
+            scope: grant.scope.clone().unwrap_or_default(),
+            choices: vec![(None, amounts)],
+            terms: terms.clone(),
+        };
+        if terms.booking_id == 0 {
+            // The growth alone might wait for ever for the room that the Job itself has.
+            let mut whole = ledger::total(&now.holds)?;
+            usage::add(&mut whole, missing.clone());
+            self.check(&demand(whole)).await?;
+        }
+        self.enqueue(key, &demand(missing)).await
+    }
+}

@@ -1,0 +1,73 @@
+//! The batches of a gang. A pod stays in a granted batch until it is gone, so a late removal of its gate is covered.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::owner::Suspendable;
+use crate::gangs::lease::Stored;
+
+/// A record with a batch for each fits the 256 KiB of an object's annotations.
+pub(super) const MAX_PODS: usize = 1_000;
+
+pub(super) type Record = Stored<Batches>;
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Batches {
+    /// Only rises. A key replays its first outcome, so each batch has its own number.
+    pub next: u64,
+    pub batches: Vec<Batch>,
+    /// The members of a running group that have succeeded, and still count towards its size.
+    pub succeeded: usize,
+    /// How often the group did not become ready in time.
+    pub timeouts: u32,
+    /// The time of the latest revocation.
+    pub stopped_at_ms: u64,
+    /// The owners to resume once the revoked batches are gone.
+    pub suspended: BTreeSet<Suspendable>,
+}
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Batch {
+    pub number: u64,
+    /// Their uids.
+    pub pods: BTreeSet<String>,
+    pub phase: Phase,
+    /// False if no quota governed the pods at the grant.
+    pub has_hold: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gpu_type: Option<String>,
+    /// `None` once a group has been ready, and for other pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ready_by_ms: Option<u64>,
+    /// The pods whose room is kept for a replacement, and until when.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vacancy: Option<(BTreeSet<String>, u64)>,
+}
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) enum Phase {
+    #[default]
+    Waiting,
+    Granted,
+    /// A replica may be shrinking the hold, so no replacement can count on its surplus.
+    Shrinking,
+    /// Final, with the reason.
+    Revoked(String),
+}
+
+impl Batch {
+    pub(super) fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Granted | Phase::Shrinking)
+    }
+
+    pub(super) fn is_waiting(&self) -> bool {
+        self.phase == Phase::Waiting
+    }
+
+    pub(super) fn is_revoked(&self) -> bool {
+        matches!(self.phase, Phase::Revoked(_))
+    }
+}

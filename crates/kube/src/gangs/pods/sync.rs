@@ -1,0 +1,265 @@
+//! One step of a gang of pods: it stores the planned record, and then makes holds, pods and owners follow it. Any
+//! replica may take it, and may die after any write.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use super::gate;
+use super::plan::{Demands, Pod, Snapshot};
+use super::record::{Batch, MAX_PODS, Phase, Record};
+use crate::Error;
+use crate::gangs::api::{PODS, State};
+use crate::gangs::blocked::BLOCKED_RESYNC;
+use crate::gangs::demand::Enqueued;
+use crate::gangs::terms::STATUS;
+use crate::gangs::{AGAIN, Gang, Next, RECHECK, RESYNC, SUSPENSION_MS, is_past, ledger, until_first};
+use crate::object::Object;
+use crate::usage::{self, growth};
+
+const CONCURRENT_WRITES: usize = 16;
+/// How long an empty record remembers timeouts, for the pods that an owner creates next.
+const TIMEOUT_MEMORY_MS: u64 = 600_000;
+
+impl Gang<'_> {
+    pub(in crate::gangs) async fn step_pods(&self) -> Result<Next, Error> {
+        let Some((now, before)) = Box::pin(Snapshot::read(self)).await? else { return Ok(AGAIN) };
+        // No failure may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
+        let (mut outcome, mut record) = (Box::pin(now.bill(&before)).await, before.clone());
+        let demands = Box::pin(now.plan(&mut record)).await?;
+        if *record != *before && !self.store(&mut record).await? {
+            return Ok(AGAIN);
+        }
+        outcome = outcome.and(Box::pin(now.settle(&record)).await);
+        for batch in &record.batches {
+            outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
+        }
+        outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
+        let delay = Box::pin(now.queue(&mut record, demands)).await;
+        let next = Box::pin(now.follow_owners(&mut record)).await;
+        outcome?;
+        Ok(next?.into_iter().chain(delay?).min())
+    }
+}
+
+impl Snapshot<'_> {
+    /// Starts the cost of a hold once one of its pods has had a node.
+    async fn bill(&self, record: &Record) -> Result<(), Error> {
+        let has_run = |uid: &String| {
+            self.pods.get(uid).is_some_and(|pod| !pod.object.spec.node_name.is_empty())
+                || self.gang.gangs.ended.get(uid).is_some_and(|it| it.was_scheduled)
+        };
+        for batch in &record.batches {
+            if let Some(hold) = self.holds.get(&batch.number)
+                && batch.pods.iter().any(has_run)
+            {
+                self.gang.start_cost(hold).await?;
+            }
+        }
+        for hold in &self.listed.holds {
+            if self.gang.is_forced(hold) && self.pods.keys().any(has_run) {
+                self.gang.start_cost(hold).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Also counts the pods that have lost their gate or their record without a grant.
+    async fn settle(&self, record: &Record) -> Result<(), Error> {
+        let strays = self.unbatched(record).into_iter().filter(|pod| !gate::is_gated(&pod.object));
+        let strays =
+            Batch { pods: strays.map(|pod| pod.object.metadata.uid.clone()).collect(), ..Batch::default() };
+        let (mut uncovered, mut owned) = (self.usage(&strays)?, BTreeSet::new());
+        for batch in &record.batches {
+            let hold = self.holds.get(&batch.number);
+            owned.extend(hold.map(|hold| hold.hold_id));
+            if !batch.is_waiting() {
+                usage::add(&mut uncovered, growth(&ledger::total(hold)?, &self.usage(batch)?));
+            }
+            if let Some(hold) = hold.filter(|_| batch.phase == Phase::Shrinking) {
+                self.gang.trim(hold, &self.needed(batch, hold)?).await?;
+            }
+        }
+        // The hold of a batch that ends in this step has no strays.
+        let is_lost = |hold_id| self.holds.values().all(|known| known.hold_id != hold_id);
+        if self.listed.holds.iter().any(|hold| hold.overdue && is_lost(hold.hold_id)) {
+            for pod in self.members(&strays) {
+                self.gang.delete(pod, true).await?;
+            }
+        }
+        self.gang
+            .settle_other_holds(
+                &self.listed,
+                |hold| owned.contains(&hold.hold_id),
+                uncovered,
+                self.scope.as_deref(),
+            )
+            .await
+    }
+
+    async fn follow_grant(&self, record: &Record, batch: &Batch) -> Result<(), Error> {
+        let (hold, members) = (self.holds.get(&batch.number), self.members(batch));
+        match (&batch.phase, hold) {
+            (Phase::Waiting, _) => Ok(()),
+            (Phase::Revoked(reason), _) => {
+                let mut outcome = self.show(batch, State::Stopping, reason).await;
+                // A deletion by us would count as a failure of an owner that is about to be suspended.
+                let is_left_to_owner = !record.suspended.is_empty()
+                    && !is_past(record.stopped_at_ms.saturating_add(SUSPENSION_MS));
+                for pod in members {
+                    if !is_left_to_owner || pod.is_terminating() {
+                        outcome = outcome.and(self.gang.delete(pod, hold.is_some_and(|it| it.overdue)).await);
+                    }
+                }
+                outcome
+            }
+            (_, Some(hold)) if let Some(reason) = ledger::notice(hold) => {
+                let end = quorate_describe::utc(hold.notice_ends_at_ms);
+                self.show(batch, State::Stopping, &format!("{reason}, with notice until {end}")).await
+            }
+            (_, Some(hold)) => {
+                self.show(batch, State::Admitted, &format!("it draws on hold {}", hold.hold_id)).await
+            }
+            (_, None) => self.show(batch, State::Admitted, "no quota applies").await,
+        }
+    }
+
+    async fn follow_unbatched(&self, record: &Record) -> Result<(), Error> {
+        let is_queued = record.batches.iter().any(Batch::is_waiting);
+        for Pod { object: pod, has_claims, .. } in self.unbatched(record) {
+            let status = match gate::group(pod) {
+                _ if !gate::is_gated(pod) || !record.suspended.is_empty() => continue,
+                _ if !has_claims => "Submitted: it waits for its ResourceClaims".to_owned(),
+                Ok(Some((name, _))) if is_queued => {
+                    format!("Submitted: it waits for the group {name} to start")
+                }
+                Ok(Some((name, size))) => gate::incomplete(name, size),
+                _ => format!("Submitted: at most {MAX_PODS} pods of one owner queue or run at once"),
+            };
+            self.set_status(pod, &status, None).await?;
+        }
+        Ok(())
+    }
+
+    /// Asks for the room of the waiting batches, and tells their pods why they wait.
+    async fn queue(&self, record: &mut Record, mut demands: Demands) -> Result<Next, Error> {
+        let (mut delays, mut explained, mut spent, mut outcome) =
+            (Vec::new(), BTreeMap::new(), Vec::new(), Ok(()));
+        for batch in &record.batches {
+            if !batch.is_waiting() {
+                continue;
+            }
+            let workload = self.workload(batch);
+            let asked = workload.and_then(|it| Ok((demands[&it].clone()?, it)));
+            let (state, detail, delay) = match (asked, self.holds.get(&batch.number)) {
+                (Err(problem), _) => (State::Blocked, problem, BLOCKED_RESYNC),
+                (Ok((_, workload)), Some(_)) if let Some(reasons) = explained.get(&workload) => {
+                    (State::Queued, format!("behind an equal pod{reasons}"), BLOCKED_RESYNC)
+                }
+                (Ok((_, workload)), Some(hold)) => {
+                    let Some(explanation) = self.gang.explain(hold.hold_id).await? else { return Ok(AGAIN) };
+                    explained.insert(workload, explanation.reasons.clone());
+                    (State::Queued, explanation.text(), explanation.refresh_delay())
+                }
+                (Ok((demand, _)), None) if demand.is_empty() => return Ok(AGAIN),
+                (Ok((demand, workload)), None) => {
+                    let key = self.gang.attempt_key(&record.unique(batch.number));
+                    let asked =
+                        Box::pin(self.gang.enqueue(key, &demand)).await.and_then(|asked| match asked {
+                            Enqueued::Done => Ok(()),
+                            Enqueued::KeySpent(rejection) => {
+                                spent.push(batch.number);
+                                rejection.map_or(Ok(()), Err)
+                            }
+                        });
+                    let Err(problem) = self.gang.or_blocked(&workload, asked)? else {
+                        delays.push(Duration::ZERO);
+                        continue;
+                    };
+                    demands.insert(workload, Err(problem.clone()));
+                    (State::Blocked, problem, BLOCKED_RESYNC)
+                }
+            };
+            delays.push(delay);
+            outcome = outcome.and(self.show(batch, state, &detail).await);
+        }
+        if !spent.is_empty() {
+            record.batches.retain(|batch| !spent.contains(&batch.number));
+            self.gang.store(record).await?;
+        }
+        outcome.map(|()| delays.into_iter().min())
+    }
+
+    /// Suspends or resumes the owners, and deletes a record that has nothing left.
+    async fn follow_owners(&self, record: &mut Record) -> Result<Next, Error> {
+        if let Some(Phase::Revoked(reason)) =
+            record.batches.iter().find(|it| it.is_revoked()).map(|it| &it.phase)
+        {
+            for owner in &record.suspended {
+                self.gang.suspend(owner, reason).await?;
+            }
+            return Ok(Some(RECHECK));
+        }
+        if let Some(owner) = record.suspended.pop_first() {
+            if self.gang.resume(&owner).await? {
+                self.gang.store(record).await?;
+            }
+            return Ok(AGAIN);
+        }
+        if record.batches.is_empty() {
+            if !self.pods.is_empty()
+                || record.timeouts > 0 && !is_past(record.stopped_at_ms.saturating_add(TIMEOUT_MEMORY_MS))
+            {
+                return Ok(Some(RESYNC));
+            }
+            return Ok(if record.version().is_none() || self.gang.delete_record(record).await? {
+                None
+            } else {
+                AGAIN
+            });
+        }
+        let open: Vec<_> = record.batches.iter().filter(|batch| batch.is_open()).collect();
+        let deadlines = open
+            .iter()
+            .flat_map(|it| [it.ready_by_ms, it.vacancy.as_ref().map(|it| it.1), self.stops_at_ms(it)]);
+        Ok((!open.is_empty()).then(|| until_first(deadlines.flatten())))
+    }
+
+    /// Shows a state on the pods of a batch, and as an Event of the first. `Admitted` removes their gates.
+    async fn show(&self, batch: &Batch, state: State, detail: &str) -> Result<(), Error> {
+        let (members, status, mut outcomes) = (self.members(batch), state.status(detail), Vec::new());
+        for pods in members.chunks(CONCURRENT_WRITES) {
+            let mut writes = Vec::new();
+            for pod in pods {
+                let spec =
+                    (state == State::Admitted && gate::is_gated(pod)).then(|| self.gang.ungating(pod, batch));
+                writes.push(self.set_status(pod, &status, spec));
+            }
+            outcomes.extend(join_all(writes).await);
+        }
+        if let Some(Ok(true)) = outcomes.first() {
+            self.gang.publish(&PODS, &members[0].metadata, state, detail).await?;
+        }
+        outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))
+    }
+
+    /// Returns whether the pod has changed. After a conflict the watch brings it back.
+    async fn set_status(&self, pod: &Object, status: &str, ungating: Option<Value>) -> Result<bool, Error> {
+        if pod.is_terminating()
+            || ungating.is_none() && pod.metadata.annotations.get(STATUS).is_some_and(|it| it == status)
+        {
+            return Ok(false);
+        }
+        let mut patch = json!({ "metadata": { "annotations": { STATUS: status } } });
+        if let Some(spec) = &ungating {
+            patch["spec"] = spec.clone();
+        }
+        let has_changed = self.gang.patch(&PODS.resource(), &pod.metadata, patch).await?;
+        if has_changed && ungating.is_some() {
+            self.gang.count("ungate");
+        }
+        Ok(has_changed)
+    }
+}

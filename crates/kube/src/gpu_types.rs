@@ -1,0 +1,76 @@
+//! GPU types. Each is a resource of the ledger, in which a pod counts its GPUs if it selects the type's node labels.
+
+use std::collections::BTreeMap;
+
+use rust_decimal::Decimal;
+
+use crate::object::{Object, Texts};
+use crate::usage::{Amounts, scopes};
+
+#[derive(Clone, Default)]
+pub(super) struct GpuTypes(BTreeMap<String, Texts>);
+
+pub(super) fn gpus(usage: &Amounts) -> Decimal {
+    let gpus = usage.iter().filter(|(name, _)| name.starts_with("requests.") && name.ends_with("/gpu"));
+    gpus.map(|(_, count)| count).sum()
+}
+
+impl GpuTypes {
+    pub(super) fn new(types: BTreeMap<String, Texts>) -> Self {
+        Self(types)
+    }
+
+    pub(super) fn names(&self) -> Vec<String> {
+        self.0.keys().cloned().collect()
+    }
+
+    /// The node labels that tell types apart.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
+        self.0.values().flat_map(Texts::keys)
+    }
+
+    pub(super) fn selector(&self, name: Option<&String>) -> Texts {
+        name.and_then(|name| self.0.get(name)).cloned().unwrap_or_default()
+    }
+
+    /// The amounts of the types that a pod selects.
+    pub(super) fn convert(&self, usage: &Amounts) -> Amounts {
+        let selected = self.0.iter().filter(|(_, labels)| {
+            scopes::of_selector(labels).keys().all(|marker| usage.contains_key(marker))
+        });
+        selected.map(|(name, _)| (name.clone(), gpus(usage))).filter(|(_, count)| !count.is_zero()).collect()
+    }
+
+    fn is_selection(&self, marker: &str) -> bool {
+        scopes::selected_label(marker).is_some_and(|label| self.keys().any(|key| key == label))
+    }
+
+    /// Whether a pod has GPUs, and leaves the choice of their type open.
+    pub(super) fn is_open(&self, usage: &Amounts) -> bool {
+        !self.0.is_empty() && !gpus(usage).is_zero() && !usage.keys().any(|name| self.is_selection(name))
+    }
+
+    /// A pod's own choice stays.
+    pub(super) fn select(&self, mut usage: Amounts, name: Option<&String>) -> Amounts {
+        if self.is_open(&usage) {
+            usage.append(&mut scopes::of_selector(&self.selector(name)));
+        }
+        usage
+    }
+
+    pub(super) fn deselect(&self, mut usage: Amounts) -> Amounts {
+        usage.retain(|name, _| !self.is_selection(name));
+        usage
+    }
+
+    /// A label of the types that a pod's required node affinity tests.
+    pub(super) fn in_affinity(&self, pod: &Object) -> Option<&String> {
+        let required = pod
+            .spec
+            .affinity
+            .node_affinity
+            .get("requiredDuringSchedulingIgnoredDuringExecution")?
+            .to_string();
+        self.keys().find(|key| required.contains(&format!("\"key\":\"{key}\"")))
+    }
+}

@@ -1,0 +1,28 @@
+# A group: its four pods start together, and may borrow.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: workers
+spec:
+  replicas: 4
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app: workers}
+  template:
+    metadata:
+      labels:
+        app: workers
+        quorate.io/queue: "true"
+        quorate.io/group: workers
+        quorate.io/group-size: "4"
+      annotations:
+        quorate.io/preemptible: "true"
+    spec:
+      # As long as the pool's notice, so the pods get SIGTERM as soon as they are preempted.
+      terminationGracePeriodSeconds: 300
+      containers:
+        - name: main
+          image: busybox
+          command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
+          resources:
+            limits: {nvidia.com/gpu: 2}
