@@ -86,14 +86,6 @@ impl State {
         self.units(place.1, self.money.claims_of(hold, place).map(|claim| claim.committed).sum())
     }
 
-    /// A former ancestor without windows, credits or debt has lost the spend with the move.
-    fn has_effect(&self, posting @ Posting { place, windows, .. }: &Posting) -> bool {
-        let is_funded = self.money.has_wallet(*place)
-            || self.money.debts().contains_key(place)
-            || !posting.paid_by_credits().is_zero();
-        self.account(place.0, place.1).is_some() && (is_funded || !windows.is_empty())
-    }
-
     /// Adds parts of charges to the reversal of older spends.
     pub(crate) fn with_parts(
         &self,
@@ -112,7 +104,7 @@ impl State {
             for (place, units) in self.totals_of(part) {
                 *reversal.offsets.entry(place).or_default() += units;
             }
-            for posting in part.postings.iter().filter(|it| self.has_effect(it)) {
+            for posting in part.postings.iter().filter(|it| self.account(it.place.0, it.place.1).is_some()) {
                 let offset = reversal.offsets.entry(posting.place).or_default();
                 if self.running_windows(posting, now).any(|window| window.cap_ms == 0) {
                     *offset -= self.units(posting.place.1, part.size.of(posting.of_cost));

@@ -211,7 +211,9 @@ impl Pair {
         let mut previewed = None;
         for ask in &entry.asks {
             let Some(request) = self.request(ask) else { continue };
-            if self.model.world.refunds_a_live_hold(&request.command) {
+            if self.model.world.refunds_a_live_hold(&request.command)
+                || self.model.world.may_refund_a_former_parent(&request.command)
+            {
                 continue;
             }
             if entry.preview && entry.asks.len() == 1 {

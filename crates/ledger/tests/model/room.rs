@@ -140,6 +140,10 @@ impl World {
     /// Counts what would have been denied.
     pub fn count(&mut self, overruns: &Overruns) {
         for (blocking, reason) in overruns {
+            self.overdrawn.insert((
+                self.scopes[blocking.quota.scope.as_str()].number,
+                blocking.quota.resource.to_string(),
+            ));
             if matches!(reason, OverrunReason::Warn | OverrunReason::Shadow) {
                 let place = (blocking.quota.scope.to_string(), blocking.quota.resource.to_string());
                 self.quotas.get_mut(&place).expect("it was asked").would_deny += 1;

@@ -113,6 +113,8 @@ impl World {
         world.templates.sort_by(|a, b| a.name.cmp(&b.name));
         (world.now, world.log) = (0, Vec::new());
         world.consumed.clear();
+        world.overdrawn.clear();
+        world.debts_left_behind.clear();
         world
     }
 }

@@ -50,6 +50,13 @@ impl World {
         })
     }
 
+    /// Whether it may cancel the debt of a former parent. The model has no debts; `receipts.golden` has that rule.
+    pub fn may_refund_a_former_parent(&self, command: &Command) -> bool {
+        let Command::Refund(refund) = command.unkeyed() else { return false };
+        self.version >= 15
+            && refund.lines.iter().any(|line| self.debts_left_behind.contains(line.resource.as_str()))
+    }
+
     /// What a scope has spent without those below it.
     fn own_spend(&self, place: &Place) -> i128 {
         let parts = self.holds.values().flat_map(|hold| &hold.parts).filter(|part| part.place == *place);

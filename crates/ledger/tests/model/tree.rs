@@ -182,6 +182,10 @@ impl World {
             }
         }
         let overruns = self.judge(&growth, command.force, None)?;
+        let left = growth.iter().filter(|((path, name), (used, _))| {
+            *used < 0 && self.overdrawn.contains(&(self.scopes[path].number, name.clone()))
+        });
+        self.debts_left_behind.extend(left.map(|((_, name), _)| name.clone()));
         let before = self.counters();
         self.rename(from, to);
         self.count(&overruns);

@@ -196,6 +196,10 @@ pub struct World {
     pub quotas: BTreeMap<Place, Quota>,
     /// What is used of budgets without a hold: spent outright, or committed and given back. Never 0.
     pub consumed: BTreeMap<Place, i128>,
+    /// By scope number and resource: the quotas that were overrun, and so may have debt.
+    pub overdrawn: BTreeSet<(u32, String)>,
+    /// The resources of which use has moved away from such a quota.
+    pub debts_left_behind: BTreeSet<String>,
     pub holds: BTreeMap<u64, Hold>,
     /// Their last state, and the revision that brought them there.
     pub closed: BTreeMap<u64, (HoldState, u64)>,

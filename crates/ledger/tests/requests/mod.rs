@@ -16,12 +16,14 @@ pub fn request_id(time_ms: u64, number: u64) -> RequestId {
 
 /// A request as the server makes it: commands that mean the same have the same fingerprint.
 pub fn request(id: RequestId, actor: &str, command: Command) -> Request {
-    // A command without a period, a rate, flags or a cost keeps the fingerprint that pinned digests were made with.
+    // A command without the newer fields keeps the fingerprint that pinned digests were made with.
     let no_timing = format!(", timing: {:?}", NewPolicy::default().timing);
     let no_pacing = format!(", pacing: {:?}", NewPolicy::default().pacing);
     let no_flags = format!(", flags: {:?}", HoldFlags::default());
     let text = format!("{command:?}").replace(&no_timing, "").replace(&no_pacing, "");
-    let digest = Sha256::digest(text.replace(&no_flags, "").replace(", cost: None", ""));
+    let digest = Sha256::digest(
+        text.replace(&no_flags, "").replace(", cost: None", "").replace(", job: None }", " }"),
+    );
     let fingerprint = digest[..16].try_into().expect("16 bytes");
     Request { id, fingerprint, actor: actor.into(), reason: "".into(), command }
 }
