@@ -193,6 +193,8 @@ class Kube:
         # Deleting it needs the controller manager, and takes a while even then.
         if isinstance(self.server, ControlPlane):
             self.stack.callback(self.server.call, "DELETE", namespace.path, check=False)
+            # The next test's replica would take them up.
+            self.stack.callback(self.server.call, "DELETE", f"/apis/batch/v1/namespaces/{namespace.name}/jobs")
         self.stack.callback(namespace.map_to, None)
         return namespace
 

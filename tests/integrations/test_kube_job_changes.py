@@ -72,6 +72,26 @@ def test_a_job_keeps_its_place_when_defaults_enlarge_its_pods(pool, vision, node
 
 
 @pytest.mark.full
+def test_a_job_over_a_new_quota_recovers_when_that_is_raised(pool, vision, node):
+    job = Job(vision, gang(2, 1, {"completions": 9}))
+    job.runs(2)
+    before = running(vision)
+    node.run("resource", "register", "pods", "--unit", "count", "--kind", "capacity")
+
+    def status():
+        job.patch(metadata={"annotations": {"resync": str(uuid.uuid4())}})
+        return job.status()
+
+    for limit in (1, 3):
+        node.run("quota", "set", "pool", "pods", str(limit))
+        becomes(lambda: "grow" in status(), limit == 1)
+        settles(node, "pool", pods=2)
+    job.server.kubelet.finish(before.pop())
+    job.runs(2)
+    assert before < running(vision)
+
+
+@pytest.mark.full
 def test_an_exhausted_budget_starts_no_further_pod(pool, vision, node):
     node.run("quota", "set", "pool", "cost_usd", "10")
     node.run("price", "set", GPUS, "1", "--per", "hour")
@@ -112,10 +132,10 @@ def test_a_job_with_a_deadline_needs_no_room_beside_later_bookings(pool, vision,
 
 @pytest.mark.full
 def test_a_job_stops_at_the_max_run_of_its_quota(pool, vision, node):
-    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "5s")
+    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "10s")
     Job(vision, gang(1, 4, {"activeDeadlineSeconds": 600})).shows("Admitted")
     Job(vision, gang(1, 4)).shows("Admitted")
-    becomes(lambda: '"Stopping"' in vision.server.call("GET", f"{vision.path}/events").text, True)
+    becomes(lambda: "run time is over" in vision.server.call("GET", f"{vision.path}/events").text, True)
 
 
 def test_the_holds_of_a_rebuilt_or_deleted_cluster_are_reported_and_released(pool, vision, live_kube, node):

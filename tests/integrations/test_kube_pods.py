@@ -149,6 +149,27 @@ def test_a_pod_that_succeeds_passes_nothing_on(pool, vision):
     becomes(lambda: running(vision), {other})
 
 
+@pytest.mark.full
+def test_the_last_pod_of_a_group_starts_alone(pool, vision):
+    job = Job(vision, plain_job(2, 2, queued(2), completions=3))
+    job.runs(2)
+    job.finish()
+    job.runs(1)
+
+
+@pytest.mark.full
+def test_a_replacement_preempts_nobody_while_its_predecessor_terminates(pool, vision, speech):
+    speech.create(deployment(1, 2, queued()))
+    runs(speech, 1)
+    Job(vision, gang(1, 6, preemptible=True)).runs(1)
+    before = running(vision)
+    with speech.server.kubelet.paused(speech.name):
+        speech.server.call("DELETE", running(speech).pop())
+        waits(speech, 1, "Queued: .*terminating pod")
+    runs(speech, 1)
+    assert running(vision) == before
+
+
 def test_reclaim_suspends_a_job_without_failing_it(pool, vision, speech, node):
     node.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
     job = Job(vision, plain_job(2, 4, queued(2, preemptible=True)))

@@ -6,7 +6,7 @@ import pytest
 from guide import run_guide
 from kube_setup import Kube, Namespace
 from nodes import Nodes
-from queued_jobs import LEASES, MUTATING, Job, Pool, becomes, gang, gpu_pod, is_mutating
+from queued_jobs import LEASES, MUTATING, Job, Pool, becomes, gang, gpu_pod, is_mutating, records
 from queued_pods import queued, runs, waits
 from test_deploy import GUIDE
 
@@ -84,4 +84,4 @@ def test_uninstalling_strands_no_gated_pod(live_kube, node, step):
     live_kube.kill()
     step("pods")
     runs(vision, 2)
-    assert (pool.holds(), live_kube.server.call("GET", LEASES).json()["items"]) == ([], [])
+    assert (pool.holds(), records(vision)) == ([], [])

@@ -95,7 +95,6 @@ impl Kube {
             new.status.conditions.retain(|condition| condition.kind != "PodResizePending");
         }
         let old = request.old_object.as_deref().map(|old| parse(&kind, old)).transpose()?;
-        Box::pin(self.guard_claims(&kind, &new, old.as_ref(), &request.user_info)).await?;
         let mut warnings = Vec::new();
         if kind == Kind::Pod {
             let is_dry_run = request.dry_run == Some(true);
@@ -106,6 +105,7 @@ impl Kube {
                 return Ok(refusal);
             }
         }
+        Box::pin(self.guard_claims(&kind, &new, old.as_ref(), &request.user_info)).await?;
         let Some(mut demand) = self.demand(request, &kind, &new, old.as_ref(), waits_until).await? else {
             return Ok(allow(None, warnings));
         };

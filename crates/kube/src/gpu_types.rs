@@ -47,7 +47,18 @@ impl GpuTypes {
 
     /// Whether a pod has GPUs, and leaves the choice of their type open.
     pub(super) fn is_open(&self, usage: &Amounts) -> bool {
-        !self.0.is_empty() && !gpus(usage).is_zero() && !usage.keys().any(|name| self.is_selection(name))
+        !gpus(usage).is_zero()
+            && self.convert(usage).is_empty()
+            && self.0.keys().any(|name| self.allows(usage, name))
+    }
+
+    /// Whether a pod's node selector does not contradict a type.
+    pub(super) fn allows(&self, usage: &Amounts, name: &String) -> bool {
+        let labels = self.selector(Some(name));
+        let mut shared = usage
+            .keys()
+            .filter(|it| scopes::selected_label(it).is_some_and(|label| labels.contains_key(label)));
+        shared.all(|marker| scopes::of_selector(&labels).contains_key(marker))
     }
 
     /// A pod's own choice stays.

@@ -19,7 +19,7 @@ pub(super) enum Verb {
         /// Keep the holds of the rebuilt cluster, whose namespace kube-system has this uid
         #[arg(long, value_name = "UID", value_parser = uid)]
         keep: Option<String>,
-        /// Release them
+        /// Release them; in a cluster that still runs, this stops every queued workload
         #[arg(long)]
         apply: bool,
     },

@@ -114,9 +114,13 @@ impl Gang<'_> {
 
     /// The pods that have not finished.
     pub(super) async fn pods(&self) -> Result<Vec<Object>, Error> {
+        self.pods_with("status.phase!=Succeeded,status.phase!=Failed").await
+    }
+
+    pub(super) async fn pods_with(&self, fields: &str) -> Result<Vec<Object>, Error> {
         let mut options = ListParams::default()
             .labels(&format!("{}={}", self.gangs.flavor.label(), self.id.uid))
-            .fields("status.phase!=Succeeded,status.phase!=Failed")
+            .fields(fields)
             .limit(250);
         let mut pods = Vec::new();
         loop {

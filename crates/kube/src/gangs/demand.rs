@@ -57,14 +57,20 @@ impl Workload {
 
     pub(super) async fn demand(&self, kube: &Kube) -> Result<Demand, Error> {
         let (terms, mut choices) = (self.terms.clone(), Vec::new());
-        let is_open = self.sizes.keys().any(|size| kube.gpu_types.is_open(size));
-        let preferred = terms.gpu_types.first().filter(|_| is_open).cloned();
+        let open: Vec<_> = self.sizes.keys().filter(|size| kube.gpu_types.is_open(size)).collect();
+        let mut types =
+            if terms.gpu_types.is_empty() { kube.gpu_types.names() } else { terms.gpu_types.clone() };
+        types.retain(|name| !open.is_empty() && open.iter().all(|size| kube.gpu_types.allows(size, name)));
+        if types.is_empty() && !open.is_empty() {
+            return Err(Error::Invalid("its nodeSelector contradicts each of its GPU types".to_owned()));
+        }
+        let preferred = types.first().filter(|_| !terms.gpu_types.is_empty()).cloned();
         let Some(scope) = self.scope.clone() else {
             return Ok(Demand { scope: String::new(), choices: vec![(preferred, Amounts::new())], terms });
         };
         kube.refresh_catalog().await?;
-        let types = if terms.gpu_types.is_empty() { kube.gpu_types.names() } else { terms.gpu_types.clone() };
-        for name in if is_open { types } else { Vec::new() } {
+
+        for name in types {
             let amounts = kube.governed_now(&kube.client, &scope, self.amounts(kube, Some(&name))?).await?;
             if amounts.contains_key(&name) && choices.iter().all(|(_, other)| *other != amounts) {
                 choices.push((Some(name), amounts));
@@ -133,6 +139,11 @@ impl Gang<'_> {
                 checked => return checked.map(|_| request),
             }
         }
+    }
+
+    pub(super) async fn fits_now(&self, demand: &Demand) -> bool {
+        let Ok(request) = self.check(demand).await else { return false };
+        Box::pin(self.kube.client.check(v1::ReserveRequest { wait_ms: None, ..request })).await.is_ok()
     }
 
     pub(super) async fn enqueue(&self, key: String, demand: &Demand) -> Result<Enqueued, Error> {

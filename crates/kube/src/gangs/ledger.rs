@@ -13,6 +13,8 @@ use crate::{Error, plan};
 
 /// Waiters behind this position are explained equally often.
 const MAX_POSITION: u32 = 60;
+/// For a suspension to reach the pods.
+const STOP_SLACK_MS: u64 = 10_000;
 
 /// Why a waiter waits.
 #[derive(Clone)]
@@ -32,13 +34,14 @@ impl Explanation {
     }
 }
 
-/// Why a hold has its notice.
-pub(super) fn notice(hold: &v1::Hold) -> Option<&'static str> {
-    match hold.notice_ends_at_ms {
-        0 => None,
-        end if end == hold.ends_at_ms => Some("its run time is over"),
-        _ => Some("it was preempted"),
-    }
+pub(super) fn is_preempted(hold: &v1::Hold) -> bool {
+    ![0, hold.ends_at_ms].contains(&hold.notice_ends_at_ms)
+}
+
+/// When to stop pods so that they are gone at the end of a run time: a firm hold does not wait for them.
+pub(super) fn run_stop_ms(hold: &v1::Hold, grace_ms: u64) -> Option<u64> {
+    let run_ms = hold.ends_at_ms.checked_sub(hold.created_at_ms)?;
+    Some(hold.ends_at_ms - grace_ms.saturating_add(STOP_SLACK_MS).min(run_ms / 2))
 }
 
 /// The amounts that some holds take.
@@ -202,8 +205,11 @@ impl Gang<'_> {
     pub(super) async fn resize(&self, hold: &v1::Hold, kept: &Amounts, action: &str) -> Result<(), Error> {
         let (client, hold_id) = (&self.kube.client, hold.hold_id);
         let id = Box::pin(client.new_request_id()).await?;
+        let epoch_id = Some(hold.epoch_id).filter(|id| *id > 0);
+        let if_unchanged =
+            Some(Box::new(v1::HoldCondition { revision: hold.revision, epoch_id, ..Default::default() }));
         if kept.is_empty() {
-            let request = v1::ReleaseRequest { hold_id, ..Default::default() };
+            let request = v1::ReleaseRequest { hold_id, if_unchanged, ..Default::default() };
             return self
                 .changed("release", Box::pin(client.release(id, request)).await.err().map(Error::from));
         }
@@ -212,9 +218,6 @@ impl Gang<'_> {
             resource: line.resource.clone(),
             amount: kept.get(&line.resource).unwrap_or(&Decimal::ZERO).normalize().to_string(),
         });
-        let epoch_id = Some(hold.epoch_id).filter(|id| *id > 0);
-        let if_unchanged =
-            Some(Box::new(v1::HoldCondition { revision: hold.revision, epoch_id, ..Default::default() }));
         let request =
             v1::ResizeRequest { hold_id, lines: lines.collect(), if_unchanged, ..Default::default() };
         self.changed(action, Box::pin(client.resize_with(id, request)).await.err().map(Error::from))

@@ -45,6 +45,8 @@ const RECHECK: Duration = Duration::from_secs(5);
 const RESYNC: Duration = Duration::from_secs(60);
 /// How long a suspended owner has to delete its pods.
 const SUSPENSION_MS: u64 = 15_000;
+const PREEMPTED: &str = "it was preempted";
+const RUN_OVER: &str = "its run time is over";
 const NOT_READY: &str = "its pods did not become ready in time";
 
 /// The delay until a gang's next step; `None` if nothing is left of it.

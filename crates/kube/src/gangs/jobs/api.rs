@@ -31,9 +31,8 @@ impl Gang<'_> {
         }
         let selector: Map<_, _> = types.keys().map(|key| (key.clone(), json!(wanted.get(key)))).collect();
         // The annotation tells the next attempt that this selector is not the owner's choice.
-        let choices =
-            job.terms(self.kube).map_err(Error::Invalid)?.gpu_types;
-let choices = if choices.is_empty() { types.names() } else { choices }.join(",");
+        let choices = job.terms(self.kube).map_err(Error::Invalid)?.gpu_types;
+        let choices = if choices.is_empty() { types.names() } else { choices }.join(",");
         let spec = json!({ "template": { "spec": { "nodeSelector": selector } } });
         self.patch_job(job, json!({ "metadata": { "annotations": { GPU_TYPES: choices } }, "spec": spec }))
             .await

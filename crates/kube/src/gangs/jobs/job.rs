@@ -57,7 +57,9 @@ impl Job {
         Ok(parse(&self.metadata.labels, QUEUE, "true or false")?.unwrap_or(false))
     }
 
-pub(super) fn has_queued_template(&self, kube: &Kube) -> bool { kube.pods.is_some() && opts_in(&self.spec.template) == Ok(Some(true)) }
+    pub(super) fn has_queued_template(&self, kube: &Kube) -> bool {
+        kube.pods.is_some() && opts_in(&self.spec.template) == Ok(Some(true))
+    }
 
     /// Whether it opts in, and no other controller decides when it runs.
     pub(super) fn is_eligible(&self) -> bool {
@@ -127,9 +129,16 @@ pub(super) fn has_queued_template(&self, kube: &Kube) -> bool { kube.pods.is_som
             (u64::from(it.unsigned_abs()) * 1_000 + START_SLACK_MS)
                 .saturating_add(self.spec.template.grace_period_ms())
         });
-        let inherited = self.spec.template.metadata.annotations.clone().into_iter().filter(|_| self.has_queued_template(kube));
-let annotations = inherited.chain(self.metadata.annotations.clone()).collect();
-Ok(Terms { run_ms, ..Terms::read(kube, &annotations, &self.spec.template)? })
+        let inherited = self
+            .spec
+            .template
+            .metadata
+            .annotations
+            .clone()
+            .into_iter()
+            .filter(|_| self.has_queued_template(kube));
+        let annotations = inherited.chain(self.metadata.annotations.clone()).collect();
+        Ok(Terms { run_ms, ..Terms::read(kube, &annotations, &self.spec.template)? })
     }
 
     /// The number of indexes that have failed for good, from a text like `1,3-5`.

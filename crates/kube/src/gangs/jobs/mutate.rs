@@ -20,12 +20,16 @@ pub(in crate::gangs) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) 
             ),
         ));
     };
-// A Job without labels gets those of its template, and a group may span several Jobs.
-let Metadata { labels, annotations, .. } = &job.spec.template.metadata;
-if old.is_none() && job.has_queued_template(kube) && job.opts_in() == Ok(true) && (labels.contains_key(GROUP) || annotations.contains_key(GROUP)) {
- let path = format!("/metadata/labels/{}", QUEUE.replace('/', "~1"));
- return Ok((Some(json!([{ "op": "add", "path": path, "value": "false" }])), Vec::new()));
-}
+    // A Job without labels gets those of its template, and a group may span several Jobs.
+    let Metadata { labels, annotations, .. } = &job.spec.template.metadata;
+    if old.is_none()
+        && job.has_queued_template(kube)
+        && job.opts_in() == Ok(true)
+        && (labels.contains_key(GROUP) || annotations.contains_key(GROUP))
+    {
+        let path = format!("/metadata/labels/{}", QUEUE.replace('/', "~1"));
+        return Ok((Some(json!([{ "op": "add", "path": path, "value": "false" }])), Vec::new()));
+    }
     let mut warnings = if old.is_none() { terms::misplaced(&job.metadata) } else { Vec::new() };
     let deadline = |job: &Job| job.spec.active_deadline_seconds.unwrap_or(i64::MAX);
     if kube.has_version_15()

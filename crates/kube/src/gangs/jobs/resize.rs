@@ -1,13 +1,16 @@
 //! Fits the holds of an open grant to its Job, without stopping a pod. Growth is recorded before it is asked for, and
 //! only while no shrink can be under way.
 
+use quorate_client::v1;
+use quorate_client::v1::batch_command::Command;
+
 use super::job::Job;
 use super::record::{Grant, Growth, Record};
 use super::sync::Snapshot;
 use crate::Error;
 use crate::gangs::demand::{Demand, Enqueued};
 use crate::gangs::{Gang, ledger, member};
-use crate::holds::is_waiting;
+use crate::holds::{self, is_waiting};
 use crate::usage::{self, Amounts, growth};
 
 pub(super) enum Fit {
@@ -45,6 +48,13 @@ impl Gang<'_> {
             None => Amounts::new(),
         };
         let key = self.growth_key(record, grant.growths);
+        if let Some(request) = Box::pin(self.in_place_of_forced(now, job, grant, &missing)).await? {
+            let request = v1::ReserveRequest { key: key.clone(), mode: v1::Mode::Force.into(), ..request };
+            if now.holds.iter().all(|hold| hold.key != key) {
+                self.changed("grow", holds::reserve(&self.kube.client, request).await.err())?;
+            }
+            return self.regrant(record, next).await;
+        }
         match (now.holds.iter().find(|hold| hold.key == key), wanted) {
             (Some(hold), _) if is_waiting(hold) && ledger::amounts(hold)? == missing => {
                 Ok(self.explain(hold.hold_id).await?.map_or(Fit::Changed, |it| Fit::Waiting(it.text())))
@@ -82,11 +92,10 @@ impl Gang<'_> {
         grant: &Grant,
         mut needed: Amounts,
     ) -> Result<Option<Amounts>, Error> {
-        // A resource that this replica's catalog lacks so far is kept.
-        let unknown = ledger::total(&now.holds)?
-            .into_iter()
-            .filter(|(name, _)| grant.slots > 0 && !self.kube.catalog.is_capacity(name));
-        needed.extend(unknown);
+        // A resource that this replica's catalog or configuration lacks so far is kept.
+        for (name, amount) in ledger::total(&now.holds)?.into_iter().filter(|_| grant.slots > 0) {
+            needed.entry(name).or_insert(amount);
+        }
         for hold in now.holds.iter().filter(|hold| !is_waiting(hold)) {
             if self.trim(hold, &needed).await? {
                 return Ok(None);
@@ -94,6 +103,51 @@ impl Gang<'_> {
             needed = growth(&ledger::amounts(hold)?, &needed);
         }
         Ok(Some(needed))
+    }
+
+    fn further(&self, now: &Snapshot, job: &Job, grant: &Grant, amounts: Amounts) -> Result<Demand, Error> {
+        let mut terms = job.terms(self.kube).map_err(Error::Invalid)?;
+        // With other terms, the growth could preempt its own Job.
+        if let Some(hold) = now.holds.first() {
+            terms.is_preemptible = hold.preemptible;
+            if hold.preemptible {
+                terms.priority = hold.priority;
+            }
+        }
+        Ok(Demand { scope: grant.scope.clone().unwrap_or_default(), choices: vec![(None, amounts)], terms })
+    }
+
+    /// The reservation of a growth that only the Job's own forced holds keep out.
+    async fn in_place_of_forced(
+        &self,
+        now: &Snapshot,
+        job: &Job,
+        grant: &Grant,
+        missing: &Amounts,
+    ) -> Result<Option<v1::ReserveRequest>, Error> {
+        let forced: Vec<_> = now.listed.holds.iter().filter(|hold| self.is_forced(hold)).collect();
+        if forced.is_empty() || missing.is_empty() {
+            return Ok(None);
+        }
+        let trying = async {
+            let request = v1::ReserveRequest {
+                wait_ms: None,
+                ..self.check(&self.further(now, job, grant, missing.clone())?).await?
+            };
+            let ended = now.holds.iter().filter(|hold| is_waiting(hold)).chain(forced);
+            let releases = ended.map(|hold| {
+                Command::Release(v1::ReleaseRequest { hold_id: hold.hold_id, ..Default::default() })
+            });
+            let commands = releases
+                .chain([Command::Reserve(request.clone())])
+                .map(|it| v1::BatchCommand { command: Some(it), tag: 0 })
+                .collect();
+            let swap = v1::BatchRequest { atomic: true, validate_only: true, commands, ..Default::default() };
+            let id = Box::pin(self.kube.client.new_request_id()).await?;
+            let results = Box::pin(self.kube.client.batch(id, swap)).await?.results;
+            Ok::<_, Error>(results.iter().all(|it| it.code == 0).then_some(request))
+        };
+        trying.await.or_else(|error| if error.is_transient() { Err(error) } else { Ok(None) })
     }
 
     /// A resize can neither wait nor add a resource; a further hold can.
@@ -105,7 +159,6 @@ impl Gang<'_> {
         key: String,
         missing: Amounts,
     ) -> Result<Enqueued, Error> {
-        let mut terms = job.terms(self.kube).map_err(Error::Invalid)?;
         if let Some(hold) = now.holds.first() {
             let mut grown = ledger::amounts(hold)?;
             usage::add(&mut grown, missing.clone());
@@ -115,23 +168,15 @@ impl Gang<'_> {
                     resized => return resized.map(|()| Enqueued::Done),
                 }
             }
-            // With other terms, the growth could preempt its own Job.
-            terms.is_preemptible = hold.preemptible;
-            if hold.preemptible {
-                terms.priority = hold.priority;
-            }
         }
-        let demand = |amounts| Demand {
-            scope: grant.scope.clone().unwrap_or_default(),
-            choices: vec![(None, amounts)],
-            terms: terms.clone(),
-        };
-        if terms.booking_id == 0 {
+        let demand = |amounts| self.further(now, job, grant, amounts);
+        let further = demand(missing.clone())?;
+        if further.terms.booking_id == 0 {
             // The growth alone might wait for ever for the room that the Job itself has.
             let mut whole = ledger::total(&now.holds)?;
-            usage::add(&mut whole, missing.clone());
-            self.check(&demand(whole)).await?;
+            usage::add(&mut whole, missing);
+            self.check(&demand(whole)?).await?;
         }
-        self.enqueue(key, &demand(missing)).await
+        self.enqueue(key, &further).await
     }
 }

@@ -14,7 +14,8 @@ use crate::gangs::api::State;
 use crate::gangs::blocked::BLOCKED_RESYNC;
 use crate::gangs::demand::{Enqueued, Workload};
 use crate::gangs::{
-    AGAIN, Gang, NOT_READY, Next, RECHECK, RESYNC, SUSPENSION_MS, is_past, ledger, member, until_first,
+    AGAIN, Gang, NOT_READY, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, ledger,
+    member, until_first,
 };
 use crate::holds::is_waiting;
 use crate::object::Object;
@@ -23,7 +24,7 @@ use crate::usage::{self, Amounts, growth};
 /// The state of a gang, read while its attempt and its grant did not change.
 pub(super) struct Snapshot {
     record: Option<Record>,
-    listed: v1::ListHoldsResponse,
+    pub listed: v1::ListHoldsResponse,
     /// The hold or waiter of the current attempt, and then those of its growth.
     pub holds: Vec<v1::Hold>,
     job: Option<Box<Job>>,
@@ -38,7 +39,9 @@ impl Snapshot {
 
     /// Until the Job is suspended, a deleted pod counts against `backoffLimit`. But its owner can obstruct that patch.
     fn must_delete_pods(&self) -> bool {
-        self.listed.holds.iter().any(|hold| hold.overdue)
+        let reason = self.record.as_ref().and_then(|record| record.grant.as_ref()?.revoked.as_deref());
+        (self.listed.holds.iter().any(|hold| hold.overdue)
+            || reason == Some(RUN_OVER) && self.holds.is_empty())
             && (self.active_job().is_none_or(|job| job.has_condition("Suspended"))
                 || self.record.as_ref().is_some_and(|record| record.has_been_revoked_for(SUSPENSION_MS)))
     }
@@ -49,12 +52,15 @@ impl Snapshot {
         line.map(|line| &line.scope).or(grant.scope.as_ref()).cloned()
     }
 
-    /// When to stop for each notice: at once for a claimant, and as late as possible at the end of a run time.
+    /// When to stop for each hold: at once for a claimant, and as late as possible at the end of a run time.
     fn stops(&self, job: &Job) -> impl Iterator<Item = (u64, &'static str)> {
         let grace_ms = job.spec.template.grace_period_ms();
         self.holds.iter().filter_map(move |hold| {
-            let end_ms = if hold.notice_ends_at_ms == hold.ends_at_ms { hold.ends_at_ms } else { 0 };
-            Some((end_ms.saturating_sub(grace_ms), ledger::notice(hold)?))
+            if ledger::is_preempted(hold) {
+                Some((0, PREEMPTED))
+            } else {
+                Some((ledger::run_stop_ms(hold, grace_ms)?, RUN_OVER))
+            }
         })
     }
 

@@ -10,7 +10,7 @@ use super::record::{Batch, MAX_PODS, Phase, Record};
 use crate::Error;
 use crate::gangs::demand::{Demand, TERMS, Workload};
 use crate::gangs::terms::Terms;
-use crate::gangs::{Gang, NOT_READY, is_past, ledger, member};
+use crate::gangs::{Gang, NOT_READY, PREEMPTED, RUN_OVER, is_past, ledger, member};
 use crate::holds::is_waiting;
 use crate::object::Object;
 use crate::usage::{self, Amounts, growth};
@@ -107,14 +107,15 @@ impl<'a> Snapshot<'a> {
         })
     }
 
-    /// The last moment at which pods under notice still get their grace period.
-    pub(super) fn stops_at_ms(&self, batch: &Batch) -> Option<u64> {
-        let hold = self.holds.get(&batch.number).filter(|hold| hold.notice_ends_at_ms != 0)?;
-        let members = self.members(batch);
-        let grace = members
-            .iter()
-            .map(|pod| if pod.spec.node_name.is_empty() { u64::MAX } else { pod.grace_period_ms() });
-        Some(hold.notice_ends_at_ms.saturating_sub(grace.max().filter(|_| !hold.overdue).unwrap_or(u64::MAX)))
+    /// The last moment at which pods still get their grace period before their hold ends, and why it does.
+    pub(super) fn stop(&self, batch: &Batch) -> Option<(u64, &'static str)> {
+        let (hold, members) = (self.holds.get(&batch.number)?, self.members(batch));
+        let grace_ms = members.iter().map(|pod| pod.grace_period_ms()).max().unwrap_or(0);
+        if !ledger::is_preempted(hold) {
+            return Some((ledger::run_stop_ms(hold, grace_ms)?, RUN_OVER));
+        }
+        let runs_on = !hold.overdue && members.iter().any(|pod| !pod.spec.node_name.is_empty());
+        Some((if runs_on { hold.notice_ends_at_ms.saturating_sub(grace_ms) } else { 0 }, PREEMPTED))
     }
 
     fn group_size(&self) -> usize {
@@ -126,8 +127,27 @@ impl<'a> Snapshot<'a> {
     fn missing(&self, record: &Record) -> usize {
         let granted =
             record.batches.iter().filter(|batch| batch.is_open()).flat_map(|batch| self.members(batch));
-        self.group_size()
-            .saturating_sub(granted.filter(|pod| !pod.is_terminating()).count() + record.succeeded)
+        let strays =
+            self.unbatched(record).into_iter().map(|pod| &pod.object).filter(|pod| !gate::is_gated(pod));
+        self.group_size().saturating_sub(
+            granted.chain(strays).filter(|pod| !pod.is_terminating()).count() + record.succeeded,
+        )
+    }
+
+    /// The pods that the owners of a waiting group will not create again.
+    async fn succeeded_earlier(&self) -> Result<usize, Error> {
+        let gated = self.pods.values().filter(|pod| gate::is_gated(&pod.object));
+        let owners: BTreeSet<_> = gated.filter_map(|pod| Some(&pod.object.controller()?.uid)).collect();
+        if owners.is_empty() || self.group_size() == 1 {
+            return Ok(0);
+        }
+        let finished = self.gang.pods_with("status.phase=Succeeded").await?;
+        Ok(finished
+            .iter()
+            .filter(|pod| {
+                !pod.is_terminating() && pod.controller().is_some_and(|it| owners.contains(&it.uid))
+            })
+            .count())
     }
 
     pub(super) async fn plan(&self, record: &mut Record) -> Result<Demands, Error> {
@@ -137,7 +157,7 @@ impl<'a> Snapshot<'a> {
             .batches
             .retain(|it| !it.pods.is_empty() || it.vacancy.is_some() && it.is_open() && it.has_hold);
         if record.batches.iter().all(|batch| !batch.is_open()) {
-            record.succeeded = 0;
+            record.succeeded = self.succeeded_earlier().await?;
         }
         self.form_batches(record);
         let mut demands = Demands::new();
@@ -181,7 +201,11 @@ impl<'a> Snapshot<'a> {
 
     fn reason_to_revoke(&self, batch: &Batch) -> Option<&'static str> {
         match self.holds.get(&batch.number).filter(|hold| !is_waiting(hold)) {
-            Some(hold) if self.stops_at_ms(batch).is_some_and(is_past) => ledger::notice(hold),
+            _ if let Some((at_ms, reason)) = self.stop(batch)
+                && is_past(at_ms) =>
+            {
+                Some(reason)
+            }
             // A hold ends when it has shrunk to nothing.
             None if batch.has_hold && batch.phase != Phase::Shrinking => Some("its hold was released"),
             _ => batch.ready_by_ms.is_some_and(is_past).then_some(NOT_READY),
@@ -199,8 +223,13 @@ impl<'a> Snapshot<'a> {
             }
         }
         let Some(reason) = cause else { return Ok(()) };
-        for owner in owners.into_values() {
-            record.suspended.extend(self.gang.top_owner(owner).await?);
+        let is_firm = |batch: &Batch| {
+            batch.is_open() && self.holds.get(&batch.number).is_none_or(|hold| !hold.preemptible)
+        };
+        if self.missing(record) > 0 || self.group_size() == 1 && !record.batches.iter().any(is_firm) {
+            for owner in owners.into_values() {
+                record.suspended.extend(self.gang.top_owner(owner).await?);
+            }
         }
         record.stopped_at_ms = SystemClock.now_ms();
         record.timeouts += u32::from(reason == NOT_READY);
@@ -284,18 +313,22 @@ impl<'a> Snapshot<'a> {
             let spare = growth(&self.needed(batch, hold)?, &ledger::amounts(hold)?);
             if batch.phase == Phase::Granted
                 && hold.notice_ends_at_ms == 0
-                && (hold.labels.get(TERMS) == Some(&demand.terms.label()) || self.group_size() > 1)
+                && (hold.labels.get(TERMS) == Some(&demand.terms.label()) || self.group_size() > 1 && !batch.pods.is_empty())
                 && hold.lines.iter().all(|line| line.scope == demand.scope)
                 // A pod that has succeeded passes nothing on, and only the watch tells.
                 && gone.iter().all(|uid| self.gang.gangs.ended.get(uid).is_some_and(|it| !it.has_succeeded))
                 && growth(&spare, amounts).is_empty()
                 && !self.gang.lacks_budget(&demand.scope, amounts.clone()).await
             {
+                let ready_by_ms = self.gang.ready_by_ms(record.timeouts);
                 let (mut heirs, batch) =
                     (std::mem::take(&mut record.batches[position].pods), &mut record.batches[host]);
                 let rest = batch.vacancy.take().filter(|(gone, _)| gone.len() > heirs.len());
                 batch.vacancy =
                     rest.map(|(gone, until_ms)| (gone.into_iter().skip(heirs.len()).collect(), until_ms));
+                if batch.pods.is_empty() && heirs.len() > 1 {
+                    batch.ready_by_ms = batch.ready_by_ms.or(ready_by_ms);
+                }
                 batch.pods.append(&mut heirs);
                 return Ok(true);
             }

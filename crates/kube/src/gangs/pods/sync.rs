@@ -15,7 +15,9 @@ use crate::gangs::api::{PODS, State};
 use crate::gangs::blocked::BLOCKED_RESYNC;
 use crate::gangs::demand::Enqueued;
 use crate::gangs::terms::STATUS;
-use crate::gangs::{AGAIN, Gang, Next, RECHECK, RESYNC, SUSPENSION_MS, is_past, ledger, until_first};
+use crate::gangs::{
+    AGAIN, Gang, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, ledger, until_first,
+};
 use crate::object::Object;
 use crate::usage::{self, growth};
 
@@ -110,14 +112,16 @@ impl Snapshot<'_> {
                     && !is_past(record.stopped_at_ms.saturating_add(SUSPENSION_MS));
                 for pod in members {
                     if !is_left_to_owner || pod.is_terminating() {
-                        outcome = outcome.and(self.gang.delete(pod, hold.is_some_and(|it| it.overdue)).await);
+                        outcome = outcome.and(
+                            self.gang.delete(pod, hold.map_or(reason == RUN_OVER, |it| it.overdue)).await,
+                        );
                     }
                 }
                 outcome
             }
-            (_, Some(hold)) if let Some(reason) = ledger::notice(hold) => {
+            (_, Some(hold)) if ledger::is_preempted(hold) => {
                 let end = quorate_describe::utc(hold.notice_ends_at_ms);
-                self.show(batch, State::Stopping, &format!("{reason}, with notice until {end}")).await
+                self.show(batch, State::Stopping, &format!("{PREEMPTED}, with notice until {end}")).await
             }
             (_, Some(hold)) => {
                 self.show(batch, State::Admitted, &format!("it draws on hold {}", hold.hold_id)).await
@@ -145,6 +149,9 @@ impl Snapshot<'_> {
 
     /// Asks for the room of the waiting batches, and tells their pods why they wait.
     async fn queue(&self, record: &mut Record, mut demands: Demands) -> Result<Next, Error> {
+        let granted =
+            record.batches.iter().filter(|batch| batch.is_open()).flat_map(|batch| self.members(batch));
+        let mut leaving = granted.filter(|pod| pod.grace_left().is_some_and(|left| !left.is_zero())).count();
         let (mut delays, mut explained, mut spent, mut outcome) =
             (Vec::new(), BTreeMap::new(), Vec::new(), Ok(()));
         for batch in &record.batches {
@@ -164,6 +171,13 @@ impl Snapshot<'_> {
                     (State::Queued, explanation.text(), explanation.refresh_delay())
                 }
                 (Ok((demand, _)), None) if demand.is_empty() => return Ok(AGAIN),
+                // Reclaiming would be needless.
+                (Ok((demand, _)), None)
+                    if batch.pods.len() <= leaving && !self.gang.fits_now(&demand).await =>
+                {
+                    leaving -= batch.pods.len();
+                    (State::Queued, "it waits for the room of a terminating pod".to_owned(), RECHECK)
+                }
                 (Ok((demand, workload)), None) => {
                     let key = self.gang.attempt_key(&record.unique(batch.number));
                     let asked =
@@ -183,7 +197,24 @@ impl Snapshot<'_> {
                 }
             };
             delays.push(delay);
-            outcome = outcome.and(self.show(batch, state, &detail).await);
+            // The figures change often, so only the first pods follow them.
+            let is_due = |(position, pod): &(usize, &Object)| {
+                delays.len() + position <= CONCURRENT_WRITES
+                    || state != State::Queued
+                    || pod
+                        .metadata
+                        .annotations
+                        .get(STATUS)
+                        .is_none_or(|it| !it.starts_with(&state.status("")))
+            };
+            let due = self
+                .members(batch)
+                .into_iter()
+                .enumerate()
+                .filter(is_due)
+                .map(|(_, pod)| pod.metadata.uid.clone());
+            let due = Batch { pods: due.collect(), ..Batch::default() };
+            outcome = outcome.and(self.show(&due, state, &detail).await);
         }
         if !spent.is_empty() {
             record.batches.retain(|batch| !spent.contains(&batch.number));
@@ -221,10 +252,12 @@ impl Snapshot<'_> {
             });
         }
         let open: Vec<_> = record.batches.iter().filter(|batch| batch.is_open()).collect();
-        let deadlines = open
-            .iter()
-            .flat_map(|it| [it.ready_by_ms, it.vacancy.as_ref().map(|it| it.1), self.stops_at_ms(it)]);
-        Ok((!open.is_empty()).then(|| until_first(deadlines.flatten())))
+        let deadlines = open.iter().flat_map(|it| {
+            [it.ready_by_ms, it.vacancy.as_ref().map(|it| it.1), self.stop(it).map(|it| it.0)]
+        });
+        // A notice can come and go between two polls of the ledger.
+        let longest = if self.holds.values().any(ledger::is_preempted) { RECHECK } else { RESYNC };
+        Ok((!open.is_empty()).then(|| until_first(deadlines.flatten()).min(longest)))
     }
 
     /// Shows a state on the pods of a batch, and as an Event of the first. `Admitted` removes their gates.
