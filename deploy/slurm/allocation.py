@@ -68,8 +68,7 @@ class Estimate:
         self.node_types = [node for node in self.node_types if features <= node.features] or self.node_types
         if not self.node_types:
             raise Unsizable(f"no node in {job.fields['Partition']} has the CPUs or GPUs that it asks for")
-        # MaxNodes is the top of a range, or else the result of Slurm's trial placement.
-        self.nodes = max(self.least["node"], number(self.fields["MaxNodes"]))
+        self.nodes = max(self.least["node"], job.expected_nodes)
 
     def size(self) -> Size:
         size = self.least.copy()

@@ -48,7 +48,8 @@ def run_time(gang: Gang, lines: Lines) -> float:
 def request(name: str, gang: Gang) -> Hold:
     """Queues a pending job."""
     wanted, limit = list(alternatives(gang).values()), time_limit(gang)
-    allowed = [lines for lines in wanted if limit == inf or limit <= max_run(lines)]
+    # A requeued job has the max-run as its limit, rounded up to minutes.
+    allowed = [lines for lines in wanted if limit == inf or limit < max_run(lines) + 60]
     if not allowed:
         most = max(map(max_run, wanted))
         raise Rejection(f"its time limit of {limit / 60:g} min exceeds the quota's max-run of {most / 60:g} min")

@@ -25,7 +25,7 @@ REQUEST = [
 FIELDS = [
     *REQUEST,
     *["JobID", "JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency", "Reason"],
-    *["Requeue", "BatchFlag", "admin_comment", "SubmitTime", "TimeUsed"],
+    *["Requeue", "BatchFlag", "admin_comment", "SubmitTime", "TimeUsed", "NumNodes"],
 ]
 DETAILS = "JOB_GRES|NtasksPerTRES|MinMemoryCPU|ExcNodeList"
 # Slurm calls a job that is requeued by these names.
@@ -73,8 +73,17 @@ class Job:
         return self.fields["OverSubscribe"] in ("NO", "TOPO")
 
     @property
+    def expected_nodes(self) -> int:
+        """The top of a range, or else the result of Slurm's trial placement."""
+        # From 26.05 on, a job without --nodes has its number of tasks as the top.
+        is_implicit = self.cluster.release >= "26.05" and self.fields["MaxNodes"] == self.fields["NumTasks"]
+        return number(self.fields["NumNodes" if is_implicit else "MaxNodes"])
+
+    @property
     def time_limit(self) -> float:
-        return count_seconds(self.fields["TimeLimit"])
+        # The backfill scheduler turns UNLIMITED into a year.
+        seconds = count_seconds(self.fields["TimeLimit"])
+        return seconds if seconds < 365 * 24 * 3600 else inf
 
     @property
     def time_used(self) -> float:

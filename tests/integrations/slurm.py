@@ -127,7 +127,9 @@ class Slurm:
         self.controller = Controller(node, self.env)
         for name in "hook.sh", "prolog.sh":
             script = f"QUORATE_HOOK_CONFIG={self.controller.config} exec {ROOT}/deploy/slurm/{name}"
-            (home / name).write_text(f"#!/bin/sh\n/usr/bin/flock $0 /bin/true\n{script} 2>>{node.directory}/prolog.log\n")
+            log = node.directory / "prolog.log"
+            # The lock is for paused_prolog.
+            (home / name).write_text(f"#!/bin/sh\n/usr/bin/flock $0 /bin/true\n{script} 2>>{log}\n")
             (home / name).chmod(0o755)
         self.start()
         # In a PID namespace, so that the jobs end with slurmd.

@@ -222,6 +222,8 @@ def test_gpus_memory_whole_nodes_and_heterogeneous_and_interactive_jobs_are_coun
     slurm.admin("scontrol update PartitionName=batch State=DOWN")
     slurm.admin("scancel 1 6")
     slurm.settles({"2": "1", "3": "waiting", "4": "3"}, {"2"})
+    # A pass does not see the grants that its own releases cause.
+    slurm.controller.run()
     assert slurm.admin("squeue -h -j4 -Oadmin_comment:0").count("quorate: granted") == 2
     slurm.user("scancel 2 4")
     slurm.admin("scontrol update PartitionName=batch State=UP")

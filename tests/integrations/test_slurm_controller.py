@@ -149,7 +149,8 @@ def test_a_job_is_kept_off_the_gpu_types_that_it_was_not_granted(stubs: Stubs) -
 
 def test_newer_releases_show_whole_nodes_in_another_field_and_unknown_ones_warn(stubs: Stubs) -> None:
     (stubs.directory / "scontrol.version").write_text("slurm 26.05.3")
-    stubs.released(job("1", 1, OverSubscribe="NO", Exclusive="NO"), job("2", 1, OverSubscribe="NO", Exclusive="NODE"))
+    whole = job("2", 1, OverSubscribe="NO", Exclusive="NODE", NumTasks="2", MaxNodes="2", NumNodes="1")
+    stubs.released(job("1", 1, OverSubscribe="NO", Exclusive="NO"), whole)
     assert stubs.controller.holds() == {"1": "1", "2": "2"}
     (stubs.directory / "scontrol.version").write_text("slurm 26.11.0")
     assert "WARNING Slurm 26.11" in stubs.controller.run()
@@ -165,8 +166,9 @@ def test_a_hold_outlasts_the_time_limit_of_its_job(stubs: Stubs, node: Nodes) ->
 
 def test_a_max_run_refuses_limits_or_cancels_a_job(stubs: Stubs, node: Nodes) -> None:
     node.run("quota", "set", "acme", "vcpus", "8", "--max-run=1d90m")
-    assert "max-run of 1530 min" in stubs.commands(job("1", 1), job("2", 1, TimeLimit="2-00:00:00"))
-    assert "JobId=1 TimeLimit=1530" in stubs.prolog(job("1", 1))
+    unlimited = job("1", 1, TimeLimit="365-00:00:00")
+    assert stubs.commands(unlimited, job("2", 1, TimeLimit="2-00:00:00")).count("max-run of 1530 min") == 1
+    assert "JobId=1 TimeLimit=1530" in stubs.prolog(unlimited)
     assert "scancel 3" in stubs.commands(job("3", 1, State="RUNNING", TimeUsed="1-01:30:00"))
     assert stubs.controller.holds() == {"3": "1"}
 
