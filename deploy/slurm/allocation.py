@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from math import ceil
 
-from cluster import NodeType, SlurmError, count_bytes, count_gpus, expand, number
+from cluster import NodeType, count_bytes, count_gpus, expand, number
 from squeue import GRES_FIELDS, Job
 
 # Amounts by node, cpu, mem (in bytes), gpu and gpu:TYPE. `|` takes the greater of each.
@@ -39,8 +39,6 @@ def allocated(job: Job) -> Size:
         return size
     # GPUs are among the TRES only if AccountingStorageTRES names them.
     found = job.details("JOB_GRES")
-    if not found:
-        raise SlurmError(f"scontrol shows no allocation of job {job.id}")
     if len(found) == 1:
         return size | gpu_size(count_gpus(found[0]))
     # The job's name or comment imitates the field, so none can be trusted.
@@ -69,6 +67,11 @@ class Estimate:
         if not self.node_types:
             raise Unsizable(f"no node in {job.fields['Partition']} has the CPUs or GPUs that it asks for")
         self.nodes = max(self.least["node"], job.expected_nodes)
+        # Slurm adds other nodes only if those of --nodelist do not suffice.
+        if len(hosts := expand(job.fields["ReqNodes"])) >= self.nodes:
+            listed = [node for node in self.node_types if expand(node.hostlist) & hosts]
+            if any(map(self.fits_on, listed)):
+                self.node_types = listed
 
     def size(self) -> Size:
         size = self.least.copy()
@@ -79,9 +82,12 @@ class Estimate:
     def fits(self) -> bool:
         suitable: Counter[str] = Counter()
         for node in self.node_types:
-            if not self.size_on(node, self.nodes) - self.capacity(node, self.nodes):
+            if self.fits_on(node):
                 suitable[node.partition] += len(expand(node.hostlist) - expand(self.job.excluded))
         return any(count >= self.nodes for count in suitable.values())
+
+    def fits_on(self, node: NodeType) -> bool:
+        return not self.size_on(node, self.nodes) - self.capacity(node, self.nodes)
 
     def capacity(self, node: NodeType, nodes: int) -> Size:
         return times(Counter(node=1, cpu=node.cpus, mem=node.memory_bytes) | gpu_size(node.gpus), nodes)

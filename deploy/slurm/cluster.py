@@ -94,7 +94,9 @@ def read_settings(text: str) -> dict[str, str]:
 
 class Cluster:
     def __init__(self) -> None:
-        self.config = read_settings(re.sub(r"(\[\d+\])? += ", "=", run("scontrol", "show", "config")))
+        config = re.sub(r"(\[\d+\])? += ", "=", run("scontrol", "show", "config"))
+        self.config = read_settings(config)
+        self.prologs: list[str] = re.findall(r"(?m)^PrologSlurmctld=(/\S+)", config)
         user = self.config["SlurmUser"]
         if os.geteuid() != 0 and not user.endswith(f"({os.geteuid()})"):
             raise SlurmError(f"run as root or as {user}: other users cannot see and change every job")

@@ -215,8 +215,8 @@ def main() -> bool:
         return controller.has_failed
     if cluster.release not in RELEASES:
         log.warning("Slurm %s may be miscounted: the supported releases are %s", cluster.release, ", ".join(RELEASES))
-    if "PrologSlurmctld" not in cluster.config:
-        log.warning("PrologSlurmctld is not set, so an allocation above its estimate can exceed a limit")
+    if not prolog.is_installed(cluster):
+        log.warning("no PrologSlurmctld names Quorate's prolog.sh, so an allocation above its estimate can exceed a limit")
     while True:
         controller.run_pass()
         if arguments.once:

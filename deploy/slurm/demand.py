@@ -6,7 +6,8 @@ from collections import Counter, defaultdict
 from contextlib import suppress
 from decimal import Decimal
 
-from allocation import Estimate, Size, Unsizable, allocated
+from allocation import Estimate, Size, Unsizable, allocated, gpu_size
+from cluster import count_gpus
 from ledger import Lines
 from squeue import GRES_FIELDS, PLACEMENT, Job
 
@@ -72,9 +73,12 @@ def gpu_choices(job: Job) -> dict[str, Size]:
 
 def is_free(gang: Gang) -> bool:
     """A pending job needs none of the counted resources."""
+    # An estimate calls scontrol, which is too slow for every job beyond QUEUE_DEPTH.
+    gpus = count_gpus(",".join(job.fields[name] for job in gang for name in GRES_FIELDS))
+    if RESOURCES.keys() & {"node", "cpu", "mem", *+gpu_size(gpus)}:
+        return False
     with suppress(Unsizable):
-        # The first test spares the estimates of jobs beyond QUEUE_DEPTH.
-        return not RESOURCES.keys() & {"node", "cpu", "mem"} and not any(alternatives(gang).values())
+        return not any(alternatives(gang).values())
     return False
 
 

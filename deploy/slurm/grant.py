@@ -28,6 +28,8 @@ from ledger import (
 MARGIN_SECONDS = 600
 # The label of a hold with the time limit that it was admitted for, in seconds.
 TIME_LIMIT = "slurm_time_limit"
+# The label of a hold with the max-run that it was admitted under, in seconds. An adopted job has none.
+MAX_RUN = "slurm_max_run"
 
 log = logging.getLogger("quorate")
 
@@ -62,6 +64,8 @@ def reserve(name: str, gang: Gang, wanted: list[Lines], *flags: str) -> Hold:
         flags += ("--preemptible", "--confirm-release")
     if time_limit(gang) < inf and (seconds := min(run_time(gang, lines) for lines in wanted)) < inf:
         flags += (f"--for={round(seconds * 1000)}ms", f"--label={TIME_LIMIT}={time_limit(gang)}")
+    if "--force" not in flags and (most := min(map(max_run, wanted))) < inf:
+        flags += (f"--label={MAX_RUN}={most}",)
     flags += (*(f"--or={','.join(as_arguments(lines))}" for lines in wanted[1:]), "--", *as_arguments(wanted[0]))
     # A plain key would replay the first outcome. `quorate reconcile` takes KEY#rN for KEY.
     tags = [f"--key={name}#r{time.time_ns()}", f"--job={name}", f"--consumer={gang[0].fields['UserName']}"]
@@ -77,7 +81,7 @@ def extend(gang: Gang, hold: Hold, force: bool) -> Hold:
     seconds = run_time(gang, lines)
     if seconds_left(hold) >= seconds - min(seconds, MARGIN_SECONDS) / 2:
         return hold
-    enforce_max_run(gang, lines)
+    enforce_max_run(gang, hold, is_starting=False)
     try:
         return replace(hold, lines, seconds, force=False)
     except Rejection as error:
@@ -87,8 +91,13 @@ def extend(gang: Gang, hold: Hold, force: bool) -> Hold:
         return replace(hold, lines, seconds, force=True)
 
 
-def enforce_max_run(gang: Gang, lines: Lines) -> None:
-    if max(job.time_used for job in gang) >= max_run(lines):
+def enforce_max_run(gang: Gang, hold: Hold, is_starting: bool) -> None:
+    """A job that already runs gets no shorter bound than it was admitted under."""
+    most, used = max_run(held_lines(hold)), max(job.time_used for job in gang)
+    bound = most if is_starting else max(most, float(hold["labels"].get(MAX_RUN, inf)))
+    if most <= used < bound:
+        log.warning("job %s: past the max-run, but left running because it started without that bound", gang[0].id)
+    if used >= bound:
         log.info("job %s: past the max-run", gang[0].id)
         gang[0].evict(may_requeue=False)
         return
@@ -96,7 +105,7 @@ def enforce_max_run(gang: Gang, lines: Lines) -> None:
         # Slurm refuses a limit below --time-min. Such a job is cancelled above.
         with suppress(SlurmError):
             if job.has_started:
-                job.limit_time(max_run(lines))
+                job.limit_time(bound)
 
 
 def resize(name: str, gang: Gang, hold: Hold, lines: Lines, force: bool) -> Hold:
@@ -104,6 +113,9 @@ def resize(name: str, gang: Gang, hold: Hold, lines: Lines, force: bool) -> Hold
         return hold
     try:
         if lines.keys() - held_lines(hold).keys():
+            # A new hold would escape the notice.
+            if is_reclaimed(hold):
+                raise Rejection(f"hold {hold['hold_id']} is being reclaimed, and cannot grow")
             return replace(hold, lines, run_time(gang, lines), force=False)
         ledger("resize", hold["hold_id"], "--", *as_arguments(dict.fromkeys(held_lines(hold), Decimal()) | lines))
         return get_hold(hold["hold_id"])
@@ -130,6 +142,6 @@ def settle(name: str, gang: Gang, holds: list[Hold], force: bool) -> list[Hold]:
         hold = reserve(name, gang, [lines])
     if hold["defer_cost"]:
         if seconds_left(hold) < inf:
-            enforce_max_run(gang, lines)
+            enforce_max_run(gang, hold, is_starting=not force)
         ledger("hold", "start-cost", hold["hold_id"])
     return [hold for hold in holds if hold is not kept]

@@ -2,9 +2,12 @@
 
 import logging
 import os
+import re
 import sys
 import time
+from contextlib import suppress
 from math import inf
+from pathlib import Path
 
 import grant
 from cluster import Cluster, SlurmError
@@ -13,6 +16,16 @@ from ledger import LedgerError, Outage, Rejection, list_holds
 from squeue import list_jobs
 
 log = logging.getLogger("quorate")
+
+
+def is_installed(cluster: Cluster) -> bool:
+    """A PrologSlurmctld is prolog.sh, or has its full path outside a comment."""
+    paths = list(cluster.prologs)
+    for script in cluster.prologs:
+        with suppress(OSError):
+            code = re.sub(r"(?<!\S)#.*", "", Path(script).read_text(errors="replace"))
+            paths += re.findall(r"/[\w./+@-]+", code)
+    return os.path.realpath(Path(__file__).with_name("prolog.sh")) in map(os.path.realpath, paths)
 
 
 def check(job_id: str) -> bool:

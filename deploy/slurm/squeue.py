@@ -40,9 +40,13 @@ NOTE = re.compile(r"quorate: ((?:allocated|Slurm cannot start it:) [^;\[]*?)(?: 
 
 
 @lru_cache(maxsize=2**16)
-def read_details(job_id: str, _version: tuple[object, ...]) -> list[tuple[str, str]]:
+def read_details(job_id: str, has_started: bool, _version: tuple[object, ...]) -> list[tuple[str, str]]:
     """One job at a time: scontrol quotes nothing, so in a list a job's name could pass for another job's record."""
-    return re.findall(rf"(?<!\S)({DETAILS})=(\S*)", run("scontrol", "--all", "--details", "show", "job", job_id))
+    details = re.findall(rf"(?<!\S)({DETAILS})=(\S*)", run("scontrol", "--all", "--details", "show", "job", job_id))
+    # An exception is not cached, so the next call asks again.
+    if has_started and "JOB_GRES" not in dict(details):
+        raise SlurmError(f"scontrol shows no allocation of job {job_id}")
+    return details
 
 
 @dataclass
@@ -60,7 +64,7 @@ class Job:
         names = [*REQUEST, "SubmitTime", "EligibleTime", "admin_comment"]
         # Some changes of a pending job do not show in squeue, so its details expire.
         version = (self.generation, self.has_started or time.time() // 300, *map(self.fields.get, names))
-        return [value for key, value in read_details(self.id, version) if key == name]
+        return [value for key, value in read_details(self.id, self.has_started, version) if key == name]
 
     @property
     def node_types(self) -> list[NodeType]:
@@ -148,11 +152,12 @@ class Job:
 
     def release(self) -> None:
         if self.is_held:
-            self.update(f"granted {self.shape}", max(self.begin_time - CENTURY, 1))
+            # Slurm would otherwise count the job's age, and so its priority, from the delayed begin time.
+            self.update(f"granted {self.shape}", max(self.begin_time - CENTURY, 1), "ResetAccrueTime")
 
-    def update(self, comment: str, begin_time: int) -> None:
+    def update(self, comment: str, begin_time: int, *values: str) -> None:
         start = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(begin_time)) if begin_time > time.time() else "now"
-        self.set(f"AdminComment=quorate: {comment}", f"StartTime={start}")
+        self.set(f"AdminComment=quorate: {comment}", f"StartTime={start}", *values)
 
     def set(self, *values: str) -> None:
         run("scontrol", "update", f"JobId={self.id}", *values)

@@ -8,10 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import eventually
+from harness import ROOT, eventually, running
 from nodes import Nodes, start_nodes
 from slurm import Controller
 
+PROLOG = ROOT / "deploy/slurm/prolog.sh"
 SQUEUE = """
 import json, re, sys
 for job in json.load(open(sys.argv[0] + ".json")):
@@ -21,7 +22,7 @@ SCONTROL = f"""#!/bin/sh
 echo "$@" >>"$0.log"
 case $* in
 --version) cat "$0.version" ;;
-*config) printf 'ClusterName = hpc\\nSlurmUser = slurm({os.geteuid()})\\nPrologSlurmctld = prolog.sh' ;;
+*config) printf 'ClusterName = hpc\\nSlurmUser = slurm({os.geteuid()})\\n'; cat "$0.prologs" ;;
 *details*) cat "$0.$5" ;;
 *hostnames*) echo "$3" ;;
 esac
@@ -29,6 +30,8 @@ esac
 SINFO = """#!/bin/sh
 echo 'batch 2 1 2 8000 gpu:a100:2 (null) n1
 batch 2 1 2 8000 gpu:h100:2 (null) n2
+mixed 2 1 2 8000 (null) (null) small
+mixed 8 1 8 8000 (null) (null) large
 empty 0 0 0 0 (null) (null) '
 """
 HELD = {"State": "PENDING", "EligibleTime": "3155760000", "Account": "ml", "Partition": "batch", "UserName": "pat"}
@@ -36,12 +39,13 @@ HELD = {"State": "PENDING", "EligibleTime": "3155760000", "Account": "ml", "Part
 
 class Stubs:
     def __init__(self, node: Nodes, directory: Path) -> None:
-        self.directory = directory
+        self.directory, self.log = directory, ""
         for name, script in {
             "squeue": f"#!{sys.executable} -S{SQUEUE}",
             "sinfo": SINFO,
             "scontrol": SCONTROL,
             "scontrol.version": "slurm-wlm 22.05.8",
+            "scontrol.prologs": f"PrologSlurmctld = {PROLOG}",
             "scancel": f'#!/bin/sh\necho "scancel $*" >>{directory}/scontrol.log',
         }.items():
             (directory / name).write_text(script)
@@ -54,7 +58,7 @@ class Stubs:
         (self.directory / "scontrol.log").write_text("")
         for job in jobs:
             (self.directory / f"scontrol.{job['JobArrayID']}").write_text(job.get("details", "JOB_GRES=(null)"))
-        self.controller.run(flag, code)
+        self.log = self.controller.run(flag, code)
         return (self.directory / "scontrol.log").read_text()
 
     def released(self, *jobs: dict[str, str], code: int = 0) -> list[str]:
@@ -169,8 +173,71 @@ def test_a_max_run_refuses_limits_or_cancels_a_job(stubs: Stubs, node: Nodes) ->
     unlimited = job("1", 1, TimeLimit="365-00:00:00")
     assert stubs.commands(unlimited, job("2", 1, TimeLimit="2-00:00:00")).count("max-run of 1530 min") == 1
     assert "JobId=1 TimeLimit=1530" in stubs.prolog(unlimited)
+    stubs.released(job("3", 1))
     assert "scancel 3" in stubs.commands(job("3", 1, State="RUNNING", TimeUsed="1-01:30:00"))
     assert stubs.controller.holds() == {"3": "1"}
+
+
+def test_a_job_that_started_without_the_max_run_runs_on_and_stays_counted(stubs: Stubs, node: Nodes) -> None:
+    node.run("reserve", "acme/ml:vcpus=1", "--commit", "--for=4m", "--job=slurm/hpc/1")
+    node.run("quota", "set", "acme", "vcpus", "8", "--max-run=1h")
+    ages = {"1": "2:00:00", "2": "2:00:00", "3": "59:00"}
+    commands = stubs.commands(*(job(job_id, 1, State="RUNNING", TimeUsed=age) for job_id, age in ages.items()))
+    assert not re.search("scancel|TimeLimit", commands)
+    assert stubs.log.count("left running") == 2
+    assert stubs.controller.holds() == dict.fromkeys(ages, "1")
+
+
+def test_a_job_is_sized_on_the_nodes_that_it_lists_if_they_suffice(stubs: Stubs) -> None:
+    whole = {"Partition": "mixed", "OverSubscribe": "NO", "ReqNodes": "small"}
+    assert stubs.released(job("1", 1, MaxNodes="2", **whole), job("2", 1, **whole)) == ["2"]
+    assert stubs.controller.holds() == {"2": "2"}
+
+
+def test_a_prolog_of_the_site_warns_unless_ours_runs_too(stubs: Stubs) -> None:
+    site = stubs.directory / "prolog.sh"
+    cases = (f"# {PROLOG}", [site], True), (f"exec {PROLOG}", [site], False), ("", [PROLOG, site], False)
+    for script, paths, warns in cases:
+        site.write_text(script)
+        config = "".join(f"PrologSlurmctld[{index}] = {path}\n" for index, path in enumerate(paths))
+        (stubs.directory / "scontrol.prologs").write_text(config)
+        stubs.commands()
+        assert ("PrologSlurmctld" in stubs.log) == warns, script
+
+
+def test_gpu_jobs_beyond_the_depth_are_not_read_and_do_not_delay_a_free_job(stubs: Stubs) -> None:
+    stubs.controller.count_everything()
+    stubs.controller.set(RESOURCES="concurrent_gpus", QUEUE_DEPTH="1")
+    commands = stubs.commands(*(job(job_id, 1) | {"tres-per-job": "gres/gpu=1"} for job_id in "123"), job("4", 1))
+    assert set(re.findall(r"show job (\d+)", commands)) == {"1", "4"}
+    assert "JobId=4 AdminComment=quorate: granted" in commands
+
+
+def test_the_prolog_does_not_replace_a_reclaimed_hold(stubs: Stubs, node: Nodes) -> None:
+    stubs.controller.count_everything()
+    stubs.controller.set(PREEMPTIBLE="batch")
+    node.run("quota", "set", "acme/ml", "vcpus", "4", "--guarantee=4")
+    stubs.released(job("1", 6, Account="web"))
+    node.run("reserve", "acme/ml:vcpus=4", "--wait=1h", "--no-block")
+    noticed = only_hold(node)
+    assert "reclaimed" in comment(stubs.prolog(job("1", 4, Account="web", details="JOB_GRES=gpu:1"), code=1))
+    assert only_hold(node) == noticed
+
+
+@pytest.mark.full
+def test_an_allocation_that_scontrol_does_not_show_yet_is_read_again(stubs: Stubs) -> None:
+    log = stubs.directory / "controller.log"
+
+    def has_logged(text: str) -> None:
+        assert text in log.read_text()
+
+    stubs.commands(job("1", 1, State="RUNNING", details=""), code=1)
+    stubs.controller.set(INTERVAL="1s")
+    with running(stubs.controller.command, log):
+        eventually(has_logged, "shows no allocation")
+        (stubs.directory / "scontrol.1").write_text("JOB_GRES=(null)")
+        eventually(has_logged, "counted by force")
+    assert stubs.controller.holds() == {"1": "1"}
 
 
 @pytest.mark.full

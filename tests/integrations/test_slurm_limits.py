@@ -81,6 +81,19 @@ def test_a_job_beyond_the_limits_of_its_partition_keeps_no_room_until_they_chang
     slurm.settles({"1": "4"})
 
 
+def test_an_exclusive_job_needs_room_only_for_the_node_that_it_lists(slurm: Slurm) -> None:
+    slurm.controller.count_types(h100=2, a100=0)
+    slurm.submit("-Aweb --exclusive -wn3")
+    slurm.settles({"1": "8"})
+
+
+def test_a_job_ages_from_its_grant(slurm: Slurm) -> None:
+    slurm.submit("")
+    slurm.shows("1", "AccrueTime", "2070-01-01T00:00:00")
+    slurm.settles({"1": "2"})
+    assert slurm.field("1", "SubmitTime") <= slurm.field("1", "AccrueTime") <= slurm.field("1", "StartTime")
+
+
 def test_a_firm_job_ends_at_the_max_run(slurm: Slurm) -> None:
     slurm.node.run("quota", "set", "acme/ml", "vcpus", "4", "--max-run=10s")
     slurm.submit("")
