@@ -1,4 +1,4 @@
-# Gates the pods that opt in to the queue. Fill in both webhooks as in webhook.yaml.
+# Gates the pods that opt in to the queue. Fill in each webhook as in webhook.yaml.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -32,13 +32,6 @@ webhooks:
         operations: [CREATE]
         resources: [pods]
         scope: Namespaced
-      # For a warning if the label is not on their pod template.
-      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
-        apiVersions: ["*"]
-        operations: [CREATE]
-        resources:
-          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
-        scope: Namespaced
   - name: namespace.queue.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: None
@@ -63,4 +56,29 @@ webhooks:
         apiVersions: [v1]
         operations: [CREATE]
         resources: [pods]
+        scope: Namespaced
+  # Only warns: the warnings of a pod go to its controller, and not to its author.
+  - name: owner.queue.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 10
+    clientConfig:
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /mutate
+      caBundle: ""
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+    rules:
+      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources:
+          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
         scope: Namespaced

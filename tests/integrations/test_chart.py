@@ -106,7 +106,8 @@ def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Pa
     assert tomllib.loads(extended) == {"gpu_types": types}
     before, after = (it["Deployment/quorate-kube"]["spec"]["template"] for it in renders)
     assert before["metadata"]["annotations"] != after["metadata"]["annotations"]
-    assert after["spec"]["containers"][0]["args"] == [*before["spec"]["containers"][0]["args"], "--queue-pods=quorate"]
+    flags = ["--ready-timeout=1h", "--queue-pods=quorate"]
+    assert after["spec"]["containers"][0]["args"] == before["spec"]["containers"][0]["args"] + flags
 
 
 def test_only_a_release_with_a_webhook_requires_its_token(tmp_path: Path) -> None:

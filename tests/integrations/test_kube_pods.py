@@ -170,6 +170,50 @@ def test_a_replacement_preempts_nobody_while_its_predecessor_terminates(pool, vi
     assert running(vision) == before
 
 
+@pytest.mark.full
+def test_a_plain_pod_reclaims_from_its_own_team_and_any_pod_can_use_its_standby(pool, speech):
+    Job(speech, gang(1, 8, preemptible=True)).runs(1)
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "gone", "uid": "gone", "controller": True}
+    refusal(speech.try_create(gpu_pod(4, ownerReferences=[owner])))
+    becomes(lambda: [hold["state"] for hold in pool.holds()], ["HOLD_STATE_HELD", "HOLD_STATE_WAITING"])
+    refusal(speech.try_create(gpu_pod(5)))
+    speech.create(gpu_pod(2))
+    pool.uses(2)
+
+
+@pytest.mark.full
+def test_a_serving_group_that_is_rolled_and_scaled_down_keeps_its_replicas(pool, vision):
+    path = vision.create(deployment(3, 1, queued(3, preemptible=True)))
+    runs(vision, 3)
+    vision.server.call("PATCH", path, {"spec": {"template": {"metadata": queued(3, preemptible=False)}}})
+    becomes(lambda: [hold["preemptible"] for hold in pool.holds()], [False] * 3)
+    vision.server.call("PATCH", path, {"spec": {"replicas": 2}})
+    pool.uses(2)
+    vision.server.call("DELETE", running(vision).pop())
+    runs(vision, 2)
+
+
+@pytest.mark.full
+def test_overlapping_runs_of_a_cron_job_are_separate_groups(pool, vision):
+    spec = {"schedule": "@daily", "suspend": True, "jobTemplate": {"spec": plain_job(3, 1, queued(3))["spec"]}}
+    vision.create({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "daily"}, "spec": spec})
+    for name in ("first", "second"):
+        vision.server.kubectl("create", "-n", vision.name, "job", name, "--from=cronjob/daily")
+        runs(vision, 3)
+    waits(vision, 3, "Queued: .*requested 3")
+
+
+@pytest.mark.full
+def test_a_pod_with_a_deadline_runs_in_its_booking(pool, vision, node):
+    node.run("booking", "create", f"pool/vision:{GPUS}=4", "--until", "+1h")
+    booking = node.json("booking", "list")["bookings"][0]["booking_id"]
+    node.run("booking", "create", f"pool/vision:{GPUS}=4", "--from", "+24h", "--until", "+25h")
+    vision.create(gpu_pod(4, **queued(booking=booking)))
+    waits(vision, 1, "Blocked")
+    vision.create(gpu_pod(4, **queued(booking=booking)) | {"spec": pod_spec(4) | {"activeDeadlineSeconds": 600}})
+    runs(vision, 1)
+
+
 def test_reclaim_suspends_a_job_without_failing_it(pool, vision, speech, node):
     node.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
     job = Job(vision, plain_job(2, 4, queued(2, preemptible=True)))
@@ -244,6 +288,7 @@ def test_bad_input_is_explained(pool, vision, node):
         (gpu_pod(1, labels={"quorate.io/qeue": "true"}), "the name is unknown"),
         (gpu_pod(1, labels={QUEUE: "main"}), "not true or false"),
         (gpu_pod(1, labels={"quorate.io/group": "a"}), "queued Jobs and pods only"),
+        (deployment(1, 1, queued(preemptable=True)), "preemptable is ignored"),
         (deployment(1, 1, {}) | {"metadata": {"name": "a", "labels": {QUEUE: "true"}}}, "on the pod template"),
     ]:
         assert message in vision.try_create(body, "?dryRun=All").headers["Warning"]

@@ -133,7 +133,7 @@ impl Kube {
                 .await
             {
                 Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => {
-                    problems.push(status.message)
+                    problems.push(status.message);
                 }
                 template => {
                     let claim = Object::deserialize(&template?.data["spec"]).map_err(api::unreadable)?;

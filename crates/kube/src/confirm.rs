@@ -89,15 +89,4 @@ impl Kube {
         }
         Ok(())
     }
-
-    pub(super) async fn batch(&self, commands: Vec<Command>) -> Result<Vec<v1::BatchResult>, Error> {
-        if commands.is_empty() {
-            return Ok(Vec::new());
-        }
-        let wrap = |command| v1::BatchCommand { command: Some(command), ..Default::default() };
-        let request =
-            v1::BatchRequest { commands: commands.into_iter().map(wrap).collect(), ..Default::default() };
-        let id = Box::pin(self.client.new_request_id()).await?;
-        Ok(Box::pin(self.client.batch(id, request)).await?.results)
-    }
 }

@@ -1,5 +1,6 @@
 //! The holds of objects: how they are named, found and made.
 
+use quorate_client::v1::batch_command::Command;
 use quorate_client::{Client, v1};
 
 use super::object::{Reference, Texts};
@@ -132,5 +133,33 @@ impl Kube {
                 return Ok(all);
             }
         }
+    }
+
+    /// Whether a reservation would be granted at once if these holds were released.
+    pub(super) async fn fits_without(
+        &self,
+        hold_ids: Vec<u64>,
+        request: &v1::ReserveRequest,
+    ) -> Result<bool, Error> {
+        let releases = hold_ids
+            .into_iter()
+            .map(|hold_id| Command::Release(v1::ReleaseRequest { hold_id, ..Default::default() }));
+        let reserve = Command::Reserve(v1::ReserveRequest { key: String::new(), ..request.clone() });
+        let commands =
+            releases.chain([reserve]).map(|it| v1::BatchCommand { command: Some(it), tag: 0 }).collect();
+        let swap = v1::BatchRequest { atomic: true, validate_only: true, commands, ..Default::default() };
+        let id = Box::pin(self.client.new_request_id()).await?;
+        Ok(Box::pin(self.client.batch(id, swap)).await?.results.iter().all(|it| it.code == 0))
+    }
+
+    pub(super) async fn batch(&self, commands: Vec<Command>) -> Result<Vec<v1::BatchResult>, Error> {
+        if commands.is_empty() {
+            return Ok(Vec::new());
+        }
+        let wrap = |command| v1::BatchCommand { command: Some(command), ..Default::default() };
+        let request =
+            v1::BatchRequest { commands: commands.into_iter().map(wrap).collect(), ..Default::default() };
+        let id = Box::pin(self.client.new_request_id()).await?;
+        Ok(Box::pin(self.client.batch(id, request)).await?.results)
     }
 }

@@ -16,7 +16,7 @@
 //! | `pending`, `confirm` | this replica's unconfirmed admissions; committing and renewing them |
 //! | `plan`, `controller` | the next change to an object's holds; making it |
 //! | `inventory`, `reconcile` | the full comparison |
-//! | `gangs`, `standby` | Jobs and pods that wait in the ledger's queue; room that a denied pod reclaims for its retry |
+//! | `gangs`, `standby` | Jobs and pods in the ledger's queue; the room that a denied pod reclaims |
 //! | `claims`, `gpu_types` | the device claims of pods; GPU types by node labels |
 //! | `cleanup` | the holds of a cluster that is gone |
 //! | `settings`, `metrics`, `error` | as named |

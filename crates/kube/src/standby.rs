@@ -15,6 +15,9 @@ use crate::{Error, Kube, release_hold};
 pub(super) const FAMILY: &str = "kube-standby";
 /// Above the longest backoff of Kubernetes' controllers, 1,000 s.
 const TTL_MS: u64 = 20 * 60_000;
+/// Above the default, or a preemptible Job of the pod's own team could keep its guarantee.
+const PRIORITY: i32 = 1;
+const SIZE: &str = "size";
 const WAIT_MS: u64 = 24 * 3_600_000;
 const HANDOVER_MS: u64 = 1_000;
 const POLL: Duration = Duration::from_secs(2);
@@ -24,6 +27,13 @@ const POLL: Duration = Duration::from_secs(2);
 pub(super) struct Standbys(Mutex<BTreeSet<String>>);
 
 type Reserved = Result<v1::ReserveResponse, Error>;
+
+/// A checksum of the lines.
+fn size(request: &v1::ReserveRequest) -> String {
+    let lines: Vec<_> =
+        request.lines.iter().map(|it| [&*it.scope, &it.resource, &it.amount].join(" ")).collect();
+    format!("{:08x}", crc32c::crc32c(lines.join("\n").as_bytes()))
+}
 
 impl Kube {
     fn standby_jobs(&self) -> MutexGuard<'_, BTreeSet<String>> {
@@ -47,30 +57,34 @@ impl Kube {
         }
     }
 
-    /// Follows up the reservation of a new pod. A failure here leaves its outcome as it is: a denial must not fail open.
+    /// Follows up the reservation of a new pod. A failure here keeps its outcome: a denial must not fail open.
     pub(super) async fn with_standby(
         &self,
         demand: &Demand<'_>,
         request: v1::ReserveRequest,
         reserved: Reserved,
     ) -> Reserved {
-        let lines: Vec<_> =
-            request.lines.iter().map(|it| [&*it.scope, &it.resource, &it.amount].join(" ")).collect();
-        let job =
-            format!("pods/{}/{:08x}", demand.object.namespace, crc32c::crc32c(lines.join("\n").as_bytes()));
+        let (job, size) = (format!("pods/{}", demand.object.namespace), size(&request));
+        let request = v1::ReserveRequest { priority: PRIORITY, ..request };
         let is_denied = matches!(reserved.as_ref().err().and_then(Error::reason), Some(Reason::Denied(_)));
         if !(is_denied || reserved.is_ok() && self.standby_jobs().contains(&job)) {
             return reserved;
         }
         let following = async {
             let listed = holds::list(&self.client, &self.consumer(FAMILY), &job).await?;
-            match listed.holds.first() {
-                Some(standby) if !is_denied => release_hold(&self.client, standby.hold_id).await?,
-                Some(standby) if !is_waiting(standby) => {
+            let own = listed.holds.iter().find(|hold| hold.labels.get(SIZE) == Some(&size));
+            for standby in own.into_iter().chain(&listed.holds) {
+                if is_denied
+                    && !is_waiting(standby)
+                    && self.fits_without(vec![standby.hold_id], &request).await?
+                {
                     return self.hand_over(standby.hold_id, request).await;
                 }
+            }
+            match own {
+                Some(standby) if !is_denied => release_hold(&self.client, standby.hold_id).await?,
                 None if is_denied && demand.owner.is_some() => {
-                    self.leave_standby(demand, request, job, listed.revision).await?
+                    self.leave_standby(request, job, listed.revision).await?;
                 }
                 _ => {}
             }
@@ -86,7 +100,6 @@ impl Kube {
 
     async fn leave_standby(
         &self,
-        demand: &Demand<'_>,
         request: v1::ReserveRequest,
         job: String,
         revision: u64,
@@ -113,9 +126,9 @@ impl Kube {
             return Ok(());
         }
         // Equal pods that are denied at one revision leave one standby.
-        request.key = format!("{}/{}#{revision}", request.consumer, request.job);
+        request.key = format!("{}/{}/{}#{revision}", request.consumer, request.job, size(&request));
         request.labels = self.owner_labels();
-        request.labels.insert("namespace".to_owned(), demand.object.namespace.clone());
+        request.labels.insert(SIZE.to_owned(), size(&request));
         let job = request.job.clone();
         holds::reserve(&self.client, request).await?;
         self.standby_jobs().insert(job);

@@ -155,6 +155,8 @@ webhook:
   queueJobs: false
   # Lets pods wait in that queue, and the webhook patch and delete pods and suspend their owners.
   queuePods: false
+  # How long a queued Job or group has to become ready: 30m if empty, and no limit for 0s.
+  readyTimeout: ""
   # The node labels of each GPU type, such as {h100: {nvidia.com/gpu.product: NVIDIA-H100}}. Appended to `config`.
   gpuTypes: {}
   # The TOML of --config.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::member::{GANG, JOB_NAME, JOB_UID};
-use super::terms::QUEUE;
+use super::terms::owner_warnings;
 use super::{Flavor, Gangs, jobs, pods};
 use crate::object::{Kind, Object, Texts};
 use crate::usage::{Usage, growth, scopes};
@@ -39,6 +39,11 @@ fn refusal(code: u16, reason: &str, message: &str) -> Value {
 pub(crate) async fn mutate(kube: &Kube, body: &[u8]) -> Result<Value, serde_json::Error> {
     let Review { request: Request { uid, resource, namespace, object, old_object } } =
         serde_json::from_slice(body)?;
+    let mut found = object
+        .as_ref()
+        .filter(|it| old_object.is_none() && it["kind"] != "Pod")
+        .map(|it| owner_warnings(kube, it))
+        .unwrap_or_default();
     let mutation = match (["group", "resource"].map(|it| resource.get(it).map_or("", String::as_str)), object)
     {
         (["batch", "jobs"], Some(job)) => {
@@ -49,12 +54,12 @@ pub(crate) async fn mutate(kube: &Kube, body: &[u8]) -> Result<Value, serde_json
             let pod: Box<_> = serde_json::from_value(pod)?;
             Box::pin(pods::mutate(kube, &namespace.unwrap_or_default(), &uid, &pod)).await
         }
-        (_, Some(owner)) if !owner["spec"].to_string().contains(QUEUE) && owner["kind"] != "Pod" => {
-            Ok((None, vec![format!("the label {QUEUE} is ignored here: put it on the pod template")]))
-        }
         _ => Ok(Mutation::default()),
     };
-    let mut response = match mutation {
+    let mut response = match mutation.map(|(patch, mut more)| {
+        more.append(&mut found);
+        (patch, more)
+    }) {
         Ok((None, warnings)) => json!({ "allowed": true, "warnings": warnings }),
         Ok((Some(patch), warnings)) => {
             let patch = STANDARD.encode(patch.to_string());

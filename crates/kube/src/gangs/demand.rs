@@ -60,8 +60,11 @@ impl Workload {
         let open: Vec<_> = self.sizes.keys().filter(|size| kube.gpu_types.is_open(size)).collect();
         let mut types =
             if terms.gpu_types.is_empty() { kube.gpu_types.names() } else { terms.gpu_types.clone() };
+        let is_contradicted =
+            |size| !terms.gpu_types.is_empty() && types.iter().all(|name| !kube.gpu_types.allows(size, name));
+        let is_contradicted = self.sizes.keys().any(is_contradicted);
         types.retain(|name| !open.is_empty() && open.iter().all(|size| kube.gpu_types.allows(size, name)));
-        if types.is_empty() && !open.is_empty() {
+        if is_contradicted || types.is_empty() && !open.is_empty() {
             return Err(Error::Invalid("its nodeSelector contradicts each of its GPU types".to_owned()));
         }
         let preferred = types.first().filter(|_| !terms.gpu_types.is_empty()).cloned();
@@ -134,7 +137,7 @@ impl Gang<'_> {
             match Box::pin(self.kube.client.check(request.clone())).await.map_err(Error::from) {
                 // A deadline is only an upper bound, so the quota's max-run takes its place.
                 Err(error) if error.precondition() == "RUN_TOO_LONG" && request.run_ms.is_some() => {
-                    request.run_ms = None
+                    request.run_ms = None;
                 }
                 checked => return checked.map(|_| request),
             }

@@ -3,6 +3,9 @@
 use std::num::NonZeroU64;
 use std::str::FromStr;
 
+use serde::Deserialize as _;
+use serde_json::Value;
+
 use super::Flavor;
 use crate::Kube;
 use crate::object::{Kind, Metadata, Object, Texts};
@@ -81,7 +84,7 @@ pub(crate) fn opts_in(object: &Object) -> Result<Option<bool>, String> {
 }
 
 /// Our names that are misspelt, or are labels in place of annotations or the reverse.
-pub(super) fn misplaced(Metadata { labels, annotations, .. }: &Metadata) -> Vec<String> {
+fn misplaced(Metadata { labels, annotations, .. }: &Metadata) -> Vec<String> {
     let places = [("label", labels), ("annotation", annotations)];
     let names = places.into_iter().flat_map(|(place, texts)| texts.keys().map(move |name| (place, name)));
     let warnings = names.filter_map(|(place, name)| {
@@ -98,6 +101,33 @@ pub(super) fn misplaced(Metadata { labels, annotations, .. }: &Metadata) -> Vec<
         Some(format!("the {place} {name} is ignored: {problem}"))
     });
     warnings.collect()
+}
+
+/// The labels and annotations that have no effect on a workload of any kind, or in its templates.
+pub(super) fn owner_warnings(kube: &Kube, owner: &Value) -> Vec<String> {
+    let metadata = |object: &Value| Metadata::deserialize(&object["metadata"]).unwrap_or_default();
+    let (mut found, mut nested) = (Vec::new(), vec![owner]);
+    while let Some(value) = nested.pop() {
+        found.append(&mut misplaced(&metadata(value)));
+        nested.extend(
+            value
+                .as_object()
+                .into_iter()
+                .flat_map(|it| it.values())
+                .chain(value.as_array().into_iter().flatten()),
+        );
+    }
+    let (Metadata { labels, annotations, .. }, spec) = (metadata(owner), owner["spec"].to_string());
+    let is_queued_job = owner["kind"] == "Job" && kube.jobs.is_some() && labels.contains_key(QUEUE);
+    let names = [QUEUE, PRIORITY, PREEMPTIBLE, BOOKING, GPU_TYPES]
+        .into_iter()
+        .filter(|_| !is_queued_job)
+        .chain([GROUP, GROUP_SIZE]);
+    let unused = names.filter(|name| {
+        (labels.contains_key(*name) || annotations.contains_key(*name)) && !spec.contains(name)
+    });
+    found.extend(unused.map(|name| format!("{name} is ignored here: put it on the pod template")));
+    found
 }
 
 /// The labels and annotations of a pod that have no effect. An update is told only of new ones.

@@ -64,7 +64,7 @@ pub(crate) async fn run(kube: Arc<Kube>, flavor: Flavor) {
     };
     let pods = watch(&kube, PODS.resource(), None, label, |event| wake(on_pod(event, gangs)));
     let records = watch(&kube, LEASES.resource(), Some(&gangs.namespace), label, |event| {
-        wake(on_record(event, flavor))
+        wake(on_record(event, flavor));
     });
     tokio::join!(
         Box::pin(work(&kube, gangs)),

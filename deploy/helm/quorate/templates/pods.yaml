@@ -41,14 +41,15 @@ webhooks:
         operations: [CREATE]
         resources: [pods]
         scope: Namespaced
-      {{- if eq . "pod" }}
-      # For a warning if the label is not on their pod template.
+  {{- end }}
+  # Only warns: the warnings of a pod go to its controller, and not to its author.
+  {{- include "quorate.webhook" (list $ "owner.queue.quorate.io" "/mutate") | replace "Policy: Fail" "Policy: Ignore" }}
+    sideEffects: None
+    rules:
       - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
         apiVersions: ["*"]
         operations: [CREATE]
         resources:
           [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
         scope: Namespaced
-      {{- end }}
-  {{- end }}
 {{- end }}

@@ -108,6 +108,9 @@ spec:
             {{- if $webhook.queueJobs }}
             - --queue-jobs={{ .Release.Namespace }}
             {{- end }}
+            {{- with $webhook.readyTimeout }}
+            - --ready-timeout={{ . }}
+            {{- end }}
             {{- if $webhook.queuePods }}
             - --queue-pods={{ .Release.Namespace }}
             {{- end }}

@@ -5,20 +5,13 @@ use serde_json::{Value, json};
 use super::job::Job;
 use crate::gangs::Gangs;
 use crate::gangs::admission::Mutation;
-use crate::gangs::terms::{self, GROUP, QUEUE, STATUS, SUSPENDED};
+use crate::gangs::terms::{GROUP, QUEUE, STATUS, SUSPENDED};
 use crate::object::Metadata;
 use crate::{Error, Kube};
 
 pub(in crate::gangs) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) -> Result<Mutation, Error> {
     let Some(jobs) = &kube.jobs else {
-        let is_ignored = old.is_none() && !job.spec.template.metadata.labels.contains_key(QUEUE);
-        return Ok((
-            None,
-            Vec::from_iter(
-                is_ignored
-                    .then(|| format!("{QUEUE} is ignored: Jobs queue only under quorate kube --queue-jobs")),
-            ),
-        ));
+        return Ok(Mutation::default());
     };
     // A Job without labels gets those of its template, and a group may span several Jobs.
     let Metadata { labels, annotations, .. } = &job.spec.template.metadata;
@@ -30,7 +23,7 @@ pub(in crate::gangs) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) 
         let path = format!("/metadata/labels/{}", QUEUE.replace('/', "~1"));
         return Ok((Some(json!([{ "op": "add", "path": path, "value": "false" }])), Vec::new()));
     }
-    let mut warnings = if old.is_none() { terms::misplaced(&job.metadata) } else { Vec::new() };
+    let mut warnings = Vec::new();
     let deadline = |job: &Job| job.spec.active_deadline_seconds.unwrap_or(i64::MAX);
     if kube.has_version_15()
         && old.is_some_and(|old| old.is_adopted() && !old.spec.suspend && deadline(job) > deadline(old))

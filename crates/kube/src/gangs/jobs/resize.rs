@@ -2,7 +2,6 @@
 //! only while no shrink can be under way.
 
 use quorate_client::v1;
-use quorate_client::v1::batch_command::Command;
 
 use super::job::Job;
 use super::record::{Grant, Growth, Record};
@@ -135,17 +134,12 @@ impl Gang<'_> {
                 ..self.check(&self.further(now, job, grant, missing.clone())?).await?
             };
             let ended = now.holds.iter().filter(|hold| is_waiting(hold)).chain(forced);
-            let releases = ended.map(|hold| {
-                Command::Release(v1::ReleaseRequest { hold_id: hold.hold_id, ..Default::default() })
-            });
-            let commands = releases
-                .chain([Command::Reserve(request.clone())])
-                .map(|it| v1::BatchCommand { command: Some(it), tag: 0 })
-                .collect();
-            let swap = v1::BatchRequest { atomic: true, validate_only: true, commands, ..Default::default() };
-            let id = Box::pin(self.kube.client.new_request_id()).await?;
-            let results = Box::pin(self.kube.client.batch(id, swap)).await?.results;
-            Ok::<_, Error>(results.iter().all(|it| it.code == 0).then_some(request))
+            Ok::<_, Error>(
+                self.kube
+                    .fits_without(ended.map(|hold| hold.hold_id).collect(), &request)
+                    .await?
+                    .then_some(request),
+            )
         };
         trying.await.or_else(|error| if error.is_transient() { Err(error) } else { Ok(None) })
     }

@@ -58,6 +58,15 @@ fn gang_name(pod: &Object, review_uid: &str) -> String {
     )
 }
 
+/// The runs of a `CronJob` may overlap, and cannot vary the name of their group.
+async fn is_of_cron_job(kube: &Kube, namespace: &str, pod: &Object) -> Result<bool, Error> {
+    let Some(owner) = pod.controller().filter(|it| it.kind == "Job" && is_dns_name(&it.name)) else {
+        return Ok(false);
+    };
+    let job = kube.api.get(&Kind::new("batch", "jobs"), namespace, &owner.name).await?;
+    Ok(job.is_some_and(|job| job.metadata.owner_references.iter().any(|it| it.kind == "CronJob")))
+}
+
 async fn opts_in(kube: &Kube, namespace: &str, pod: &Object) -> Result<bool, Error> {
     // The pods of a queued Job have their grant already.
     if kube.pods.is_none() || Flavor::of(pod) == Some(Flavor::Jobs) {
@@ -89,6 +98,9 @@ pub(in crate::gangs) async fn mutate(
         )));
     }
     let (gang, status) = match group(pod).map_err(Error::Invalid)? {
+        Some((name, size)) if is_of_cron_job(kube, namespace, pod).await? => {
+            (gang_name(pod, review_uid), incomplete(name, size))
+        }
         Some((name, size)) => (name.to_owned(), incomplete(name, size)),
         None => (gang_name(pod, review_uid), "Submitted: the ledger has not answered yet".to_owned()),
     };

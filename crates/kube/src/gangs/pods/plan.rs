@@ -3,121 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::clock::{Clock as _, SystemClock};
-use quorate_client::v1;
 
 use super::gate;
 use super::record::{Batch, MAX_PODS, Phase, Record};
+use super::snapshot::{Pod, Snapshot};
 use crate::Error;
 use crate::gangs::demand::{Demand, TERMS, Workload};
-use crate::gangs::terms::Terms;
-use crate::gangs::{Gang, NOT_READY, PREEMPTED, RUN_OVER, is_past, ledger, member};
+use crate::gangs::{NOT_READY, is_past, ledger};
 use crate::holds::is_waiting;
-use crate::object::Object;
-use crate::usage::{self, Amounts, growth};
-
-pub(super) struct Pod {
-    pub object: Object,
-    /// With its device claims.
-    pub size: Amounts,
-    pub has_claims: bool,
-}
-
-/// The state of a gang, read while its record did not change.
-pub(super) struct Snapshot<'a> {
-    pub gang: &'a Gang<'a>,
-    pub listed: v1::ListHoldsResponse,
-    /// By the number of their batch.
-    pub holds: BTreeMap<u64, v1::Hold>,
-    /// By uid.
-    pub pods: BTreeMap<String, Pod>,
-    pub scope: Option<String>,
-}
+use crate::usage::growth;
 
 /// The demand of each waiting workload, or why it is blocked.
 pub(super) type Demands = BTreeMap<Workload, Result<Demand, String>>;
 
-impl<'a> Snapshot<'a> {
-    pub(super) async fn read(gang: &'a Gang<'a>) -> Result<Option<(Self, Record)>, Error> {
-        let record: Record = gang.load().await?.unwrap_or_default();
-        let (listed, scope, mut pods) = (gang.holds().await?, gang.scope().await?, BTreeMap::new());
-        for object in gang.pods().await? {
-            let (size, has_claims) = gang.kube.stored_size(&object).await?;
-            pods.insert(object.metadata.uid.clone(), Pod { object, size, has_claims });
-        }
-        let numbers: BTreeMap<_, _> = record
-            .batches
-            .iter()
-            .map(|it| (gang.attempt_key(&record.unique(it.number)), it.number))
-            .collect();
-        let holds =
-            listed.holds.iter().filter_map(|hold| Some((*numbers.get(&hold.key)?, hold.clone()))).collect();
-        let again: Record = gang.load().await?.unwrap_or_default();
-        Ok((again.version() == record.version())
-            .then_some((Self { gang, listed, holds, pods, scope }, record)))
-    }
-
-    pub(super) fn members(&self, batch: &Batch) -> Vec<&Object> {
-        batch.pods.iter().filter_map(|uid| Some(&self.pods.get(uid)?.object)).collect()
-    }
-
-    /// Oldest first.
-    pub(super) fn unbatched(&self, record: &Record) -> Vec<&Pod> {
-        let batched: BTreeSet<_> = record.batches.iter().flat_map(|batch| &batch.pods).collect();
-        let mut rest: Vec<_> =
-            self.pods.values().filter(|pod| !batched.contains(&pod.object.metadata.uid)).collect();
-        rest.sort_by_key(|Pod { object, .. }| (&object.metadata.creation_timestamp, &object.metadata.name));
-        rest
-    }
-
-    pub(super) fn usage(&self, batch: &Batch) -> Result<Amounts, Error> {
-        let (kube, mut total) = (self.gang.kube, Amounts::new());
-        for pod in batch.pods.iter().filter_map(|uid| self.pods.get(uid)) {
-            usage::add(
-                &mut total,
-                member::share(kube, &kube.gpu_types.select(pod.size.clone(), batch.gpu_type.as_ref()), 1)?,
-            );
-        }
-        Ok(total)
-    }
-
-    /// The amounts that a batch's hold keeps. Those that this replica cannot size so far stay.
-    pub(super) fn needed(&self, batch: &Batch, hold: &v1::Hold) -> Result<Amounts, Error> {
-        let (mut needed, mut unknown) = (self.usage(batch)?, ledger::amounts(hold)?);
-        let is_sized = batch.pods.iter().all(|uid| self.pods[uid].has_claims);
-        unknown.retain(|name, _| !is_sized || !self.gang.kube.catalog.is_capacity(name));
-        needed.append(&mut unknown);
-        Ok(needed)
-    }
-
-    /// The pods that state terms must agree, and speak for the others.
-    pub(super) fn workload(&self, batch: &Batch) -> Result<Workload, String> {
-        let (members, mut sizes) = (self.members(batch), BTreeMap::new());
-        let stated = members.iter().map(|pod| Terms::read(self.gang.kube, &pod.metadata.annotations, pod));
-        let mut stated = stated.collect::<Result<BTreeSet<_>, _>>()?;
-        stated.remove(&Terms::default());
-        if stated.len() > 1 {
-            return Err("the pods of its group differ in their quorate.io annotations".to_owned());
-        }
-        batch.pods.iter().for_each(|uid| *sizes.entry(self.pods[uid].size.clone()).or_default() += 1);
-        let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
-        Ok(Workload {
-            scope: self.scope.clone(),
-            sizes,
-            terms: Terms { is_lasting, ..stated.pop_first().unwrap_or_default() },
-        })
-    }
-
-    /// The last moment at which pods still get their grace period before their hold ends, and why it does.
-    pub(super) fn stop(&self, batch: &Batch) -> Option<(u64, &'static str)> {
-        let (hold, members) = (self.holds.get(&batch.number)?, self.members(batch));
-        let grace_ms = members.iter().map(|pod| pod.grace_period_ms()).max().unwrap_or(0);
-        if !ledger::is_preempted(hold) {
-            return Some((ledger::run_stop_ms(hold, grace_ms)?, RUN_OVER));
-        }
-        let runs_on = !hold.overdue && members.iter().any(|pod| !pod.spec.node_name.is_empty());
-        Some((if runs_on { hold.notice_ends_at_ms.saturating_sub(grace_ms) } else { 0 }, PREEMPTED))
-    }
-
+impl Snapshot<'_> {
     fn group_size(&self) -> usize {
         let live = self.pods.values().filter(|pod| !pod.object.is_terminating());
         live.filter_map(|pod| Some(gate::group(&pod.object).ok()??.1)).max().unwrap_or(1)
@@ -245,7 +144,13 @@ impl<'a> Snapshot<'a> {
 
     /// One batch completes a group. Any other pod is a batch of its own.
     fn form_batches(&self, record: &mut Record) {
-        let (size, is_paused) = (self.missing(record).max(1), !record.suspended.is_empty());
+        // A running service gains by each replica, whatever became of the others.
+        let granted = record.batches.iter().filter(|batch| batch.is_open());
+        let serves = granted
+            .flat_map(|batch| self.members(batch))
+            .any(|pod| !pod.is_terminating() && pod.spec.restart_policy == "Always");
+        let (size, is_paused) =
+            (if serves { 1 } else { self.missing(record).max(1) }, !record.suspended.is_empty());
         let waits = |pod: &Pod| {
             gate::is_gated(&pod.object) && !pod.object.is_terminating() && pod.has_claims && !is_paused
         };
@@ -310,10 +215,12 @@ impl<'a> Snapshot<'a> {
             else {
                 continue;
             };
+
             let spare = growth(&self.needed(batch, hold)?, &ledger::amounts(hold)?);
             if batch.phase == Phase::Granted
                 && hold.notice_ends_at_ms == 0
-                && (hold.labels.get(TERMS) == Some(&demand.terms.label()) || self.group_size() > 1 && !batch.pods.is_empty())
+                && hold.labels.get(TERMS) == Some(&demand.terms.label())
+                && demand.terms.run_ms.is_none()
                 && hold.lines.iter().all(|line| line.scope == demand.scope)
                 // A pod that has succeeded passes nothing on, and only the watch tells.
                 && gone.iter().all(|uid| self.gang.gangs.ended.get(uid).is_some_and(|it| !it.has_succeeded))

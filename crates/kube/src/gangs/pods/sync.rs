@@ -8,8 +8,9 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::gate;
-use super::plan::{Demands, Pod, Snapshot};
+use super::plan::Demands;
 use super::record::{Batch, MAX_PODS, Phase, Record};
+use super::snapshot::{Pod, Snapshot};
 use crate::Error;
 use crate::gangs::api::{PODS, State};
 use crate::gangs::blocked::BLOCKED_RESYNC;
