@@ -118,8 +118,8 @@ def test_a_remote_webhook_joins_and_leaves_a_central_ledger(
     upgrade = blocks(GUIDE, "uninstall-webhook")[0].splitlines()[1]
     run_guide(GUIDE, remote.env, remote.directory, "uninstall-webhook", {upgrade: "helm uninstall quorate -n ledger"})
     webhook.stop()
-    for step in "uninstall-jobs", "uninstall-holds":
-        run_guide(GUIDE, remote.env, remote.directory, step, {"/eu": "/us"})
+    for step, name in ("uninstall-jobs", "/eu"), ("uninstall-holds", " eu"):
+        run_guide(GUIDE, remote.env, remote.directory, step, {name: name.replace("eu", "us")})
     workloads.waiting.runs(1)
     workloads.are_undisturbed()
     assert (consumers(central), leftovers(remote)) == ([], ["secret/quorate-ca"])
