@@ -5,12 +5,20 @@ import time
 
 import pytest
 import requests
+from control_plane import start_control_plane
 from queued_jobs import GPUS, Job, Pool, gang, pod_spec
 from queued_pods import queued
 
 pytestmark = pytest.mark.bench
 
 PODS = 500
+
+
+@pytest.fixture
+def control_plane(tmp_path_factory):
+    """Not shared: deleting the pods of one measurement would slow the next."""
+    with start_control_plane(tmp_path_factory.mktemp("control-plane")) as started:
+        yield started
 
 
 def total(metrics, series):
@@ -36,9 +44,6 @@ def test_a_large_gang(live_kube, node, kind):
     server.kubectl("wait", "-n", vision.name, f"job/{job.name}", ready, "--timeout=5m")
     print(f"\n{kind}: {time.monotonic() - start:.0f} s, {api_requests(server) - before:.0f} API requests")
     assert live_kube.metric('admissions_total{outcome="failed_closed"}') == 0
-    live_kube.kill()
-    live_kube.stack.close()
-    server.call("DELETE", f"{vision.path}/pods?gracePeriodSeconds=0")
 
 
 def test_blocked_jobs(live_kube, node):
