@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Scores `quorate insight` on the AWS series of the Numenta Anomaly Benchmark (NAB). docs/insight.md has the method.
+"""Scores `quorate insight` on the AWS series of the Numenta Anomaly Benchmark (NAB).
+
+docs/reference/insight.md has the method.
 
 usage: scripts/backtest.py PROGRAM DATA WINDOWS
 

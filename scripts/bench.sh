@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Benchmarks three nodes on this machine and prints a Markdown table; progress goes to standard error. Nothing
-# else should run meanwhile. docs/bench.md has the method.
+# else should run meanwhile. docs/internals/bench.md has the method.
 #
 #   scripts/bench.sh                    every row, with the peers that are installed: about 40 minutes
 #   scripts/bench.sh --rows headline    the headline table: about 10 minutes, after the builds

@@ -80,7 +80,7 @@ stage_program() {
     "$binary" man --dir "$stage/share/man/man1"
     gzip -9 --no-name "$stage"/share/man/man1/*.1
     install -m 644 LICENSE README.md CHANGELOG.md deploy/package/quorate.toml "$stage/share/doc/quorate"
-    install -m 644 docs/*.md "$stage/share/doc/quorate/docs"
+    find docs -type f -exec install -D -m 644 {} "$stage/share/doc/quorate/{}" \;
     sed 's|=/usr/bin/|=/usr/local/bin/|' deploy/package/quorate.service >"$stage/lib/systemd/system/quorate.service"
 }
 

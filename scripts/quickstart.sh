@@ -225,7 +225,7 @@ if [[ $once == no ]]; then
 
 The cluster goes on. The program is
     $QUORATE_BIN
-Try next, or the tour of the rules in docs/cli.md:
+Try next, or the tour of the rules in docs/reference/cli.md:
     quorate quota list acme                       what is used, held and available
     quorate quota lock $project memory_gb --reason "maintenance"
     quorate reserve $project:memory_gb=1     denied, with your reason

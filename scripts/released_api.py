@@ -7,7 +7,7 @@ The gate compiles it against today's crate. In a checkout of the release, with a
     scripts/released_api.py target/doc/quorate*.json >tests/compat/api_COMMIT.rs
 
 Items marked `#[doc(hidden)]` are left out, since they are public only for sibling crates.
-It permits what docs/upgrades.md announces: new variants, and new fields in messages and in `NewPolicy`.
+It permits what docs/operations/upgrades.md announces: new variants, and new fields in messages and in `NewPolicy`.
 """
 
 import json

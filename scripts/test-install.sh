@@ -156,7 +156,7 @@ check_package() { # PREFIX CONFIGURATION FILE…
     local file
     for file in share/man/man1/quorate{,-dev,-quota-set}.1.gz share/bash-completion/completions/quorate \
         share/fish/vendor_completions.d/quorate.fish lib/systemd/system/quorate.service \
-        share/doc/quorate/{CHANGELOG.md,docs/configuration.md} "${@:3}"; do
+        share/doc/quorate/{CHANGELOG.md,docs/operations/configuration.md} "${@:3}"; do
         [[ -s $1/$file ]] || die "the package lacks $file"
     done
     new_user "$1"

@@ -3,7 +3,7 @@
 # pass. With scripts/check.sh, this is the gate.
 #
 #   scripts/test.sh          the suites without their slowest cases, a few seeds of the simulation, real kills
-#   scripts/test.sh --full   everything, with a new seed, and on past a failed test: see docs/testing.md
+#   scripts/test.sh --full   everything, with a new seed, and on past a failed test: see docs/internals/testing.md
 #
 # QUORATE_TEST_SEED repeats a run's seed.
 set -euo pipefail

@@ -1,4 +1,4 @@
-# Three nodes and Prometheus on one machine. See docs/deployment.md.
+# Three nodes and Prometheus on one machine. See docs/operations/deployment.md.
 # The cluster has no TLS and no authentication, so its ports are published on loopback only.
 name: quorate
 

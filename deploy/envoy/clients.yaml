@@ -1,4 +1,4 @@
-# A plan for `quorate apply`: a limit for each address and each key. See docs/envoy.md.
+# A plan for `quorate apply`: a limit for each address and each key. See docs/integrations/envoy.md.
 templates:
   - name: per_address
     quotas:

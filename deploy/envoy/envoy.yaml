@@ -1,5 +1,5 @@
-# Envoy on port 10000, before a backend on port 8080, asking the three nodes of deploy/local. See docs/envoy.md.
-# It believes the header x-tenant: in production, have an authentication filter set it.
+# Envoy on port 10000, before a backend on port 8080, asking the three nodes of deploy/local. See
+# docs/integrations/envoy.md. It believes the header x-tenant: in production, have an authentication filter set it.
 static_resources:
   listeners:
     - name: api

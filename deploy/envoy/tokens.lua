@@ -1,5 +1,6 @@
--- Turns the usage that the filters of envoy.yaml extract into the metadata quorate:tokens. See docs/envoy.md.
--- No script runs after a hang-up, so that value is always what the call costs if it ends now.
+-- Turns the usage that the filters of envoy.yaml extract into the metadata quorate:tokens. See
+-- docs/integrations/envoy.md. No script runs after a hang-up, so that value is always what the call costs if it ends
+-- now.
 local BYTES_PER_TOKEN = 4
 local MAX_PROMPT_TOKENS = 200000
 -- The model may have run.

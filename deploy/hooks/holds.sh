@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by the hooks for libvirt and Slurm; see docs/jobs.md. They find their holds by the field `job`.
+# Shared by the hooks for libvirt and Slurm; see docs/integrations/jobs.md. They find their holds by the field `job`.
 
 die() {
     echo "quorate hook: $*" >&2

@@ -1,4 +1,4 @@
-# For `quorate kube --queue-jobs quorate`, besides rbac.yaml. See docs/kubernetes-jobs.md.
+# For `quorate kube --queue-jobs quorate`, besides rbac.yaml. See docs/integrations/kubernetes-jobs.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,4 +1,4 @@
-# Suspends the Jobs that opt in to the queue. Fill it in as webhook.yaml. See docs/kubernetes-jobs.md.
+# Suspends the Jobs that opt in to the queue. Fill it in as webhook.yaml. See docs/integrations/kubernetes-jobs.md.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:

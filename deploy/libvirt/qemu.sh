@@ -1,5 +1,5 @@
 #!/bin/bash
-# A libvirt hook that counts running QEMU guests against quotas; see docs/jobs.md.
+# A libvirt hook that counts running QEMU guests against quotas; see docs/integrations/jobs.md.
 #
 #   qemu.sh GUEST OPERATION SUB-OPERATION EXTRA < DOMAIN-XML
 set -euo pipefail

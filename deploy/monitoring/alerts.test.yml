@@ -22,7 +22,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1, job: quorate}
             exp_annotations:
               summary: "Node n1 does not answer scrapes."
-              runbook: docs/operations.md#runbook
+              runbook: docs/operations/operations.md#runbook
 
   - name: two of three nodes are down, and in another cluster one
     interval: 1m
@@ -47,7 +47,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
               summary: "No majority of the nodes of cluster a answers scrapes."
-              runbook: docs/operations.md#there-is-no-leader
+              runbook: docs/operations/operations.md#there-is-no-leader
 
   - name: one cluster loses its leader, and another fails over
     interval: 1m
@@ -66,7 +66,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
               summary: "Cluster a has no leader with a majority, and decides nothing."
-              runbook: docs/operations.md#there-is-no-leader
+              runbook: docs/operations/operations.md#there-is-no-leader
 
   - name: a leader is cut off from one follower, and then from both
     interval: 1m
@@ -87,7 +87,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
               summary: "Cluster a has no leader with a majority, and decides nothing."
-              runbook: docs/operations.md#there-is-no-leader
+              runbook: docs/operations/operations.md#there-is-no-leader
 
   - name: a node is cut off, and another cluster has no leader at all
     interval: 1m
@@ -108,7 +108,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "Node n1 is cut off from the leader."
-              runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+              runbook: docs/operations/operations.md#when-nodes-cannot-reach-each-other
 
   - name: an election every minute, and a rolling restart
     interval: 1m
@@ -127,7 +127,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Cluster a has had more than 5 elections in 15 minutes."
-              runbook: docs/operations.md#leader-failover
+              runbook: docs/operations/operations.md#leader-failover
 
   - name: a problem lasts, and another passes
     interval: 1m
@@ -144,7 +144,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "Node n1 reports a problem: see `quorate cluster status`."
-              runbook: docs/operations.md#runbook
+              runbook: docs/operations/operations.md#runbook
 
   - name: a follower is stuck, and another trails a busy leader
     interval: 1m
@@ -163,7 +163,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1, peer: "2"}
             exp_annotations:
               summary: "Node 2 is over a minute behind the leader n1."
-              runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+              runbook: docs/operations/operations.md#when-nodes-cannot-reach-each-other
 
   - name: a node applies nothing, one is busy, and one is idle
     interval: 1m
@@ -188,7 +188,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "Node n1 is over a minute behind in applying its log."
-              runbook: docs/operations.md#monitoring
+              runbook: docs/operations/operations.md#monitoring
 
   - name: a projection is stuck, and another buffers
     interval: 1m
@@ -207,7 +207,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1, projection: usage}
             exp_annotations:
               summary: "Projection usage on n1 is over 5 minutes behind."
-              runbook: docs/projections.md#consistency-and-flushing
+              runbook: docs/reference/projections.md#consistency-and-flushing
 
   - name: a tenth of the syncs is slow, and a thousandth
     interval: 1m
@@ -232,7 +232,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "The 99th percentile of log syncs on n1 is over 50 ms."
-              runbook: docs/operations.md#leader-failover
+              runbook: docs/operations/operations.md#leader-failover
 
   - name: a disk lasts 10 hours, and another a week
     interval: 1m
@@ -249,7 +249,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "At this rate the data disk of n1 is full within a day."
-              runbook: docs/operations.md#low-disk-space
+              runbook: docs/operations/operations.md#low-disk-space
 
   - name: a disk falls below the reserve
     interval: 1m
@@ -266,7 +266,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a, instance: n1}
             exp_annotations:
               summary: "Node n1 has less free space than disk.reserve_bytes."
-              runbook: docs/operations.md#low-disk-space
+              runbook: docs/operations/operations.md#low-disk-space
 
   # Time starts at 0, and 7 days are 604800 s.
   - name: a certificate enters its last week after 10 minutes, and another is renewed in time
@@ -284,7 +284,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a, instance: n1}
             exp_annotations:
               summary: "A certificate of n1 expires within 7 days, or has expired."
-              runbook: docs/security.md#renewing-certificates
+              runbook: docs/operations/security.md#renewing-certificates
 
   - name: hourly backups stop, and a daily one is not due
     interval: 1m
@@ -305,7 +305,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "The newest backup of n1 is older than two intervals."
-              runbook: docs/operations.md#a-scheduled-backup-fails
+              runbook: docs/operations/operations.md#a-scheduled-backup-fails
 
   - name: the first backup never comes, and another takes 10 minutes
     interval: 1m
@@ -324,7 +324,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "Node n1 has a backup schedule, and no backup since it started."
-              runbook: docs/operations.md#a-scheduled-backup-fails
+              runbook: docs/operations/operations.md#a-scheduled-backup-fails
 
   - name: a cluster sheds 1.2%, and another only denies
     interval: 1m
@@ -347,7 +347,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Cluster a sheds over 1% of its commands."
-              runbook: docs/operations.md#overload-and-backpressure
+              runbook: docs/operations/operations.md#overload-and-backpressure
 
   - name: unknown outcomes go on, and one failover causes many
     interval: 1m
@@ -364,7 +364,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Commands to cluster a keep ending without a known outcome."
-              runbook: docs/operations.md#leader-failover
+              runbook: docs/operations/operations.md#leader-failover
 
   - name: a table is 90% full, and another 89%
     interval: 1m
@@ -385,7 +385,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "The idempotency key table of cluster a is at least 90% full."
-              runbook: docs/idempotency.md#a-full-table
+              runbook: docs/reference/idempotency.md#a-full-table
 
   - name: two nodes export a full quota and a half-full one
     interval: 1m
@@ -406,7 +406,7 @@ tests:
           - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
             exp_annotations:
               summary: "acme has taken 95% of its vcpus."
-              runbook: docs/quotas.md#limits
+              runbook: docs/reference/quotas.md#limits
 
   - name: a quota denies on two nodes in turn, and another denied once
     interval: 1m
@@ -425,7 +425,7 @@ tests:
           - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
             exp_annotations:
               summary: "The vcpus quota of acme keeps denying requests."
-              runbook: docs/quotas.md#reading-a-denial
+              runbook: docs/reference/quotas.md#reading-a-denial
 
   - name: a channel is stuck, and another only on a node that lags
     interval: 1m
@@ -444,7 +444,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, channel: ops}
             exp_annotations:
               summary: "Channel ops has a notification that is over 10 minutes old."
-              runbook: docs/channels.md#a-channel-fails
+              runbook: docs/reference/channels.md#a-channel-fails
 
   - name: a read panics on one node, and did long ago on another
     interval: 1m
@@ -461,7 +461,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a, instance: n1}
             exp_annotations:
               summary: "A read or a projection has panicked on n1: see its log."
-              runbook: docs/reads.md#when-a-read-panics
+              runbook: docs/reference/reads.md#when-a-read-panics
       - {alertname: QuoratePanics, eval_time: 25m, exp_alerts: []}
 
   - name: one archive fails
@@ -479,7 +479,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "The archive of cluster a is failing."
-              runbook: docs/archive.md#failures
+              runbook: docs/operations/archive.md#failures
 
   - name: one key table fills soon
     interval: 1m
@@ -496,7 +496,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "At this rate the idempotency key table of cluster a is full within 6 hours."
-              runbook: docs/idempotency.md#a-full-table
+              runbook: docs/reference/idempotency.md#a-full-table
 
   - name: one victim stays overdue, and another is released late
     interval: 1m
@@ -513,7 +513,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Preempted holds of cluster a have outlasted their notice, and block guarantees."
-              runbook: docs/metrics.md#overdue-holds
+              runbook: docs/operations/metrics.md#overdue-holds
 
   - name: calls of Envoy stay undecided, and others are denied
     interval: 1m
@@ -534,7 +534,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Cluster a leaves over 1% of Envoy's calls undecided."
-              runbook: docs/envoy.md#during-a-failover
+              runbook: docs/integrations/envoy.md#during-a-failover
 
   - name: calls of Envoy are rejected, and others are denied
     interval: 1m
@@ -555,7 +555,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Cluster a rejects over 1% of Envoy's calls for other reasons than a limit."
-              runbook: docs/envoy.md#answers
+              runbook: docs/integrations/envoy.md#answers
 
   - name: the only replica of a webhook turns unready and goes, and another webhook has one left
     interval: 1m
@@ -578,7 +578,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
               summary: "No replica of the webhook of a is ready."
-              runbook: docs/kubernetes.md#failures
+              runbook: docs/integrations/kubernetes.md#failures
 
   - name: a webhook fails open, and another denies
     interval: 1m
@@ -599,7 +599,7 @@ tests:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
               summary: "The webhook of a cannot decide over 1% of its admissions."
-              runbook: docs/kubernetes.md#failures
+              runbook: docs/integrations/kubernetes.md#failures
 
   - name: a tenth of the admissions of one webhook is slow
     interval: 1m
@@ -624,7 +624,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "The 99th percentile of admissions in a is over a second."
-              runbook: docs/kubernetes.md#failures
+              runbook: docs/integrations/kubernetes.md#failures
 
   - name: one controller keeps failing, and another fails once
     interval: 1m
@@ -641,7 +641,7 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "Watches or repairs in a keep failing: see the webhook's log."
-              runbook: docs/kubernetes.md#failures
+              runbook: docs/integrations/kubernetes.md#failures
 
   - name: the certificates of two webhooks have 20 and 22 days left
     interval: 1m
@@ -658,4 +658,4 @@ tests:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
               summary: "The certificate of the webhook of a expires within 21 days."
-              runbook: docs/deployment.md#certificates-and-tokens
+              runbook: docs/operations/deployment.md#certificates-and-tokens

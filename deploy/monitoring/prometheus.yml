@@ -1,4 +1,4 @@
-# Scrapes the three nodes of deploy/local. See docs/metrics.md.
+# Scrapes the three nodes of deploy/local. See docs/operations/metrics.md.
 #
 #   prometheus --config.file deploy/monitoring/prometheus.yml --web.listen-address 127.0.0.1:9090
 global:

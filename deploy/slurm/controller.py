@@ -1,4 +1,4 @@
-"""Queues Slurm's held jobs in the ledger, releases them when granted, and reconciles; see docs/slurm.md.
+"""Queues Slurm's held jobs in the ledger, releases them when granted, and reconciles; see docs/integrations/slurm.md.
 
 Each pass derives its actions from squeue and the ledger's holds, so it may be killed at any point. A hold is released
 only after its job was seen held or gone, or has another hold. controller.sh starts it, with the settings.

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Reads the settings, and starts controller.py; see docs/slurm.md.
+# Reads the settings, and starts controller.py; see docs/integrations/slurm.md.
 set -euo pipefail
 export PATH=/usr/local/bin:/usr/bin:/bin
 

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Counts Slurm jobs against quotas, as PrologSlurmctld, EpilogSlurmctld, Prolog and Epilog; see docs/jobs.md.
+# Counts Slurm jobs against quotas, as PrologSlurmctld, EpilogSlurmctld, Prolog and Epilog; see
+# docs/integrations/jobs.md.
 set -euo pipefail
 # Slurm sets no search path.
 export PATH=/usr/local/bin:/usr/bin:/bin

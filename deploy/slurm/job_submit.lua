@@ -1,4 +1,4 @@
--- Holds every job until the controller has a grant for it; see docs/slurm.md.
+-- Holds every job until the controller has a grant for it; see docs/integrations/slurm.md.
 -- It runs under slurmctld's locks, so it never calls the ledger.
 
 -- A job is held by adding 100 years to its begin time, as in squeue.py. Priority 0 would not do: the owner can release

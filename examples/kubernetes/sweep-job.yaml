@@ -1,4 +1,4 @@
-# Borrows idle GPUs, and is suspended when their owner wants them. See docs/kubernetes-jobs.md.
+# Borrows idle GPUs, and is suspended when their owner wants them. See docs/integrations/kubernetes-jobs.md.
 apiVersion: batch/v1
 kind: Job
 metadata:

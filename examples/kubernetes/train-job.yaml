@@ -1,4 +1,4 @@
-# Waits for 4 GPUs, and is never preempted. See docs/kubernetes-jobs.md.
+# Waits for 4 GPUs, and is never preempted. See docs/integrations/kubernetes-jobs.md.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -38,7 +38,7 @@ test_package() { # DIRECTORY
     cd "$1"
     echo '{"private": true, "type": "module"}' >package.json
     npm install --prefer-offline --ignore-scripts --loglevel=error "$CLIENT"/build/*.tgz >/dev/null
-    code_of "$QUORATE_ROOT/docs/typescript.md" >examples/guide.ts
+    code_of "$QUORATE_ROOT/docs/reference/typescript.md" >examples/guide.ts
     code_of node_modules/@quorate/client/README.md >examples/readme.ts
     # A type error in one of these is a breaking change.
     for api in "$QUORATE_ROOT"/tests/compat/format-*/api.ts; do

@@ -303,7 +303,7 @@ impl Arena {
         (format!("node {old} by node {new}"), self.pulse.longest())
     }
 
-    /// As docs/operations.md says: remove the node, wipe its disk, add one with a new id.
+    /// As docs/operations/operations.md says: remove the node, wipe its disk, add one with a new id.
     async fn replace(&mut self, at: usize) -> (u64, u64) {
         if self.cluster.nodes[at].is_up() {
             self.kill(at);

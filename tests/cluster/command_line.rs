@@ -148,9 +148,9 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
     shell.failure("events tail --from 1000000", 1, &["revision 1000000", "the newest there is"]).await;
 }
 
-/// The lines of the tour in docs/cli.md, each with the words behind its `#`.
+/// The lines of the tour in docs/reference/cli.md, each with the words behind its `#`.
 fn tour() -> Vec<(String, String)> {
-    let page = include_str!("../../docs/cli.md");
+    let page = include_str!("../../docs/reference/cli.md");
     let block = page
         .split("```")
         .find(|block| block.contains("quorate diff -f"))

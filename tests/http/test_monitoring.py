@@ -17,7 +17,7 @@ from monitored import MONITORING
 DASHBOARD = json.loads((MONITORING / "grafana.json").read_text())
 PANELS = [panel for panel in DASHBOARD["panels"] if panel["type"] != "row"]
 RULES = [rule for group in yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"] for rule in group["rules"]]
-MANUAL = (ROOT / "docs/metrics.md").read_text()
+MANUAL = (ROOT / "docs/operations/metrics.md").read_text()
 
 # What Grafana substitutes.
 VARIABLES = {"cluster": "local", "scope": ".*", "resource": ".*", "__rate_interval": "10m", "__range": "1h"}

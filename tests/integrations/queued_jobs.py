@@ -1,4 +1,4 @@
-"""Jobs in the queue, on the pool of docs/kubernetes-jobs.md: a closed ledger, the least role and the shipped RBAC."""
+"""Queued Jobs as in docs/integrations/kubernetes-jobs.md: a closed ledger, the least role and the shipped RBAC."""
 
 import re
 from collections.abc import Callable
@@ -11,7 +11,7 @@ from harness import eventually
 from kube_setup import MANIFESTS, Kube, Namespace, Object, events, settles
 from nodes import Nodes
 
-GUIDE = "docs/kubernetes-jobs.md"
+GUIDE = "docs/integrations/kubernetes-jobs.md"
 GPUS = "concurrent_gpus"
 LIMIT = 8
 QUEUE = "quorate.io/queue"

@@ -143,7 +143,7 @@ class Slurm:
 
     def start(self, config: str | None = None) -> None:
         """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
-        config = blocks("docs/slurm.md", "slurm.conf")[0] if config is None else config
+        config = blocks("docs/integrations/slurm.md", "slurm.conf")[0] if config is None else config
         config = config.replace("/usr/local/lib/quorate/slurm", str(self.home))
         (self.home / "slurm.conf").write_text(self.base.format(home=self.home, plugins=self.plugins) + config)
         self.slurmctld = self.daemon("slurmctld", "slurmctld", "-D")

@@ -1,4 +1,4 @@
-"""The Helm chart and the compose file. docs/deployment.md says what these tests cannot show."""
+"""The Helm chart and the compose file. docs/operations/deployment.md says what these tests cannot show."""
 
 import json
 import re
@@ -22,7 +22,7 @@ from issuer import start_issuer
 from nodes import execute, isolated_env
 from pki import ISSUER, ROOT_CA, Certificate
 
-GUIDE = "docs/deployment.md"
+GUIDE = "docs/operations/deployment.md"
 CHART = ROOT / "deploy/helm/quorate"
 IMAGE = "--set=image.repository=quorate"
 WEBHOOK = "--set=webhook.enabled=true,webhook.cluster=eu"
@@ -165,7 +165,7 @@ def test_the_chart_accepts_staff_and_service_accounts(release: Release, network:
     server, staff = release.server, network.stack.enter_context(start_issuer())
     network.addresses |= {address: address for address in (server.address, staff.address)}
     network.addresses["kubernetes.default.svc:443"] = server.address
-    values = yaml.safe_load(blocks("docs/oidc.md", "chart")[0])
+    values = yaml.safe_load(blocks("docs/operations/oidc.md", "chart")[0])
     values["oidc"]["provider"]["issuer"], values["oidc"]["serviceAccounts"]["issuer"] = staff.url, server.url
     release.install()
     release.helm("upgrade", CHART, IMAGE, "-f-", stdin=json.dumps(values))

@@ -23,7 +23,7 @@ from guide import blocks, run_guide, run_script
 from harness import PATIENCE, PROGRAM, ROOT, eventually
 from nodes import Nodes, execute, isolated_env, start_nodes
 
-GUIDE = "docs/envoy.md"
+GUIDE = "docs/integrations/envoy.md"
 
 
 def rule(meter: str, tree: str, more: str = "", resource: str = "api_calls") -> str:

@@ -1,4 +1,4 @@
-"""Releases from install to uninstall, as docs/deployment.md has it, with the oldest and the newest Helm."""
+"""Releases from install to uninstall, as docs/operations/deployment.md has it, with the oldest and the newest Helm."""
 
 import json
 from collections.abc import Callable, Iterator

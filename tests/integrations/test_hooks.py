@@ -58,7 +58,7 @@ def domain(guest: int) -> str:
     return f"""<domain type='kvm' id='{guest}'>
   <name>guest {guest}</name>
   <uuid>{UUID(int=guest)}</uuid>
-  {blocks("docs/jobs.md", "metadata")[0]}
+  {blocks("docs/integrations/jobs.md", "metadata")[0]}
   <memory unit='KiB'>2097152</memory>
   <currentMemory unit='KiB'>1048576</currentMemory>
   <vcpu placement='static' current='2'>8</vcpu>
@@ -133,7 +133,7 @@ def test_the_guide_installs_the_hook_where_debians_apparmor_profile_lets_it_run(
     hook.parent.mkdir(parents=True)
     hook.symlink_to(tmp_path / "usr/local/lib/quorate/libvirt/qemu.sh")
     assert modes(hook) == modes(tmp_path / "usr/local/bin/quorate") == []
-    run_guide("docs/jobs.md", host.node.env, tmp_path, "install", {"sudo ": "", " /": f" {tmp_path}/"})
+    run_guide("docs/integrations/jobs.md", host.node.env, tmp_path, "install", {"sudo ": "", " /": f" {tmp_path}/"})
     (shell,) = re.findall(r"(?m)^exec (\S+)", hook.read_text())
     assert (modes(hook), modes(Path(shell))) == (["rmix"], ["PUx"])
     hook.write_text(hook.read_text().replace("/usr/local", f"{tmp_path}/usr/local"))

@@ -14,7 +14,7 @@ from nodes import Nodes
 
 
 def guide_block(containing: str) -> str:
-    found = re.findall(r"(?ms)^```\w+\n(.*?)^```", (ROOT / "docs/kubernetes.md").read_text())
+    found = re.findall(r"(?ms)^```\w+\n(.*?)^```", (ROOT / "docs/integrations/kubernetes.md").read_text())
     return next(block for block in found if containing in block)
 
 

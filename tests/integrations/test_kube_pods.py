@@ -7,7 +7,7 @@ from kube_setup import manifest, prepare_kube, refusal, settles
 from queued_jobs import GPUS, LEASES, LIMIT, QUEUE, Job, Pool, becomes, gang, gpu_pod, pod_spec, records
 from queued_pods import deployment, queued, running, runs, waits
 
-GUIDE = "docs/kubernetes-pods.md"
+GUIDE = "docs/integrations/kubernetes-pods.md"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 

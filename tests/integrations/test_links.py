@@ -61,11 +61,11 @@ def test_every_link_has_its_file_and_heading():
 def test_every_page_that_code_names_exists():
     found = []
     for source in tracked(":!*.md", ":!tests/compat"):
-        named = re.findall(r"\bdocs/([\w-]+\.md)(?:#([\w-]+))?", source.read_text(errors="ignore"))
+        named = re.findall(r"\bdocs/([\w/-]+\.md)(?:#([\w-]+))?", source.read_text(errors="ignore"))
         found += broken(source, ((MANUAL / name, anchor) for name, anchor in named))
     assert not found, "\n".join(found)
 
 
 def test_the_contents_list_every_page():
     contents = MANUAL / "README.md"
-    assert set(MANUAL.glob("*.md")) - {contents, *(target for target, _ in links(contents))} == set()
+    assert set(MANUAL.rglob("*.md")) - {contents, *(target for target, _ in links(contents))} == set()

@@ -7,7 +7,7 @@ from pathlib import Path
 from guide import blocks, run_guide
 from nodes import Nodes
 
-GUIDE = "docs/llm-gateway.md"
+GUIDE = "docs/guides/llm-gateway.md"
 
 
 def undated(invoice: str) -> str:

@@ -50,14 +50,14 @@ def follow(page: str, node: Nodes, cwd: Path) -> str:
 
 
 def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Nodes, tmp_path: Path) -> None:
-    output = follow("docs/tutorial.md", node, tmp_path)
+    output = follow("docs/start/tutorial.md", node, tmp_path)
     (expiry,) = re.findall(r"until (\S+)", output)
     assert f"short by 8; fits at {expiry}," in output
     assert node.json("quota", "get", "acme/web", "api_calls")["quota"]["counters"]["used"] == "3000"
 
 
 def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(node: Nodes, tmp_path: Path) -> None:
-    follow("docs/saas-tiers.md", node, tmp_path)
+    follow("docs/guides/saas-tiers.md", node, tmp_path)
     assert "alert_resolved" in node.run("events", "list", "--kind", "alert_resolved", "--output", "json").stdout
 
     def limits() -> dict[str, str]:
@@ -76,7 +76,7 @@ def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(node: Nodes, tm
 
 def test_an_api_is_limited_by_the_minute_and_by_the_day(node: Nodes, tmp_path: Path) -> None:
     longest = seconds_to_midnight()
-    output = follow("docs/rate-limits.md", node, tmp_path)
+    output = follow("docs/guides/rate-limits.md", node, tmp_path)
     for_a_token, for_the_budget = map(int, re.findall(r"retry-after: (\d+)", output))
     assert 0 < for_a_token <= 60
     assert seconds_to_midnight() - 1 <= for_the_budget <= longest + 1
@@ -86,7 +86,7 @@ def test_an_api_is_limited_by_the_minute_and_by_the_day(node: Nodes, tmp_path: P
 
 def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_path: Path) -> None:
     manifests = Path(shutil.copy(ROOT / "examples/kubernetes/quotas.yaml", tmp_path))
-    output = follow("docs/from-resourcequota.md", node, tmp_path)
+    output = follow("docs/guides/from-resourcequota.md", node, tmp_path)
     assert "only with --count deployments.apps" in output
     assert output.count("applied: 8 changes") == 2, output
     node.run("diff", "-f", tmp_path / "plan.yaml")
@@ -98,17 +98,17 @@ def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_pat
 
 
 def test_a_charge_is_refunded_to_its_payers(node: Nodes, tmp_path: Path) -> None:
-    follow("docs/charges.md", node, tmp_path)
+    follow("docs/reference/charges.md", node, tmp_path)
     assert node.json("quota", "get", "acme", "cost_usd")["quota"]["credits"]["balance"] == "20"
 
 
 def test_an_open_month_shows_the_amounts_due(node: Nodes, tmp_path: Path) -> None:
-    follow("docs/statements.md", node, tmp_path)
+    follow("docs/reference/statements.md", node, tmp_path)
     node.run("invoice", "close", "shop", "--month", time.strftime("%Y-%m", time.gmtime()), code=4)
 
 
 def test_a_lease_is_reported_and_closed(node: Nodes, tmp_path: Path) -> None:
-    follow("docs/leases.md", node, tmp_path)
+    follow("docs/reference/leases.md", node, tmp_path)
     lease = node.json("reserve", "acme:api_calls=100", "--lease", "--ttl", "1h")["hold_id"]
     url = f"http://{node.http[1]}/api/v1/holds/{lease}/report"
     answer = requests.post(url, json={"used": 60, "top_up": 50}, timeout=PATIENCE)

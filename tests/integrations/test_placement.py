@@ -58,8 +58,8 @@ def assert_agreement(node: Nodes, expected: dict[str, int | str], amounts: dict[
 
 
 def test_the_guide_prints_what_it_shows(node: Nodes, tmp_path: Path) -> None:
-    output = run_guide("docs/placement.md", node.env, tmp_path, replace={"127.0.0.1:7301": node.http[1]})
-    assert blocks("docs/placement.md", "output")[0] in output
+    output = run_guide("docs/integrations/placement.md", node.env, tmp_path, replace={"127.0.0.1:7301": node.http[1]})
+    assert blocks("docs/integrations/placement.md", "output")[0] in output
     assert [candidate["count"] for candidate in json.loads(output.splitlines()[-1])["candidates"]] == [0, 7]
 
 

@@ -44,7 +44,7 @@ def blocked(nodes: Nodes, *flags: str) -> Iterator[tuple[subprocess.Popen[bytes]
 
 def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
     node = closed("")
-    output = run_guide("docs/gpu-pool.md", node.env, tmp_path)
+    output = run_guide("docs/guides/gpu-pool.md", node.env, tmp_path)
     assert output.count("a preemptible request would fit") == 1, output
     assert re.findall(r"would displace hold \d+: (\S+),", output) == ["pool/vision:gpus=16"], output
     assert re.findall(r"(?m)^(?:share|position|standing|victim) +(.*)", output) == [

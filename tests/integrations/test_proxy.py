@@ -1,4 +1,4 @@
-"""A real nginx with the configuration of docs/proxy.md, before nodes that require TLS."""
+"""A real nginx with the configuration of docs/operations/proxy.md, before nodes that require TLS."""
 
 import json
 import ssl
@@ -13,7 +13,7 @@ from harness import PATIENCE, TOOLS, eventually, running
 from nodes import Nodes, execute, free_address, listening
 from pki import ISSUER, Certificate, start_tls_nodes
 
-GUIDE = "docs/proxy.md"
+GUIDE = "docs/operations/proxy.md"
 NAME = "quota.example.org"
 ALLOWED = f'allowed_hosts = ["{NAME}"]'
 TRUSTED = '[proxy]\ntrusted = ["127.0.0.1", "10.0.8.0/24"]'

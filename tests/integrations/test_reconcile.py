@@ -62,7 +62,7 @@ def holds(nodes: Nodes) -> dict[str, float]:
 
 
 def test_the_guide_repairs_each_kind_of_drift(node: Nodes, tmp_path: Path) -> None:
-    output = run_guide("docs/reconcile.md", node.env, tmp_path)
+    output = run_guide("docs/integrations/reconcile.md", node.env, tmp_path)
     assert output.count("1 leaked, 1 missing, 1 differing, 1 matching") == 2
     assert "repairs: 3 done" in output
     assert node.json("hold", "get", "--hold-key", "vm-4")["hold"]["job"] == "web"

@@ -37,7 +37,7 @@ def fill(nodes: Nodes) -> str:
 
 
 def test_the_commands_of_the_guide_work(node: Nodes, tmp_path: Path) -> None:
-    output = run_guide("docs/jobs.md", node.env, tmp_path)
+    output = run_guide("docs/integrations/jobs.md", node.env, tmp_path)
     assert all(text in output for text in ("job train-7", "my turn", "lab:vcpus=32"))
     assert (spent(node, "lab"), holds(node)) == ("120", [])
 

@@ -66,7 +66,7 @@ def test_a_job_over_its_quota_preempts_nothing_and_is_not_cancelled(slurm: Slurm
     slurm.settles({"1": "8", "3": "waiting"})
     assert "acme/ml vcpus hard limit 4, used 0, held 0, requested 6" in slurm.field("2", "admin_comment")
     assert "acme/nobody" in slurm.field("4", "admin_comment")
-    assert "quorate: waiting as hold" in run_guide("docs/slurm.md", slurm.env, slurm.node.directory)
+    assert "quorate: waiting as hold" in run_guide("docs/integrations/slurm.md", slurm.env, slurm.node.directory)
     assert slurm.field("1", "RestartCnt") == "0"
     slurm.node.run("quota", "set", "acme/ml", "vcpus", "6")
     slurm.user("scancel 3")

@@ -1,4 +1,4 @@
-"""The uninstall steps of docs/deployment.md, without Helm. test_helm.py takes them with Helm."""
+"""The uninstall steps of docs/operations/deployment.md, without Helm. test_helm.py takes them with Helm."""
 
 from collections.abc import Callable
 

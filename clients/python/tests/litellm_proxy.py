@@ -17,7 +17,7 @@ Result = TypeVar("Result")
 # In seconds. The first start compiles LiteLLM's modules.
 PATIENCE, START_PATIENCE = 60, 600
 VENV = Path(os.environ["LITELLM_VENV"])
-GUIDE = Path(__file__).parents[3] / "docs/litellm.md"
+GUIDE = Path(__file__).parents[3] / "docs/integrations/litellm.md"
 BUNDLED = ("MODEL_COST_MAP", "ANTHROPIC_BETA_HEADERS", "AUTOROUTER_PRESETS", "BLOG_POSTS", "POLICY_TEMPLATES")
 # No telemetry, and no downloads.
 ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {

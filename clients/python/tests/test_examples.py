@@ -12,7 +12,7 @@ from quorate import Line
 ROOT = Path(__file__).parents[3]
 
 
-@pytest.mark.parametrize("page", ["docs/python.md", "clients/python/README.md"])
+@pytest.mark.parametrize("page", ["docs/reference/python.md", "clients/python/README.md"])
 def test_the_guide_prints_what_it_says(cluster, page):
     cluster.execute("quota demo cost_usd 10")
     code = "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.DOTALL))

@@ -1,5 +1,6 @@
 // An LLM gateway: it holds the estimated tokens of a completion, calls the model, and commits the real ones.
-// It needs a key with the role `gateway`, the resources of docs/llm-gateway.md, and prices by model (docs/cost.md).
+// It needs a key with the role `gateway`, the resources of docs/guides/llm-gateway.md, and prices by model
+// (docs/reference/cost.md).
 import { type Client, RejectionError } from "@quorate/client";
 
 export interface Completion {

@@ -160,7 +160,7 @@ impl ClusterCommand {
                 }
                 let mut answering = response.nodes.iter().filter(|node| node.role() != v1::Role::Unreachable);
                 if answering.all(|node| node.no_backup) {
-                    context.output.note("warning: this cluster has no backup schedule; give its nodes a [backup] section, see docs/backup.md");
+                    context.output.note("warning: this cluster has no backup schedule; give its nodes a [backup] section, see docs/operations/backup.md");
                 }
                 if let Some(hint) = quorum_hint(&response.nodes).or_else(|| upgrade_hint(&response.nodes)) {
                     context.output.note(&hint);

@@ -79,7 +79,7 @@ pub(super) async fn carry_out(
         && !credentials.use_tls(&global.endpoints)
         && global.endpoints.iter().any(is_exposed)
     {
-        output.note("warning: the token is sent in plaintext; see docs/security.md");
+        output.note("warning: the token is sent in plaintext; see docs/operations/security.md");
     }
     // These have their own clients.
     match &command {

@@ -292,7 +292,7 @@ fn configuration(
     let (data_dir, hash) = (toml::Value::String(data_dir), token::hash_text(token));
     let [client, peer, http] = [0, 1, 2].map(listen);
     let mut text = format!(
-        r#"# Every key is described in docs/configuration.md.
+        r#"# Every key is described in docs/operations/configuration.md.
 cluster = "{cluster}"
 node_id = {node_id}
 data_dir = {data_dir}

@@ -212,7 +212,7 @@ async fn warning(
     if survivor.is_quorum(running().map(|(id, ..)| id)) || running().any(|(.., node)| node.has_quorum) {
         return Err(BackupError::Refused(
             "the other members that run are a quorum, so a recovery would make two clusters that grant the same \
-             quotas; replace this node instead: see docs/operations.md"
+             quotas; replace this node instead: see docs/operations/operations.md"
                 .to_owned(),
         ));
     }

@@ -66,7 +66,7 @@ pub enum SmtpTls {
     Off,
 }
 
-/// One channel; docs/channels.md describes the keys.
+/// One channel; docs/reference/channels.md describes the keys.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelSettings {

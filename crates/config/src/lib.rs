@@ -1,8 +1,8 @@
 //! The settings of one node: a TOML file, over which the environment wins, over which flags win.
 //!
-//! Settings are validated once, here, and are plain data afterwards; `docs/configuration.md` describes every key. Start
-//! with [`load`]. Three modules turn settings into parts of a process: `tls`, `auth` and `telemetry`. The crate uses the
-//! names of the ledger and the codec's keys, and knows nothing of stores or Raft.
+//! Settings are validated once, here, and are plain data afterwards; `docs/operations/configuration.md` describes every
+//! key. Start with [`load`]. Three modules turn settings into parts of a process: `tls`, `auth` and `telemetry`. The
+//! crate uses the names of the ledger and the codec's keys, and knows nothing of stores or Raft.
 
 #![forbid(unsafe_code)]
 #![warn(unreachable_pub, clippy::unwrap_used)]
@@ -288,7 +288,7 @@ pub enum ConfigError {
         source: std::io::Error,
     },
     /// The file is not TOML, or has a key or a type that does not belong there.
-    #[error("parse configuration {}: {problem}\ndocs/configuration.md describes every key", path.display())]
+    #[error("parse configuration {}: {problem}\ndocs/operations/configuration.md describes every key", path.display())]
     Parse {
         /// The file.
         path: PathBuf,

@@ -146,7 +146,7 @@ fn a_file_that_is_not_there_is_named() {
 #[test]
 fn an_unknown_key_is_shown_with_its_line_in_every_table() {
     let top = message("node_id = 1\ndata", "node_id = 1\nnodeid = 1\ndata");
-    assert_tells(&top, &["node.toml", "line 4", "nodeid", "docs/configuration.md"]);
+    assert_tells(&top, &["node.toml", "line 4", "nodeid", "docs/operations/configuration.md"]);
     assert_tells(&message("[client]", "[client]\nport = 1"), &["port"]);
     assert_tells(&message("[peer]", "[peer]\nport = 1"), &["port"]);
     assert_tells(&message("[[members]]", "[[members]]\nname = \"a\""), &["name"]);

@@ -5,7 +5,7 @@
 //! changes nothing, reports every reason at once) and then *evolves* (folds the event into the
 //! state). Only events change state, so folding the events from revision 1 gives the state.
 //!
-//! A folder uses only those below it; docs/architecture.md has the picture.
+//! A folder uses only those below it; docs/internals/architecture.md has the picture.
 //!
 //! | folders | job |
 //! |---|---|

@@ -35,7 +35,7 @@ const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
 
 /// What a message about damaged data says after "this node must be replaced", which takes a quorum.
 pub const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
-    or `quorate backup restore`; see docs/operations.md";
+    or `quorate backup restore`; see docs/operations/operations.md";
 
 /// What every report of corruption says.
 const DAMAGED: &str = "is damaged";

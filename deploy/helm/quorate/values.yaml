@@ -1,4 +1,4 @@
-# docs/deployment.md is the guide. The chart needs Helm 3.17 or later.
+# docs/operations/deployment.md is the guide. The chart needs Helm 3.17 or later.
 
 # For a parent chart's `condition`. This chart does not read it.
 enabled: true
@@ -29,7 +29,7 @@ config: ""
 
 # Fixed after the first install.
 storage:
-  # If empty, the installed size, or 100Gi. See docs/sizing.md.
+  # If empty, the installed size, or 100Gi. See docs/operations/sizing.md.
   size: ""
   className: ""
 
@@ -57,7 +57,7 @@ auth:
   # With it, the SHA-256 of its admin token.
   adminTokenHash: ""
 
-# See docs/oidc.md. Further issuers go into `config`.
+# See docs/operations/oidc.md. Further issuers go into `config`.
 oidc:
   # The keys of the section [oidc], such as issuer, audience and client_id.
   provider: {}
@@ -124,7 +124,7 @@ networkPolicy:
   # To the HTTPS ports of both.
   monitoring: []
 
-# For the Prometheus Operator, which finds them by `labels`. See docs/metrics.md.
+# For the Prometheus Operator, which finds them by `labels`. See docs/operations/metrics.md.
 serviceMonitor:
   enabled: false
   labels: {}
@@ -137,7 +137,7 @@ bootstrap:
   resources:
     requests: {cpu: 50m, memory: 64Mi}
 
-# `quorate kube`; see docs/kubernetes.md.
+# `quorate kube`; see docs/integrations/kubernetes.md.
 webhook:
   enabled: false
   # Required: a name for this Kubernetes cluster, unique among those that share the ledger.
@@ -151,7 +151,8 @@ webhook:
   count: []
   # warn or refuse, for a pod that does not request a limited resource.
   missingRequests: warn
-  # Lets Jobs wait in the ledger's queue, and the webhook patch Jobs and delete pods. See docs/kubernetes-jobs.md.
+  # Lets Jobs wait in the ledger's queue, and the webhook patch Jobs and delete pods. See
+  # docs/integrations/kubernetes-jobs.md.
   queueJobs: false
   # Lets pods wait in that queue, and the webhook patch and delete pods and suspend their owners.
   queuePods: false

@@ -1,4 +1,4 @@
-//! Runs every command of the runbook in docs/operations.md, in the situation that it is written for.
+//! Runs every command of the runbook in docs/operations/operations.md, in the situation that it is written for.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -15,8 +15,8 @@ struct Runbook {
 
 impl Runbook {
     fn read() -> Self {
-        let page =
-            fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/operations.md")).expect("the page");
+        let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/operations/operations.md"))
+            .expect("the page");
         let runbook = page.split("\n## ").find(|section| section.starts_with("Runbook")).expect("a runbook");
         let symptom = |part: &str| {
             let block = |rest: &str| rest.split_once("```").expect("a block ends").0.to_owned();

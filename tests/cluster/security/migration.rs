@@ -1,4 +1,4 @@
-//! Runs the steps of docs/security.md from an open cluster to a closed one, while a client goes on working.
+//! Runs the steps of docs/operations/security.md from an open cluster to a closed one, while a client goes on working.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -30,7 +30,8 @@ fn blocks(section: &str, language: &str) -> VecDeque<String> {
 
 impl Guide {
     fn read(cluster: &Cluster) -> Self {
-        let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/security.md")).unwrap();
+        let page =
+            fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/operations/security.md")).unwrap();
         let section =
             page.split("\n## ").find(|section| section.starts_with("From an open cluster to a closed one"));
         let (section, directory) = (section.expect("the steps").to_owned(), Directory::new());

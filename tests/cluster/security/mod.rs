@@ -13,7 +13,7 @@
 //! | `provisioned` | a cluster made by `cluster new` |
 //! | `keys` | the life of a token on such a cluster; contexts |
 //! | `tls` | certificates of nodes and of clients |
-//! | `migration` | the steps of docs/security.md from an open cluster to a closed one |
+//! | `migration` | the steps of docs/operations/security.md from an open cluster to a closed one |
 
 pub mod api;
 mod audit;

@@ -1,4 +1,4 @@
-//! The limits on files, which docs/files.md states. Each is checked while reading, before memory is spent.
+//! The limits on files, which docs/reference/files.md states. Each is checked while reading, before memory is spent.
 
 use super::problem::{Position, Problem};
 

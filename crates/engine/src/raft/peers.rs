@@ -329,7 +329,7 @@ impl Interceptor for Recognize {
                 "node {} knows node {me} with other data than this: the data that node {me} joined the cluster \
                  with was lost, and with it what others count on, so its id cannot be used again; remove it \
                  (quorate cluster remove {me}) and add a node with a new id, or bring the lost data directory \
-                 back; see docs/operations.md",
+                 back; see docs/operations/operations.md",
                 said(FROM)
             );
             self.faults.report(&problem);

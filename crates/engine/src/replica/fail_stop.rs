@@ -21,7 +21,7 @@ impl Replica {
                  remedy: install a release with the fix and start the nodes, which loses nothing; or stop all nodes, \
                  and give up this entry and all later ones on one of them:\n  \
                  quorate recover --before-entry {index} --config NODE.toml\n\
-                 see \"A log entry stops the nodes\" in docs/operations.md",
+                 see \"A log entry stops the nodes\" in docs/operations/operations.md",
                 entry = EntrySummary::new(id, Some(payload)),
                 index = id.index,
             )

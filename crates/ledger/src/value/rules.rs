@@ -103,5 +103,5 @@ pub const LABEL_CAPS: Since = Since(15);
 pub const RECEIPTS: Since = Since(15);
 /// Utilization leaves out the credits that were spent before the last top-up.
 pub(crate) const TOP_UP_UTILIZATION: Since = Since(15);
-/// Pools keep the promises of docs/sharing.md, with guests, remembered use and bookings that preempt.
+/// Pools keep the promises of docs/reference/sharing.md, with guests, remembered use and bookings that preempt.
 pub const FAIR_SHARING: Since = Since(15);

@@ -24,7 +24,7 @@ const ANSWER: Duration = Duration::from_secs(2);
     "the data directory of node {me} is empty, but node {other} says that the cluster was formed long ago; \
      with its data this node has lost what others count on, so its id cannot be used again: \
      remove it (quorate cluster remove {me}) and add a node with a new id, \
-     or bring the lost data directory back; see docs/operations.md"
+     or bring the lost data directory back; see docs/operations/operations.md"
 )]
 pub struct LostData {
     me: NodeId,

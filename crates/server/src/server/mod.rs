@@ -107,10 +107,10 @@ pub enum ServerError {
     #[error(transparent)]
     Start(#[from] raft::StartError),
     /// Its certificates or its OIDC settings cannot be used.
-    #[error("{0}; see docs/security.md")]
+    #[error("{0}; see docs/operations/security.md")]
     Security(String),
     /// A channel of its configuration cannot be used.
-    #[error("{0}; see docs/channels.md")]
+    #[error("{0}; see docs/reference/channels.md")]
     Channel(String),
     /// Something broke while it ran.
     #[error("fault: {0}; the node stops rather than serve on top of it")]

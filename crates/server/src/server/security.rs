@@ -96,6 +96,6 @@ impl Protection {
                 format!("no mutual TLS beyond loopback ({keys}): whoever reaches it can act as a node")
             }),
         ];
-        warnings.into_iter().flatten().map(|warning| warning + "; see docs/security.md").collect()
+        warnings.into_iter().flatten().map(|warning| warning + "; see docs/operations/security.md").collect()
     }
 }

@@ -1,4 +1,4 @@
-# Alerting rules for Quorate. See docs/metrics.md; deploy/monitoring/alerts.test.yml has their tests.
+# Alerting rules for Quorate. See docs/operations/metrics.md; deploy/monitoring/alerts.test.yml has their tests.
 groups:
   - name: quorate-availability
     rules:
@@ -9,7 +9,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} does not answer scrapes."
-          runbook: docs/operations.md#runbook
+          runbook: docs/operations/operations.md#runbook
 
       # A leader that has lost its followers still calls itself leader.
       - alert: QuorateMajorityDown
@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: "No majority of the nodes of cluster {{ $labels.cluster }} answers scrapes."
-          runbook: docs/operations.md#there-is-no-leader
+          runbook: docs/operations/operations.md#there-is-no-leader
 
       # Not by roles: a leader keeps its role without a quorum, and its scrape may be the one that fails.
       - alert: QuorateNoLeader
@@ -29,7 +29,7 @@ groups:
           severity: critical
         annotations:
           summary: "Cluster {{ $labels.cluster }} has no leader with a majority, and decides nothing."
-          runbook: docs/operations.md#there-is-no-leader
+          runbook: docs/operations/operations.md#there-is-no-leader
 
       - alert: QuorateNodeWithoutLeader
         expr: quorate_ready == 0 and on (cluster) max by (cluster) (quorate_ready) == 1
@@ -38,7 +38,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} is cut off from the leader."
-          runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+          runbook: docs/operations/operations.md#when-nodes-cannot-reach-each-other
 
       # A rolling restart of three nodes takes up to three elections.
       - alert: QuorateLeaderFlapping
@@ -47,7 +47,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.cluster }} has had more than 5 elections in 15 minutes."
-          runbook: docs/operations.md#leader-failover
+          runbook: docs/operations/operations.md#leader-failover
 
       - alert: QuorateNodeProblem
         expr: quorate_has_problem == 1
@@ -56,7 +56,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} reports a problem: see `quorate cluster status`."
-          runbook: docs/operations.md#runbook
+          runbook: docs/operations/operations.md#runbook
 
       - alert: QuoratePanics
         expr: increase(quorate_panics_total[15m]) > 0
@@ -64,7 +64,7 @@ groups:
           severity: warning
         annotations:
           summary: "A read or a projection has panicked on {{ $labels.instance }}: see its log."
-          runbook: docs/reads.md#when-a-read-panics
+          runbook: docs/reference/reads.md#when-a-read-panics
 
       # QuorateNodeProblem warns earlier. Lower the bound for certificates that live only days.
       - alert: QuorateCertificateExpiring
@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within 7 days, or has expired."
-          runbook: docs/security.md#renewing-certificates
+          runbook: docs/operations/security.md#renewing-certificates
 
   # A lag is compared with recent progress, so that one rule fits an idle cluster and a busy one.
   - name: quorate-lag
@@ -86,7 +86,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.peer }} is over a minute behind the leader {{ $labels.instance }}."
-          runbook: docs/operations.md#when-nodes-cannot-reach-each-other
+          runbook: docs/operations/operations.md#when-nodes-cannot-reach-each-other
 
       - alert: QuorateApplyLag
         expr: quorate_apply_lag_entries > delta(quorate_raft_applied_index[1m])
@@ -95,7 +95,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} is over a minute behind in applying its log."
-          runbook: docs/operations.md#monitoring
+          runbook: docs/operations/operations.md#monitoring
 
       - alert: QuorateProjectionLag
         expr: quorate_projection_lag_events > ignoring (projection) group_left delta(quorate_revision[5m])
@@ -104,7 +104,7 @@ groups:
           severity: warning
         annotations:
           summary: "Projection {{ $labels.projection }} on {{ $labels.instance }} is over 5 minutes behind."
-          runbook: docs/projections.md#consistency-and-flushing
+          runbook: docs/reference/projections.md#consistency-and-flushing
 
   - name: quorate-storage
     rules:
@@ -116,7 +116,7 @@ groups:
           severity: warning
         annotations:
           summary: "The 99th percentile of log syncs on {{ $labels.instance }} is over 50 ms."
-          runbook: docs/operations.md#leader-failover
+          runbook: docs/operations/operations.md#leader-failover
 
       - alert: QuorateDiskFillingUp
         expr: predict_linear(quorate_disk_free_bytes[6h], 24 * 3600) < 0
@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "At this rate the data disk of {{ $labels.instance }} is full within a day."
-          runbook: docs/operations.md#low-disk-space
+          runbook: docs/operations/operations.md#low-disk-space
 
       - alert: QuorateDiskNearlyFull
         expr: quorate_disk_nearly_full == 1
@@ -134,7 +134,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} has less free space than disk.reserve_bytes."
-          runbook: docs/operations.md#low-disk-space
+          runbook: docs/operations/operations.md#low-disk-space
 
       - alert: QuorateArchiveFailing
         expr: max by (cluster) (quorate_archive_failing) == 1
@@ -143,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: "The archive of cluster {{ $labels.cluster }} is failing."
-          runbook: docs/archive.md#failures
+          runbook: docs/operations/archive.md#failures
 
       - alert: QuorateBackupOverdue
         expr: quorate_last_backup_age_seconds > 2 * quorate_backup_interval_seconds
@@ -152,7 +152,7 @@ groups:
           severity: warning
         annotations:
           summary: "The newest backup of {{ $labels.instance }} is older than two intervals."
-          runbook: docs/operations.md#a-scheduled-backup-fails
+          runbook: docs/operations/operations.md#a-scheduled-backup-fails
 
       # A node that starts makes up for the current interval, however long that is.
       - alert: QuorateBackupMissing
@@ -162,7 +162,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} has a backup schedule, and no backup since it started."
-          runbook: docs/operations.md#a-scheduled-backup-fails
+          runbook: docs/operations/operations.md#a-scheduled-backup-fails
 
   - name: quorate-channels
     rules:
@@ -173,7 +173,7 @@ groups:
           severity: warning
         annotations:
           summary: "Channel {{ $labels.channel }} has a notification that is over 10 minutes old."
-          runbook: docs/channels.md#a-channel-fails
+          runbook: docs/reference/channels.md#a-channel-fails
 
   - name: quorate-commands
     rules:
@@ -186,7 +186,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.cluster }} sheds over 1% of its commands."
-          runbook: docs/operations.md#overload-and-backpressure
+          runbook: docs/operations/operations.md#overload-and-backpressure
 
       # Longer than the range, so that a single failover does not fire it.
       - alert: QuorateUnknownOutcomes
@@ -196,7 +196,7 @@ groups:
           severity: warning
         annotations:
           summary: "Commands to cluster {{ $labels.cluster }} keep ending without a known outcome."
-          runbook: docs/operations.md#leader-failover
+          runbook: docs/operations/operations.md#leader-failover
 
       - alert: QuorateKeyTableFillingUp
         expr: min by (cluster) (quorate_key_table_full_in_seconds) < 6 * 3600
@@ -205,7 +205,7 @@ groups:
           severity: warning
         annotations:
           summary: "At this rate the idempotency key table of cluster {{ $labels.cluster }} is full within 6 hours."
-          runbook: docs/idempotency.md#a-full-table
+          runbook: docs/reference/idempotency.md#a-full-table
 
       - alert: QuorateKeyTableNearlyFull
         expr: max by (cluster) (quorate_key_table_used / quorate_key_table_capacity) >= 0.9
@@ -214,7 +214,7 @@ groups:
           severity: warning
         annotations:
           summary: "The idempotency key table of cluster {{ $labels.cluster }} is at least 90% full."
-          runbook: docs/idempotency.md#a-full-table
+          runbook: docs/reference/idempotency.md#a-full-table
 
   - name: quorate-quotas
     rules:
@@ -225,7 +225,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.entity_id }} has taken {{ $value }}% of its {{ $labels.resource_type }}."
-          runbook: docs/quotas.md#limits
+          runbook: docs/reference/quotas.md#limits
 
       - alert: QuotaDenying
         expr: sum by (cluster, entity_id, resource_type, level) (rate(quota_violations_total[5m])) > 0
@@ -234,7 +234,7 @@ groups:
           severity: info
         annotations:
           summary: "The {{ $labels.resource_type }} quota of {{ $labels.entity_id }} keeps denying requests."
-          runbook: docs/quotas.md#reading-a-denial
+          runbook: docs/reference/quotas.md#reading-a-denial
 
       - alert: QuotaPreemptionOverdue
         expr: max by (cluster) (quorate_overdue_holds) > 0
@@ -243,7 +243,7 @@ groups:
           severity: warning
         annotations:
           summary: "Preempted holds of cluster {{ $labels.cluster }} have outlasted their notice, and block guarantees."
-          runbook: docs/metrics.md#overdue-holds
+          runbook: docs/operations/metrics.md#overdue-holds
 
   - name: quorate-envoy
     rules:
@@ -256,7 +256,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.cluster }} leaves over 1% of Envoy's calls undecided."
-          runbook: docs/envoy.md#during-a-failover
+          runbook: docs/integrations/envoy.md#during-a-failover
 
       - alert: QuorateEnvoyRejecting
         expr: |
@@ -267,7 +267,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.cluster }} rejects over 1% of Envoy's calls for other reasons than a limit."
-          runbook: docs/envoy.md#answers
+          runbook: docs/integrations/envoy.md#answers
 
   - name: quorate-webhook
     rules:
@@ -279,7 +279,7 @@ groups:
           severity: critical
         annotations:
           summary: "No replica of the webhook of {{ $labels.cluster }} is ready."
-          runbook: docs/kubernetes.md#failures
+          runbook: docs/integrations/kubernetes.md#failures
 
       - alert: QuorateWebhookFailing
         expr: |
@@ -290,7 +290,7 @@ groups:
           severity: critical
         annotations:
           summary: "The webhook of {{ $labels.cluster }} cannot decide over 1% of its admissions."
-          runbook: docs/kubernetes.md#failures
+          runbook: docs/integrations/kubernetes.md#failures
 
       - alert: QuorateWebhookSlow
         expr: histogram_quantile(0.99, sum by (cluster, le) (rate(quorate_kube_admission_seconds_bucket[5m]))) > 1
@@ -299,7 +299,7 @@ groups:
           severity: warning
         annotations:
           summary: "The 99th percentile of admissions in {{ $labels.cluster }} is over a second."
-          runbook: docs/kubernetes.md#failures
+          runbook: docs/integrations/kubernetes.md#failures
 
       - alert: QuorateWebhookErrors
         expr: sum by (cluster) (rate(quorate_kube_errors_total[10m])) > 0
@@ -308,7 +308,7 @@ groups:
           severity: warning
         annotations:
           summary: "Watches or repairs in {{ $labels.cluster }} keep failing: see the webhook's log."
-          runbook: docs/kubernetes.md#failures
+          runbook: docs/integrations/kubernetes.md#failures
 
       # cert-manager renews a certificate of 90 days when 30 are left.
       - alert: QuorateWebhookCertificateExpiring
@@ -318,4 +318,4 @@ groups:
           severity: warning
         annotations:
           summary: "The certificate of the webhook of {{ $labels.cluster }} expires within 21 days."
-          runbook: docs/deployment.md#certificates-and-tokens
+          runbook: docs/operations/deployment.md#certificates-and-tokens

@@ -6,7 +6,7 @@
 //! | `laws` | the checks of each event and of a queue at rest, with the exact rules of version 14 |
 //! | `trial` | runs a script under the laws, and shrinks one that fails |
 //! | `random` | random trees and commands |
-//! | `promises` | the promises of docs/sharing.md, under endless arrivals |
+//! | `promises` | the promises of docs/reference/sharing.md, under endless arrivals |
 //! | `replay` | the waits of a load, in virtual time |
 //! | `kueue` | the cases of Kueue's unit tests |
 //! | `fairness` | the shares of backlogged teams over time |

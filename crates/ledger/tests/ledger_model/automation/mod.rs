@@ -1,5 +1,5 @@
-//! Rules, autoscaling and alerts under random commands. The oracles follow docs/assignment.md, docs/autoscaling.md
-//! and docs/alerts.md, and have no indexes, deadlines or budgets.
+//! Rules, autoscaling and alerts under random commands. The oracles follow docs/reference/assignment.md,
+//! docs/reference/autoscaling.md and docs/reference/alerts.md, and have no indexes, deadlines or budgets.
 //!
 //! | file | subject |
 //! |---|---|

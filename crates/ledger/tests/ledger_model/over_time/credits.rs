@@ -1,4 +1,4 @@
-//! Credits, a cap and actual use against docs/credits.md, one unit and one second at a time.
+//! Credits, a cap and actual use against docs/reference/credits.md, one unit and one second at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Periods, rates, prices and bookings under random commands. The oracles follow docs/time.md, docs/cost.md and
-//! docs/bookings.md, take every step of time, and share no code with the ledger.
+//! Periods, rates, prices and bookings under random commands. The oracles follow docs/reference/time.md,
+//! docs/reference/cost.md and docs/reference/bookings.md, take every step of time, and share no code with the ledger.
 //!
 //! | file | subject |
 //! |---|---|

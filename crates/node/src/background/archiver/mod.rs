@@ -189,7 +189,10 @@ impl Archiver {
         match self.prover.proof(Claim::Edge(0), Some(name.last), deadline()).await {
             Ok(own) if own.root == root => Ok(()),
             Err(error) if error.kind != crate::ErrorKind::Invalid => Err(error.into()),
-            _ => Err(format!("the segment {name} is of another history; see docs/archive.md").into()),
+            _ => {
+                Err(format!("the segment {name} is of another history; see docs/operations/archive.md")
+                    .into())
+            }
         }
     }
 

@@ -335,7 +335,7 @@ impl Addresses {
             |id| format!("node {id}{}", if outdated.contains(&id) { ", which must be upgraded" } else { "" });
         Err(format!(
             "node {me} waits for more voters to accept its new address {address} (missing: {}); see \"Changing \
-             addresses\" in docs/operations.md",
+             addresses\" in docs/operations/operations.md",
             missing.map(name).collect::<Vec<_>>().join(", ")
         ))
     }

@@ -151,6 +151,7 @@ pub(super) fn other_data(id: NodeId) -> String {
 pub(super) fn duplicate(id: NodeId, address: &str) -> String {
     format!(
         "node {id} already runs at {address}, and this process has a copy of its data; a member must never run \
-         twice: stop the node before you copy its data directory, and start only the copy; see docs/operations.md"
+         twice: stop the node before you copy its data directory, and start only the copy; \
+         see docs/operations/operations.md"
     )
 }

@@ -119,7 +119,7 @@ impl Addresses {
             Found::Nobody(_) => Some(format!(
                 "node {id} has moved to {address}, and this data directory has no record of that; if the node ran \
                  there on a copy, start only that copy; if it ran there on this directory, start it at {address} \
-                 again and let it catch up before it moves on; see docs/operations.md"
+                 again and let it catch up before it moves on; see docs/operations/operations.md"
             )),
             found => found.is_other_than(process.incarnation).then(|| duplicate(id, address)),
         }
@@ -137,7 +137,7 @@ impl Addresses {
         if is_behind(own.membership, rival.committed) || is_behind(self.last_log_id(), rival.membership) {
             self.stop(format!(
                 "node {} also runs on a newer data directory, which has superseded this one; do not start this one \
-                 again; see docs/operations.md",
+                 again; see docs/operations/operations.md",
                 self.context.id
             ));
         }

@@ -30,7 +30,7 @@ pub(super) fn redirect_to_tls(request: &Request) -> Option<Response> {
     }
     if forwarded::may_loop(request.headers()) {
         let detail = "this port requires TLS; a proxy must connect with TLS, or be in proxy.trusted and send \
-                      X-Forwarded-Proto: https; see docs/proxy.md";
+                      X-Forwarded-Proto: https; see docs/operations/proxy.md";
         return Some(Problem::new(StatusCode::FORBIDDEN, "TLS_REQUIRED", detail).into_response());
     }
     let host = super::guard::authority(request).unwrap_or("localhost");

@@ -1,4 +1,4 @@
-//! The promises of docs/sharing.md, under endless arrivals and a tenant that tries for more.
+//! The promises of docs/reference/sharing.md, under endless arrivals and a tenant that tries for more.
 //!
 //! `QUORATE_POOL_SEED` sets the first seed, and `QUORATE_POOL_TREES` the number of runs.
 

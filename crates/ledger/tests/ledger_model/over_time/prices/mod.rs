@@ -1,8 +1,8 @@
 //! The ledger beside the oracle for cost: the same answers, and the same figures of every budget at every scope, to
 //! the last decimal.
 //!
-//! The oracle charges what has accrued wherever docs/cost.md names the moment. It takes only the moments of further
-//! charges from the ledger's events, never an amount, and they must not be more than an hour apart.
+//! The oracle charges what has accrued wherever docs/reference/cost.md names the moment. It takes only the moments of
+//! further charges from the ledger's events, never an amount, and they must not be more than an hour apart.
 
 mod oracle;
 mod random;
