@@ -425,7 +425,7 @@ tests:
           - exp_labels: {severity: info, cluster: a, entity_id: acme, resource_type: vcpus, level: org}
             exp_annotations:
               summary: "The vcpus quota of acme keeps denying requests."
-              runbook: docs/reference/quotas.md#reading-a-denial
+              runbook: docs/reference/holds.md#reading-a-denial
 
   - name: a channel is stuck, and another only on a node that lags
     interval: 1m

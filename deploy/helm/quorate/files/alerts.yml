@@ -234,7 +234,7 @@ groups:
           severity: info
         annotations:
           summary: "The {{ $labels.resource_type }} quota of {{ $labels.entity_id }} keeps denying requests."
-          runbook: docs/reference/quotas.md#reading-a-denial
+          runbook: docs/reference/holds.md#reading-a-denial
 
       - alert: QuotaPreemptionOverdue
         expr: max by (cluster) (quorate_overdue_holds) > 0
