@@ -120,6 +120,11 @@ def valid_request(url, tenant, operation):
         request = {"lines": [calls], "lease": True, "ttl": "1h", "key": f"{root}-lease"}
         lease = call("POST", f"{url}/api/v1/holds", request).json()
         variables |= {"hold_id": lease["hold_id"], "hold_key": request["key"]}
+    if name.endswith("Increase"):
+        call("POST", f"{url}/api/v1/quotas", {"scope": f"{root}/ml", "resource": "memory_gb", "limit": "32"}, status=201)
+        if name != "AskIncrease":
+            request = {"scope": f"{root}/ml", "resource": "memory_gb", "amount": "64", "reason": "launch"}
+            variables["increase_id"] = call("POST", f"{url}/api/v1/increases", request).json()["increase_id"]
     grant = {"role": "viewer", "scope": f"{root}/ml"}
     if name in ("RotateApiKey", "RevokeApiKey"):
         call("POST", f"{url}/api/v1/auth/keys", grant | {"name": variables["name"]})

@@ -45,6 +45,8 @@ def test_the_examples_run_in_order(node: Nodes, tmp_path: Path) -> None:
     script = script.replace(" 23 ", r""" $(grep -oP '"revision":\K\d+' override.json) """)
     script = script.replace("--key request-81", "--key request-81 --output json >charge.json")
     script = re.sub(r"(?<= )81\b", lambda _: r"""$(grep -oP '"charge_id":\K\d+' charge.json)""", script)
+    script = script.replace('"launch week"', '"launch week" --output json >increase.json')
+    script = re.sub(r"(?<= )57\b", lambda _: r"""$(grep -oP '"increase_id":\K\d+' increase.json)""", script)
     revision = """quorate scope get acme --output json | grep -oP '"revision":\\K\\d+' | sort -n | tail -n 1"""
     script = script.replace("quorate reconcile", f"echo revision: $({revision}) >>inventory.yaml\nquorate reconcile")
     run_script(script, node.env | {"QUORATE_TOKEN": node.json("auth", "init")["token"]}, tmp_path)

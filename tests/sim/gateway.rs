@@ -65,6 +65,24 @@ pub fn opening() -> Vec<Command> {
     ]
 }
 
+/// Asks for more tokens, or decides the last request. Many requests lapse, and many raises end.
+pub fn increase(random: &mut SmallRng, increase_id: u64, now: u64) -> Command {
+    let reason = "launch".to_owned();
+    match random.random_range(0..7) {
+        0..3 => Command::AskIncrease(AskIncreaseRequest {
+            scope: GATEWAY.into(),
+            resource: TOKENS.into(),
+            amount: random.random_range(1_000_001..2_000_000).to_string(),
+            until_ms: now + random.random_range(500..3_000),
+            reason,
+            ..Default::default()
+        }),
+        3 => Command::DenyIncrease(DenyIncreaseRequest { increase_id, reason, ..Default::default() }),
+        4 => Command::WithdrawIncrease(WithdrawIncreaseRequest { increase_id, ..Default::default() }),
+        _ => Command::ApproveIncrease(ApproveIncreaseRequest { increase_id, ..Default::default() }),
+    }
+}
+
 /// Opens a lease, or reports on a recent one. Many expire.
 pub fn lease(random: &mut SmallRng, leases: &[u64]) -> Command {
     let (ttl_ms, close) = (Some(random.random_range(200..2_000)), random.random_ratio(1, 4));

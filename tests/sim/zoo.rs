@@ -83,6 +83,7 @@ pub struct Keeper {
     /// The holds of the gateway; most are closed.
     calls: Vec<u64>,
     leases: Vec<u64>,
+    last_increase: u64,
     /// The holds and waiters of the pool; most are closed.
     jobs: Vec<u64>,
 }
@@ -113,6 +114,7 @@ impl Keeper {
             has_garden,
             calls: Vec::new(),
             leases: Vec::new(),
+            last_increase: 0,
             jobs: Vec::new(),
         }
     }
@@ -137,6 +139,7 @@ impl Keeper {
                 if self.rounds_at_13 == 0 {
                     commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
                     commands.push(gateway::lease(&mut self.random, &self.leases));
+                    commands.push(gateway::increase(&mut self.random, self.last_increase, now_ms()));
                     commands.extend((0..count).map(|_| pool::next(&mut self.random, &self.jobs)));
                     commands.extend(fair.extension(&mut self.random, now_ms()));
                     commands.iter_mut().for_each(|command| Fair::add_flags(&mut self.random, command));
@@ -284,6 +287,7 @@ impl Keeper {
             Some(Command::SetQuota(set)) if made && set.effective_at_ms > 0 => {
                 self.schedules.push((set.scope, set.resource, result.revision));
             }
+            Some(Command::AskIncrease(_)) if made => self.last_increase = result.revision,
             Some(Command::DeleteResource(_)) => self.has_keys |= result.revision > 0,
             Some(Command::OverrideQuota(set)) if made => {
                 self.schedules.push((set.scope, set.resource, result.revision));

@@ -169,6 +169,10 @@ fn quota_event(event: &v1::Event, body: &Body) -> Option<String> {
                 switched.schedule_id, switched.version
             )
         }
+        Body::IncreaseChanged(it) => {
+            let text = it.increase.as_deref().map(super::increase::event_text).unwrap_or_default();
+            format!("{}: {text}{}", quota(it.scope_id, it.resource_id), drain(&it.drain))
+        }
         Body::ClockEnded(ended) => {
             let clock = match ended.clock() {
                 v1::ClockKind::Grace => "grace",
@@ -610,6 +614,7 @@ mod tests {
             Body::CreditActivated(Default::default()),
             Body::CreditLapsed(Default::default()),
             Body::CreditProlonged(Default::default()),
+            Body::IncreaseChanged(Default::default()),
             Body::CreditReduced(Default::default()),
             Body::InvoicesEnabled(Default::default()),
             Body::InvoicesDisabled(Default::default()),

@@ -34,6 +34,7 @@ mod failure;
 mod flags;
 mod help;
 mod hold;
+mod increase;
 mod insight;
 mod invoice;
 mod job;
@@ -240,6 +241,9 @@ pub enum Command {
     /// Close the months of customers, and show their statements
     #[command(subcommand)]
     Invoice(invoice::InvoiceCommand),
+    /// Ask for more quota, and decide such requests
+    #[command(subcommand)]
+    Increase(increase::IncreaseCommand),
     /// Set and show prices
     #[command(subcommand)]
     Price(price::PriceCommand),

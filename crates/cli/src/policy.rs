@@ -53,6 +53,12 @@ pub(super) struct PolicyArgs {
         value_parser = clap::builder::BoolishValueParser::new()
     )]
     allow_transfer: Option<bool>,
+    /// Approve requests for more quota at once, up to this limit; or 'none'
+    #[arg(long, value_name = "AMOUNT", value_parser = arguments::amount_or_none)]
+    auto_approve: Option<String>,
+    /// The longest raise that --auto-approve gives, such as 7d [default: no bound]
+    #[arg(long, value_name = "DURATION", value_parser = arguments::span_or_none, requires = "auto_approve")]
+    auto_approve_for: Option<u64>,
     #[command(flatten)]
     pub(super) time: TimeArgs,
     #[command(flatten)]
@@ -117,6 +123,7 @@ impl PolicyArgs {
             ("default_ttl_ms", self.default_ttl.is_some()),
             ("max_ttl_ms", self.max_ttl.is_some()),
             ("allow_transfer", self.allow_transfer.is_some()),
+            ("auto_approve", self.auto_approve.is_some()),
         ];
         let mut fields: Vec<_> =
             said.iter().filter(|(_, said)| *said).map(|(name, _)| (*name).to_owned()).collect();
@@ -132,6 +139,9 @@ impl PolicyArgs {
             default_ttl_ms: self.default_ttl.unwrap_or_default(),
             max_ttl_ms: self.max_ttl.unwrap_or_default(),
             allow_transfer: self.allow_transfer.unwrap_or_default(),
+            auto_approve: self.auto_approve.filter(|up_to| !up_to.is_empty()).map(|up_to| {
+                Box::new(v1::AutoApprove { up_to, for_ms: self.auto_approve_for.unwrap_or_default() })
+            }),
             ..self.time.policy(&mut fields)
         };
         (self.sharing.add_to(policy, &mut fields), fields)
@@ -168,6 +178,7 @@ pub(super) fn policy_text(policy: &v1::Policy) -> String {
     words.extend(rate_text(policy).map(|text| format!("rate {text}")));
     words.extend(policy.count_denials.then(|| "denials counted".to_owned()));
     words.extend(autoscale_text(policy).map(|text| format!("autoscale {text}")));
+    words.extend(auto_approve_text(policy).map(|text| format!("auto-approve {text}")));
     words.join(", ")
 }
 
@@ -207,6 +218,7 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "max_run_ms" => policy.max_run_ms.map(span_text),
             "half_life_ms" => policy.half_life_ms.map(span_text),
             "autoscale" => autoscale_text(policy),
+            "auto_approve" => auto_approve_text(policy),
             "carry_overage" => Some(policy.carry_overage.to_string()),
             "count_denials" => Some(policy.count_denials.to_string()),
             _ => Some("something that this program does not know".to_owned()),
@@ -215,6 +227,14 @@ pub(super) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
         format!("{name} to {}", value.unwrap_or_else(|| "none".to_owned()))
     });
     format!("change {}", changes.collect::<Vec<_>>().join(", "))
+}
+
+/// "up to 16 for 7 d".
+pub(super) fn auto_approve_text(policy: &v1::Policy) -> Option<String> {
+    policy.auto_approve.as_ref().map(|it| match it.for_ms {
+        0 => format!("up to {}", it.up_to),
+        ms => format!("up to {} for {}", it.up_to, span_text(ms)),
+    })
 }
 
 /// "16 (grace 1 d)"; none without a soft limit.
@@ -301,7 +321,7 @@ pub(super) mod tests {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
                      --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
                      --rate none --count-denials --cap 1/day,a=b --cap none --rate-refund --guarantee none --weight 2 --notice 0s \
-                     --max-run 1h --half-life none";
+                     --max-run 1h --half-life none --auto-approve 9";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::output::descriptor::<v1::Policy>().expect("described");

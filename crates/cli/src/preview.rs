@@ -84,7 +84,7 @@ told! {
     CompactEventsResponse SetPriceResponse CreateBookingResponse.notes ApiKeyResponse
     ChangeResponse.notes ResizeResponse.notes ScopeChangeResponse.notes QuotaChangeResponse.notes
     ApplyTemplateResponse.notes TemplateChangeResponse.notes CommitResponse.notes ConsumeResponse.notes
-    CreditChangeResponse.notes ReportLeaseResponse
+    CreditChangeResponse.notes IncreaseResponse.notes ReportLeaseResponse
 }
 
 /// Whether the event at a revision says that what was asked for was so already.

@@ -31,7 +31,7 @@ pub enum QuotaCommand {
     Reset(ChangeArgs),
     /// Override the limit temporarily
     Override(OverrideArgs),
-    /// Cancel a scheduled change, an override or a loan; an active one ends at once
+    /// Cancel a scheduled change, an override, a loan or a raise; an active one ends at once
     Cancel(CancelArgs),
     /// Transfer or lend a part of a limit to a sibling scope
     Transfer(TransferArgs),

@@ -8,6 +8,7 @@ use quorate_client::{ClientError, v1};
 use quorate_describe::{lock_text, rule_text};
 
 use super::automation::text::autoscale_text;
+use super::increase::raise_text;
 use super::output::{fields, or_dash, table};
 use super::pages::{Extent, Page};
 use super::policy::{change_text, limit_text};
@@ -106,6 +107,11 @@ pub(super) fn details(quota: &v1::Quota, now_ms: u64) -> String {
     rows.extend(sharing_rows(policy, quota.share.as_ref()));
     let mut said = |name: &'static str, text: Option<String>| rows.extend(text.map(|text| (name, text)));
     said("accruing", counters.accruing.clone());
+    said(
+        "raised to",
+        quota.raised.as_ref().map(|it| format!("{} (increase {})", raise_text(it), it.increase_id)),
+    );
+    said("auto-approve", policy::auto_approve_text(policy));
     said("autoscale", autoscale_text(policy));
     said("period", period_text(policy));
     if let Some(period) = &quota.period {
@@ -285,6 +291,7 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     }
     let enforcement = quota.policy.as_ref().and_then(|policy| policy::enforcement_text(policy.enforcement()));
     notes.extend(enforcement.map(str::to_owned));
+    notes.extend(quota.raised.as_ref().map(|raise| format!("raised to {}", raise_text(raise))));
     if let Some(autoscale) = quota.policy.as_ref().and_then(|policy| policy.autoscale.as_ref()) {
         let shadow = if autoscale.shadow { " in shadow" } else { "" };
         notes.push(format!("autoscale {}..{}{shadow}", autoscale.min, autoscale.max));

@@ -107,11 +107,11 @@ fn times(message: &mut Message) -> Vec<(&'static str, &mut u64, &mut u64)> {
         Message::ExtendBooking(message) => {
             vec![("end_ms", &mut message.end_ms, &mut message.end_from_now_ms)]
         }
-        Message::AmendCredit(message) => {
-            vec![("until_ms", &mut message.until_ms, &mut message.until_from_now_ms)]
-        }
-        Message::TransferQuota(message) => {
-            vec![("until_ms", &mut message.until_ms, &mut message.until_from_now_ms)]
+        Message::AmendCredit(v1::AmendCreditRequest { until_ms, until_from_now_ms, .. })
+        | Message::AskIncrease(v1::AskIncreaseRequest { until_ms, until_from_now_ms, .. })
+        | Message::ApproveIncrease(v1::ApproveIncreaseRequest { until_ms, until_from_now_ms, .. })
+        | Message::TransferQuota(v1::TransferQuotaRequest { until_ms, until_from_now_ms, .. }) => {
+            vec![("until_ms", until_ms, until_from_now_ms)]
         }
         _ => Vec::new(),
     }

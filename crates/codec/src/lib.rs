@@ -29,6 +29,7 @@ pub mod fields;
 pub mod headroom;
 mod hold;
 pub mod idempotency;
+pub mod increase;
 pub mod invoice;
 pub mod json;
 pub mod keys;

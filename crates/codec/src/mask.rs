@@ -62,6 +62,7 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::Notice => policy.notice_ms = said.notice_ms,
             PolicyField::MaxRun => policy.max_run_ms = said.max_run_ms,
             PolicyField::HalfLife => policy.half_life_ms = said.half_life_ms,
+            PolicyField::AutoApprove => policy.auto_approve.clone_from(&said.auto_approve),
             PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
         }
     }

@@ -2,7 +2,7 @@
 
 use quorate_ledger::command::NewPolicy;
 use quorate_ledger::tree::{
-    Bucket, Cap, CapSelector, CapUse, LabelCap, Meter, Pacing, PeriodUse, Rate, Sharing, Timing,
+    AutoApprove, Bucket, Cap, CapSelector, CapUse, LabelCap, Meter, Pacing, PeriodUse, Rate, Sharing, Timing,
 };
 use quorate_ledger::value::{Anchor, Every, MAX_DEFICIT, Window, Zone, parse_span, span_text};
 use quorate_ledger::{Malformed, ResourceId};
@@ -73,7 +73,12 @@ pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<
     let decimal = |name: &str, text: &str| {
         said(text).map(|text| number::parse_of(|| format!("{field}.{name}"), text)).transpose()
     };
+    let auto_approve = |it: &v1::AutoApprove| {
+        number::parse(&format!("{field}.auto_approve.up_to"), &it.up_to)
+            .map(|up_to| AutoApprove { up_to, for_ms: (it.for_ms > 0).then_some(it.for_ms) })
+    };
     Ok(Pacing {
+        auto_approve: message.auto_approve.as_deref().map(auto_approve).transpose()?,
         caps: message.caps.iter().enumerate().map(cap).collect::<Result<_, Malformed>>()?,
         label_caps: message.label_caps.iter().enumerate().map(label_cap).collect::<Result<_, Malformed>>()?,
         rate_refund: message.rate_refund,
@@ -121,6 +126,9 @@ pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy
         notice_ms: pacing.sharing.notice_ms,
         max_run_ms: pacing.sharing.max_run_ms,
         half_life_ms: pacing.sharing.half_life_ms,
+        auto_approve: pacing.auto_approve.map(|it| {
+            Box::new(v1::AutoApprove { up_to: number::write(it.up_to), for_ms: it.for_ms.unwrap_or(0) })
+        }),
         autoscale: timing.autoscale.as_deref().map(encode_autoscale).map(Box::new),
         ..Default::default()
     }

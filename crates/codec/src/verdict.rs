@@ -60,6 +60,10 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
             (Message::Lease(storage::verdict::Lease { hold_id: hold, ttl_ms }), expires_at)
         }
         Granted::Version(version) => (Message::Version(version), 0),
+        Granted::Increase(increase_id, state) => {
+            let state = crate::increase::encode_state(state);
+            (Message::Increase(storage::verdict::Increase { increase_id, state }), 0)
+        }
         Granted::Booking(id) => (Message::BookingId(id), 0),
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
     };
@@ -96,6 +100,7 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
             Granted::Lease { hold: lease.hold_id, expires_at: message.expires_at_ms, ttl_ms: lease.ttl_ms }
         }
         Message::Version(version) => Granted::Version(version),
+        Message::Increase(it) => Granted::Increase(it.increase_id, crate::increase::decode_state(it.state)?),
         Message::BookingId(id) => Granted::Booking(id),
         Message::Done(_) => Granted::Done,
         Message::Rejection(_) => return Err(Corrupt::new(WHAT, "a part of what was granted was not")),

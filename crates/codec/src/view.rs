@@ -71,6 +71,7 @@ pub fn quota_for(
         scope: scope.path.to_string(),
         resource: state.resource(resource).name.to_string(),
         policy: Some(policy::encode(&quota.policy)),
+        raised: quota.approved_increase().and_then(crate::increase::encode_raise),
         version: account.version,
         sequence: account.sequence,
         lock: quota.lock.as_deref().map(policy::encode_lock),

@@ -64,7 +64,7 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
             "PERMISSION_DENIED" => "permission denied",
             "API_KEY_EXISTS" | "CREDIT_EXISTS" => "exists already",
             "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY" | "UNKNOWN_ROLE" | "UNKNOWN_GRANT"
-            | "UNKNOWN_RULE" | "UNKNOWN_ALERT" | "UNKNOWN_CREDIT" | "UNKNOWN_CHARGE"
+            | "UNKNOWN_RULE" | "UNKNOWN_ALERT" | "UNKNOWN_CREDIT" | "UNKNOWN_INCREASE" | "UNKNOWN_CHARGE"
             | "UNKNOWN_STATEMENT" => "not found",
             _ => "precondition failed",
         },

@@ -113,6 +113,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".quorate.storage.v1.BookRow.row.month")
         .boxed(".quorate.storage.v1.Verdict.returned")
         .boxed(".quorate.v1.Policy.autoscale")
+        .boxed(".quorate.v1.Policy.auto_approve")
+        .boxed(".quorate.v1.IncreaseChanged.increase")
         .boxed(".quorate.v1.BatchResult.result.quota")
         .boxed(".quorate.v1.BatchResult.result.rejection")
         // Payloads pass through the log untouched; zero-copy where that pays.

@@ -16,8 +16,18 @@ const OTHER: &str = "org/other";
 const MISSING: &str = "org/missing";
 
 /// What makes a request one about a tenant.
-const OF_A_TENANT: [&str; 9] =
-    ["$TENANT", "$TEAM", "$LINE", "$HOLD", "$WAITER", "$OWN_KEY", "$BOOKING", "$API_KEY", "$CHARGE"];
+const OF_A_TENANT: [&str; 10] = [
+    "$TENANT",
+    "$TEAM",
+    "$LINE",
+    "$HOLD",
+    "$WAITER",
+    "$OWN_KEY",
+    "$BOOKING",
+    "$API_KEY",
+    "$CHARGE",
+    "$INCREASE",
+];
 
 struct Row {
     name: String,
@@ -87,6 +97,7 @@ impl Place {
             ("$HOLD", &self.hold.to_string()),
             ("$WAITER", &self.hold.to_string()),
             ("$CHARGE", &self.hold.to_string()),
+            ("$INCREASE", &self.hold.to_string()),
             ("$BOOKING", &self.booking.to_string()),
             ("$SCHEDULE", &self.schedule.to_string()),
         ];
@@ -110,7 +121,12 @@ impl Place {
             {"set_quota": {"scope": "$TEAM", "resource": "api_calls", "policy": {"limit": "100"}}},
             {"consume": {"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "5"}]}}
         ]"#;
-        const EXTRAS: [(&str, &str, &str); 13] = [
+        const EXTRAS: [(&str, &str, &str); 14] = [
+            (
+                "$INCREASE",
+                "AskIncrease",
+                r#"{"scope": "$TEAM", "resource": "memory_gb", "amount": "200", "reason": "launch"}"#,
+            ),
             (
                 "$CHARGE",
                 "Consume",
@@ -162,6 +178,7 @@ impl Place {
             match name {
                 "$HOLD" | "$WAITER" => place.hold = number(&made["hold_id"]),
                 "$CHARGE" => place.hold = number(&made["charge_id"]),
+                "$INCREASE" => place.hold = number(&made["increase_id"]),
                 "$BOOKING" => place.booking = number(&made["booking_id"]),
                 "$SCHEDULE" => {
                     let read =

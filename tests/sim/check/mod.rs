@@ -145,6 +145,7 @@ pub fn elsewhere(events: &[Event], by_id: &BTreeMap<String, &Operation>) -> BTre
             Some(Body::Expired(expired)) => Some(expired.hold_id),
             Some(Body::Consumed(forfeit)) => Some(forfeit.hold_id),
             Some(Body::OverrideSwitched(switched)) => Some(switched.schedule_id),
+            Some(Body::IncreaseChanged(changed)) => changed.increase.as_ref().map(|it| it.increase_id),
             Some(Body::ScheduleFailed(failed)) => Some(failed.schedule_id),
             Some(Body::QuotaSet(set)) => Some(set.schedule_id),
             Some(Body::TransferReturned(returned)) => Some(returned.transfer_id),

@@ -106,6 +106,10 @@ impl<'a> Changes<'a> {
         if !event.request_id.is_empty() {
             return Some((requester(event, body), self.scheduled_by(body).into_iter().collect()));
         }
+        if let Body::IncreaseChanged(changed) = body {
+            let reason = changed.increase.as_ref()?.outcome.clone();
+            return Some((Author { source: "increase", reason, ..Author::default() }, Vec::new()));
+        }
         if let Some(id) = self.scheduled_by(body) {
             return Some((self.pending.get(&id)?.author.clone(), vec![id]));
         }
@@ -171,12 +175,25 @@ fn requester(event: &v1::Event, body: &Body) -> Author {
     let own = match body {
         Body::QuotaScheduled(scheduled) => scheduled.item.as_ref().map(|item| item.reason.as_str()),
         Body::QuotaLocked(locked) => locked.lock.as_ref().map(|lock| lock.reason.as_str()),
+        Body::IncreaseChanged(changed) => changed.increase.as_ref().map(|increase| increase.reason.as_str()),
         _ => None,
     };
     let mut reasons: Vec<_> =
         own.into_iter().chain([event.reason.as_str()]).filter(|text| !text.is_empty()).collect();
     reasons.dedup();
     Author { reason: reasons.join("; "), ..Author::of(event) }
+}
+
+/// `None` for a request that never changed a limit.
+fn raise_text(increase: &v1::Increase) -> Option<String> {
+    let v1::Raise { increase_id, amount, until_ms } = increase.approved.as_ref()?;
+    let term = until_ms.map_or("for good".into(), |ms| format!("until {}", utc(ms)));
+    let fate = match (increase.state(), increase.decided_by.as_str()) {
+        (v1::IncreaseState::Ended, _) => "ended".into(),
+        (_, "") => "was approved by the policy".into(),
+        (_, approver) => format!("was approved by {approver}"),
+    };
+    Some(format!("increase {increase_id} of {} {fate}: limit {amount} {term}", increase.asked_by))
 }
 
 fn schedule_id(body: &Body) -> Option<u64> {
@@ -239,6 +256,7 @@ fn quota_change(body: &Body, scope: u32) -> Option<(&'static str, String)> {
         Body::CreditReduced(it) => {
             ("credit_reduced", format!("{} of credit {} was voided", it.voided, it.name))
         }
+        Body::IncreaseChanged(changed) => ("increase_changed", raise_text(changed.increase.as_ref()?)?),
         Body::CreditVoided(credit) => ("credit_voided", format!("credit {} was voided", credit.name)),
         Body::QuotaScheduled(scheduled) => ("quota_scheduled", schedule_text(scheduled.item.as_ref()?)?),
         Body::ScheduleCancelled(item) => {

@@ -52,6 +52,8 @@ enum Kind {
     Balance,
     /// A preempted hold has not confirmed its release by the end of its notice
     Overdue,
+    /// A request for more quota is open
+    Increase,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -137,6 +139,7 @@ impl From<Kind> for v1::AlertKind {
             Kind::Anomaly => Self::Anomaly,
             Kind::Balance => Self::Balance,
             Kind::Overdue => Self::Overdue,
+            Kind::Increase => Self::Increase,
         }
     }
 }

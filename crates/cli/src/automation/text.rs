@@ -131,6 +131,7 @@ pub(super) fn condition_text(alert: &v1::Alert) -> String {
         v1::AlertKind::Denials => ("denials", format!("{} {within}", alert.count)),
         v1::AlertKind::Forecast => ("forecast", format!("runs out {within}")),
         v1::AlertKind::Anomaly => ("anomaly", within),
+        v1::AlertKind::Increase => ("open increases", severity_text(alert.severity()).to_owned()),
         v1::AlertKind::Overdue => ("overdue holds", severity_text(alert.severity()).to_owned()),
         v1::AlertKind::Balance => {
             ("balance", format!("below {}, {}", alert.count, severity_text(alert.severity())))

@@ -72,6 +72,7 @@ pub(super) async fn complete(
     let scopes = loaded.plan.scopes.iter_mut().filter(|scope| rows.scopes.contains(&canonical(&scope.path)));
     for policy in scopes.flat_map(|scope| &mut scope.quotas).filter_map(|quota| quota.policy.as_mut()) {
         policy.autoscale.take_if(|autoscale| **autoscale == v1::Autoscale::default());
+        policy.auto_approve.take_if(|bounds| **bounds == v1::AutoApprove::default());
     }
     Ok(())
 }
@@ -247,6 +248,7 @@ fn inherit_settings(
         notice_ms,
         max_run_ms,
         half_life_ms,
+        auto_approve,
         tz_rule: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
@@ -278,6 +280,7 @@ fn inherit_settings(
     keep(&mut policy.notice_ms, notice_ms, has(27));
     keep(&mut policy.max_run_ms, max_run_ms, has(29));
     keep(&mut policy.half_life_ms, half_life_ms, has(30));
+    keep(&mut policy.auto_approve, auto_approve, has(31));
     match (&mut policy.autoscale, autoscale) {
         (Some(settings), Some(present)) => inherit_autoscale(settings, *present, of_autoscale),
         (settings, present) => keep(settings, present, has(AUTOSCALE)),

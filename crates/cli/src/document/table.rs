@@ -18,7 +18,7 @@ use super::tree::{Node, Value};
 use crate::arguments;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 37] = [
+const COLUMNS: [&str; 39] = [
     "scope",
     "resource",
     "limit",
@@ -56,6 +56,8 @@ const COLUMNS: [&str; 37] = [
     "notice",
     "max_run",
     "half_life",
+    "auto_approve",
+    "auto_approve_for",
 ];
 const REQUIRED: usize = 3;
 /// Read only beside `guarantee`: older tables may have a `weight` or a `notice` with another meaning.
@@ -192,7 +194,7 @@ impl<'a> Layout<'a> {
         let mut notation = Notation::new(self.sheet.separator);
         for (_, cells) in self.sheet.body() {
             dates.observe(self.cell(&cells, "anchor"));
-            let columns = AMOUNTS.into_iter().chain(["autoscale", "autoscale_step"]);
+            let columns = AMOUNTS.into_iter().chain(["autoscale", "autoscale_step", "auto_approve"]);
             columns
                 .flat_map(|column| self.cell(&cells, column).split(".."))
                 .for_each(|cell| notation.observe(cell));
@@ -260,7 +262,7 @@ impl<'a> Layout<'a> {
     ) -> Result<Row, Problem> {
         self.check_width(at, cells)?;
         let mut row = Row { at, scope: String::new(), resource: String::new(), policy: Vec::new() };
-        let mut autoscale = Vec::new();
+        let (mut autoscale, mut auto_approve) = (Vec::new(), Vec::new());
         let [mut plain_caps, mut label_caps]: [Option<Vec<Node>>; 2] = [None, None];
         for &(index, name) in &self.known {
             let cell = cells.get(index).map_or("", String::as_str);
@@ -280,6 +282,14 @@ impl<'a> Layout<'a> {
                         autoscale_fields(at, name, cell, notation).map_err(|problem| problem.under(name))?;
                     autoscale
                         .extend(fields.into_iter().map(|(field, text)| (field, Node::from_text(at, &text))));
+                }
+                ("auto_approve", _) if is_none => auto_approve.push(("up_to", Node::from_text(at, ""))),
+                ("auto_approve", _) => {
+                    let amount = notation.amount(at, cell).map_err(|problem| problem.under(name))?;
+                    auto_approve.push(("up_to", Node::from_text(at, &amount)));
+                }
+                ("auto_approve_for", _) => {
+                    auto_approve.extend((!is_none).then(|| ("for", Node::from_text(at, cell))))
                 }
                 _ if is_none && CLEARABLE.contains(&name) => {
                     row.policy.push((name, Node::from_text(at, "")));
@@ -315,8 +325,8 @@ impl<'a> Layout<'a> {
         for (name, caps) in [("caps", plain_caps), ("label_caps", label_caps)] {
             row.policy.extend(caps.map(|caps| (name, Node { at, value: Value::List(caps.into()) })));
         }
-        if !autoscale.is_empty() {
-            row.policy.push(("autoscale", Node::from_entries(at, autoscale)));
+        for (name, entries) in [("autoscale", autoscale), ("auto_approve", auto_approve)] {
+            row.policy.extend((!entries.is_empty()).then(|| (name, Node::from_entries(at, entries))));
         }
         Ok(row)
     }

@@ -36,7 +36,8 @@ const SPANS: [&str; 15] = [
 const NOTICE: &str = "notice_ms";
 
 /// Fields that are amounts or ratios: in YAML and JSON they may stand without quotes.
-const AMOUNTS: [&str; 11] = [
+const AMOUNTS: [&str; 12] = [
+    "up_to",
     "soft",
     "burst",
     "overcommit",

@@ -13,7 +13,10 @@ const TO_TRY: &str =
   quorate reserve acme:memory_gb=16                    # granted once, then denied";
 
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Define quotas", &["scope", "resource", "quota", "template", "rule", "apply", "diff", "export"]),
+    (
+        "Define quotas",
+        &["scope", "resource", "quota", "increase", "template", "rule", "apply", "diff", "export"],
+    ),
     (
         "Reserve capacity",
         &["reserve", "commit", "release", "renew", "resize", "run", "hold", "queue", "booking", "place"],

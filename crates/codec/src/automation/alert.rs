@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use super::{choice, named, number_of, optional_name, required};
 use crate::command::{name, path};
 
-const KINDS: [AlertKind; 8] = [
+const KINDS: [AlertKind; 9] = [
     AlertKind::Utilization,
     AlertKind::Budget,
     AlertKind::Grace,
@@ -16,6 +16,7 @@ const KINDS: [AlertKind; 8] = [
     AlertKind::Anomaly,
     AlertKind::Balance,
     AlertKind::Overdue,
+    AlertKind::Increase,
 ];
 
 pub(super) fn decode_alert(message: &v1::Alert) -> Result<(Named, Alert), Malformed> {

@@ -39,7 +39,7 @@ pub use tree::encode_resource;
 pub(super) use tree::{decode_child_policy, decode_resource, encode_child_policy};
 
 use super::idempotency::Keys;
-use super::{access, automation, credit, idempotency, invoice, settings};
+use super::{access, automation, credit, idempotency, increase, invoice, settings};
 
 /// Reads the request id of a client.
 pub fn request_id(text: &str) -> Result<RequestId, Malformed> {
@@ -185,6 +185,10 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::SetPrice(message) => timed::set_price(&message),
         Message::AddCredit(message) => credit::decode_add(&message),
         Message::AmendCredit(message) => credit::decode_amend(&message),
+        Message::AskIncrease(message) => increase::decode_ask(&message),
+        Message::ApproveIncrease(message) => increase::decode_approve(&message),
+        Message::DenyIncrease(message) => increase::decode_deny(&message),
+        Message::WithdrawIncrease(message) => Ok(Command::WithdrawIncrease(message.increase_id)),
         Message::EnableInvoices(message) => invoice::decode_enable(&message),
         Message::DisableInvoices(message) => path("scope", &message.scope).map(Command::DisableInvoices),
         Message::CloseInvoices(message) => invoice::decode_close(&message),
@@ -359,6 +363,12 @@ pub fn encode(command: &Command) -> Message {
         }
         Command::AddCredit(command) => Message::AddCredit(credit::encode_add(command)),
         Command::AmendCredit(command) => Message::AmendCredit(credit::encode_amend(command)),
+        Command::AskIncrease(command) => Message::AskIncrease(increase::encode_ask(command)),
+        Command::ApproveIncrease(command) => Message::ApproveIncrease(increase::encode_approve(command)),
+        Command::DenyIncrease(command) => Message::DenyIncrease(increase::encode_deny(command)),
+        &Command::WithdrawIncrease(increase_id) => {
+            Message::WithdrawIncrease(v1::WithdrawIncreaseRequest { increase_id, ..Default::default() })
+        }
         Command::EnableInvoices(command) => Message::EnableInvoices(invoice::encode_enable(command)),
         Command::DisableInvoices(path) => Message::DisableInvoices(v1::DisableInvoicesRequest {
             scope: path.to_string(),

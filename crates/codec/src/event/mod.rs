@@ -174,6 +174,7 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
 fn encode_body(event: &Event) -> Message {
     let body = event.body.plain();
     match body {
+        Body::Increase(event) => Message::IncreaseChanged(crate::increase::encode_event(event)),
         Body::Invoice(event) => crate::invoice::encode_event(event),
         Body::Credit(event) => credit::encode_event(event),
         Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
@@ -329,6 +330,7 @@ fn decode_body(message: Message, revision: u64, decimals: Decimals<'_>) -> Resul
             let amount = decode_amount(WHAT, &terms.voided, ResourceId(terms.resource_id), decimals)?;
             credit::decode_event(CreditChange::Reduced(amount), terms, decimals)
         }
+        Message::IncreaseChanged(message) => crate::increase::decode_event(message, decimals),
         Message::InvoicesEnabled(message) => crate::invoice::decode_enabled(&message, true),
         Message::InvoicesDisabled(message) => crate::invoice::decode_enabled(&message, false),
         Message::StatementsIssued(message) => crate::invoice::decode_closed(&message),

@@ -442,6 +442,9 @@ fn write_quota(bytes: &mut Writer<'_>, quota: &Quota) {
     if let Some(credits) = quota.credit_meter() {
         bytes.of(9, &credit::encode_meter(&credits));
     }
+    if let Some(increases) = crate::increase::encode_row(quota) {
+        bytes.of(10, &increases);
+    }
 }
 
 fn decode_quota(
@@ -470,6 +473,9 @@ fn decode_quota(
     );
     if let Some(credits) = &row.credits {
         quota.set_credit_meter(credit::decode_meter(credits)?);
+    }
+    if let Some(increases) = row.increases {
+        *quota.increases_mut() = crate::increase::decode_row(increases, resource, decimals)?;
     }
     Ok(quota)
 }

@@ -63,6 +63,8 @@ permissions! {
     Credits = "credits",
     /// Make customers of the scopes below, and close their months.
     Invoices = "invoices",
+    /// Ask for more quota, and read and withdraw one's own requests.
+    Ask = "ask",
 }
 
 impl Permission {
@@ -145,10 +147,10 @@ pub const ADMIN: &str = "admin";
 pub const SHIPPED_ROLES: [(&str, Permissions); 5] = {
     use Permission::*;
     [
-        ("consumer", Permissions::of(&[Check, Reserve, Settle])),
+        ("consumer", Permissions::of(&[Check, Reserve, Settle, Ask])),
         ("viewer", Permissions::of(&[Check, View])),
         ("auditor", Permissions::of(&[View, Events, Export])),
-        ("manager", Permissions::of(&[Check, Book, View, Events, Scopes, Quotas, Alerts])),
+        ("manager", Permissions::of(&[Check, Book, View, Events, Scopes, Quotas, Alerts, Ask])),
         (ADMIN, Permissions::ALL),
     ]
 };
@@ -157,7 +159,7 @@ pub const SHIPPED_ROLES: [(&str, Permissions); 5] = {
 pub(crate) const NEWER_ROLES: [(Since, &str, Permissions); 3] = {
     use Permission::*;
     [
-        (rules::GATEWAY_ROLES, "gateway", Permissions::of(&[Check, Reserve, Settle, Actuals, View])),
+        (rules::GATEWAY_ROLES, "gateway", Permissions::of(&[Check, Reserve, Settle, Actuals, View, Ask])),
         (rules::GATEWAY_ROLES, "billing", Permissions::of(&[View, Credits])),
         (rules::INVOICE_ROLES, "accountant", Permissions::of(&[Refund, View, Credits, Invoices])),
     ]

@@ -13,7 +13,7 @@ use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
 use crate::value::{Window, rules, time_text};
-use crate::{Body, Event, FlatEvent, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Cause, Event, FlatEvent, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
@@ -223,12 +223,16 @@ impl State {
         }
     }
 
-    /// Adds the limits and guarantees that rules clamped in the course of a request to its answer.
+    /// Adds the consequences of a request to its answer: clamped limits and guarantees, and ended raises.
     #[inline]
     pub(crate) fn note_clamps(&self, verdict: &mut Verdict, events: &[Event]) {
         let (Ok(grant), [_, _, ..]) = (verdict, events) else { return };
         let mut notes = grant.notes().to_vec();
         for event in events {
+            if event.cause == Cause::Time {
+                let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
+                notes.extend(own.map(|(_, note)| note.clone()).take(MAX_NOTES.saturating_sub(notes.len())));
+            }
             let Body::Automation(automation) = &event.body else { continue };
             let AutomationEvent::RuleApplied(RuleApplied { scope, quotas, .. }) = &**automation else {
                 continue;

@@ -1,16 +1,16 @@
 //! Records the consequences of time and of requests, within the budgets of one log entry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::planted::{Bug, planted};
 
 use super::Recorder;
 use crate::automation::{EntryKey, advance};
-use crate::decide::quota::automatic;
+use crate::decide::quota::{automatic, increase};
 use crate::decide::quota_name;
 use crate::event::{AutomationEvent, LimitScaled, ScanAdvanced};
 use crate::state::MAX_BACKLOG_MS;
-use crate::{Body, Event, LogTime, Place, Revision, ScopeId, State};
+use crate::{Body, Event, LogTime, Place, Quota, Revision, Scope, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
 const SCAN_BUDGET: usize = 2048;
@@ -35,6 +35,22 @@ impl Recorder<'_> {
             if self.state.automation.is_hindered(scope) {
                 self.assign(scope);
             }
+        }
+    }
+
+    /// Ends the raises and requests of the scopes that the events from `first` on gave another parent, and so other
+    /// approvers.
+    fn end_moved_increases(&mut self, first: usize) {
+        let moved = self.events[first..].iter().filter_map(|event| match event.body.plain() {
+            Body::ScopeMoved { scope, from, to, .. } if from.parent() != to.parent() => {
+                self.state.find_scope(*scope)
+            }
+            _ => None,
+        });
+        let quotas = moved.flat_map(Scope::accounts).filter_map(|account| account.quota.as_ref());
+        for id in quotas.flat_map(Quota::live_increases).map(|it| it.id).collect::<BTreeSet<_>>() {
+            let placed = self.state.increase(id).expect("a live request is kept");
+            self.record(increase::end(self.context(), placed, "its scope was moved"));
         }
     }
 
@@ -139,6 +155,9 @@ impl Reactor {
     /// `verify` never sees it.
     #[inline]
     pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>, first: usize) {
+        if !state.increases.is_empty() {
+            Recorder::new(state, now, events).end_moved_increases(first);
+        }
         let has_none = || match &events[first..] {
             [only] => only.flat().body.is_routine() && state.automation.due_by(now).is_none(),
             events => events.is_empty(),

@@ -66,7 +66,8 @@ impl<'a> Recorder<'a> {
         let (before, Asked { request, operation, asker }) = (self.state.revision(), asked);
         let (action, verb) = (&operation.action, || request.command.verb());
         let actor = asker.map_or(&request.actor, |asker| &asker.actor);
-        let rule = |cx: Context<'_>| decide::operation(Context { actor, ..cx }, operation);
+        let rule =
+            |cx: Context<'_>| decide::operation(Context { actor, signed: &request.actor, ..cx }, operation);
         self.state.notes.clear();
         self.settle_first(action);
         let mut decided;

@@ -25,6 +25,8 @@ pub enum AlertKind {
     Balance,
     /// A preempted hold at or below a quota has outlasted its notice.
     Overdue,
+    /// A request for more quota is open.
+    Increase,
 }
 
 impl AlertKind {
@@ -84,7 +86,7 @@ impl Alert {
         let within_ms = match self.kind {
             AlertKind::Utilization | AlertKind::Budget => None,
             AlertKind::Grace => Some(HOUR_MS),
-            AlertKind::Balance | AlertKind::Overdue => Some(0),
+            AlertKind::Balance | AlertKind::Overdue | AlertKind::Increase => Some(0),
             AlertKind::Denials => Some(5 * MINUTE_MS),
             AlertKind::Forecast => Some(7 * DAY_MS),
             AlertKind::Anomaly => Some(3 * HOUR_MS),

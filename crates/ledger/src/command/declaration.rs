@@ -4,6 +4,7 @@ use super::*;
 
 use crate::hold::BookingId;
 use crate::retry::Key;
+use crate::tree::IncreaseId;
 use crate::value::Settings;
 use crate::value::version::Version;
 use crate::{HoldId, Name, Path, Resource, Revision};
@@ -63,6 +64,14 @@ commands! {
     CancelSchedule(CancelSchedule) since 12,
     /// Passes a part of a limit to a sibling.
     TransferQuota(Box<TransferQuota>) since 12,
+    /// Asks for a higher limit.
+    AskIncrease(Box<AskIncrease>) since 15,
+    /// Approves such a request.
+    ApproveIncrease(Box<ApproveIncrease>) since 15,
+    /// Denies it.
+    DenyIncrease(DenyIncrease) since 15,
+    /// Withdraws it.
+    WithdrawIncrease(IncreaseId) since 15,
     /// Makes a template or its next version.
     PutTemplate(PutTemplate) since 12,
     /// Sets the quotas of a scope as a template says.

@@ -9,6 +9,7 @@ mod conditional;
 mod credit;
 mod declaration;
 mod hold;
+mod increase;
 mod invoice;
 mod job;
 mod keyed;
@@ -31,8 +32,8 @@ use crate::Malformed;
 pub(crate) use self::operation::*;
 pub use self::{
     access::*, audit::*, automation::*, booking::*, conditional::*, credit::*, declaration::*, hold::*,
-    invoice::*, job::*, keyed::*, lease::*, plan::*, policy::*, queue::*, request::*, resource::*, spend::*,
-    supplement::*, template::*, tree::*, version::*,
+    increase::*, invoice::*, job::*, keyed::*, lease::*, plan::*, policy::*, queue::*, request::*,
+    resource::*, spend::*, supplement::*, template::*, tree::*, version::*,
 };
 
 /// Most characters of a reason.

@@ -6,6 +6,7 @@ use crate::automation::{AssignmentRule, Named};
 use crate::hold::BookingId;
 use crate::pool::Scheduling;
 use crate::retry::Key;
+use crate::tree::IncreaseId;
 use crate::value::Settings;
 use crate::{HoldId, Name, Path, Resource, Revision};
 
@@ -41,6 +42,10 @@ pub(crate) enum Action<'a> {
     OverrideQuota(&'a OverrideQuota),
     CancelSchedule(&'a CancelSchedule),
     TransferQuota(&'a TransferQuota),
+    AskIncrease(&'a AskIncrease),
+    ApproveIncrease(&'a ApproveIncrease),
+    DenyIncrease(&'a DenyIncrease),
+    WithdrawIncrease(&'a IncreaseId),
     PutTemplate(&'a PutTemplate),
     ApplyTemplate(&'a ApplyTemplate),
     Consume(&'a Consume),
@@ -163,6 +168,10 @@ impl Command {
             Self::OverrideQuota(it) => Action::OverrideQuota(it),
             Self::CancelSchedule(it) => Action::CancelSchedule(it),
             Self::TransferQuota(it) => Action::TransferQuota(it),
+            Self::AskIncrease(it) => Action::AskIncrease(it),
+            Self::ApproveIncrease(it) => Action::ApproveIncrease(it),
+            Self::DenyIncrease(it) => Action::DenyIncrease(it),
+            Self::WithdrawIncrease(it) => Action::WithdrawIncrease(it),
             Self::PutTemplate(it) => Action::PutTemplate(it),
             Self::ApplyTemplate(it) => Action::ApplyTemplate(it),
             Self::Consume(it) => Action::Consume(it),
@@ -243,6 +252,7 @@ impl<'a> Action<'a> {
             | Self::OverrideQuota(OverrideQuota { scope, resource, .. })
             | Self::CancelSchedule(CancelSchedule { scope, resource, .. })
             | Self::Reclaim(Reclaim { scope, resource })
+            | Self::AskIncrease(AskIncrease { scope, resource, .. })
             | Self::ResetQuota(ResetQuota { scope, resource, .. })
             | Self::TransferQuota(TransferQuota { from: scope, resource, .. })
             | Self::AddCredit(AddCredit { credit: CreditName { scope, resource, .. }, .. })
@@ -257,6 +267,9 @@ impl<'a> Action<'a> {
             Self::CloseInvoices(close) => close.scope.as_ref().map_or(Subject::Ledger, Subject::Scope),
             Self::Batch(commands) => Subject::Each(commands),
             Self::ApplyPlan(_)
+            | Self::ApproveIncrease(_)
+            | Self::DenyIncrease(_)
+            | Self::WithdrawIncrease(_)
             | Self::CountDenials(_)
             | Self::CompactEvents(_)
             | Self::UpgradeCluster(_)

@@ -103,6 +103,7 @@ impl NewPolicy {
             ("max_burst_ms", self.max_burst_ms),
             ("default_ttl_ms", self.default_ttl_ms),
             ("max_ttl_ms", self.max_ttl_ms),
+            ("auto_approve.for_ms", self.pacing.auto_approve.and_then(|it| it.for_ms)),
         ];
         for (name, duration) in durations {
             check_duration(&field(name), duration.unwrap_or(1))?;
@@ -320,7 +321,7 @@ impl TransferQuota {
 /// The first cluster version that has all of these policies.
 pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
     let since = |policy: &NewPolicy| match policy {
-        _ if !policy.pacing.label_caps.is_empty() => 15,
+        _ if !policy.pacing.label_caps.is_empty() || policy.pacing.auto_approve.is_some() => 15,
         _ if policy.pacing.sharing.max_run_ms.or(policy.pacing.sharing.half_life_ms).is_some() => 15,
         _ if !policy.pacing.is_empty() => 14,
         _ if policy.timing != Timing::NONE => 13,

@@ -133,12 +133,14 @@ impl Command {
             Self::Access(change) => match **change {
                 AccessChange::RevokeKeyCascading(_) => 14,
                 AccessChange::PutRole(_, permissions) if permissions.has(Permission::Invoices) => 15,
+                AccessChange::PutRole(_, permissions) if permissions.has(Permission::Ask) => 15,
                 AccessChange::PutRole(_, permissions) if permissions.has_any(Permissions::SINCE_14) => 14,
                 _ if change.names_issuer() => 14,
                 _ => OLDEST,
             },
             Self::Automation(change) => match &**change {
                 AutomationChange::PutRule(_, rule) if rule.creates_grandchildren() => 15,
+                AutomationChange::PutAlert(_, alert) if alert.kind == AlertKind::Increase => 15,
                 AutomationChange::PutAlert(
                     _,
                     Alert { kind: AlertKind::Balance | AlertKind::Overdue, .. },
@@ -172,10 +174,13 @@ impl Command {
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
                 if self.since() > 14 =>
             {
-                ("a label cap, a longest run time or a half-life".to_owned(), self.since())
+                ("auto-approval, a label cap, a longest run time or a half-life".to_owned(), self.since())
             }
             Self::ApplyWithGrants(it) if self.since() > it.plan().since().max(14) => {
                 ("a markup, or auto-creating two levels".to_owned(), self.since())
+            }
+            Self::Automation(it) if self.since() > 14 && matches!(**it, AutomationChange::PutAlert(..)) => {
+                ("an alert on increases".to_owned(), self.since())
             }
             Self::Automation(_) if self.since() > 14 => ("auto-creating two levels".to_owned(), self.since()),
             Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
@@ -195,7 +200,9 @@ impl Command {
                 ("late use, an estimate or a reported cost".to_owned(), self.since())
             }
             Self::Refund(_) if self.since() > 14 => ("refunding a charge by its id".to_owned(), self.since()),
-            Self::Access(_) if self.since() > 14 => ("the permission invoices".to_owned(), self.since()),
+            Self::Access(_) if self.since() > 14 => {
+                ("the permission invoices or ask".to_owned(), self.since())
+            }
             Self::CommitActual(_) => ("committing actual use".to_owned(), self.since()),
             Self::SetPrice(_) if self.since() > 13 => {
                 ("a required price, or one by label or per million".to_owned(), self.since())

@@ -143,6 +143,7 @@ impl Finer<'_> {
                 Planned::Override { limit, .. } => self.too_large(quota.policy.effective_of(*limit)),
             };
             self.policy_problem(&quota.policy)
+                .or_else(|| self.too_large(quota.raise().map(|raise| raise.amount)))
                 .or_else(|| quota.schedule().iter().find_map(|item| scheduled(&item.plan)))
         })
     }
@@ -154,7 +155,8 @@ impl Finer<'_> {
                 .into_iter()
                 .flatten();
         let caps = policy.pacing().all_caps().map(|cap| cap.amount);
-        self.too_large(amounts.chain(caps).chain(policy.timing().amounts())).or_else(|| {
+        let up_to = policy.pacing().auto_approve.map(|it| it.up_to);
+        self.too_large(amounts.chain(caps).chain(up_to).chain(policy.timing().amounts())).or_else(|| {
             if !policy.timing().map(|amount| self.amount(amount)).is_countable() {
                 return Some(self.overflows("a rate"));
             }
@@ -177,7 +179,12 @@ impl Finer<'_> {
 
     /// Whether the nearest limits below a scope fit its own now, and would no longer.
     fn nesting_problem(&self, scope: &Scope) -> Option<String> {
-        let limit = |scope: &Scope| self.effective(&scope.quota(self.id)?.policy);
+        let limit = |scope: &Scope| {
+            let quota = scope.quota(self.id)?;
+            let (before, after) = self.effective(&quota.policy)?;
+            let raise = quota.raise().map_or(before, |raise| self.amount(raise.amount));
+            Some((before.max(raise), after.max(raise)))
+        };
         let period = |scope: &Scope| self.state.period_length(scope.id, self.id);
         let (ceiling_before, ceiling) = limit(scope)?;
         let join: fn(i128, i128) -> i128 = match self.state.rules(scope.id).child_policy {

@@ -36,7 +36,7 @@ use std::sync::{Arc, LazyLock};
 use self::admission::{bill, booked};
 use self::automation::idle;
 use self::lines::hold_named;
-use self::quota::{guarantee, schedule, transfer};
+use self::quota::{guarantee, increase, schedule, transfer};
 use self::settings::{compact, record_operation, upgrade};
 use crate::command::{Action, Operation};
 use crate::state::Due;
@@ -49,6 +49,8 @@ pub(super) struct Context<'a> {
     pub(super) now: LogTime,
     /// Who asks; "" for time.
     pub(super) actor: &'a Arc<str>,
+    /// The actor with its principal.
+    pub(super) signed: &'a Arc<str>,
     /// Whether how limits nest is looked at later, when several have been changed.
     pub(super) places_later: bool,
     /// Whether limits and bookings give way.
@@ -59,7 +61,7 @@ impl<'a> Context<'a> {
     /// Without an actor, as for time.
     pub(super) fn new(state: &'a State, now: LogTime) -> Self {
         static NOBODY: LazyLock<Arc<str>> = LazyLock::new(Arc::default);
-        Self { state, now, actor: &NOBODY, places_later: false, force: false }
+        Self { state, now, actor: &NOBODY, signed: &NOBODY, places_later: false, force: false }
     }
 }
 
@@ -103,6 +105,10 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
         Action::OverrideQuota(it) => schedule::replace(cx, it),
         Action::CancelSchedule(it) => schedule::cancel(cx, it),
         Action::TransferQuota(it) => transfer::transfer(cx, it),
+        Action::AskIncrease(it) => increase::ask(cx, it),
+        Action::ApproveIncrease(it) => increase::approve(cx, it),
+        Action::DenyIncrease(it) => increase::deny(cx, it),
+        Action::WithdrawIncrease(id) => increase::withdraw(cx, *id),
         Action::PutTemplate(it) => template::put(cx, it),
         Action::Consume(it) => spend::consume(cx, it),
         Action::Refund(it) => refund::refund(cx, it),

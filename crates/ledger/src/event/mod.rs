@@ -4,6 +4,7 @@
 mod automation;
 mod charge;
 mod decision;
+mod increase;
 mod queue;
 mod verdict;
 
@@ -27,7 +28,7 @@ use crate::{
 };
 
 pub use self::decision::*;
-pub use self::{automation::*, queue::*};
+pub use self::{automation::*, increase::*, queue::*};
 
 /// One decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -550,6 +551,9 @@ pub enum Body {
     /// Of customers and their statements.
     #[doc(hidden)]
     Invoice(Box<InvoiceEvent>),
+    /// A request for more quota was made or closed, or its raise ended.
+    #[doc(hidden)]
+    Increase(Box<IncreaseEvent>),
     /// A price for labels was set, or the requirement of a price.
     #[doc(hidden)]
     PriceListed(Box<PriceListed>),

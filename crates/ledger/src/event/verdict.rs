@@ -4,6 +4,7 @@ use std::num::NonZeroU64;
 
 use super::{Body, Event, FlatEvent, InvoiceEvent, OverrunReason, QueueChange, Reserved};
 use crate::outcome::{Blocking, Details, Verdict};
+use crate::tree::IncreaseState;
 use crate::{Grant, Granted, HoldId, HoldState};
 
 impl Event {
@@ -35,6 +36,10 @@ impl FlatEvent<'_> {
             Body::Invoice(invoice) => match **invoice {
                 InvoiceEvent::Closed { next, .. } => Granted::Version(next.map_or(0, |id| u64::from(id) + 1)),
                 InvoiceEvent::Enabled { .. } => Granted::Done,
+            },
+            Body::Increase(event) => match event.increase.state {
+                IncreaseState::Ended => Granted::Version(event.version),
+                state => Granted::Increase(event.increase.id, state),
             },
             Body::QuotaReset { version, .. } => Granted::Version(*version),
             Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),

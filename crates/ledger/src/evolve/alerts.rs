@@ -27,6 +27,7 @@ impl State {
         self.account(scope, resource).filter(|account| account.quota.is_some()).is_none_or(|account| {
             let standing = self.standing(scope, account, self.time);
             touched.clocks.grace.is_none()
+                && account.quota.as_ref().is_none_or(|quota| quota.open_increase().is_none())
                 && (!self.pool.is_active() || self.load_at((scope, resource), View::Overdue) == 0)
                 && !self.money.has_wallet((scope, resource))
                 && standing.period.is_none_or(|period| period.rolled_over.is_zero())

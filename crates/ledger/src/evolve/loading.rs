@@ -5,11 +5,11 @@
 
 use quorate_base::planted::{Bug, planted};
 
-use super::deadline_of;
+use super::Indexed;
 use crate::automation::{Automation, Entry};
 use crate::hold::Closing;
 use crate::pool::{PoolKey, PoolRow};
-use crate::state::{Due, Globals, Row, RowKey};
+use crate::state::{Globals, Row, RowKey};
 use crate::tree::{PathHistory, limit_of};
 use crate::value::version::{NEWEST, OLDEST};
 use crate::value::{BadRows, MAX_DEPTH};
@@ -133,7 +133,7 @@ impl State {
             Row::Resource(_, resource) => _ = self.tree.add_resource(resource),
             Row::Scope { .. } => self.tree.load_scope(scope_of(row)?)?,
             Row::Account(id, account) => {
-                self.deadlines.reschedule(Due::Quota(id, account.resource), None, deadline_of(&account));
+                self.reindex((id, account.resource), Indexed::default(), Indexed::of(&account));
                 let scope = self.tree.loaded_scope(id)?;
                 // In the order of their resources, because the rows are.
                 scope.accounts.reserve_exact(1);

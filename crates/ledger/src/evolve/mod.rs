@@ -14,6 +14,7 @@ mod charge;
 mod credit;
 mod history;
 mod hold;
+mod increase;
 mod label_caps;
 pub(crate) mod loading;
 mod numbers;
@@ -36,9 +37,9 @@ use crate::money::Accounting;
 use crate::outcome::Details;
 use crate::retry::IdSpaces;
 use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, Row, RowKey};
-use crate::tree::{Account, Applied, Floors, Metering};
+use crate::tree::{Account, Applied, Floors, INCREASES_KEPT, IncreaseId, Metering};
 use crate::{
-    Body, Cause, Decision, Event, FlatEvent, Grant, Granted, HoldState, LogTime, Quota, ResourceId, ScopeId,
+    Body, Cause, Decision, Event, FlatEvent, Grant, Granted, HoldState, LogTime, Place, ResourceId, ScopeId,
     State, rules,
 };
 
@@ -227,7 +228,7 @@ impl State {
         self.change_marked_account(scope, resource, change);
     }
 
-    /// The one way to change more than its counters: keeps its deadline.
+    /// The one way to change more than its counters: keeps its index entries.
     fn change_marked_account(
         &mut self,
         scope: ScopeId,
@@ -236,11 +237,19 @@ impl State {
     ) {
         let decimals = self.resource(resource).decimals;
         let account = self.tree.scope_mut(scope).account_mut(resource, decimals);
-        let before = deadline_of(account);
+        let before = Indexed::of(account);
         change(account);
-        let after = deadline_of(account);
-        self.deadlines.reschedule(Due::Quota(scope, resource), before, after);
+        let after = Indexed::of(account);
+        self.reindex((scope, resource), before, after);
         self.watch_exhaustion(scope, resource);
+    }
+
+    fn reindex(&mut self, place: Place, before: Indexed, after: Indexed) {
+        self.deadlines.reschedule(Due::Quota(place.0, place.1), before.deadline, after.deadline);
+        if before.increases != after.increases {
+            before.increases.iter().flatten().for_each(|id| _ = self.increases.remove(id));
+            self.increases.extend(after.increases.into_iter().flatten().map(|id| (id, place)));
+        }
     }
 
     fn fold_body(&mut self, event: &FlatEvent<'_>, at: LogTime) {
@@ -386,6 +395,17 @@ pub(super) fn combined(parts: Vec<Grant>) -> Grant {
     Grant::new(Granted::Done, Details { parts, ..Details::default() })
 }
 
-pub(super) fn deadline_of(account: &Account) -> Option<LogTime> {
-    account.quota.as_ref().and_then(Quota::next_deadline)
+/// The entries of one account in the indexes of the state.
+#[derive(Clone, Copy, Default)]
+struct Indexed {
+    deadline: Option<LogTime>,
+    increases: [Option<IncreaseId>; INCREASES_KEPT],
+}
+
+impl Indexed {
+    fn of(account: &Account) -> Self {
+        let Some(quota) = &account.quota else { return Self::default() };
+        let mut ids = quota.kept_increases().map(|increase| increase.id);
+        Self { deadline: quota.next_deadline(), increases: std::array::from_fn(|_| ids.next()) }
+    }
 }

@@ -19,6 +19,7 @@ impl State {
                 {
                     self.settle_within(*scope, *resource, at);
                 }
+                self.note_ended_increases((*scope, *resource), Some(policy));
                 self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     let zero = account.used.clamped(0);
@@ -34,6 +35,7 @@ impl State {
                 });
             }
             Body::QuotaDeleted { scope, resource, version, .. } => {
+                self.note_ended_increases((*scope, *resource), None);
                 self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     account.quota = None;
@@ -79,6 +81,7 @@ impl State {
                 self.erase(RowKey::Transfer(*id));
             }
             Body::Credit(credit) => self.fold_credit(credit, at),
+            Body::Increase(increase) => self.fold_increase(increase, at),
             Body::Invoice(invoice) => self.fold_invoice(invoice),
             Body::PriceListed(listed) => self.fold_price_listed(listed),
             // That the clock has ended stands in what was touched.

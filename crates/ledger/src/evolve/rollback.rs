@@ -1,8 +1,8 @@
 //! Storing and removing single rows, and rolling back to a savepoint by that.
 
-use super::deadline_of;
+use super::Indexed;
 use super::loading::{Loading, scope_of};
-use crate::state::{Due, Globals, Mark, Row, RowKey};
+use crate::state::{Globals, Mark, Row, RowKey};
 use crate::tree::{Account, PathHistory};
 use crate::value::BadRows;
 use crate::{ResourceId, Scope, ScopeId, State};
@@ -140,18 +140,18 @@ impl State {
     }
 
     fn put_back_account(&mut self, id: ScopeId, resource: ResourceId, row: Option<Row>) {
-        let before = self.scope(id).account(resource).and_then(deadline_of);
+        let before = self.scope(id).account(resource).map(Indexed::of).unwrap_or_default();
         let promised_before = self.promise(id, resource);
         let accounts = &mut self.tree.scope_mut(id).accounts;
         let position = accounts.binary_search_by_key(&resource, |account| account.resource);
-        let mut after = None;
+        let mut after = Indexed::default();
         match (position, row) {
             (Ok(position), Some(Row::Account(_, account))) => {
-                after = deadline_of(&account);
+                after = Indexed::of(&account);
                 accounts[position] = account;
             }
             (Err(position), Some(Row::Account(_, account))) => {
-                after = deadline_of(&account);
+                after = Indexed::of(&account);
                 accounts.insert(position, account);
             }
             (Ok(position), None) => {
@@ -160,7 +160,7 @@ impl State {
             (Err(_), _) => {}
             (Ok(_), Some(row)) => unreachable!("{row:?} is no account"),
         }
-        self.deadlines.reschedule(Due::Quota(id, resource), before, after);
+        self.reindex((id, resource), before, after);
         self.watch_exhaustion(id, resource);
         self.replace_promise(id, resource, &promised_before);
     }

@@ -143,7 +143,9 @@ impl State {
             | Body::OverrideSwitched { .. }
             | Body::ClockEnded { .. }
             | Body::TransferReturned { asked: None, .. } => Metering::passive(self.effective_time(now)),
-            Body::Credit(_) if *event.cause == Cause::Time => Metering::passive(self.effective_time(now)),
+            Body::Credit(_) | Body::Increase(_) if *event.cause == Cause::Time => {
+                Metering::passive(self.effective_time(now))
+            }
             _ => Metering::passive(now),
         };
         let takes_back = event.touched.iter().any(|touched| touched.used_change.is_sign_negative());

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::deadline_of;
-use crate::state::{Due, RowKey};
+use super::Indexed;
+use crate::state::RowKey;
 use crate::tree::{Template, TreeRules};
 use crate::{Labels, Name, Path, ResourceId, Scope, ScopeId, State};
 
@@ -79,7 +79,7 @@ impl State {
         self.holds.scope_deleted(&self.tree, id);
         self.directory.invalidate();
         for account in &self.tree.remove_scope(id).accounts {
-            self.deadlines.reschedule(Due::Quota(id, account.resource), deadline_of(account), None);
+            self.reindex((id, account.resource), Indexed::of(account), Indexed::default());
         }
     }
 

@@ -88,6 +88,9 @@ pub enum Granted {
         /// From 1.
         position: u8,
     },
+    /// A request for more quota has this state.
+    #[doc(hidden)]
+    Increase(crate::tree::IncreaseId, crate::tree::IncreaseState),
 }
 
 /// What most answers have nothing of.

@@ -112,8 +112,8 @@ impl State {
         let newer = NEWER_ROLES.into_iter().filter(|(since, name, _)| {
             self.has(*since) && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
         });
-        let first = SHIPPED_ROLES.map(|(name, all)| (name, legacy::permissions(all, self.version())));
-        first.into_iter().chain(newer.map(|(_, name, all)| (name, all)))
+        let roles = SHIPPED_ROLES.into_iter().chain(newer.map(|(_, name, all)| (name, all)));
+        roles.map(|(name, all)| (name, legacy::permissions(all, self.version())))
     }
 
     /// Whether authentication was turned on.

@@ -6,6 +6,7 @@ mod access;
 mod changed;
 mod deadlines;
 mod epoch;
+mod increases;
 mod label_caps;
 mod money;
 mod old_reversal;
@@ -26,7 +27,7 @@ use crate::money::Money;
 use crate::outcome::Note;
 use crate::pool::{Bookings, Pool};
 use crate::retry::{Owner, Retries, owner_of};
-use crate::tree::{Floors, catalogue};
+use crate::tree::{Floors, IncreaseId, catalogue};
 use crate::value::rules::Since;
 use crate::value::version::{self, Version};
 use crate::value::{Setting, Settings, Width};
@@ -37,7 +38,7 @@ use crate::{
 
 pub(crate) use self::old_reversal::*;
 pub(crate) use self::position::Position;
-pub use self::{changed::*, deadlines::*, epoch::*, label_caps::*, rows::*};
+pub use self::{changed::*, deadlines::*, epoch::*, increases::*, label_caps::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]
@@ -65,6 +66,8 @@ pub struct State {
     /// Denials that no event has counted yet. It has no rows and decides nothing; a restart forgets it.
     pub(crate) unrecorded_denials: BTreeMap<Place, u64>,
     pub(crate) deadlines: Deadlines,
+    /// The quota of each request for more; follows from the accounts.
+    pub(crate) increases: BTreeMap<IncreaseId, Place>,
     /// What the parts of a request did whose last part has not been folded yet.
     pub(crate) parts: Vec<Grant>,
     /// Rows changed since they were last taken.
@@ -156,6 +159,7 @@ impl State {
             bookings: Bookings::default(),
             unrecorded_denials: BTreeMap::default(),
             deadlines: Deadlines::default(),
+            increases: BTreeMap::new(),
             parts: Vec::default(),
             changed: Changed::default(),
             undo: None,

@@ -50,7 +50,7 @@ impl State {
         let raised = |limit: Amount| {
             period.filter(|_| !is_overridden()).map_or(limit, |period| width.sum(limit, period.rolled_over))
         };
-        let allowance = account.limit().map(raised);
+        let allowance = account.quota.as_ref().and_then(|quota| quota.limit_at(now)).map(raised);
         let credits = account.quota.as_ref().and_then(|quota| quota.credits_at(now)).unwrap_or_default();
         Standing {
             used: period.map_or(account.used, |period| period.used),

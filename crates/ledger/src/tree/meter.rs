@@ -195,7 +195,7 @@ impl Quota {
     }
 
     fn rolling_limit(&self) -> Option<Amount> {
-        self.effective().or_else(|| self.policy.effective().filter(|_| self.meter().keeps_rollover))
+        self.unraised().or_else(|| self.policy.effective().filter(|_| self.meter().keeps_rollover))
     }
 
     /// Periods turn without the cluster version, so the quota stores the rule.
@@ -220,7 +220,19 @@ impl Quota {
             } else {
                 left.max(0)
             };
-            left.saturating_add(limit.units().saturating_mul(idle.max(0).into()))
+            let (limit, idle) = (limit.units(), i128::from(idle.max(0)));
+            let Some(raise) =
+                self.active_raise().map(Amount::units).filter(|raise| *raise > limit && left < 0)
+            else {
+                return left.saturating_add(limit.saturating_mul(idle));
+            };
+            // A raise covers use and carried overage, but its unused part never rolls over.
+            let overage = (-left - (raise - limit - last.rolled_over.units()).max(0)).max(0);
+            let full = (overage / raise).min(idle);
+            match (overage - full * raise, idle - full) {
+                (rest, 0) => -rest,
+                (rest, idle) => limit.saturating_mul(idle) - rest.min(limit),
+            }
         })
     }
 
@@ -334,7 +346,7 @@ impl Quota {
         self.turn(now);
         let tokens = self.tokens_at(now);
         let caps: Vec<_> = self.policy.pacing().cap_ids().zip(self.all_caps_at(now).map(|it| it.1)).collect();
-        let before = std::mem::replace(&mut self.policy, policy);
+        let before = self.replace_policy(policy, now);
         self.start_caps(now, &caps);
         let (old, new) = (before.timing(), self.policy.timing());
         if old == new {

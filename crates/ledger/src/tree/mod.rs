@@ -2,6 +2,7 @@
 
 mod autoscale;
 mod floors;
+mod increase;
 mod label_cap;
 mod meter;
 mod pacing;
@@ -30,8 +31,8 @@ use rust_decimal::Decimal;
 use crate::{Amount, Name, Revision};
 
 pub use self::{
-    autoscale::*, floors::*, label_cap::*, meter::*, pacing::*, path_history::*, quota::*, resource::*,
-    schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*, window::*,
+    autoscale::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*, path_history::*, quota::*,
+    resource::*, schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*, window::*,
 };
 pub(crate) use self::{path_index::*, promise::*};
 

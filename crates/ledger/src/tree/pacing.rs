@@ -1,6 +1,6 @@
 //! Caps, which are further windows on a budget, and rate refunds.
 
-use super::{LabelCap, MAX_LABEL_CAPS, Metering, Quota, Sharing};
+use super::{AutoApprove, LabelCap, MAX_LABEL_CAPS, Metering, Quota, Sharing};
 use crate::value::{Calendar, Every, Window};
 use crate::{Amount, LogTime, Malformed, Revision};
 
@@ -23,17 +23,27 @@ pub struct Pacing<A> {
     /// Whether the unused part of a hold returns to the token bucket.
     pub rate_refund: bool,
     pub sharing: Sharing<A>,
+    pub auto_approve: Option<AutoApprove<A>>,
 }
 
 impl<A> Default for Pacing<A> {
     fn default() -> Self {
-        Self { caps: Vec::new(), label_caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE }
+        Self {
+            caps: Vec::new(),
+            label_caps: Vec::new(),
+            rate_refund: false,
+            sharing: Sharing::NONE,
+            auto_approve: None,
+        }
     }
 }
 
 impl<A: Copy> Pacing<A> {
     pub fn is_empty(&self) -> bool {
-        !self.has_caps() && !self.rate_refund && self.sharing.first_field().is_none()
+        !self.has_caps()
+            && !self.rate_refund
+            && self.sharing.first_field().is_none()
+            && self.auto_approve.is_none()
     }
 
     pub(crate) fn has_caps(&self) -> bool {
@@ -55,11 +65,15 @@ impl<A: Copy> Pacing<A> {
         let label_cap = |it: &LabelCap<A>| {
             Ok(LabelCap { cap: cap("label_caps", it.cap)?, selector: it.selector.clone() })
         };
+        let auto_approve = |it: AutoApprove<A>| {
+            Ok(AutoApprove { up_to: convert("auto_approve.up_to", it.up_to)?, for_ms: it.for_ms })
+        };
         Ok(Pacing {
             caps: self.caps.iter().map(|it| cap("caps", *it)).collect::<Result<_, E>>()?,
             label_caps: self.label_caps.iter().map(label_cap).collect::<Result<_, E>>()?,
             rate_refund: self.rate_refund,
             sharing: self.sharing.try_map(&convert)?,
+            auto_approve: self.auto_approve.map(auto_approve).transpose()?,
         })
     }
 

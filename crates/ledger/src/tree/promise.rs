@@ -1,12 +1,12 @@
 //! The sums of the limits below each scope, by period, so that a limit is compared with any number of siblings at once.
 //!
-//! On every way down from a scope only the first limit counts that is an amount. Limits are those of policies, never
-//! of overrides.
+//! On every way down from a scope only the first limit counts that is an amount. Limits are those of policies and
+//! raises, never of overrides.
 
 use smallvec::{SmallVec, smallvec};
 
 use super::{Account, Policy, ResourceId, ScopeId, Tree};
-use crate::value::Every;
+use crate::value::{Amount, Every};
 
 /// The mean length of a period in milliseconds; 0 for none.
 pub(crate) type PeriodLength = u64;
@@ -19,14 +19,14 @@ impl Policy {
         self.timing().period.map_or(0, Every::mean_ms)
     }
 
-    /// Its effective limit, if that is an amount.
-    pub(crate) fn promise(&self) -> Option<Promise> {
-        Some(smallvec![(self.period_length(), self.effective()?.units())])
+    pub(crate) fn promise(&self, limit: Amount) -> Promise {
+        smallvec![(self.period_length(), limit.units())]
     }
 }
 
 pub(crate) fn limit_of(account: Option<&Account>) -> Option<Promise> {
-    account?.quota.as_ref()?.policy.promise()
+    let quota = account?.quota.as_ref()?;
+    Some(quota.policy.promise(quota.nested_limit(&quota.policy)?))
 }
 
 impl Tree {

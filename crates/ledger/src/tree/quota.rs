@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_base::planted::{Bug, planted};
 use rust_decimal::Decimal;
 
-use super::{Bucket, CapUse, CreditMeter, Meter, Pacing, Sharing, Timing};
+use super::{Bucket, CapUse, CreditMeter, Increase, Increases, Meter, Pacing, Sharing, Timing};
 use crate::{Amount, LogTime, Revision};
 
 /// Most changes and overrides that wait on one quota.
@@ -65,8 +65,13 @@ struct AllTerms {
 }
 
 static NO_TIMING: Timing<Amount> = Timing::NONE;
-static NO_PACING: Pacing<Amount> =
-    Pacing { caps: Vec::new(), label_caps: Vec::new(), rate_refund: false, sharing: Sharing::NONE };
+static NO_PACING: Pacing<Amount> = Pacing {
+    caps: Vec::new(),
+    label_caps: Vec::new(),
+    rate_refund: false,
+    sharing: Sharing::NONE,
+    auto_approve: None,
+};
 
 /// What a policy may say besides its limit. The default says nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -186,6 +191,7 @@ impl Policy {
                 PolicyField::Notice => pacing.sharing.notice_ms = new.sharing().notice_ms,
                 PolicyField::MaxRun => pacing.sharing.max_run_ms = new.sharing().max_run_ms,
                 PolicyField::HalfLife => pacing.sharing.half_life_ms = new.sharing().half_life_ms,
+                PolicyField::AutoApprove => pacing.auto_approve = new.pacing().auto_approve,
                 _ => timing.take(*field, new.timing()),
             }
         }
@@ -242,6 +248,7 @@ pub enum PolicyField {
     LabelCaps,
     MaxRun,
     HalfLife,
+    AutoApprove,
 }
 
 impl PolicyField {
@@ -298,6 +305,7 @@ impl PolicyField {
             (Self::LabelCaps, "label_caps"),
             (Self::MaxRun, "max_run_ms"),
             (Self::HalfLife, "half_life_ms"),
+            (Self::AutoApprove, "auto_approve"),
         ])
     }
 
@@ -409,6 +417,7 @@ struct Running {
     /// One for each cap of the policy.
     caps: Box<[CapUse]>,
     credits: Option<Box<CreditMeter>>,
+    increases: Option<Box<Increases>>,
 }
 
 const NO_METER: &Meter = &Meter {
@@ -505,6 +514,17 @@ impl Quota {
         }
     }
 
+    #[inline]
+    #[doc(hidden)]
+    pub fn increases(&self) -> Option<&Increases> {
+        self.running.as_deref()?.increases.as_deref()
+    }
+
+    #[doc(hidden)]
+    pub fn increases_mut(&mut self) -> &mut Increases {
+        self.running.get_or_insert_default().increases.get_or_insert_default()
+    }
+
     /// The clocks at a time: none runs on into another period.
     #[inline]
     pub fn clocks_now(&self, now: LogTime) -> Clocks {
@@ -555,9 +575,14 @@ impl Quota {
         }
     }
 
-    /// The effective limit now: hard × overcommit.
+    /// The effective limit now: hard × overcommit, or an approved raise above that.
     #[inline]
     pub fn effective(&self) -> Option<Amount> {
+        self.unraised().max(self.active_raise())
+    }
+
+    #[inline]
+    pub(super) fn unraised(&self) -> Option<Amount> {
         self.policy.effective_of(self.hard())
     }
 
@@ -588,7 +613,7 @@ impl Quota {
         // Credits raise neither a burst nor a soft limit.
         let raise = self.credits_at(now).map_or(0, |credits| credits.raise());
         let hard = self
-            .effective()
+            .limit_at(now)
             .map(|limit| Ceiling { amount: limit.total(limit.units() + raise), rule: Rule::HardLimit });
         if self.active_override().is_some() {
             // It says what holds meanwhile, whatever the policy says of bursts and soft limits.
@@ -606,7 +631,7 @@ impl Quota {
             (hard, _) => hard,
         };
         let grace_ended = || self.has_ended(ClockKind::Grace, now);
-        match (with_burst, terms.soft) {
+        match (with_burst, terms.soft.map(|soft| self.lifted(soft, now))) {
             (ceiling, Some(soft)) if grace_ended() && ceiling.is_none_or(|ceiling| soft < ceiling.amount) => {
                 Some(Ceiling { amount: soft, rule: Rule::SoftLimit })
             }
@@ -653,7 +678,7 @@ impl Quota {
         let taken = self.period_at(now).map_or(taken, |period| taken.saturating_sub(period.rolled_over));
         let run = |line: Option<Amount>, length: Option<u64>, clock: Option<Clock>| {
             let (line, length) = (line?, length?);
-            if taken <= line {
+            if taken <= self.lifted(line, now) {
                 return None;
             }
             let running = clock.filter(|_| !planted(Bug::GraceBeginsAnew));
@@ -667,14 +692,19 @@ impl Quota {
         }
         Clocks {
             grace: run(terms.soft, terms.grace_ms, before.grace),
-            burst: run(terms.burst.and(self.effective()), terms.max_burst_ms, before.burst),
+            burst: run(terms.burst.and(self.unraised()), terms.max_burst_ms, before.burst),
         }
     }
 
-    /// As it will be at a time by its overrides and its clocks, when so much is taken then.
+    /// As it will be at a time by its overrides, its raise and its clocks, when so much is taken then.
     pub(crate) fn go_on(&mut self, taken: Amount, time: LogTime) {
         if self.running.is_none() && !self.policy.has_terms() {
             return;
+        }
+        if let Some(due) = self.approved_increase().filter(|it| it.deadline().is_some_and(|end| end <= time))
+        {
+            let ended = due.ended(time, "");
+            self.increases_mut().record(ended);
         }
         let schedule = &mut self.live_mut().schedule;
         schedule.retain(|item| !matches!(item.plan, Planned::Override { end, .. } if end <= time));
@@ -705,6 +735,7 @@ impl Quota {
         scheduled
             .chain(running(clocks.grace, ClockKind::Grace))
             .chain(running(clocks.burst, ClockKind::Burst))
+            .chain(self.live_increases().filter_map(Increase::deadline))
             .min()
     }
 

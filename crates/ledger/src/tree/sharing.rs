@@ -118,10 +118,13 @@ impl Quota {
         self.policy.sharing().max_run_ms.filter(|_| self.is_enforced())
     }
 
-    /// The enforced ceiling that remains when a burst, a grace or an override has ended.
+    /// The enforced ceiling that remains when a burst, a grace, an override or a temporary raise has ended.
     pub(crate) fn assured(&self) -> Option<i128> {
         let terms = self.policy.terms();
-        let ceilings = [self.policy.effective(), self.effective(), terms.grace_ms.and(terms.soft)];
+        let lasting = self.raise().filter(|raise| raise.until.is_none()).map(|raise| raise.amount);
+        let lifted = |line: Option<Amount>| line.and(line.max(lasting));
+        let ceilings =
+            [lifted(self.policy.effective()), self.effective(), lifted(terms.grace_ms.and(terms.soft))];
         ceilings.into_iter().flatten().map(Amount::units).min().filter(|_| self.is_enforced())
     }
 }

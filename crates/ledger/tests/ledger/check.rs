@@ -167,11 +167,14 @@ fn check_clocks(state: &State) {
             let (terms, clocks) = (quota.policy.terms(), quota.clocks());
             let runs = quota.active_override().is_none();
             let grace = terms.soft.filter(|_| runs && terms.grace_ms.is_some());
-            let burst = quota.effective().filter(|_| runs && terms.burst.is_some());
+            let rolled_over = period.map_or(Decimal::ZERO, |period| period.rolled_over.number());
+            let is_within_raise =
+                quota.raise().is_some_and(|raise| taken + rolled_over <= raise.amount.number());
+            let burst = quota.policy.effective().filter(|_| runs && terms.burst.is_some());
             for (line, clock, kind) in
                 [(grace, clocks.grace, ClockKind::Grace), (burst, clocks.burst, ClockKind::Burst)]
             {
-                let over = line.is_some_and(|line| taken > line.number());
+                let over = line.is_some_and(|line| taken > line.number()) && !is_within_raise;
                 assert_eq!(clock.is_some(), over, "{kind:?} at {}", scope.path);
                 if let (Some(Clock { ended, .. }), Some(end), true) = (clock, quota.ends(kind), all_done) {
                     assert_eq!(ended, state.time() >= end, "{kind:?} at {}", scope.path);

@@ -11,7 +11,7 @@ use quorate_ledger::automation::{AlertKind, Source};
 use quorate_ledger::command::{AutomationChange, Mode};
 use quorate_ledger::event::{AutomationEvent, CreditChange, OverrunReason, QueueChange, Reserved, WaitEnd};
 use quorate_ledger::pool::{BookingEnd, Earmark, NoticeCause};
-use quorate_ledger::tree::{ChildPolicy, ClockKind, Enforcement, OnReduce, Planned, Rule};
+use quorate_ledger::tree::{ChildPolicy, ClockKind, Enforcement, IncreaseState, OnReduce, Planned, Rule};
 use quorate_ledger::*;
 
 use super::SCRIPTS;
@@ -43,7 +43,7 @@ macro_rules! kinds {
 
         /// Everything that must occur.
         fn everything() -> Seen {
-            let kinds = [$(($of::OF, $of::ALL)),*];
+            let kinds = [$(($of::OF, <$of as Kinds>::ALL)),*];
             Seen(kinds.iter().flat_map(|(of, all)| all.iter().map(move |kind| (*of, *kind))).collect())
         }
     };
@@ -52,7 +52,7 @@ macro_rules! kinds {
 kinds! {
     Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
-        ApplyAndPrune DeleteIdleScope
+        ApplyAndPrune DeleteIdleScope AskIncrease ApproveIncrease DenyIncrease WithdrawIncrease
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
@@ -77,7 +77,8 @@ kinds! {
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
         BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
-        Queue QueueScanned BookingExtended CostStarted LeaseReported Invoice;
+        Queue QueueScanned BookingExtended CostStarted LeaseReported Invoice Increase;
+    IncreaseState: Open Approved Denied Withdrawn Lapsed Ended;
     QueueChange: Queued Earmarked Dequeued Preempted Overdue Withdrawn Prioritized Acknowledged;
     NoticeCause: Guarantee Guest Priority Booking Cut RunTime;
     Earmark: Claim DependentClaim Head;
@@ -87,7 +88,7 @@ kinds! {
     AutomationEvent: RulePut RuleDeleted RuleApplied ScanAdvanced LimitScaled AlertPut AlertDeleted AlertSilenced
         AlertFired AlertResolved AlertChecked ChannelAdvanced;
     Source: Rule Clamped Blocked Manual;
-    AlertKind: Utilization Budget Grace Denials Forecast Anomaly Balance Overdue;
+    AlertKind: Utilization Budget Grace Denials Forecast Anomaly Balance Overdue Increase;
     BookingEnd: Elapsed Lapsed Cancelled;
     ClockKind: Grace Burst;
     Planned: Change Override;
@@ -165,6 +166,7 @@ impl Seen {
             Body::Annotated(annotated) => self.event(&annotated.body),
             Body::Itemized(itemized) => self.event(&itemized.0),
             Body::Credit(credit) => self.note(&credit.change),
+            Body::Increase(event) => self.note(&event.increase.state),
             Body::Queue(queue) => self.queue(&queue.change),
             Body::AccessChanged(change) => self.0.extend([("AccessChange", change.name())]),
             Body::Automation(event) => self.automation(event),

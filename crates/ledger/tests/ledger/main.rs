@@ -34,6 +34,8 @@
 //! unlock PATH RESOURCE [if_version=N]
 //! override PATH RESOURCE LIMIT end_in=DURATION [start_in=DURATION] [reason=TEXT] [if_version=N]
 //! cancel PATH RESOURCE REVISION [if_version=N]
+//! ask PATH RESOURCE AMOUNT [until_in=DURATION|lasting|period] [reason=TEXT]
+//! approve INCREASE [amount=AMOUNT] [until_in=DURATION]; deny INCREASE reason=TEXT; withdraw INCREASE
 //! transfer RESOURCE FROM TO AMOUNT [until_in=DURATION] [if_from_version=N] [if_to_version=N]
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N] [force]
@@ -82,7 +84,7 @@
 //!
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
-//! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false
+//! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false auto_approve=AMOUNT[/DURATION]
 //! caps="AMOUNT/WINDOW,…" label_caps="AMOUNT/WINDOW,KEY=VALUE;…" rate_refund=true|false guarantee= lend= weight= notice=
 //! max_run= half_life= rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
@@ -130,12 +132,14 @@ mod check;
 mod coverage;
 mod driver;
 mod escalation;
+mod increases;
 mod journal;
 mod label_caps;
 mod much;
 mod parse;
 mod parse_access;
 mod parse_automation;
+mod parse_increase;
 mod parse_time;
 mod planning;
 mod pool;
@@ -208,6 +212,7 @@ scripts! {
     pruning_deletes_what_a_plan_does_not_name: "prune",
     a_change_can_take_effect_later: "effective_at",
     an_override_replaces_a_limit_for_a_while: "overrides",
+    an_approved_increase_raises_a_limit_beside_its_policy: "increases",
     a_hold_lives_as_long_as_it_or_its_quotas_say: "time_to_live",
     a_hold_expires_at_its_end_even_without_a_tick: "expiry",
     what_is_committed_of_a_hold_does_not_expire: "partial_expiry",

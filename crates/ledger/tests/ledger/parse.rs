@@ -18,7 +18,7 @@ use super::{Result, parse_access, parse_automation, parse_time};
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 28] = [
+const TERMS: [(&str, PolicyField); 29] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -47,6 +47,7 @@ const TERMS: [(&str, PolicyField); 28] = [
     ("notice", PolicyField::Notice),
     ("max_run", PolicyField::MaxRun),
     ("half_life", PolicyField::HalfLife),
+    ("auto_approve", PolicyField::AutoApprove),
 ];
 
 /// What a client would send.
@@ -80,6 +81,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "rule" | "delete_rule" | "alert" | "delete_alert" | "silence" | "test_alert" | "advance"
         | "finding" => Ok(parse_automation::change(name, arguments)?.map(Box::new).map(Command::Automation)),
         "price" => parse_time::price(arguments, now),
+        "ask" | "approve" | "deny" | "withdraw" => super::parse_increase::command(name, arguments, now),
         "invoice" => super::parse_time::invoice(arguments),
         "credit" | "void" | "extend" => parse_time::credit(name, arguments, now),
         "book" => parse_time::booking(arguments, now),

@@ -87,6 +87,7 @@ fn alert(arguments: &Arguments) -> Result<Alert> {
             "forecast" => AlertKind::Forecast,
             "balance" => AlertKind::Balance,
             "overdue" => AlertKind::Overdue,
+            "increase" => AlertKind::Increase,
             "anomaly" => AlertKind::Anomaly,
             other => return Err(format!("no alert on {other:?}").into()),
         },

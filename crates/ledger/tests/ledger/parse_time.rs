@@ -53,6 +53,7 @@ pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
         Ok(LabelCap { cap: cap(head)?, selector: CapSelector::parse(selector)? })
     };
     Ok(Pacing {
+        auto_approve: said("auto_approve").map(super::parse_increase::auto_approve).transpose()?,
         label_caps: said("label_caps")
             .unwrap_or("")
             .split_terminator(';')

@@ -88,7 +88,7 @@ impl goldenscript::Runner for Script {
         let name = if preview { arguments.shift()? } else { command.name.clone() };
         let place = match name.as_str() {
             "commit" | "release" | "renew" | "resize" | "start_cost" | "report" | "cancel_booking"
-            | "update" | "extend_booking" => Some(0),
+            | "update" | "approve" | "deny" | "withdraw" | "extend_booking" => Some(0),
             "advance" => Some(1),
             "cancel" => Some(2),
             "show" if arguments.word(0)? == "hold" => Some(1),

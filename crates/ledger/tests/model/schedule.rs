@@ -68,7 +68,9 @@ impl World {
         }
         let mut overridden = self.clone();
         overridden.quotas.get_mut(&place).expect("known").policy.cap = cap;
-        overridden.check_change(self, &place, true)?;
+        if self.version < 15 {
+            overridden.check_change(self, &place, true)?;
+        }
         self.check_policy_bounds(&place, &overridden.quotas[&place].policy)?;
         let before = self.counters();
         let was = self.effective(&place);

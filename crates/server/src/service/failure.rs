@@ -8,6 +8,7 @@ use quorate_describe as describe;
 use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CHARGE, UNKNOWN_CREDIT};
 use quorate_ledger::pool::UNKNOWN_BOOKING;
 use quorate_ledger::retry::{KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
+use quorate_ledger::state::UNKNOWN_INCREASE;
 use quorate_ledger::{Malformed, Rejection, Revision, access, automation};
 use quorate_node as node;
 use quorate_node::ErrorKind;
@@ -232,6 +233,7 @@ fn code(rejection: &Rejection) -> Code {
                 &**reason,
                 UNKNOWN_HOLD_KEY
                     | UNKNOWN_BOOKING
+                    | UNKNOWN_INCREASE
                     | UNKNOWN_CREDIT
                     | UNKNOWN_CHARGE
                     | super::cost::statements::UNKNOWN_STATEMENT

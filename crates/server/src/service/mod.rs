@@ -60,6 +60,7 @@ mod events;
 mod export;
 mod failure;
 mod identity;
+mod increases;
 mod insight;
 mod lookalike;
 mod metrics;

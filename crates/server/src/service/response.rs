@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_codec::{charge, number, rejection};
+use quorate_codec::{charge, increase, number, rejection};
 use quorate_ledger::{Command, Granted};
 use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
@@ -31,6 +31,7 @@ impl CommandResult {
             | Granted::Waiting { .. }
             | Granted::Lease { .. }
             | Granted::Alternative { .. }
+            | Granted::Increase(..)
             | Granted::Booking(_)
             | Granted::Done => 0,
         }
@@ -51,7 +52,11 @@ impl CommandResult {
                 expires_at.map_or(0, NonZeroU64::get)
             }
             Granted::Lease { expires_at, .. } => expires_at,
-            Granted::Version(_) | Granted::Waiting { .. } | Granted::Booking(_) | Granted::Done => 0,
+            Granted::Version(_)
+            | Granted::Waiting { .. }
+            | Granted::Increase(..)
+            | Granted::Booking(_)
+            | Granted::Done => 0,
         }
     }
 
@@ -334,6 +339,20 @@ impl From<CommandResult> for v1::CloseInvoicesResponse {
         let next_cursor = done.version().checked_sub(1).and_then(|cursor| cursor.try_into().ok());
         let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, .. } = done.into();
         Self { revision, replayed, would_write, would_write_omitted, next_cursor }
+    }
+}
+
+impl From<CommandResult> for v1::IncreaseResponse {
+    fn from(done: CommandResult) -> Self {
+        let (increase_id, state) = match done.grant.what {
+            Granted::Increase(id, state) => {
+                (if done.preview.is_none() { id } else { 0 }, increase::encode_state(state))
+            }
+            _ => (0, 0),
+        };
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes, .. } =
+            done.into();
+        Self { revision, replayed, would_write, would_write_omitted, increase_id, state, notes }
     }
 }
 

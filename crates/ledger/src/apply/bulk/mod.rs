@@ -129,8 +129,8 @@ type Done = Result<(), Rejection>;
 
 impl Parts<'_> {
     fn context(&self) -> Context<'_> {
-        let Self { now, actor, force, .. } = *self;
-        Context { state: self.state, now, actor, places_later: self.is_document && !force, force }
+        let Self { now, actor, signed, force, .. } = *self;
+        Context { state: self.state, now, actor, signed, places_later: self.is_document && !force, force }
     }
 
     fn run<'o>(&mut self, operation: impl Into<Operation<'o>>) -> Done {
@@ -343,14 +343,28 @@ impl Parts<'_> {
         let kept = self.state.keeping_scaled_limit(scope, resource, declared).limit;
         if let (Limit::Amount(ignored), Limit::Amount(kept)) = (declared.limit, kept)
             && ignored != kept
-            && self.state.notes.len() < MAX_NOTES
         {
             let text = format!(
-                "{} {} autoscales, so its limit is {kept} and the declared {ignored} is ignored; change its bounds, or \
-                 use quota set --patch",
-                scope.path,
-                self.state.resource(resource).name
+                "autoscales, so its limit is {kept} and the declared {ignored} is ignored; change its bounds, or use \
+                 quota set --patch"
             );
+            self.note(scope.id, resource, &text);
+        }
+    }
+
+    fn note_raises(&mut self, scope: ScopeId) {
+        let accounts = self.state.scope(scope).accounts().iter();
+        let raises: Vec<_> =
+            accounts.filter_map(|it| Some((it.resource, it.quota.as_ref()?.raise()?))).collect();
+        for (resource, raise) in raises {
+            self.note(scope, resource, &format!("has a raise to {}, beside its policy", raise.text()));
+        }
+    }
+
+    fn note(&mut self, scope: ScopeId, resource: ResourceId, text: &str) {
+        if self.state.notes.len() < MAX_NOTES {
+            let scope = self.state.scope(scope);
+            let text = format!("{} {} {text}", scope.path, self.state.resource(resource).name);
             let note = Note { scope: Some(scope.path.clone()), text };
             // The quota may get no event, but the request has a first one.
             let first = self.events.first().map_or(self.state.revision() + 1, |event| event.revision);
@@ -448,6 +462,7 @@ impl Parts<'_> {
                 };
                 self.template(&command, &own)?;
             }
+            self.note_raises(scope);
         }
         Ok(())
     }

@@ -287,7 +287,10 @@ pub(crate) fn changed(state: &State, body: &Body, is_guarded: impl Fn(Place) -> 
     };
     match body {
         Body::QuotaSet { scope, resource, policy, .. } => {
-            of(*scope, *resource, &|quota| quota.policy = policy.clone())
+            of(*scope, *resource, &|quota| drop(quota.replace_policy(policy.clone(), state.time())))
+        }
+        Body::Increase(it) => {
+            of(it.scope, it.resource, &|quota| quota.increases_mut().record(it.increase.clone()))
         }
         Body::QuotaScheduled { scope, resource, item, .. } => {
             of(*scope, *resource, &|quota| quota.live_mut().schedule.push(item.clone()))

@@ -183,6 +183,9 @@ fn add_changes(
     for (time, change) in returns {
         moments.entry(time.max(now)).or_default().limit += change;
     }
+    if let Some(end) = quota.raise().and_then(|raise| raise.until) {
+        moments.entry(end.max(now)).or_default();
+    }
     for item in quota.schedule() {
         moments.entry(item.start.max(now)).or_default();
         if let Planned::Override { end, .. } = item.plan {

@@ -43,9 +43,11 @@ pub(crate) fn lowest_ceiling(
     }
     let limits = coming_limits(state, state.time(), quota, state.zero(place.1), loans);
     // A change may also bring a soft limit, or lie under a raising override.
-    let lasting = quota.schedule().iter().scan(Quota::new(quota.policy.clone()), |later, item| {
+    let mut unscheduled = quota.clone();
+    unscheduled.live_mut().schedule.clear();
+    let lasting = quota.schedule().iter().scan(unscheduled, |later, item| {
         if let Planned::Change { policy, fields } = &item.plan {
-            later.policy = later.policy.changed(policy, fields.as_deref());
+            later.replace_policy(later.policy.changed(policy, fields.as_deref()), item.start);
         }
         Some(later.assured())
     });

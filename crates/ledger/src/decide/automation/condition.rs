@@ -8,7 +8,7 @@ use crate::automation::{
 };
 use crate::event::AutomationEvent;
 use crate::pool::View;
-use crate::tree::{Account, ClockKind, Standing};
+use crate::tree::{Account, ClockKind, Increase, Standing};
 use crate::value::{DAY_MS, span_text, time_text};
 use crate::{Amount, LogTime, Quota, State};
 
@@ -53,6 +53,9 @@ impl Gauge<'_> {
             }
             AlertKind::Forecast | AlertKind::Anomaly => is_firing,
             AlertKind::Overdue => self.overdue() > 0,
+            AlertKind::Increase => self.quota.open_increase().is_some_and(|open| {
+                !is_firing || self.notified_increase().is_some_and(|notified| notified.id == open.id)
+            }),
             AlertKind::Balance => self.balance().is_some_and(|balance| balance.number() < alert.count.into()),
         }
     }
@@ -60,6 +63,12 @@ impl Gauge<'_> {
     /// With its pins, so that holds do not make an alert flap. `None` if the quota never had a credit.
     fn balance(&self) -> Option<Amount> {
         Some(self.account.used.total(self.quota.credit_meter().filter(|meter| meter.is_funded)?.balance))
+    }
+
+    /// The last request before the incident. One batch can close it and open another, which is an incident of its own.
+    fn notified_increase(&self) -> Option<&Increase> {
+        let next = self.state.first_hold_after(self.condition.incidents.first()?.incident);
+        self.quota.kept_increases().filter(|it| it.id < next).max_by_key(|it| it.id)
     }
 
     fn overdue(&self) -> i128 {
@@ -134,6 +143,10 @@ impl Gauge<'_> {
             (AlertKind::Denials, ..) => format!("nothing denied for {}", span_text(alert.within_ms)),
             (AlertKind::Balance, ..) => {
                 self.balance().map(|balance| format!("its credit balance is {balance}")).unwrap_or_default()
+            }
+            (AlertKind::Increase, ..) => {
+                let increase = if resolves { self.notified_increase() } else { self.quota.open_increase() };
+                increase.map_or_else(|| "the request is closed".into(), Increase::text)
             }
             (AlertKind::Overdue, ..) if resolves => "no preempted hold is overdue".into(),
             (AlertKind::Overdue, ..) => format!(

@@ -64,6 +64,8 @@ impl State {
             Some("a quota that differs from its rule")
         } else if quota.lock.is_some() || !quota.schedule().is_empty() || quota.policy.autoscale().is_some() {
             Some("a lock, a schedule or autoscaling")
+        } else if quota.live_increases().next().is_some() {
+            Some("a raise, or an open request for one")
         } else if quota.tokens_at(now).is_some_and(|tokens| !tokens.has(tokens.burst.units())) {
             Some("a token bucket that is not full")
         } else if periods.any(|period| !period.used.is_zero() || !period.rolled_over.is_zero())

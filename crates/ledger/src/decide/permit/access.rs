@@ -74,7 +74,15 @@ impl Permit<'_> {
     /// Nobody grants more than they have.
     fn pass_on(self, permissions: Permissions, scope: Option<&Path>) -> Allowed {
         self.rights.require(Permission::Grants, scope)?;
-        permissions.iter().try_for_each(|permission| self.rights.require(permission, scope))
+        self.has_each(permissions, scope)
+    }
+
+    /// Except `ask`: the shipped roles gained it after custom roles were written to hand them out.
+    pub(super) fn has_each(self, permissions: Permissions, scope: Option<&Path>) -> Allowed {
+        permissions
+            .iter()
+            .filter(|it| *it != Permission::Ask)
+            .try_for_each(|it| self.rights.require(it, scope))
     }
 
     /// Tenants cannot take or probe each other's names.

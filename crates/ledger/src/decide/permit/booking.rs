@@ -124,6 +124,7 @@ impl<'a> Permit<'a> {
             Planned::Override { end, .. } => [item.start, end],
             Planned::Change { .. } => [item.start; 2],
         });
+        let changes = changes.chain(quota.raise().and_then(|raise| raise.until));
         let edges = cost.0.keys().copied().chain(changes).filter(|edge| (from..until).contains(edge));
         let next = |(_, end): (LogTime, LogTime)| (end < until).then(|| period(end));
         let periods: BTreeSet<_> =
@@ -179,7 +180,8 @@ fn limit_at(quota: &Quota, time: LogTime) -> Option<Amount> {
             Planned::Override { .. } => {}
         }
     }
-    lasting.effective_of(overridden.unwrap_or(lasting.limit))
+    let raise = quota.raise_under(&lasting).filter(|raise| overridden.is_none() && time < raise.end());
+    lasting.effective_of(overridden.unwrap_or(lasting.limit)).max(raise.map(|raise| raise.amount))
 }
 
 /// The hourly cost of a line from now on, for each span with one price.

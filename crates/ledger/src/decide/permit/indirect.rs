@@ -5,7 +5,7 @@ use crate::access::{Permission, permission_denied};
 use crate::command::HoldAmount;
 use crate::event::{AutomationEvent, QueueChange};
 use crate::money::COST;
-use crate::tree::Planned;
+use crate::tree::{IncreaseState, Planned};
 use crate::{Body, HoldId, Limit, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId};
 
 fn governs(scope: &Scope, resource: ResourceId) -> bool {
@@ -47,6 +47,14 @@ impl Permit<'_> {
             }
             Body::QuotaSet { scope, resource, policy, .. } => {
                 self.topmost_limit(*scope, *resource, |_| policy.clone())
+            }
+            // The author of the policy answers for an auto-approval.
+            Body::Increase(it)
+                if it.increase.state == IncreaseState::Approved && !it.increase.decided_by.is_empty() =>
+            {
+                self.topmost_limit(it.scope, it.resource, |old| {
+                    old.with_limit(Limit::Amount(it.increase.asked.amount))
+                })
             }
             Body::QuotaReset { scope, resource, .. } => self.cancel_debt(*scope, *resource),
             Body::QuotaDeleted { scope, resource, .. } => {

@@ -4,6 +4,7 @@
 
 mod access;
 mod booking;
+mod increase;
 mod indirect;
 mod money;
 mod queue;
@@ -98,6 +99,10 @@ impl<'a> Permit<'a> {
             Action::ResetQuota(it) => self.quota(&it.scope),
             Action::ApplyTemplate(it) => self.quota(&it.scope),
             Action::TransferQuota(it) => self.quota(&it.from).and_then(|()| self.quota(&it.to)),
+            Action::AskIncrease(it) => self.rights.require(Permission::Ask, Some(&it.scope)),
+            Action::ApproveIncrease(it) => self.decide_increase(it.id),
+            Action::DenyIncrease(it) => self.decide_increase(it.id),
+            Action::WithdrawIncrease(id) => self.withdraw_increase(*id),
             Action::AddCredit(add) => self.above(Permission::Credits, &add.credit.scope),
             Action::VoidCredit(credit) => self.above(Permission::Credits, &credit.scope),
             Action::AmendCredit(it) => self.above(Permission::Credits, &it.credit.scope),
@@ -326,10 +331,7 @@ impl<'a> Permit<'a> {
         self.remove(&command.from)?;
         self.place(&command.to)?;
         // Or the mover could give itself more there, and move the subtree back with those grants.
-        self.rights
-            .at(command.to.as_str())
-            .iter()
-            .try_for_each(|gained| self.rights.require(gained, Some(&command.from)))?;
+        self.has_each(self.rights.at(command.to.as_str()), Some(&command.from))?;
         if command.force { self.rights.require(Permission::Force, Some(&command.to)) } else { Ok(()) }
     }
 

@@ -112,7 +112,7 @@ impl<'a> Scenario<'a> {
     ) -> Option<Self> {
         (new.sharing().guarantee.is_some() || cx.state.is_pooled(place)).then(|| {
             let mut quota = cx.state.quota_at(place).cloned().unwrap_or_else(Quota::inheriting);
-            quota.policy = change(&quota.policy);
+            quota.replace_policy(change(&quota.policy), cx.now);
             Self::with_quota(cx, place, quota)
         })
     }

@@ -29,10 +29,9 @@ impl State {
     /// The greatest effective limit that the nesting rule allows, with the scope that bounds it.
     #[doc(hidden)]
     pub fn leeway_up(&self, scope: ScopeId, resource: ResourceId) -> Option<(&Scope, Decimal)> {
-        let (above, limit) = self
-            .path_up(scope)
-            .skip(1)
-            .find_map(|above| Some((above, above.quota(resource)?.policy.effective()?)))?;
+        let (above, limit) = self.path_up(scope).skip(1).find_map(|above| {
+            Some((above, above.quota(resource).and_then(|it| it.nested_limit(&it.policy))?))
+        })?;
         let period = self.period_length(above.id, resource);
         if !self.compares(period, self.period_length(scope, resource)) {
             return None;

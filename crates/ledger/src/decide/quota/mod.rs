@@ -2,6 +2,7 @@
 
 pub(crate) mod automatic;
 pub(crate) mod guarantee;
+pub(crate) mod increase;
 mod lasting;
 mod leeway;
 pub(crate) mod pending;

@@ -1,6 +1,6 @@
 //! How limits nest: what a limit may be, seen from those above and below it.
 //!
-//! What counts is the policy, never an override: an override is for a while, and what lies above
+//! A policy and a raise count, never an override: an override is for a while, and what lies above
 //! holds meanwhile anyway.
 
 use crate::decide::{Context, quota_name};
@@ -47,8 +47,12 @@ impl<'a> Limits<'a> {
         !self.state.compares(self.period(scope), self.state.period_length(scope.id, self.resource))
     }
 
+    fn amount(&self, scope: &Scope, policy: &Policy) -> Option<Amount> {
+        scope.quota(self.resource).map_or(policy.effective(), |quota| quota.nested_limit(policy))
+    }
+
     fn says(&self, scope: &Scope) -> Says {
-        match self.policy(scope).map(|policy| (policy.limit, policy.effective())) {
+        match self.policy(scope).map(|policy| (policy.limit, self.amount(scope, policy))) {
             Some((_, Some(effective))) => Says::Amount(effective),
             Some((Limit::Unlimited, _)) => Says::Unlimited,
             _ => Says::Nothing,
@@ -83,7 +87,7 @@ impl<'a> Limits<'a> {
         let changes =
             self.replaced.iter().filter(|(id, _)| self.counts_for(*id, scope)).map(|(id, policy)| {
                 let after = policy
-                    .and_then(Policy::promise)
+                    .and_then(|policy| Some(policy.promise(self.amount(state.scope(*id), policy)?)))
                     .unwrap_or_else(|| state.tree.promised_below(*id, resource));
                 share(after) - share(state.promise(*id, resource))
             });
@@ -146,7 +150,7 @@ impl<'a> Limits<'a> {
     /// Whether a limit is not known to fit what lies below: a lower one that was replaced by it did.
     fn lowers(&self, scope: &Scope, ceiling: Amount) -> bool {
         let replaced = self.replaced.iter().any(|(id, _)| *id == scope.id);
-        let present = scope.quota(self.resource).and_then(|quota| quota.policy.effective());
+        let present = scope.quota(self.resource).and_then(|quota| quota.nested_limit(&quota.policy));
         !replaced || self.changes_period(scope) || present.is_none_or(|present| ceiling < present)
     }
 
@@ -318,14 +322,18 @@ pub(crate) fn check_below_another(state: &State, moved: &Scope, parent: &Scope) 
         if counted && state.has(rules::CHILD_LIMITS_YIELD) {
             continue;
         }
-        let own = (moved, limits.says(moved));
+        // The move ends the raise of the scope itself.
+        let unraised = moved.quota(resource).and_then(|quota| quota.policy.effective());
+        let own = (moved, unraised.map_or_else(|| limits.says(moved), Says::Amount));
         let first = match own.1 {
             Says::Nothing => limits.nearest_below(moved.id).collect(),
             Says::Amount(_) | Says::Unlimited => vec![own],
         };
         let mut sum = 0;
         for (scope, says) in first {
-            limits.check_under(scope, above, ceiling)?;
+            if !matches!(says, Says::Amount(limit) if limit <= ceiling) {
+                limits.check_under(scope, above, ceiling)?;
+            }
             if let Says::Amount(limit) = says
                 && limits.compares(scope, above)
             {

@@ -4,14 +4,18 @@ use std::sync::Arc;
 
 use super::place::Limits;
 use super::policy::limit_at_scale;
-use super::{check_version, drained, existing, next_version, pending, policy_set, reduced, transfer, under};
+use super::{
+    check_version, drained, existing, increase, next_version, pending, policy_set, reduced, transfer, under,
+};
 use crate::command::{CancelSchedule, OverrideQuota};
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::admission::overflow;
 use crate::decide::{Context, Decided, find, quota_name};
+use crate::state::PlacedIncrease;
 use crate::tree::{ClockKind, Clocks, MAX_SCHEDULED, Planned, Scheduled};
 use crate::{
     Body, Decision, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State, malformed,
+    rules,
 };
 
 /// Schedules a change of the policy, which would make it `after` if it came now: what would not fit
@@ -68,8 +72,9 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
     check_count(cx.state, scope, resource)?;
     check_overlap(cx.state, scope, resource, start, command.end)?;
     let replaced = quota.policy.with_limit(limit);
-    // The limits below fit the policy, and stay.
-    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&replaced))] }.check_above(scope)?;
+    if !cx.state.has(rules::UNNESTED_OVERRIDES) {
+        Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&replaced))] }.check_above(scope)?;
+    }
     overflow::check_policy(cx.state, scope, resource, &replaced)?;
     let active = start <= cx.now;
     let item = Scheduled {
@@ -94,6 +99,10 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
 pub(crate) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
+    if let Some(increase) = quota.approved_increase().filter(|it| it.id == command.id) {
+        check_version(cx.state, scope, resource, command.if_version)?;
+        return increase::cancel(cx, PlacedIncrease { scope, resource, quota, increase });
+    }
     let is_named = |id: &u64| cx.state.names_schedule(command.id, *id, cx.now);
     if let Some(id) = cx.state.loans(scope.id, resource).map(|transfer| transfer.id).find(is_named) {
         check_version(cx.state, scope, resource, command.if_version)?;
@@ -122,6 +131,9 @@ pub(crate) fn due(cx: Context<'_>, scope: ScopeId, resource: ResourceId) -> Deci
     let scope = cx.state.scope(scope);
     let quota = scope.quota(resource).expect("a deadline is that of a quota");
     let deadline = quota.next_deadline().expect("a deadline is that of a quota on which something runs");
+    if let Some(increase) = quota.live_increases().find(|it| it.deadline() == Some(deadline)) {
+        return increase::end(cx, PlacedIncrease { scope, resource, quota, increase }, "its time was up");
+    }
     for kind in [ClockKind::Grace, ClockKind::Burst] {
         if runs_out(quota, kind, deadline) {
             return clock_ended(cx, scope, resource, quota, kind);

@@ -211,7 +211,7 @@ fn blank() -> Request {
 }
 
 fn context<'a>(state: &'a State, time: LogTime, request: &'a Request) -> Context<'a> {
-    Context { state, now: time.max(state.time()), actor: &request.actor, places_later: true, force: false }
+    Context { actor: &request.actor, places_later: true, ..Context::new(state, time.max(state.time())) }
 }
 
 fn plan_of(command: &mut Command) -> &mut Plan {

@@ -7,13 +7,13 @@ use super::Replay;
 use super::overlay::{putting, resolved};
 use crate::automation::Source;
 use crate::command::{
-    AutomationChange, CancelSchedule, CreateScope, DeleteQuota, DeleteScope, MoveScope, SetPrice,
-    UpdateResource,
+    Action, ApproveIncrease, AutomationChange, CancelSchedule, CreateScope, DeleteQuota, DeleteScope,
+    MoveScope, SetPrice, UpdateResource,
 };
 use crate::event::{AutomationEvent, RuleApplied, Touched};
 use crate::money::PriceStep;
-use crate::tree::Planned;
-use crate::{Body, Command, Event, Labels, Name, Path, Policy, as_said};
+use crate::tree::{IncreaseId, Planned};
+use crate::{Body, Command, Event, Granted, Labels, Name, Path, Policy, as_said};
 
 impl Replay {
     /// `event` is one of those of `command`, which took effect.
@@ -65,6 +65,7 @@ impl Replay {
             Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
             _ if matches!(command, Command::Reclaim(_)) => self.fork.decide(command.clone()).ok().map(drop),
             Body::Credit(_) => self.force(command),
+            Body::Increase(it) => self.change_increase(command, it.increase.id),
             Body::DenialsCounted { counts } => {
                 self.report.counted_denials = counts
                     .iter()
@@ -74,6 +75,30 @@ impl Replay {
             Body::Automation(automation) => self.change_rule(automation),
             body => self.change_tree(body).and_then(|()| self.change_catalogue(command, body)),
         }
+    }
+
+    fn change_increase(&mut self, command: &Command, recorded: IncreaseId) -> Option<()> {
+        if let Command::AskIncrease(_) = command {
+            let answer = self.fork.decide(command.clone()).map(|grant| grant.what);
+            let id = if let Ok(Granted::Increase(id, _)) = answer { Some(id) } else { None };
+            self.ids.insert(recorded, id);
+            return id.map(drop);
+        }
+        let Some(id) = self.id_in_fork(recorded) else { return Some(()) };
+        let command = match command.operation().action {
+            Action::ApproveIncrease(it) => {
+                Command::ApproveIncrease(ApproveIncrease { id, ..it.clone() }.into())
+            }
+            Action::CancelSchedule(it) => {
+                return self.force(&Command::CancelSchedule(CancelSchedule {
+                    id,
+                    if_version: None,
+                    ..it.clone()
+                }));
+            }
+            _ => Command::WithdrawIncrease(id),
+        };
+        self.fork.decide(command).ok().map(drop)
     }
 
     fn set_price(

@@ -150,6 +150,9 @@ fn counters(state: &State, scope: ScopeId, account: &Account, now: LogTime) -> S
     if let Some((ratio, effective)) = quota.policy.terms().overcommit.zip(account.limit()) {
         let _ = write!(line, " × {ratio} = {effective}");
     }
+    if let Some(raise) = quota.raise() {
+        let _ = write!(line, ", raised to {}", raise.amount);
+    }
     let _ = write!(line, ", version {}", account.version);
     if let Some(lock) = &quota.lock {
         let _ = write!(line, ", locked by {:?}: {}", lock.actor, lock.reason);
@@ -220,6 +223,7 @@ fn policy_text(policy: &Policy) -> String {
             .map(|it| format!("cap {}/{},{}", it.cap.amount, it.cap.every, it.selector)),
     );
     said.extend(policy.pacing().rate_refund.then(|| "refunds tokens".into()));
+    said.extend(policy.pacing().auto_approve.map(|it| format!("approves up to {}", it.up_to)));
     said.extend(sharing::terms(policy.sharing()));
     said.extend(policy.autoscale().map(automation::autoscale));
     match said.is_empty() {

@@ -60,6 +60,7 @@ fn granted(grant: &Grant) -> String {
         Granted::Alternative { hold, position, .. } => format!("{word}: hold {hold}, alternative {position}"),
         Granted::Version(version) => format!("{word}: version {version}"),
         Granted::Booking(id) => format!("{word}: booking {id}"),
+        Granted::Increase(id, state) => format!("{word}: increase {id}, {state:?}"),
         Granted::Waiting { hold, deadline } => format!("waiting: hold {hold} until {}", time(deadline)),
         Granted::Done => format!("{word}: done"),
     };

@@ -92,6 +92,13 @@ pub fn body(state: &State, body: &Body) -> Option<String> {
             labelled(&listed.labels),
             listed.step.amount.map_or("INHERIT".into(), |amount| amount.to_string())
         ),
+        Body::Increase(event) => {
+            let it = &event.increase;
+            let raise = it.approved.unwrap_or(it.asked);
+            let until = raise.until.map_or("no end".into(), time);
+            let words = [&*it.asked_by, &*it.decided_by, &*it.outcome];
+            format!("increase {} to {} until {until}: {:?} {words:?}", it.id, raise.amount, it.state)
+        }
         Body::Invoice(event) => super::money::invoice(event),
         Body::Credit(credit) if let quorate_ledger::event::CreditChange::Reduced(amount) = credit.change => {
             format!("credit {} reduced by {amount}", credit.terms.name)

@@ -72,6 +72,18 @@ kinds! { d;
         let (HoldAmount { scope, resource, amount }, until) = (d.line(), d.maybe(70, Draw::time));
         command::TransferQuota::new(resource, scope, d.path(), amount, until, d.version(), None).ok()?.into()
     };
+    AskIncrease, 10 => {
+        use command::RaiseEnd::{At, Never, Period};
+        let (HoldAmount { scope, resource, amount }, time) = (d.line(), d.time());
+        let until = d.pick(&[None, Some(At(time)), Some(Period), Some(Never)]);
+        command::AskIncrease { scope, resource, amount, until, reason: "why".into() }.checked().ok().filter(|_| d.state.version() > 14)?.into()
+    };
+    ApproveIncrease, 12 => {
+        let (amount, until) = (d.maybe(30, |d| d.line().amount), d.maybe(30, Draw::time));
+        command::ApproveIncrease { id: d.increase()?, amount, resource: None, until, reason: "".into() }.checked().ok()?.into()
+    };
+    DenyIncrease, 2 => command::DenyIncrease::new(d.increase()?, "why").ok()?;
+    WithdrawIncrease, 2 => d.increase()?;
     PutTemplate, 2 => d.put_template()?;
     ApplyTemplate, 1 => {
         command::ApplyTemplate { scope: d.path(), template: d.template(), if_template_version: d.version() }
@@ -191,6 +203,10 @@ impl Draw<'_> {
         KINDS[kind].2(self)
     }
 
+    fn increase(&mut self) -> Option<u64> {
+        self.any(self.state.increases_from(0).map(|it| it.increase.id))
+    }
+
     fn key(&mut self) -> String {
         self.rng.random_range(0..8).to_string()
     }
@@ -253,6 +269,7 @@ impl Draw<'_> {
         let QuotaName { scope, resource } = self.quota();
         let (at, of) = self.state.scope_at(&scope).zip(self.state.resource_id(&resource))?;
         let scheduled = at.quota(of)?.schedule().iter().map(|item| item.id);
+        let scheduled = scheduled.chain(at.quota(of)?.approved_increase().map(|it| it.id));
         let id =
             self.any(scheduled.chain(self.state.loans(at.id, of).map(|loan| loan.id))).unwrap_or(u64::MAX);
         Some(command::CancelSchedule { scope, resource, id, if_version: self.version() })
@@ -514,7 +531,11 @@ impl Draw<'_> {
         let mut alert = Alert { channels: vec![self.name(&["pager"])], ..Alert::default() };
         alert.resource = self.maybe(30, Self::resource);
         if self.chance(15) {
-            (alert.kind, alert.count) = (AlertKind::Balance, self.pick(&[1, u32::MAX]));
+            (alert.kind, alert.count) = self.pick(&[
+                (AlertKind::Balance, 1),
+                (AlertKind::Balance, u32::MAX),
+                (AlertKind::Increase, 0),
+            ]);
         } else if self.chance(60) {
             alert.kind = self.pick(&[AlertKind::Utilization, AlertKind::Budget]);
             (alert.warning_percent, alert.critical_percent) = self.pick(&[(1, 2), (80, 100), (999, 1000)]);

@@ -129,6 +129,8 @@ fn check_nothing_is_capped(state: &State) {
             assert!(quota.meter().bucket.deficit < 1 << 124, "the debt at {place:?} is capped");
             if let (Limit::Amount(hard), Some(ratio)) = (quota.hard(), quota.policy.terms().overcommit) {
                 let exact = hard.units() * ratio.mantissa() / 10i128.pow(ratio.scale());
+                let raise = quota.raise().filter(|_| quota.active_override().is_none());
+                let exact = exact.max(raise.map_or(0, |raise| raise.amount.units()));
                 assert_eq!(quota.effective().map(Amount::units), Some(exact), "the limit at {place:?}");
             }
         }

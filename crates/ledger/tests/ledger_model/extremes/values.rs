@@ -2,8 +2,8 @@
 
 use quorate_ledger::command::{NewLimit, NewPolicy};
 use quorate_ledger::tree::{
-    Account, Autoscale, Cap, CapSelector, Enforcement, LabelCap, OnReduce, Pacing, Rate, Sharing, Step,
-    Timing,
+    Account, AutoApprove, Autoscale, Cap, CapSelector, Enforcement, LabelCap, OnReduce, Pacing, Rate,
+    Sharing, Step, Timing,
 };
 use quorate_ledger::value::{Anchor, Every, MAX_AMOUNT, MAX_DURATION_MS, Zone};
 use quorate_ledger::{Amount, Labels, LogTime, Name, Path, ResourceKind, State};
@@ -190,6 +190,12 @@ impl Draw<'_> {
             policy.pacing.rate_refund = policy.timing.rate.is_some() && self.chance(50);
         } else if self.state.version() > 13 && self.chance(50) {
             policy.pacing.sharing = self.sharing(resource, amounts[0]);
+        }
+        if self.state.version() > 14 {
+            policy.pacing.auto_approve = self.term(|draw| AutoApprove {
+                up_to: draw.amount(resource),
+                for_ms: draw.maybe(50, Self::duration),
+            });
         }
         policy.checked("").ok()
     }

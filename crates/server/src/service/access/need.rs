@@ -83,6 +83,7 @@ impl Operation {
             Self::Reconcile => Need::Filtered(&[P::View]),
             Self::ListTree | Self::GetCharge | Self::GetStatement => Need::Filtered(&[P::View]),
             Self::GetHold | Self::ExplainWaiter => Need::Filtered(READS_HOLD),
+            Self::GetIncrease | Self::ListIncreases => Need::Filtered(&[P::Ask, P::View, P::Quotas]),
             Self::GetBooking => Need::Filtered(&[P::View, P::Book]),
             Self::ListEvents | Self::Watch | Self::GetHistory => Need::Filtered(&[P::Events]),
             Self::ListApiKeys | Self::ListGrants => Need::Filtered(&[P::Grants]),

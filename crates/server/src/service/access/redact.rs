@@ -229,6 +229,7 @@ impl Sight {
             | Body::QuotaLocked(v1::QuotaLocked { scope_id, .. })
             | Body::QuotaUnlocked(v1::QuotaUnlocked { scope_id, .. })
             | Body::QuotaScheduled(v1::QuotaScheduled { scope_id, .. })
+            | Body::IncreaseChanged(v1::IncreaseChanged { scope_id, .. })
             | Body::QuotaReset(v1::QuotaReset { scope_id, .. })
             | Body::ScheduleCancelled(v1::ScheduleCancelled { scope_id, .. })
             | Body::OverrideSwitched(v1::OverrideSwitched { scope_id, .. })

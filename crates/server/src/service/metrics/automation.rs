@@ -1,13 +1,21 @@
-//! Gauges of rules, autoscaling and alerts.
+//! Gauges of rules, autoscaling, increases and alerts.
 
 use prometheus::Registry;
 use quorate_ledger::State;
 use quorate_ledger::automation::Severity;
+use quorate_ledger::tree::IncreaseState;
 
 use super::{gauge, gauges};
 
 pub(super) fn collect(registry: &Registry, state: &State) {
+    let increases = |wanted| state.increases_from(0).filter(|it| it.increase.state == wanted).count();
     let counts = [
+        (
+            "quorate_increases_open",
+            "Requests for more quota that await a decision.",
+            increases(IncreaseState::Open),
+        ),
+        ("quorate_raised_quotas", "Quotas with an approved raise.", increases(IncreaseState::Approved)),
         ("quorate_rules", "Rules that assign quotas.", state.rules_from(0).count()),
         (
             "quorate_scans_running",

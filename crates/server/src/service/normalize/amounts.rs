@@ -250,6 +250,8 @@ fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
             found.limit(limit, resource, String::new);
         }
         Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. })
+        | Message::AskIncrease(v1::AskIncreaseRequest { resource, amount, .. })
+        | Message::ApproveIncrease(v1::ApproveIncreaseRequest { resource, amount, .. })
         | Message::AddCredit(v1::AddCreditRequest { resource, amount, .. }) => {
             found.amount(amount, Some(resource), || "amount".to_owned());
         }
@@ -328,6 +330,7 @@ impl<'a> Found<'a> {
             rate,
             rate_burst,
             autoscale,
+            auto_approve,
             caps,
             label_caps,
             guarantee,
@@ -338,6 +341,11 @@ impl<'a> Found<'a> {
         else {
             return;
         };
+        if let Some(bounds) = auto_approve {
+            self.amount(&mut bounds.up_to, Some(resource), || {
+                format!("{}policy.auto_approve.up_to", prefix())
+            });
+        }
         if let Some(v1::Autoscale { min, max, step, .. }) = autoscale.as_deref_mut() {
             for (name, text) in [("min", min), ("max", max), ("step", step)] {
                 if !text.ends_with('%') {

@@ -60,6 +60,7 @@ pub(super) fn of(event: &v1::Event) -> Vec<(LiveType, LiveData)> {
         | Body::ScheduleCancelled(_)
         | Body::ScheduleFailed(_)
         | Body::OverrideSwitched(_)
+        | Body::IncreaseChanged(_)
         | Body::ClockEnded(_)
         | Body::QuotaTransferred(_)
         | Body::TransferReturned(_) => messages.extend(event.touched.iter().map(counters).map(changed)),

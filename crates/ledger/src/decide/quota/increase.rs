@@ -1,0 +1,205 @@
+//! Asking for more quota, and deciding such a request.
+
+use std::sync::Arc;
+
+use rust_decimal::Decimal;
+
+use super::place::Limits;
+use super::{drained, reduced, version_of};
+use crate::access::{ANONYMOUS, Identity};
+use crate::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
+use crate::decide::admission::booked;
+use crate::decide::admission::charge::touched_by_policy;
+use crate::decide::{Context, Decided, find};
+use crate::event::IncreaseEvent;
+use crate::state::{PlacedIncrease, unknown_increase};
+use crate::tree::{Increase, IncreaseId, IncreaseState, Raise, Terms};
+use crate::value::time_text;
+use crate::{
+    Amount, Body, Decision, Limit, LogTime, Policy, Quota, Rejection, ResourceId, malformed, refusal,
+};
+
+/// Per quota, since each request may notify people.
+const MAX_ASKS_PER_DAY: u32 = 10;
+
+const NOT_AN_INCREASE: &str = "NOT_AN_INCREASE";
+
+/// No rejection depends on an ancestor, so asking reveals no hidden limit.
+pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
+    let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
+    let amount = at_scale(cx, resource, command.amount)?;
+    let name = format!("{} {}", command.scope, command.resource);
+    let Some(quota) = scope.quota(resource).filter(|quota| quota.policy.effective().is_some()) else {
+        let problem = format!("{name} has no limit of its own to raise; ask at the scope whose limit binds");
+        return Err(refusal(NOT_AN_INCREASE, problem));
+    };
+    let increase = &Increase {
+        id: cx.state.next_hold(),
+        state: IncreaseState::Open,
+        asked: Raise { amount, until: end_of(quota, command.until, cx.now)? },
+        reason: command.reason.clone(),
+        asked_by: author(cx),
+        asked_at: cx.now,
+        approved: None,
+        decided_by: Arc::default(),
+        changed_at: cx.now,
+        outcome: Arc::default(),
+    };
+    if let Some(open) = quota.open_increase() {
+        let problem =
+            format!("{name} has the open increase {}; wait for its decision, or withdraw it", open.id);
+        return Err(refusal("INCREASE_OPEN", problem));
+    }
+    check_raises(quota, increase.asked, cx.now)?;
+    if quota.increases().is_some_and(|all| all.asks_today(cx.now) >= MAX_ASKS_PER_DAY) {
+        let problem = format!("{name} has had {MAX_ASKS_PER_DAY} requests today (UTC), which is the most");
+        return Err(refusal("TOO_MANY_INCREASES", problem));
+    }
+    let placed = PlacedIncrease { scope, resource, quota, increase };
+    Ok(auto_approval(cx, placed, command.until.is_some())
+        .unwrap_or_else(|| changed(cx, placed, increase.clone())))
+}
+
+fn end_of(quota: &Quota, until: Option<RaiseEnd>, now: LogTime) -> Result<Option<LogTime>, Rejection> {
+    let turn = quota.period_at(now).map(|period| period.end).filter(|end| *end < LogTime::MAX);
+    match until {
+        Some(RaiseEnd::At(time)) => Ok(Some(time)),
+        Some(RaiseEnd::Never) => Ok(None),
+        Some(RaiseEnd::Period) if turn.is_some() => Ok(turn),
+        Some(RaiseEnd::Period) => {
+            Err(malformed("until_period_end", "is for a quota with a period; give a time"))
+        }
+        None => Ok(turn.filter(|_| quota.raise().is_none_or(|raise| raise.until.is_some()))),
+    }
+}
+
+/// `None` leaves the request to a person. The policy shortens only a request that names no end.
+fn auto_approval(cx: Context<'_>, placed: PlacedIncrease<'_>, names_end: bool) -> Option<Decision> {
+    let asked = placed.increase.asked;
+    let policy = placed.quota.policy.pacing().auto_approve.filter(|it| asked.amount <= it.up_to)?;
+    let raise = match policy.for_ms.map(|ms| cx.now.saturating_add(ms)).filter(|last| *last < asked.end()) {
+        Some(_) if names_end => return None,
+        last => Raise { until: last.or(asked.until), ..asked },
+    };
+    booked::guard(cx, approval(cx, placed, raise, placed.increase.clone()).ok()?).ok()
+}
+
+pub(crate) fn approve(cx: Context<'_>, command: &ApproveIncrease) -> Decided {
+    let placed = open(cx, command.id)?;
+    let (asked, name) = (placed.increase.asked, &cx.state.resource(placed.resource).name);
+    if command.resource.as_ref().is_some_and(|named| named != name) {
+        return Err(malformed("resource", format!("is not {name}, which was asked for")));
+    }
+    let amount = command.amount.map_or(Ok(asked.amount), |it| at_scale(cx, placed.resource, it))?;
+    let raise = Raise { amount, until: command.until.or(asked.until) };
+    for (field, exceeds) in [("amount", amount > asked.amount), ("until_ms", raise.end() > asked.end())] {
+        if exceeds {
+            return Err(malformed(field, format!("goes beyond the request, which is for {}", asked.text())));
+        }
+    }
+    approval(cx, placed, raise, decided(cx, placed, &command.reason))
+}
+
+fn approval(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise, increase: Increase) -> Decided {
+    let PlacedIncrease { scope, resource, quota, .. } = placed;
+    check_raises(quota, raise, cx.now)?;
+    let raised =
+        Policy::with_timing(Limit::Amount(raise.amount), Terms::default(), quota.policy.timing().clone());
+    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&raised))] }.check_above(scope)?;
+    Ok(changed(cx, placed, Increase { state: IncreaseState::Approved, approved: Some(raise), ..increase }))
+}
+
+/// A new raise must be higher than the present one, or as high and longer.
+fn check_raises(quota: &Quota, new: Raise, now: LogTime) -> Result<(), Rejection> {
+    if new.until.is_some_and(|until| until <= now) {
+        let (until, now) = (time_text(new.end()), time_text(now));
+        return Err(malformed("until_ms", format!("is {until}, and it is {now} already")));
+    }
+    let rolled_over = quota.period_at(now).filter(|period| new.end() <= period.end).map(|it| it.rolled_over);
+    let limit = quota.policy.effective().map(|limit| rolled_over.map_or(limit, |more| limit.plus(more)));
+    let problem = match (limit, quota.raise()) {
+        (Some(limit), _) if new.amount <= limit => {
+            format!(
+                "{} is not above the limit of {limit}; give the new limit, not the difference",
+                new.amount
+            )
+        }
+        (_, Some(old)) if (new.amount, new.end()) <= (old.amount, old.end()) => {
+            format!("the limit is raised to {} already", old.text())
+        }
+        (_, Some(old)) if old.until.is_none() && new.until.is_some() => {
+            format!("the limit is raised to {}, which a temporary raise cannot replace", old.text())
+        }
+        _ => return Ok(()),
+    };
+    Err(refusal(NOT_AN_INCREASE, problem))
+}
+
+pub(crate) fn deny(cx: Context<'_>, command: &DenyIncrease) -> Decided {
+    let placed = open(cx, command.id)?;
+    Ok(changed(cx, placed, Increase { state: IncreaseState::Denied, ..decided(cx, placed, &command.reason) }))
+}
+
+pub(crate) fn withdraw(cx: Context<'_>, id: IncreaseId) -> Decided {
+    let placed = open(cx, id)?;
+    Ok(changed(cx, placed, Increase { state: IncreaseState::Withdrawn, ..placed.increase.ended(cx.now, "") }))
+}
+
+/// Ends a raise by command, which `on_reduce` can refuse.
+pub(super) fn cancel(cx: Context<'_>, placed: PlacedIncrease<'_>) -> Decided {
+    let PlacedIncrease { scope, resource, quota, increase } = placed;
+    let ended = increase.ended(cx.now, "it was cancelled");
+    reduced(cx, scope, resource, &after(cx, quota, &ended), quota.policy.terms().on_reduce)?;
+    Ok(changed(cx, placed, ended))
+}
+
+/// Ends a raise or an open request as a scheduled cut would: nothing refuses it.
+pub(crate) fn end(cx: Context<'_>, placed: PlacedIncrease<'_>, cause: &str) -> Decision {
+    changed(cx, placed, placed.increase.ended(cx.now, cause))
+}
+
+fn open(cx: Context<'_>, id: IncreaseId) -> Result<PlacedIncrease<'_>, Rejection> {
+    let placed = cx.state.increase(id).ok_or_else(|| unknown_increase(id))?;
+    match placed.increase.state {
+        IncreaseState::Open => Ok(placed),
+        _ => Err(refusal("INCREASE_CLOSED", placed.increase.text())),
+    }
+}
+
+fn decided(cx: Context<'_>, placed: PlacedIncrease<'_>, reason: &Arc<str>) -> Increase {
+    Increase {
+        decided_by: author(cx),
+        changed_at: cx.now,
+        outcome: reason.clone(),
+        ..placed.increase.clone()
+    }
+}
+
+/// A caller can name any actor, so that counts only on an open cluster.
+fn author(cx: Context<'_>) -> Arc<str> {
+    match Identity::of(cx.signed).1.principal {
+        "" if cx.state.has_auth() || cx.actor.is_empty() => ANONYMOUS.into(),
+        "" => cx.actor.clone(),
+        principal => principal.into(),
+    }
+}
+
+fn at_scale(cx: Context<'_>, resource: ResourceId, number: Decimal) -> Result<Amount, Rejection> {
+    Amount::new(number, cx.state.resource(resource).decimals).map_err(|error| malformed("amount", error))
+}
+
+fn after(cx: Context<'_>, quota: &Quota, increase: &Increase) -> Quota {
+    let mut after = quota.clone();
+    after.turn(cx.now);
+    after.increases_mut().record(increase.clone());
+    after
+}
+
+fn changed(cx: Context<'_>, placed: PlacedIncrease<'_>, increase: Increase) -> Decision {
+    let PlacedIncrease { scope, resource, quota, .. } = placed;
+    let after = after(cx, quota, &increase);
+    let drain = drained(cx, scope, resource, &after, quota.policy.terms().on_reduce);
+    let event =
+        IncreaseEvent { scope: scope.id, resource, increase, version: version_of(scope, resource), drain };
+    Decision::new(Body::Increase(Box::new(event)), vec![touched_by_policy(cx, scope, resource, Some(&after))])
+}

@@ -1,0 +1,57 @@
+//! Finding requests for more quota by their ids, and the rights to them.
+
+use super::State;
+use crate::access::{ANONYMOUS, Permission, Permissions, Rights};
+use crate::tree::{Increase, IncreaseId};
+use crate::{Path, Quota, Rejection, ResourceId, Scope, refusal};
+
+pub const UNKNOWN_INCREASE: &str = "UNKNOWN_INCREASE";
+
+pub fn unknown_increase(id: IncreaseId) -> Rejection {
+    refusal(
+        UNKNOWN_INCREASE,
+        format!("there is no increase {id}, or its quota no longer keeps it; see: quorate increase list"),
+    )
+}
+
+/// A request with its quota.
+#[derive(Clone, Copy)]
+pub struct PlacedIncrease<'a> {
+    pub scope: &'a Scope,
+    pub resource: ResourceId,
+    pub quota: &'a Quota,
+    pub increase: &'a Increase,
+}
+
+impl PlacedIncrease<'_> {
+    pub(crate) fn is_own(self, principal: &str) -> bool {
+        &*self.increase.asked_by == if principal.is_empty() { ANONYMOUS } else { principal }
+    }
+
+    pub fn is_readable(self, rights: &Rights, principal: &str) -> bool {
+        let granted = rights.at(self.scope.path.as_str());
+        granted.has_any(Permissions::of(&[Permission::View, Permission::Quotas]))
+            || granted.has(Permission::Ask) && self.is_own(principal)
+    }
+
+    pub fn awaits_decision_by(self, rights: &Rights) -> bool {
+        self.quota.open_increase() == Some(self.increase)
+            && rights.at(self.scope.path.parent().as_ref().map_or("", Path::as_str)).has(Permission::Quotas)
+    }
+}
+
+impl State {
+    #[doc(hidden)]
+    pub fn increases_from(&self, first: IncreaseId) -> impl Iterator<Item = PlacedIncrease<'_>> {
+        self.increases.range(first..).filter_map(|(id, &(scope, resource))| {
+            let quota = self.quota_at((scope, resource))?;
+            let increase = quota.kept_increases().find(|it| it.id == *id)?;
+            Some(PlacedIncrease { scope: self.scope(scope), resource, quota, increase })
+        })
+    }
+
+    #[doc(hidden)]
+    pub fn increase(&self, id: IncreaseId) -> Option<PlacedIncrease<'_>> {
+        self.increases_from(id).next().filter(|found| found.increase.id == id)
+    }
+}

@@ -1,0 +1,40 @@
+//! The commands of scripts on requests for more quota.
+
+use quorate_ledger::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
+use quorate_ledger::tree::AutoApprove;
+use quorate_ledger::{Command, LogTime};
+use rust_decimal::Decimal;
+
+use super::Result;
+use super::arguments::{Arguments, decimal, duration};
+use super::parse::Made;
+
+pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    arguments.check_keys(&["until_in", "amount", "reason"])?;
+    let (until, reason) = (arguments.time_in("until_in", now)?, arguments.key("reason"));
+    if name == "ask" {
+        let ((scope, resource), amount) = (arguments.quota()?, decimal(arguments.word(2)?)?);
+        let until = until
+            .map(RaiseEnd::At)
+            .or(arguments.has_word("lasting").then_some(RaiseEnd::Never))
+            .or(arguments.has_word("period").then_some(RaiseEnd::Period));
+        let ask = AskIncrease { scope, resource, amount, until, reason: reason.unwrap_or("launch").into() };
+        return Ok(ask.checked().map(Box::new).map(Command::AskIncrease));
+    }
+    let (id, reason) = (arguments.word(0)?.parse()?, reason.unwrap_or(""));
+    let amount = arguments.key("amount").map(decimal).transpose()?;
+    Ok(match name {
+        "approve" => ApproveIncrease { id, amount, resource: None, until, reason: reason.into() }
+            .checked()
+            .map(Box::new)
+            .map(Command::ApproveIncrease),
+        "deny" => DenyIncrease::new(id, reason).map(Command::DenyIncrease),
+        _ => Ok(Command::WithdrawIncrease(id)),
+    })
+}
+
+/// Reads "16" or "16/7d".
+pub fn auto_approve(text: &str) -> Result<AutoApprove<Decimal>> {
+    let (up_to, span) = text.split_once('/').map_or((text, None), |(up_to, span)| (up_to, Some(span)));
+    Ok(AutoApprove { up_to: decimal(up_to)?, for_ms: span.map(duration).transpose()? })
+}
