@@ -60,6 +60,7 @@ step "build" build
 check "Rust tests with tools" cargo test --locked --workspace --test cluster -- --ignored with_tools_
 start_background lints
 check "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$PROGRAM"
+check "manual" scripts/manual.sh check "$PROGRAM"
 check "integrations" scripts/test-integrations.sh ${full:+--full} "$PROGRAM"
 check "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$PROGRAM"
 check "Python client" scripts/clients/python.sh ${full:+--full} "$PROGRAM"

@@ -10,6 +10,7 @@
 #   prometheus, promtool   those on the PATH; without them, from Debian's package
 #
 # With --full, on Debian 12, it also unpacks Slurm and libvirt's AppArmor profile.
+# With --python it installs only the virtual environment.
 # With --deny it installs cargo-deny instead, as it does grpcurl.
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
@@ -24,7 +25,7 @@ install_python() {
     # Another checkout may be running tests with other requirements.
     venv=$PREFIX/venv-$(sha256sum <"$REQUIREMENTS" | cut -c 1-16)
     if ! cmp -s "$REQUIREMENTS" "$venv/installed" || [[ ! -x $venv/bin/python ]]; then
-        echo "Installing for the tests: grpcio, PyYAML, schemathesis, oidc-provider-mock, ruff and mypy"
+        echo "Installing for the tests: grpcio, PyYAML, schemathesis, oidc-provider-mock, Zensical, ruff and mypy"
         python3 -m venv --clear "$venv" || die "the tests need Python 3 with venv (Debian: python3-venv)"
         "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: \
             --requirement "$REQUIREMENTS" || die "pip could not install $REQUIREMENTS"
@@ -110,6 +111,7 @@ if [[ ${1:-} == --deny ]]; then
     exit
 fi
 install_python
+if [[ ${1:-} == --python ]]; then exit 0; fi
 install_program grpcurl grpcurl 1.9.3
 install_program weed seaweedfs 4.18
 install_program mailpit mailpit 1.30.1

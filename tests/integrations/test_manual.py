@@ -1,4 +1,4 @@
-"""The tutorial and the guides that need only one node: their commands run, and print what the pages show."""
+"""The pages that need only one node: their commands run, and print what the pages show."""
 
 import re
 import shutil
@@ -16,6 +16,35 @@ STEP = re.compile(rf"(?m)^<!-- tested -->\n{BLOCK}(?:\s*<!-- output -->\n{BLOCK}
 END_OF_STEP = "-- end of step --"
 TIMES = r"\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=retry-after: )\d+|(?<=;t=)\d+"
 DAY_SECONDS = 86_400
+# Pages whose own output blocks say all that is to be checked.
+EXAMPLES = (
+    "operations/backup",
+    "operations/production",
+    "reference/alerts",
+    "reference/assignment",
+    "reference/autoscaling",
+    "reference/bookings",
+    "reference/commands",
+    "reference/compliance",
+    "reference/cost",
+    "reference/credits",
+    "reference/events",
+    "reference/files",
+    "reference/grpc",
+    "reference/holds",
+    "reference/http",
+    "reference/live",
+    "reference/plans",
+    "reference/projections",
+    "reference/proofs",
+    "reference/quotas",
+    "reference/reads",
+    "reference/sharing",
+    "reference/time",
+    "reference/values",
+    "reference/what-if",
+    "start/concepts",
+)
 
 
 def seconds_to_midnight() -> float:
@@ -41,12 +70,18 @@ def follow(page: str, node: Nodes, cwd: Path) -> str:
     assert [commands for commands, _ in steps] == blocks(page)
     assert [shown for _, shown in steps if shown] == blocks(page, "output")
     script = "".join(f"{commands}echo; echo '{END_OF_STEP}'\n" for commands, _ in steps)
-    output = run_script(script.replace("127.0.0.1:7301", node.http[1]), node.env | {"USER": "ada"}, cwd)
+    script = script.replace("127.0.0.1:7301", node.http[1]).replace("127.0.0.1:7101", node.grpc[1])
+    output = run_script(script, node.env | {"USER": "ada"}, cwd)
     for (_, shown), printed in zip(steps, output.split(END_OF_STEP)[:-1], strict=True):
         lines = (" ".join(line.split()) for line in printed.splitlines())
         for promised in shown.splitlines():
             assert any(re.fullmatch(pattern(promised), line) for line in lines), f"{page}: {promised}\n{printed}"
     return output
+
+
+@pytest.mark.parametrize("page", EXAMPLES)
+def test_the_examples_print_what_the_page_shows(page: str, node: Nodes, tmp_path: Path) -> None:
+    follow(f"docs/{page}.md", node, tmp_path)
 
 
 def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Nodes, tmp_path: Path) -> None:
