@@ -18,6 +18,7 @@ TIMES = r"\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=retry-after: )\d+|(?<=;t=)\d+"
 DAY_SECONDS = 86_400
 # Pages whose own output blocks say all that is to be checked.
 EXAMPLES = (
+    "guides/modelling",
     "operations/backup",
     "operations/production",
     "reference/alerts",
