@@ -165,8 +165,10 @@ pub(crate) fn decode_event(message: v1::IncreaseChanged, decimals: Decimals<'_>)
 }
 
 pub(crate) fn encode_row(quota: &Quota) -> Option<storage::IncreasesRow> {
-    let &Increases { day, asks, .. } = quota.increases()?;
-    Some(storage::IncreasesRow { requests: quota.kept_increases().map(encode).collect(), day, asks })
+    let &Increases { day, asks, covered, .. } = quota.increases()?;
+    let covered =
+        covered.map(|it| v1::Raise { increase_id: 0, amount: it.amount.to_string(), until_ms: it.until });
+    Some(storage::IncreasesRow { requests: quota.kept_increases().map(encode).collect(), day, asks, covered })
 }
 
 pub(crate) fn decode_row(
@@ -176,5 +178,8 @@ pub(crate) fn decode_row(
 ) -> Result<Increases, Corrupt> {
     let requests: Result<Vec<_>, _> =
         row.requests.into_iter().map(|it| decode(it, resource, decimals)).collect();
-    Ok(Increases::restore(requests?, row.day, row.asks))
+    let covered = row.covered.map(|it| {
+        decode_amount(WHAT, &it.amount, resource, decimals).map(|amount| Raise { amount, until: it.until_ms })
+    });
+    Ok(Increases::restore(requests?, row.day, row.asks, covered.transpose()?))
 }

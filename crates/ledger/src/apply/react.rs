@@ -10,7 +10,7 @@ use crate::decide::quota::{automatic, increase};
 use crate::decide::quota_name;
 use crate::event::{AutomationEvent, LimitScaled, ScanAdvanced};
 use crate::state::MAX_BACKLOG_MS;
-use crate::{Body, Event, LogTime, Place, Quota, Revision, Scope, ScopeId, State};
+use crate::{Body, Event, LogTime, Place, Quota, Revision, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
 const SCAN_BUDGET: usize = 2048;
@@ -43,12 +43,15 @@ impl Recorder<'_> {
     fn end_moved_increases(&mut self, first: usize) {
         let moved = self.events[first..].iter().filter_map(|event| match event.body.plain() {
             Body::ScopeMoved { scope, from, to, .. } if from.parent() != to.parent() => {
-                self.state.find_scope(*scope)
+                Some((self.state.find_scope(*scope)?, self.state.first_hold_after(event.revision)))
             }
             _ => None,
         });
-        let quotas = moved.flat_map(Scope::accounts).filter_map(|account| account.quota.as_ref());
-        for id in quotas.flat_map(Quota::live_increases).map(|it| it.id).collect::<BTreeSet<_>>() {
+        let earlier = moved.flat_map(|(scope, next)| {
+            let quotas = scope.accounts().iter().filter_map(|account| account.quota.as_ref());
+            quotas.flat_map(Quota::live_increases).map(|it| it.id).filter(move |id| *id < next)
+        });
+        for id in earlier.collect::<BTreeSet<_>>() {
             let placed = self.state.increase(id).expect("a live request is kept");
             self.record(increase::end(self.context(), placed, "its scope was moved"));
         }

@@ -120,6 +120,7 @@ pub(crate) fn relocate(cx: Context<'_>, command: &MoveScope) -> Decided {
     }
     if scope.parent != Some(parent.id) {
         check_unbooked(state, scope)?;
+        super::quota::increase::check_move(cx, scope, command.force)?;
     }
     if invoice::is_enrolled_above(state, parent) {
         invoice::check_no_customer(state, scope)?;

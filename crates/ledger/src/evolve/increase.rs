@@ -13,9 +13,7 @@ impl State {
             IncreaseState::Denied | IncreaseState::Withdrawn => Vec::new(),
         };
         self.note_quota((scope, resource), notes);
-        self.change_quota(scope, resource, at, version, |quota| {
-            quota.increases_mut().record(increase.clone())
-        });
+        self.change_quota(scope, resource, at, version, |quota| quota.record_increase(increase.clone()));
     }
 
     /// The ways in which a raise gives less than its asker may expect.

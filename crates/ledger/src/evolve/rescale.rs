@@ -156,11 +156,10 @@ impl Scale {
             quota.set_credit_meter(credits);
         }
         if quota.increases().is_some() {
-            for increase in quota.increases_mut().slots.iter_mut().flatten() {
-                for raise in increase.approved.iter_mut().chain([&mut increase.asked]) {
-                    raise.amount = self.nearest(raise.amount);
-                }
-            }
+            let all = quota.increases_mut();
+            let raises =
+                all.slots.iter_mut().flatten().flat_map(|it| it.approved.iter_mut().chain([&mut it.asked]));
+            raises.chain(&mut all.covered).for_each(|raise| raise.amount = self.nearest(raise.amount));
         }
         let meter = quota.meter_mut();
         meter.bucket.deficit = meter.bucket.deficit.saturating_mul(factor).min(MAX_DEFICIT);

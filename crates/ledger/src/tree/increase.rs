@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Policy, Quota};
+use super::{PeriodUse, Policy, Quota};
 use crate::value::{DAY_MS, time_text};
 use crate::{Amount, Limit, LogTime};
 
@@ -123,21 +123,27 @@ pub struct Increases {
     pub day: u64,
     /// The requests of that day.
     pub asks: u32,
+    /// The highest raise that ended within a period, until the end of that period. Its use is no overage.
+    pub covered: Option<Raise>,
 }
 
 impl Increases {
-    pub fn restore(requests: impl IntoIterator<Item = Increase>, day: u64, asks: u32) -> Self {
+    pub fn restore(
+        requests: impl IntoIterator<Item = Increase>,
+        day: u64,
+        asks: u32,
+        covered: Option<Raise>,
+    ) -> Self {
         let mut all = Self::default();
         requests.into_iter().for_each(|increase| all.record(increase));
-        Self { day, asks, ..all }
+        Self { day, asks, covered, ..all }
     }
 
     pub(crate) fn asks_today(&self, now: LogTime) -> u32 {
         if self.day == now / DAY_MS { self.asks } else { 0 }
     }
 
-    /// Stores a new request, or the new state of one.
-    pub(crate) fn record(&mut self, increase: Increase) {
+    fn record(&mut self, increase: Increase) {
         let (id, now) = (increase.id, increase.changed_at);
         if self.slots.iter_mut().find_map(|slot| slot.take_if(|kept| kept.id == id)).is_none() {
             (self.day, self.asks) = (now / DAY_MS, self.asks_today(now).saturating_add(1));
@@ -170,6 +176,23 @@ impl Quota {
     #[doc(hidden)]
     pub fn kept_increases(&self) -> impl Iterator<Item = &Increase> {
         self.increases().into_iter().flat_map(|all| all.slots.iter().flatten())
+    }
+
+    /// Stores a new request, or the new state of one.
+    pub(crate) fn record_increase(&mut self, increase: Increase) {
+        let now = increase.changed_at;
+        if increase.state == IncreaseState::Ended
+            && let Some(period) = self.period_at(now).filter(|period| period.start < now)
+            && let Some(amount) = self.highest_raise(period).max(increase.approved.map(|it| it.amount))
+        {
+            self.increases_mut().covered = Some(Raise { amount, until: Some(period.end) });
+        }
+        self.increases_mut().record(increase);
+    }
+
+    pub(super) fn highest_raise(&self, period: PeriodUse) -> Option<Amount> {
+        let ended = self.increases()?.covered.filter(|it| it.until == Some(period.end));
+        self.active_raise().max(ended.map(|it| it.amount))
     }
 
     /// The open request and the approved one.
@@ -236,7 +259,7 @@ impl Quota {
     /// Returns the old policy. Unlike `set_policy`, it leaves the meter alone.
     pub(crate) fn replace_policy(&mut self, new: Policy, now: LogTime) -> Policy {
         for ended in self.increases_ended_by(&new, now) {
-            self.increases_mut().record(ended);
+            self.record_increase(ended);
         }
         std::mem::replace(&mut self.policy, new)
     }

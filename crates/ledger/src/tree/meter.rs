@@ -221,13 +221,16 @@ impl Quota {
                 left.max(0)
             };
             let (limit, idle) = (limit.units(), i128::from(idle.max(0)));
+            // A raise covers use and carried overage, but its unused part never rolls over.
+            let covered =
+                self.highest_raise(last).map_or(0, |it| it.units() - limit - last.rolled_over.units());
+            let left = left.max((left + covered).min(0));
             let Some(raise) =
                 self.active_raise().map(Amount::units).filter(|raise| *raise > limit && left < 0)
             else {
                 return left.saturating_add(limit.saturating_mul(idle));
             };
-            // A raise covers use and carried overage, but its unused part never rolls over.
-            let overage = (-left - (raise - limit - last.rolled_over.units()).max(0)).max(0);
+            let overage = -left;
             let full = (overage / raise).min(idle);
             match (overage - full * raise, idle - full) {
                 (rest, 0) => -rest,

@@ -704,7 +704,7 @@ impl Quota {
         if let Some(due) = self.approved_increase().filter(|it| it.deadline().is_some_and(|end| end <= time))
         {
             let ended = due.ended(time, "");
-            self.increases_mut().record(ended);
+            self.record_increase(ended);
         }
         let schedule = &mut self.live_mut().schedule;
         schedule.retain(|item| !matches!(item.plan, Planned::Override { end, .. } if end <= time));

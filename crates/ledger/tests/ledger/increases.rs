@@ -82,7 +82,8 @@ fn run(seed: u64) -> usize {
                     continue;
                 };
                 (team.id, team.asked) = (id, (amount, ledger.now + hours * HOUR_MS));
-                let is_automatic = may_set && amount <= AUTO_UP_TO && hours <= 2;
+                let is_automatic =
+                    may_set && amount <= AUTO_UP_TO && hours <= 2 && team.raise.1 <= team.asked.1;
                 assert_eq!(state == IncreaseState::Approved, is_automatic, "seed {seed}");
                 if is_automatic {
                     team.raise = team.asked;

@@ -289,9 +289,7 @@ pub(crate) fn changed(state: &State, body: &Body, is_guarded: impl Fn(Place) -> 
         Body::QuotaSet { scope, resource, policy, .. } => {
             of(*scope, *resource, &|quota| drop(quota.replace_policy(policy.clone(), state.time())))
         }
-        Body::Increase(it) => {
-            of(it.scope, it.resource, &|quota| quota.increases_mut().record(it.increase.clone()))
-        }
+        Body::Increase(it) => of(it.scope, it.resource, &|quota| quota.record_increase(it.increase.clone())),
         Body::QuotaScheduled { scope, resource, item, .. } => {
             of(*scope, *resource, &|quota| quota.live_mut().schedule.push(item.clone()))
         }

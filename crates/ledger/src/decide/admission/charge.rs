@@ -316,7 +316,7 @@ pub(super) fn over_limit(
             return Some(enforced(charge, quota, admission, blocking(ceiling.rule, ceiling.amount)?));
         }
     }
-    let soft = terms.soft?;
+    let soft = quota.lifted(terms.soft?, cx.now);
     let soft = quota.period_at(cx.now).map_or(soft, |period| cx.state.width().sum(soft, period.rolled_over));
     if taken <= soft.units() || terms.enforcement == Enforcement::Shadow {
         return None;

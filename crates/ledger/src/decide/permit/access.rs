@@ -77,11 +77,13 @@ impl Permit<'_> {
         self.has_each(permissions, scope)
     }
 
-    /// Except `ask`: the shipped roles gained it after custom roles were written to hand them out.
+    /// `ask` passes along with `reserve` or `quotas`: the shipped roles gained it after custom roles were written to
+    /// hand them out.
     pub(super) fn has_each(self, permissions: Permissions, scope: Option<&Path>) -> Allowed {
+        let carries_ask = permissions.has(Permission::Reserve) || permissions.has(Permission::Quotas);
         permissions
             .iter()
-            .filter(|it| *it != Permission::Ask)
+            .filter(|it| *it != Permission::Ask || !carries_ask)
             .try_for_each(|it| self.rights.require(it, scope))
     }
 

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::place::Limits;
-use super::{drained, reduced, version_of};
+use super::{conflict, drained, guarantee, reduced, version_of};
 use crate::access::{ANONYMOUS, Identity};
 use crate::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
-use crate::decide::admission::booked;
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::{Context, Decided, find};
 use crate::event::IncreaseEvent;
@@ -16,7 +15,7 @@ use crate::state::{PlacedIncrease, unknown_increase};
 use crate::tree::{Increase, IncreaseId, IncreaseState, Raise, Terms};
 use crate::value::time_text;
 use crate::{
-    Amount, Body, Decision, Limit, LogTime, Policy, Quota, Rejection, ResourceId, malformed, refusal,
+    Amount, Body, Decision, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, malformed, refusal,
 };
 
 /// Per quota, since each request may notify people.
@@ -24,7 +23,7 @@ const MAX_ASKS_PER_DAY: u32 = 10;
 
 const NOT_AN_INCREASE: &str = "NOT_AN_INCREASE";
 
-/// No rejection depends on an ancestor, so asking reveals no hidden limit.
+/// No rejection depends on an ancestor, whose limit may be hidden.
 pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let amount = at_scale(cx, resource, command.amount)?;
@@ -81,7 +80,9 @@ fn auto_approval(cx: Context<'_>, placed: PlacedIncrease<'_>, names_end: bool) -
         Some(_) if names_end => return None,
         last => Raise { until: last.or(asked.until), ..asked },
     };
-    booked::guard(cx, approval(cx, placed, raise, placed.increase.clone()).ok()?).ok()
+    // Otherwise any asker could cut a longer raise short.
+    let keeps_end = placed.quota.raise().is_none_or(|old| old.end() <= raise.end());
+    approval(cx, placed, raise, placed.increase.clone()).ok().filter(|_| keeps_end)
 }
 
 pub(crate) fn approve(cx: Context<'_>, command: &ApproveIncrease) -> Decided {
@@ -103,6 +104,12 @@ pub(crate) fn approve(cx: Context<'_>, command: &ApproveIncrease) -> Decided {
 fn approval(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise, increase: Increase) -> Decided {
     let PlacedIncrease { scope, resource, quota, .. } = placed;
     check_raises(quota, raise, cx.now)?;
+    // A loan's return would raise the lender without lowering the borrower.
+    if let Some(loan) = cx.state.loans(scope.id, resource).find(|loan| loan.to == scope.id) {
+        let problem =
+            format!("includes loan {}, which must return first; see: quorate quota cancel", loan.id);
+        return Err(conflict(cx.state, scope, resource, problem));
+    }
     let raised =
         Policy::with_timing(Limit::Amount(raise.amount), Terms::default(), quota.policy.timing().clone());
     Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&raised))] }.check_above(scope)?;
@@ -158,6 +165,14 @@ pub(crate) fn end(cx: Context<'_>, placed: PlacedIncrease<'_>, cause: &str) -> D
     changed(cx, placed, placed.increase.ended(cx.now, cause))
 }
 
+/// A move ends the raises of its scope, on which guarantees may rely.
+pub(crate) fn check_move(cx: Context<'_>, scope: &Scope, is_forced: bool) -> Result<(), Rejection> {
+    let raises = scope.accounts().iter().filter_map(|it| it.quota.as_ref()?.approved_increase());
+    raises
+        .filter_map(|it| cx.state.increase(it.id))
+        .try_for_each(|placed| guarantee::guard(cx, &end(cx, placed, "").body, is_forced))
+}
+
 fn open(cx: Context<'_>, id: IncreaseId) -> Result<PlacedIncrease<'_>, Rejection> {
     let placed = cx.state.increase(id).ok_or_else(|| unknown_increase(id))?;
     match placed.increase.state {
@@ -191,7 +206,7 @@ fn at_scale(cx: Context<'_>, resource: ResourceId, number: Decimal) -> Result<Am
 fn after(cx: Context<'_>, quota: &Quota, increase: &Increase) -> Quota {
     let mut after = quota.clone();
     after.turn(cx.now);
-    after.increases_mut().record(increase.clone());
+    after.record_increase(increase.clone());
     after
 }
 

@@ -52,10 +52,14 @@ pub(crate) fn transfer(cx: Context<'_>, command: &TransferQuota) -> Decided {
     if !parent.quota(resource).is_some_and(|quota| quota.policy.terms().allow_transfer) {
         return Err(Rejection::TransferNotAllowed(quota_name(state, parent, resource)));
     }
-    if let Some(increase) = from.quota(resource).and_then(|quota| quota.approved_increase()) {
-        let problem =
-            format!("is raised by increase {}, so it would give nothing up; cancel that first", increase.id);
-        return Err(super::conflict(state, from, resource, problem));
+    for side in [from, to] {
+        if let Some(increase) = side.quota(resource).and_then(|quota| quota.approved_increase()) {
+            let problem = format!(
+                "is raised by increase {}, which no transfer changes; cancel that first",
+                increase.id
+            );
+            return Err(super::conflict(state, side, resource, problem));
+        }
     }
     let (lowered, raised) = both_policies(cx, from, to, resource, amount)?;
     let replaced = [(from.id, Some(&lowered)), (to.id, Some(&raised))];
