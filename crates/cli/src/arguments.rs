@@ -3,11 +3,10 @@
 //! Checks the form only. Whether a scope exists or an amount has too many decimals is for the
 //! ledger to say.
 
-use std::collections::BTreeMap;
-
 use quorate_base::values::quantity::Quantity;
 use quorate_base::values::{duration, quantity};
 use quorate_client::v1;
+pub(super) use quorate_document::labels::{label, labels};
 use uuid::Uuid;
 
 use super::times::span;
@@ -136,31 +135,6 @@ pub(super) fn span_or_none(text: &str) -> Result<u64, String> {
 /// A notice in milliseconds, which may be 0; `none` inherits it.
 pub(super) fn notice(text: &str) -> Result<Option<u64>, String> {
     if text.eq_ignore_ascii_case("none") { Ok(None) } else { duration::parse(text).map(Some) }
-}
-
-/// A label, `KEY=VALUE`. The value may be empty and may have more '='.
-pub(super) fn label(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some(("", _)) => Err("the key is missing before the '=': write KEY=VALUE".to_owned()),
-        Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
-        None => Err("there is no '=': write KEY=VALUE, for example team=vision".to_owned()),
-    }
-}
-
-/// Labels as they were given, one option each.
-///
-/// # Errors
-///
-/// When a key is given twice.
-pub(super) fn labels(given: Vec<(String, String)>) -> Result<BTreeMap<String, String>, String> {
-    let mut labels = BTreeMap::new();
-    for (key, value) in given {
-        if labels.contains_key(&key) {
-            return Err(format!("the label {key} is given twice"));
-        }
-        labels.insert(key, value);
-    }
-    Ok(labels)
 }
 
 /// A limit: an amount, `unlimited` or `inherit`.

@@ -9,11 +9,11 @@ use quorate_base::text_file;
 use quorate_base::text_file::Decoder;
 use quorate_client::v1;
 use quorate_codec::fields::Writer;
+use quorate_document::problem::Problem;
+use quorate_document::tree::{Documents, Node};
+use quorate_document::{limits, syntax};
 
-use super::problem::Problem;
 use super::read::Encoder;
-use super::tree::{Documents, Node};
-use super::{limits, syntax};
 use crate::Failure;
 use crate::output::descriptor;
 
@@ -71,7 +71,7 @@ impl Commands {
     }
 
     fn add(&mut self, node: &Node, message: &MessageDescriptor) -> Result<(), Problem> {
-        let line = super::problem::Position { column: 0, ..node.at };
+        let line = quorate_document::problem::Position { column: 0, ..node.at };
         let mut bytes = Vec::new();
         Encoder::default().message(message, node, 0, &mut Writer(&mut bytes))?;
         let command =

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, HashSet};
 use quorate_base::values::kubernetes;
 use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::{Client, ClientError, v1};
+use quorate_document::problem::excerpt;
 use tonic::Code;
 
 use super::merge::canonical;
 use super::plan_files::{LoadedPlan, Rows, note};
-use super::problem::excerpt;
 
 const PAGE: u32 = 1_000;
 

@@ -7,15 +7,16 @@ use quorate_base::values::kubernetes;
 use quorate_base::values::kubernetes::{BYTES, unit};
 use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::v1;
+use quorate_document::problem::{Position, Problem, excerpt};
+use quorate_document::syntax::Event;
+use quorate_document::tree::{Documents, Key, Node, Value};
+use quorate_document::{limits, syntax};
 use quorate_ledger::value::MAX_AMOUNT;
 use rust_decimal::{Decimal, RoundingStrategy};
 
-use super::problem::{Position, Problem, excerpt};
+use super::kueue;
 use super::quota_scopes::QuotaScopes;
 use super::read::{expected, text_of};
-use super::syntax::Event;
-use super::tree::{Documents, Key, Node, Value};
-use super::{kueue, limits, syntax};
 
 const KIND: &str = "ResourceQuota";
 const MAX_NAME_BYTES: usize = 255;

@@ -6,9 +6,9 @@ use indexmap::IndexMap;
 use prost::Message as _;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
+use quorate_document::problem::{Problem, excerpt};
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::problem::{Problem, excerpt};
 use super::read::{Encoder, Item};
 use super::source_map::{Mark, SourceMap, first_step};
 use crate::Failure;

@@ -4,53 +4,41 @@
 //! line: `limit: 64`, `enforcement: warn`, `grace: 4h`. Anything that is not a field of its message is
 //! refused with its place, and so is what is said twice or not said to the end: a misspelled limit
 //! must not be a limit that nobody set. Amounts are text in the protocol; YAML takes them without
-//! quotes too, and they are read digit by digit, never as floating point.
+//! quotes too, and they are read digit by digit, never as floating point. The syntax is that of
+//! `quorate_document`.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `syntax`, `json_syntax` | text to events with positions |
-//! | `tree` | events to trees: aliases, merge keys |
-//! | `limits` | size, nesting and alias expansion |
 //! | `read` | trees to messages |
 //! | `words` | what people write for something that is longer in the protocol |
-//! | `problem`, `source_map` | where something is wrong; the line of every field |
+//! | `source_map` | the line of every field |
 //! | `merge` | one plan from several documents; the place of what the server refuses |
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
 //! | `kueue` | Kueue's `ClusterQueue` and `Cohort` |
-//! | `sheet` | the header and the columns of a CSV of quotas or prices |
 //! | `quota_scopes` | the scopes of a `ResourceQuota` |
-//! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
 //! | `prices` | the files of `price import` |
 //! | `folder` | the files of a folder |
 //! | `commands` | batch files |
 //! | `write`, `emit` | a plan as JSON and YAML |
 
-mod cell_amount;
-mod cell_date;
 mod commands;
 mod emit;
 mod folder;
 #[cfg(test)]
 mod format_tests;
-mod json_syntax;
 mod kueue;
 mod ledger_view;
-mod limits;
 mod manifest;
 mod merge;
 mod plan_files;
 mod prices;
-mod problem;
 mod quota_scopes;
 mod read;
-mod sheet;
 mod source_map;
-mod syntax;
 mod table;
 #[cfg(test)]
 pub(super) mod tests;
-mod tree;
 mod words;
 mod write;
 
@@ -67,18 +55,19 @@ use quorate_base::text_file::Decoder;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 use quorate_codec::fields::Writer;
+use quorate_document::problem::{Problem, nothing_in_it};
+pub(super) use quorate_document::sheet::renaming;
+use quorate_document::tree::Documents;
+use quorate_document::{limits, syntax};
 
 #[cfg(test)]
 pub(super) use self::commands::COMMAND_BYTES;
 pub(super) use self::commands::Commands;
 pub(super) use self::ledger_view::resources;
-pub(super) use self::plan_files::{LoadedPlan, PlanFiles, note};
+pub(super) use self::plan_files::{LoadedPlan, PlanFiles};
 pub(super) use self::prices::PriceFile;
-use self::problem::Problem;
 use self::read::Encoder;
-pub(super) use self::sheet::renaming;
 use self::source_map::SourceMap;
-use self::tree::Documents;
 pub(super) use self::write::{json, yaml};
 use super::Failure;
 use super::output::{Described, descriptor};
@@ -128,6 +117,17 @@ impl Source {
             };
             self.map.follow(None, &self.message, &field).map(|mark| self.map.place(mark))
         })
+    }
+}
+
+/// A problem as the failure of a verb.
+trait InFile {
+    fn in_file(&self, file: &str) -> Failure;
+}
+
+impl InFile for Problem {
+    fn in_file(&self, file: &str) -> Failure {
+        Failure::Usage(self.located(file))
     }
 }
 
@@ -192,7 +192,7 @@ fn append(
         let first = documents.next_key()?;
         encoder.document(&mut documents, message, first)?;
     }
-    if encoder.documents == before { Err(read::nothing_in_it()) } else { Ok(encoder) }
+    if encoder.documents == before { Err(nothing_in_it()) } else { Ok(encoder) }
 }
 
 /// A message from one JSON value.
@@ -200,7 +200,7 @@ fn parse_json<M: Described>(text: &str) -> Result<M, String> {
     let message = descriptor::<M>().map_err(in_words)?;
     let (mut documents, mut bytes) = (Documents::new(syntax::json(text.as_bytes()), 0), Vec::new());
     let mut read = || {
-        documents.next_document()?.ok_or_else(read::nothing_in_it)?;
+        documents.next_document()?.ok_or_else(nothing_in_it)?;
         Encoder::default().message(&message, &documents.value()?, 0, &mut Writer(&mut bytes))?;
         documents.next_document()?.map_or(Ok(()), |at| Err(at.problem("there is more than one value")))
     };

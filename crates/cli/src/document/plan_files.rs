@@ -8,20 +8,21 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use indexmap::IndexMap;
 use prost_reflect::{FieldDescriptor, MessageDescriptor};
-use quorate_base::text_file;
 use quorate_client::{Client, v1};
 use quorate_codec::sha256::sha256;
 use quorate_describe::escape;
+use quorate_document::problem::{Position, Problem, nothing_in_it};
+use quorate_document::sheet::ColumnArgs;
+use quorate_document::syntax;
+use quorate_document::text::decode;
+use quorate_document::tree::{Documents, Node, Value};
 
 use super::manifest::{HardLimit, Manifests};
 use super::merge::{Places, canonical};
-use super::problem::{Position, Problem};
-use super::read::{Encoder, expected, nothing_in_it};
-use super::sheet::ColumnArgs;
+use super::read::{Encoder, expected};
 use super::source_map::Mark;
 use super::table::Row;
-use super::tree::{Documents, Node, Value};
-use super::{folder, kueue, ledger_view, manifest, merge, syntax, table};
+use super::{InFile as _, folder, kueue, ledger_view, manifest, merge, table};
 use crate::Failure;
 use crate::output::descriptor;
 
@@ -68,7 +69,7 @@ impl PlanFiles {
                 loader.file(&file, file != *path, &self.columns)?;
             }
         }
-        self.columns.check_used(&loader.headings)?;
+        self.columns.check_used(&loader.headings).map_err(Failure::Usage)?;
         kueue::report(&loader.kueue);
         let has_kueue = loader.kueue.iter().any(kueue::Object::has_quotas);
         if loader.encoder.documents == 0 && loader.hard_limits.is_empty() && !has_kueue {
@@ -156,7 +157,7 @@ impl Loader {
         let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
         self.digest = sha256(&[&self.digest, &bytes]);
         let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
-        let text = text_of(file, bytes, is_table, &mut notes)?;
+        let text = decode(bytes, is_table, &mut notes).map_err(|error| super::unreadable(file, &error))?;
         self.encoder.map.enter_file(&name);
         let is_blank = |line: &str| line.starts_with('#') || ["", "---"].contains(&line);
         let read = match is_table {
@@ -304,30 +305,4 @@ impl Loader {
         self.encoder.documents += 1;
         self.encoder.top_level_item(&resources, &node)
     }
-}
-
-/// Only a table may be in a code page.
-pub(super) fn text_of(
-    file: &Path,
-    bytes: Vec<u8>,
-    is_table: bool,
-    notes: &mut Vec<Problem>,
-) -> Result<String, Failure> {
-    match is_table.then(|| text_file::windows_1252(&bytes)).flatten() {
-        Some(text) => {
-            notes.extend(code_page_note(&text));
-            Ok(text)
-        }
-        None => text_file::utf8(bytes).map_err(|error| super::unreadable(file, &error)),
-    }
-}
-
-/// Shows the first word whose reading depends on the code page.
-fn code_page_note(text: &str) -> Option<Problem> {
-    let (index, line) = text.lines().enumerate().find(|(_, line)| !line.is_ascii())?;
-    let word = line.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_ascii())?;
-    let word = super::problem::excerpt(word);
-    Some(Position::new(index + 1, 0).problem(format!(
-        "it is not UTF-8 and was read as Windows-1252, as in \"{word}\"; if that is wrong, save it as CSV UTF-8"
-    )))
 }

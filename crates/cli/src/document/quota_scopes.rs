@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_base::values::kubernetes::is_dns_name;
 use quorate_base::values::kubernetes::selector::Requirement;
+use quorate_document::problem::{Problem, excerpt};
+use quorate_document::tree::{Node, Value};
 
 use super::manifest::check_fields;
-use super::problem::{Problem, excerpt};
 use super::read::{expected, text_of};
-use super::tree::{Node, Value};
 
 #[derive(Default)]
 pub(super) struct QuotaScopes {

@@ -9,11 +9,12 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use quorate_base::text_file::closest;
 use quorate_client::v1;
 use quorate_codec::fields::Writer;
+use quorate_document::limits;
+use quorate_document::problem::{Problem, excerpt};
+use quorate_document::tree::{Documents, Key, Node, Value};
 
-use super::problem::{Position, Problem, excerpt};
 use super::source_map::{ITEM, Mark, SourceMap};
-use super::tree::{Documents, Key, Node, Value};
-use super::{limits, words};
+use super::words;
 use crate::arguments;
 
 const NOTHING: &str = "has nothing behind it: write what it shall be, or leave it out";
@@ -277,10 +278,6 @@ pub(super) fn expected(wanted: &str, found: &Node) -> Problem {
 
 pub(super) fn text_of(node: &Node) -> Result<&str, Problem> {
     node.text().ok_or_else(|| expected("text or a number", node))
-}
-
-pub(super) fn nothing_in_it() -> Problem {
-    Position::default().problem("there is nothing in it")
 }
 
 /// A map from text to text, the only kind in the protocol.

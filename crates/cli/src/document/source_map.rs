@@ -1,8 +1,7 @@
 //! The line of every field that was read, at 8 bytes each.
 
 use prost_reflect::MessageDescriptor;
-
-use super::problem::Position;
+use quorate_document::problem::Position;
 
 /// A field or a list item, by its index in the order of reading.
 pub(super) type Mark = usize;

@@ -6,15 +6,15 @@ use std::path::Path;
 use quorate_base::table::{declared_separator, heading};
 use quorate_base::text_file::closest;
 use quorate_base::values::duration;
-use rust_decimal::Decimal;
-
-use super::cell_amount::Notation;
-use super::cell_date::{DateOrder, is_future};
-use super::problem::{Position, Problem, excerpt};
-use super::sheet::{
+use quorate_document::cell_amount::Notation;
+use quorate_document::cell_date::{DateOrder, is_future};
+use quorate_document::problem::{Position, Problem, excerpt};
+use quorate_document::sheet::{
     ColumnArgs, Doubt, Sheet, check_text, has_word, is_amount, is_total, refused_remark, separators,
 };
-use super::tree::{Node, Value};
+use quorate_document::tree::{Node, Value};
+use rust_decimal::Decimal;
+
 use crate::arguments;
 
 /// The first three are required; the others are fields of a policy.

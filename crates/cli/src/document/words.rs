@@ -4,9 +4,9 @@
 use prost_reflect::{EnumDescriptor, FieldDescriptor, MessageDescriptor};
 use quorate_base::values::quantity::Quantity;
 use quorate_client::v1;
+use quorate_document::problem::excerpt;
 use quorate_proto::FieldMask;
 
-use super::problem::excerpt;
 use crate::policy::limit_text;
 use crate::{arguments, times};
 

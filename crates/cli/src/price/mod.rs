@@ -1,17 +1,16 @@
 //! The verbs of prices.
 
 mod markup;
-pub(super) mod unit;
 
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
+use quorate_document::prices::unit::{MILLION, Per, decimal, rounding_warning};
 use rust_decimal::Decimal;
 use unicode_normalization::UnicodeNormalization as _;
 
 use self::markup::MarkupArgs;
-use self::unit::{MILLION, Per, decimal, rounding_warning};
 use super::document::PriceFile;
 use super::output::{name_warnings, one_line, table};
 use super::pages::{Extent, Page};
@@ -199,10 +198,6 @@ impl ImportPricesArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let resources = document::resources(&context.client).await?;
         let loaded = self.file.load(&resources)?;
-        let per_million = loaded.plan.prices.iter().filter(|price| price.per_million);
-        if let Some(warning) = rounding_warning(&resources, per_million.map(|price| price.amount.as_str())) {
-            document::note(&warning);
-        }
         match self.preview.is_wanted() {
             true => plan::show_diff(context, loaded, false).await.map(drop),
             false => plan::show_apply(context, loaded, false).await,

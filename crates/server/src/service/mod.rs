@@ -70,6 +70,7 @@ mod operation;
 mod overview;
 mod page;
 mod placement;
+mod price_file;
 mod prices;
 mod projections;
 mod proofs;

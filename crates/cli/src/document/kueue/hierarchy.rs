@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use indexmap::IndexMap;
+use quorate_document::tree::Node;
 use quorate_ledger::value::MAX_DEPTH;
 use rust_decimal::Decimal;
 
@@ -11,7 +12,6 @@ use super::resources::Resource;
 use crate::Failure;
 use crate::document::plan_files::note;
 use crate::document::table::Row;
-use crate::document::tree::Node;
 
 /// By path, so a cohort comes before its members.
 pub(in crate::document) struct Hierarchy(IndexMap<String, Object>);

@@ -6,14 +6,15 @@ use std::fmt;
 use indexmap::IndexMap;
 use quorate_base::text_file::closest;
 use quorate_base::values::kubernetes;
+use quorate_document::problem::{Position, Problem, excerpt};
+use quorate_document::tree::{Node, Value};
 use rust_decimal::Decimal;
 
 use super::unsupported;
 use crate::Failure;
+use crate::document::InFile as _;
 use crate::document::manifest::{amount, check_fields, entries};
-use crate::document::problem::{Position, Problem, excerpt};
 use crate::document::read::{expected, text_of};
-use crate::document::tree::{Node, Value};
 
 pub(super) const QUEUE: &str = "ClusterQueue";
 pub(super) const COHORT: &str = "Cohort";

@@ -6,12 +6,12 @@ use indexmap::IndexMap;
 use quorate_base::values::kubernetes;
 use quorate_base::values::quantity::Target;
 use quorate_client::v1;
+use quorate_document::problem::excerpt;
 use rust_decimal::Decimal;
 
 use super::object::{Flavored, Object};
 use crate::Failure;
 use crate::document::plan_files::note;
-use crate::document::problem::excerpt;
 
 pub(in crate::document) struct Resource<'a> {
     pub(super) source: &'a Flavored,

@@ -1,12 +1,13 @@
 //! Names the kinds and settings of Kueue that a plan cannot express.
 
 use indexmap::{IndexMap, IndexSet};
+use quorate_document::problem::{Problem, excerpt};
+use quorate_document::tree::{Node, Value};
 
 use super::object::{Object, QUEUE};
+use crate::document::InFile as _;
 use crate::document::manifest::entries;
 use crate::document::plan_files::note;
-use crate::document::problem::{Problem, excerpt};
-use crate::document::tree::{Node, Value};
 
 const RECLAIM: &str = "preemption.reclaimWithinCohort";
 const WITHIN_QUEUE: &str = "preemption.withinClusterQueue";

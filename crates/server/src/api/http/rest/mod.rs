@@ -44,6 +44,7 @@ pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {
         "ReadAllocation" => (Operation::GetHold, |call| Box::pin(allocation::read(call))),
         "RemoveAllocation" => (Operation::Release, |call| Box::pin(allocation::remove(call))),
         "CreateReservation" => (Operation::CreateBooking, |call| Box::pin(reservation::create(call))),
+        "ParsePrices" => (Operation::PreparePlan, |call| Box::pin(parse_prices(call))),
         "Live" => (Operation::Watch, |call| Box::pin(live::serve(call))),
         // As short as that, and never shed.
         "Health" => (Operation::ListMembers, |_| Box::pin(async { Ok(ok()) })),
@@ -56,6 +57,10 @@ pub(super) fn handler(rpc: &str) -> Option<(Operation, Handler)> {
 
 fn ok() -> Response {
     write::response(&rest::Probe { status: "ok".to_owned() })
+}
+
+async fn parse_prices(call: Call) -> Answer {
+    Ok(write::response(&call.service().parse_prices(&call.caller, call.request()).await?))
 }
 
 async fn ready(call: Call) -> Answer {

@@ -6,7 +6,6 @@ use quorate_base::table::{self, TITLE_ROWS, declared_separator, heading};
 
 use super::cell_date::is_future;
 use super::problem::{Position, Problem, excerpt};
-use crate::Failure;
 
 const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
 const BLANKS: [&str; 6] = ["", "-", "–", "—", "n/a", "na"];
@@ -14,16 +13,16 @@ const STARTS: [&str; 8] = ["effective", "valid", "from", "start", "starts", "sta
 const ENDS: [&str; 8] = ["until", "to", "through", "end", "ends", "expires", "expiry", "expiration"];
 
 #[derive(Debug, Default, Args)]
-pub(super) struct ColumnArgs {
+pub struct ColumnArgs {
     /// Read a column of a CSV under another name, like 'Team=scope'; may be repeated
     #[arg(long = "column", value_name = "THEIRS=OURS", value_parser = renaming)]
-    pub(super) renamed: Vec<(String, String)>,
+    pub renamed: Vec<(String, String)>,
     /// Leave this column of a CSV out; may be repeated
     #[arg(long = "ignore", value_name = "COLUMN")]
-    pub(super) ignored: Vec<String>,
+    pub ignored: Vec<String>,
 }
 
-pub(crate) fn renaming(text: &str) -> Result<(String, String), &'static str> {
+pub fn renaming(text: &str) -> Result<(String, String), &'static str> {
     let names =
         text.rsplit_once('=').map(|(theirs, ours)| (theirs.trim().to_owned(), ours.trim().to_owned()));
     names
@@ -32,11 +31,11 @@ pub(crate) fn renaming(text: &str) -> Result<(String, String), &'static str> {
 }
 
 impl ColumnArgs {
-    pub(super) fn ignores(&self, cell: &str) -> bool {
+    pub fn ignores(&self, cell: &str) -> bool {
         self.ignored.iter().any(|name| heading(name) == heading(cell))
     }
 
-    pub(super) fn new_name(&self, cell: &str) -> Option<&str> {
+    pub fn new_name(&self, cell: &str) -> Option<&str> {
         self.renamed
             .iter()
             .find(|(theirs, _)| heading(theirs) == heading(cell))
@@ -44,43 +43,37 @@ impl ColumnArgs {
     }
 
     /// Refuses a `--column` that is in none of the headers.
-    pub(super) fn check_used(&self, headings: &[String]) -> Result<(), Failure> {
+    pub fn check_used(&self, headings: &[String]) -> Result<(), String> {
         match self
             .renamed
             .iter()
             .find(|(theirs, _)| headings.iter().all(|cell| heading(cell) != heading(theirs)))
         {
-            Some((theirs, ours)) => {
-                Err(Failure::Usage(format!("--column {theirs}={ours}: no table has a column {theirs}")))
-            }
+            Some((theirs, ours)) => Err(format!("--column {theirs}={ours}: no table has a column {theirs}")),
             None => Ok(()),
         }
     }
 }
 
-pub(super) struct Sheet<'a> {
-    pub(super) text: &'a str,
-    pub(super) separator: u8,
+pub struct Sheet<'a> {
+    pub text: &'a str,
+    pub separator: u8,
     /// The header, or without one the line before the rows.
-    pub(super) at: Position,
-    pub(super) header: Vec<String>,
-    pub(super) options: &'a ColumnArgs,
+    pub at: Position,
+    pub header: Vec<String>,
+    pub options: &'a ColumnArgs,
 }
 
 /// The columns that are read, by position, and the positions of the others.
-pub(super) type Columns<C> = (Vec<(usize, C)>, Vec<usize>);
+pub type Columns<C> = (Vec<(usize, C)>, Vec<usize>);
 
-pub(super) fn separators(text: &str) -> Vec<u8> {
+pub fn separators(text: &str) -> Vec<u8> {
     declared_separator(text).map_or_else(|| b",;\t".to_vec(), |declared| vec![declared])
 }
 
 impl<'a> Sheet<'a> {
     /// The header is the first row with two known columns, so that a missing third can be reported.
-    pub(super) fn find(
-        text: &'a str,
-        options: &'a ColumnArgs,
-        is_known: impl Fn(&str) -> bool,
-    ) -> Option<Self> {
+    pub fn find(text: &'a str, options: &'a ColumnArgs, is_known: impl Fn(&str) -> bool) -> Option<Self> {
         separators(text).into_iter().find_map(|separator| {
             let is_known = |cell: &&String| options.new_name(cell).is_some() || is_known(cell);
             let mut head = table::rows(text, separator).map_while(Result::ok).take(TITLE_ROWS + 1);
@@ -90,7 +83,7 @@ impl<'a> Sheet<'a> {
     }
 
     /// All but the header, which concatenated tables repeat.
-    pub(super) fn rows(&self) -> impl Iterator<Item = Result<(Position, Vec<String>), Problem>> {
+    pub fn rows(&self) -> impl Iterator<Item = Result<(Position, Vec<String>), Problem>> {
         table::rows(self.text, self.separator).filter_map(|row| match row {
             Ok((line, cells)) if line == u64::from(self.at.line) || cells == self.header => None,
             Ok((line, cells)) => Some(Ok((Position::new(line, 0), cells))),
@@ -99,12 +92,12 @@ impl<'a> Sheet<'a> {
     }
 
     /// The readable rows below the header.
-    pub(super) fn body(&self) -> impl Iterator<Item = (Position, Vec<String>)> {
+    pub fn body(&self) -> impl Iterator<Item = (Position, Vec<String>)> {
         self.rows().map_while(Result::ok).filter(|(at, _)| at.line > self.at.line)
     }
 
     /// The text of titles, comments and footers. One with a later date is refused.
-    pub(super) fn remarks(&self) -> impl Iterator<Item = Result<(Position, String), Problem>> {
+    pub fn remarks(&self) -> impl Iterator<Item = Result<(Position, String), Problem>> {
         let is_remark = |(at, cells): &(Position, Vec<String>)| {
             at.line < self.at.line
                 || cells[0].starts_with("# ")
@@ -133,7 +126,7 @@ impl<'a> Sheet<'a> {
     }
 
     /// Of two columns with one meaning, a renamed one wins, and then that of the higher rank.
-    pub(super) fn columns<C: PartialEq>(
+    pub fn columns<C: PartialEq>(
         &self,
         meaning: impl Fn(&str) -> Option<C>,
         rank: impl Fn(&str) -> u8,
@@ -172,7 +165,7 @@ impl<'a> Sheet<'a> {
     }
 
     /// Refuses the first unread column with a cell that could change a meaning.
-    pub(super) fn check_unread(
+    pub fn check_unread(
         &self,
         unread: &[usize],
         doubt: impl Fn(&str) -> Option<Doubt>,
@@ -201,21 +194,21 @@ impl<'a> Sheet<'a> {
     }
 }
 
-pub(super) fn refused_remark(at: Position, text: &str, problem: &str) -> Problem {
+pub fn refused_remark(at: Position, text: &str, problem: &str) -> Problem {
     at.problem(format!("\"{}\" {problem}, or give --ignore titles", excerpt(text)))
 }
 
 /// The reason not to ignore a column.
-pub(super) struct Doubt {
+pub struct Doubt {
     /// Whether a cell confirms it.
-    pub(super) matters: fn(&str) -> bool,
-    pub(super) problem: String,
+    pub matters: fn(&str) -> bool,
+    pub problem: String,
     /// The column that it may be.
-    pub(super) meaning: Option<&'static str>,
+    pub meaning: Option<&'static str>,
 }
 
 impl Doubt {
-    pub(super) fn near(name: &'static str, matters: fn(&str) -> bool) -> Self {
+    pub fn near(name: &'static str, matters: fn(&str) -> bool) -> Self {
         Self {
             matters,
             problem: format!("is in no known column; did you mean {name}? Then"),
@@ -240,29 +233,29 @@ fn date_doubt(name: &str) -> Option<Doubt> {
 }
 
 /// Also within `camelCase`.
-pub(super) fn has_word(text: &str, words: &[&str]) -> bool {
+pub fn has_word(text: &str, words: &[&str]) -> bool {
     let parts =
         text.as_bytes().chunk_by(|one, next| !(one.is_ascii_lowercase() && next.is_ascii_uppercase()));
     let mut found = parts.flat_map(|part| part.split(|byte| !byte.is_ascii_alphanumeric()));
     found.any(|word| words.iter().any(|wanted| wanted.as_bytes().eq_ignore_ascii_case(word)))
 }
 
-pub(super) fn is_blank(cell: &str) -> bool {
+pub fn is_blank(cell: &str) -> bool {
     BLANKS.iter().any(|blank| blank.eq_ignore_ascii_case(cell))
 }
 
-pub(super) fn is_amount(cell: &str) -> bool {
+pub fn is_amount(cell: &str) -> bool {
     cell.trim_start_matches(['$', '€', '£', '.', ' ']).starts_with(|c: char| c.is_ascii_digit())
 }
 
 /// Whether a cell is the label of a row of sums: `Total`, `Grand total:`.
-pub(super) fn is_total(cell: &str) -> bool {
+pub fn is_total(cell: &str) -> bool {
     TOTALS.iter().any(|total| total.eq_ignore_ascii_case(cell.trim_end_matches(':')))
 }
 
-pub(super) fn check_text(text: &str) -> Result<(), Problem> {
+pub fn check_text(text: &str) -> Result<(), Problem> {
     if text.trim().is_empty() {
-        return Err(super::read::nothing_in_it());
+        return Err(super::problem::nothing_in_it());
     }
     if let Some(Err(error)) = table::rows(text, b',').next() {
         return Err(Position::new(error.line, 0).problem(error.problem));

@@ -10,10 +10,10 @@ use super::limits;
 use super::problem::{Position, Problem, excerpt};
 
 /// An anchor's number; 0 is none.
-pub(super) type Anchor = usize;
+pub type Anchor = usize;
 
 #[derive(Debug)]
-pub(super) enum Event {
+pub enum Event {
     /// A plain scalar has no quotes, so it can be null or a merge key.
     Scalar {
         text: String,
@@ -26,16 +26,16 @@ pub(super) enum Event {
     Alias(Anchor),
 }
 
-pub(super) type Events<'a> = Box<dyn Iterator<Item = Result<(Event, Position), Problem>> + 'a>;
+pub type Events<'a> = Box<dyn Iterator<Item = Result<(Event, Position), Problem>> + 'a>;
 
 /// The events of JSON values that follow each other.
-pub(super) fn json<'a>(source: impl BufRead + 'a) -> Events<'a> {
+pub fn json<'a>(source: impl BufRead + 'a) -> Events<'a> {
     let mut events = JsonEvents::new(source);
     Box::new(std::iter::from_fn(move || events.next_event().transpose()))
 }
 
 /// The events of a text: as JSON if it begins with a JSON object or array and no YAML follows, else as YAML.
-pub(super) fn any(text: &str) -> Events<'_> {
+pub fn any(text: &str) -> Events<'_> {
     if let Some(problem) = pasted(text) {
         return Box::new(std::iter::once(Err(problem)));
     }
@@ -52,7 +52,7 @@ fn is_json(text: &str) -> bool {
 }
 
 /// What a text that was copied from elsewhere begins with, and a parser would misname.
-pub(super) fn pasted(text: &str) -> Option<Problem> {
+pub fn pasted(text: &str) -> Option<Problem> {
     let start = text.trim_start();
     let problem = match start.as_bytes() {
         [b'`', b'`', b'`', ..] => "is a Markdown code fence: remove the lines with ```",

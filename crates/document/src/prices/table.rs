@@ -1,16 +1,16 @@
 //! A CSV of prices, with a row for each price or a column for each resource.
 
-use quorate_client::v1;
+use quorate_proto::v1;
 
 use super::Import;
 use super::columns::{Column, doubt, rank, unit};
 use super::remarks::{DefaultUnit, default_unit, names_other_money, units_in};
-use crate::arguments;
-use crate::document::cell_amount::Notation;
-use crate::document::limits::PRICES;
-use crate::document::problem::{Position, Problem, excerpt};
-use crate::document::sheet::{ColumnArgs, Sheet, check_text, is_blank, is_total};
-use crate::price::unit::{MILLION, Per, cost_decimals, decimal};
+use super::unit::{MILLION, Per, cost_decimals, decimal};
+use crate::cell_amount::Notation;
+use crate::labels;
+use crate::limits::PRICES;
+use crate::problem::{Position, Problem, excerpt};
+use crate::sheet::{ColumnArgs, Sheet, check_text, is_blank, is_total};
 
 const NO_HEADER: &str = "expected a header with resource and price, or with model and a column for each resource, such as input_tokens; name others with --column THEIRS=OURS";
 const NO_UNIT: &str = "the price has no unit: add --per million or --per unit, or a column \"per\"";
@@ -143,7 +143,7 @@ impl Table {
                 Column::Label(key) => labels.push((key.clone(), cell.to_owned())),
                 Column::Labels => {
                     for pair in cell.split([',', ';']).filter(|pair| !pair.trim().is_empty()) {
-                        let (key, value) = arguments::label(pair).map_err(wrong)?;
+                        let (key, value) = labels::label(pair).map_err(wrong)?;
                         labels.push((key.trim().to_owned(), value.trim().to_owned()));
                     }
                 }
@@ -151,7 +151,7 @@ impl Table {
                 Column::Currency => return Err(wrong("is not USD: convert the prices".to_owned())),
             }
         }
-        row.labels = arguments::labels(labels).map_err(|problem| at.problem(problem))?;
+        row.labels = labels::labels(labels).map_err(|problem| at.problem(problem))?;
         if lacks_label && !prices.is_empty() {
             import.note("an empty label matches every request", line(at));
         }

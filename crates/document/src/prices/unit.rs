@@ -2,15 +2,15 @@
 
 use clap::ValueEnum;
 use quorate_base::values::quantity::Quantity;
-use quorate_client::v1;
 use quorate_ledger::money::COST;
 use quorate_ledger::value::MAX_DECIMALS;
+use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-pub(crate) const MILLION: Decimal = Decimal::from_parts(1_000_000, 0, 0, false, 0);
+pub const MILLION: Decimal = Decimal::from_parts(1_000_000, 0, 0, false, 0);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Per {
+pub enum Per {
     Unit,
     Thousand,
     Million,
@@ -19,7 +19,7 @@ pub(crate) enum Per {
 
 impl Per {
     /// An amount as the API takes it, and whether that is per million.
-    pub(crate) fn convert(self, amount: String) -> Result<(String, bool), String> {
+    pub fn convert(self, amount: String) -> Result<(String, bool), String> {
         if self != Self::Thousand || amount == "inherit" {
             return Ok((amount, self == Self::Million));
         }
@@ -27,7 +27,7 @@ impl Per {
         Ok((amount.saturating_mul(Decimal::ONE_THOUSAND).normalize().to_string(), true))
     }
 
-    pub(crate) fn text(self) -> &'static str {
+    pub fn text(self) -> &'static str {
         match self {
             Self::Unit => "",
             Self::Thousand => " per thousand",
@@ -38,18 +38,18 @@ impl Per {
 }
 
 /// A number that is not negative, such as `2.5e-06`.
-pub(crate) fn decimal(text: &str) -> Option<Decimal> {
+pub fn decimal(text: &str) -> Option<Decimal> {
     let plain = Quantity::parse(text).ok().filter(|quantity| !quantity.has_suffix())?.number().ok()?;
     Some(plain.parse::<Decimal>().ok()?.normalize()).filter(Decimal::is_sign_positive)
 }
 
 /// Without `cost_usd` nothing is rounded: the server rejects the price.
-pub(crate) fn cost_decimals(resources: &[v1::Resource]) -> u32 {
+pub fn cost_decimals(resources: &[v1::Resource]) -> u32 {
     resources.iter().find(|resource| resource.name == COST).map_or(MAX_DECIMALS.into(), |cost| cost.decimals)
 }
 
 /// Warns if one unit at any of these prices per million has more decimals than `cost_usd`.
-pub(super) fn rounding_warning<'a>(
+pub fn rounding_warning<'a>(
     resources: &[v1::Resource],
     prices: impl IntoIterator<Item = &'a str>,
 ) -> Option<String> {

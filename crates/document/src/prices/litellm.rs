@@ -1,14 +1,14 @@
 //! LiteLLM's `model_prices_and_context_window.json`: an object with an entry for each model.
 
 use indexmap::IndexMap;
-use quorate_client::v1;
 use quorate_ledger::Labels;
+use quorate_proto::v1;
 
 use super::Import;
-use crate::document::problem::{Problem, excerpt};
-use crate::document::syntax;
-use crate::document::tree::{Documents, Key, Node, Value};
-use crate::price::unit::{MILLION, cost_decimals, decimal};
+use super::unit::{MILLION, cost_decimals, decimal};
+use crate::problem::{Problem, excerpt};
+use crate::syntax;
+use crate::tree::{Documents, Key, Node, Value};
 
 const INPUT: &str = "input_cost_per_token";
 

@@ -2,11 +2,11 @@
 
 use quorate_base::table::heading;
 use quorate_base::text_file::closest;
-use quorate_client::v1;
 use quorate_ledger::money::COST;
+use quorate_proto::v1;
 
-use crate::document::sheet::{Doubt, has_word, is_amount};
-use crate::price::unit::Per;
+use super::unit::Per;
+use crate::sheet::{Doubt, has_word, is_amount};
 
 /// The headings that a misspelled one is compared with.
 const HEADINGS: [&str; 10] = [

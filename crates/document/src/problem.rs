@@ -2,44 +2,42 @@
 
 use std::fmt;
 
-use crate::Failure;
-
 /// How much of the user's text a message repeats.
 const MOST_QUOTED: usize = 80;
 
 /// A place in a text, from 1. Zero is unknown.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub(super) struct Position {
-    pub(super) line: u32,
-    pub(super) column: u32,
+pub struct Position {
+    pub line: u32,
+    pub column: u32,
 }
 
 impl Position {
-    pub(super) fn new(line: impl TryInto<u32>, column: impl TryInto<u32>) -> Self {
+    pub fn new(line: impl TryInto<u32>, column: impl TryInto<u32>) -> Self {
         Self { line: line.try_into().unwrap_or(u32::MAX), column: column.try_into().unwrap_or(u32::MAX) }
     }
 
-    pub(super) fn problem(self, text: impl Into<String>) -> Problem {
+    pub fn problem(self, text: impl Into<String>) -> Problem {
         Problem { at: self, field: String::new(), text: text.into() }
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Problem {
-    pub(super) at: Position,
+pub struct Problem {
+    pub at: Position,
     /// Such as `scopes[3].path`; empty for the syntax.
-    pub(super) field: String,
-    pub(super) text: String,
+    pub field: String,
+    pub text: String,
 }
 
 impl Problem {
     /// The same problem, seen from the mapping that has it under this key.
-    pub(super) fn under(self, key: &str) -> Self {
+    pub fn under(self, key: &str) -> Self {
         self.prefixed(&excerpt(key))
     }
 
     /// The same problem, seen from the list that has it at this index.
-    pub(super) fn at_index(self, index: usize) -> Self {
+    pub fn at_index(self, index: usize) -> Self {
         self.prefixed(&format!("[{index}]"))
     }
 
@@ -49,13 +47,13 @@ impl Problem {
     }
 
     /// As `FILE:LINE:COLUMN: field: text`, which editors can jump to.
-    pub(super) fn in_file(&self, file: &str) -> Failure {
+    pub fn located(&self, file: &str) -> String {
         let place = match self.at {
             Position { line: 0, .. } => String::new(),
             Position { line, column: 0 } => format!(":{line}"),
             Position { line, column } => format!(":{line}:{column}"),
         };
-        Failure::Usage(format!("{file}{place}: {}", self.without_place()))
+        format!("{file}{place}: {}", self.without_place())
     }
 
     fn without_place(&self) -> String {
@@ -75,7 +73,11 @@ impl fmt::Display for Problem {
 }
 
 /// The user's text for a message: cut short, and with invisible characters escaped.
-pub(super) fn excerpt(text: &str) -> String {
+pub fn excerpt(text: &str) -> String {
     let end = text.char_indices().nth(MOST_QUOTED).map_or(text.len(), |(end, _)| end);
     format!("{}{}", text[..end].escape_debug(), if end < text.len() { "…" } else { "" })
+}
+
+pub fn nothing_in_it() -> Problem {
+    Position::default().problem("there is nothing in it")
 }

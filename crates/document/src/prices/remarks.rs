@@ -1,9 +1,9 @@
 //! Free text around the prices that changes their meaning: `Price per 1000 calls`, `All prices in EUR`.
 
 use super::columns::{PRICE_WORDS, unit};
-use crate::document::problem::{Problem, excerpt};
-use crate::document::sheet::{Sheet, has_word, refused_remark};
-use crate::price::unit::Per;
+use super::unit::Per;
+use crate::problem::{Problem, excerpt};
+use crate::sheet::{Sheet, has_word, refused_remark};
 
 const OTHER_MONEY: [&str; 13] =
     ["eur", "euro", "euros", "gbp", "jpy", "cny", "rmb", "inr", "chf", "cad", "aud", "cent", "cents"];

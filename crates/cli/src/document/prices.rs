@@ -1,28 +1,20 @@
 //! The file of `price import`, as a plan of prices.
 
-mod columns;
-mod litellm;
-mod remarks;
-mod table;
-
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Args;
 use quorate_client::v1;
+use quorate_document::prices::PriceReader;
+use quorate_document::prices::unit::Per;
+use quorate_document::problem::Position;
+use quorate_document::sheet::ColumnArgs;
+use quorate_document::tree::Node;
 
-use super::plan_files::{LoadedPlan, note, text_of};
-use super::problem::Position;
+use super::plan_files::{LoadedPlan, note};
 use super::read::Encoder;
-use super::sheet::ColumnArgs;
-use super::tree::Node;
-use super::{bytes_of, merge, name_of};
+use super::{InFile as _, bytes_of, merge, name_of};
 use crate::output::descriptor;
-use crate::price::unit::Per;
 use crate::{Failure, arguments};
-
-/// A note names so many entries.
-const MOST_NAMED: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct PriceFile {
@@ -42,45 +34,18 @@ pub(crate) struct PriceFile {
     show_skipped: bool,
 }
 
-/// The content of a file.
-#[derive(Default)]
-struct Import {
-    header: Vec<String>,
-    prices: Vec<(Position, v1::PlannedPrice)>,
-    /// The entries that each remark concerns.
-    notes: BTreeMap<&'static str, Vec<String>>,
-}
-
-impl Import {
-    fn note(&mut self, remark: &'static str, entry: impl Into<String>) {
-        self.notes.entry(remark).or_default().push(entry.into());
-    }
-}
-
 impl PriceFile {
     pub(crate) fn load(&self, resources: &[v1::Resource]) -> Result<LoadedPlan, Failure> {
         let (name, bytes) = (name_of(&self.file), bytes_of(&self.file)?);
-        let (is_table, mut notes) = (!bytes.trim_ascii_start().starts_with(b"{"), Vec::new());
-        let text = text_of(&self.file, bytes, is_table, &mut notes)?;
-        notes.iter().for_each(|problem| note(&problem.in_file(&name).to_string()));
-        let import = if is_table {
-            table::read(&text, resources, self.per, &self.columns)
-        } else {
-            litellm::read(&text, resources)
+        let reader = PriceReader {
+            name: &name,
+            scope: self.scope.as_deref().unwrap_or_default(),
+            per: self.per,
+            columns: &self.columns,
+            show_skipped: self.show_skipped,
+            resources,
         };
-        let Import { prices, notes, header } = import.map_err(|problem| problem.in_file(&name))?;
-        self.columns.check_used(&header)?;
-        for (remark, entries) in &notes {
-            let shown = if self.show_skipped { entries.len() } else { entries.len().min(MOST_NAMED) };
-            let more = match entries.len() - shown {
-                0 => String::new(),
-                more => format!(" and {more} more (--show-skipped names them)"),
-            };
-            note(&format!("{name}: {remark}: {}{more}", entries[..shown].join(", ")));
-        }
-        if prices.is_empty() {
-            return Err(Position::default().problem("it has no price to import").in_file(&name));
-        }
+        let prices = reader.read(bytes, |text| note(&text)).map_err(Failure::Usage)?;
         let field = descriptor::<v1::Plan>()?.get_field_by_name("prices").expect("a plan has prices");
         let mut encoder = Encoder::default();
         encoder.map.enter_file(&name);
@@ -88,17 +53,16 @@ impl PriceFile {
             // As documents of their own, rows may repeat a price but not contradict it.
             encoder.documents += 1;
             encoder
-                .top_level_item(&field, &self.node(at, &price))
+                .top_level_item(&field, &Self::node(at, &price))
                 .map_err(|problem| problem.in_file(&name))?;
         }
         let (plan, places) = merge::merge(encoder).map_err(|(file, problem)| problem.in_file(&file))?;
         Ok(LoadedPlan { plan, places, source: None })
     }
 
-    fn node(&self, at: Position, price: &v1::PlannedPrice) -> Node {
+    fn node(at: Position, price: &v1::PlannedPrice) -> Node {
         let v1::PlannedPrice { resource, scope, amount, per_hour, into, per_million, labels } = price;
         let text = |text: &str| Node::from_text(at, text);
-        let scope = self.scope.as_ref().filter(|_| scope.is_empty()).unwrap_or(scope);
         let fields = [
             ("resource", text(resource)),
             ("scope", text(scope)),

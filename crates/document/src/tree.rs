@@ -13,14 +13,14 @@ use super::syntax::{Anchor, Event, Events};
 const MERGE_KEY: &str = "<<";
 
 #[derive(Debug, Clone)]
-pub(super) struct Node {
-    pub(super) at: Position,
-    pub(super) value: Value,
+pub struct Node {
+    pub at: Position,
+    pub value: Value,
 }
 
 /// Cheap to clone: an alias shares what its anchor has.
 #[derive(Debug, Clone)]
-pub(super) enum Value {
+pub enum Value {
     Null,
     Text(Rc<str>),
     List(Rc<[Node]>),
@@ -28,22 +28,22 @@ pub(super) enum Value {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Key {
-    pub(super) at: Position,
-    pub(super) name: Rc<str>,
+pub struct Key {
+    pub at: Position,
+    pub name: Rc<str>,
 }
 
 impl Node {
-    pub(super) fn from_text(at: Position, text: &str) -> Self {
+    pub fn from_text(at: Position, text: &str) -> Self {
         Self { at, value: Value::Text(text.into()) }
     }
 
-    pub(super) fn from_entries<'a>(at: Position, entries: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
+    pub fn from_entries<'a>(at: Position, entries: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
         let entries = entries.into_iter().map(|(name, node)| (Key { at, name: name.into() }, node));
         Self { at, value: Value::Mapping(entries.collect()) }
     }
 
-    pub(super) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         match &self.value {
             Value::Text(text) => Some(text),
             _ => None,
@@ -51,7 +51,7 @@ impl Node {
     }
 
     /// What a mapping has under a key, unless that is null.
-    pub(super) fn get(&self, name: &str) -> Option<&Self> {
+    pub fn get(&self, name: &str) -> Option<&Self> {
         let Value::Mapping(entries) = &self.value else { return None };
         let (_, node) = entries.iter().find(|(key, _)| &*key.name == name)?;
         (!matches!(node.value, Value::Null)).then_some(node)
@@ -76,7 +76,7 @@ struct Entered {
 }
 
 /// The documents of a file.
-pub(super) struct Documents<'a> {
+pub struct Documents<'a> {
     events: Events<'a>,
     peeked: Option<(Event, Position)>,
     anchors: HashMap<Anchor, (Node, Size)>,
@@ -87,11 +87,11 @@ pub(super) struct Documents<'a> {
     item: Size,
     entered: Entered,
     /// Whether deep values are read as null: no limit of a Kubernetes object is there, but the schema of a CRD is.
-    pub(super) skips_deep: bool,
+    pub skips_deep: bool,
 }
 
 impl<'a> Documents<'a> {
-    pub(super) fn new(events: Events<'a>, file_bytes: usize) -> Self {
+    pub fn new(events: Events<'a>, file_bytes: usize) -> Self {
         Self {
             events,
             peeked: None,
@@ -123,7 +123,7 @@ impl<'a> Documents<'a> {
     }
 
     /// Where the next document that is not empty begins.
-    pub(super) fn next_document(&mut self) -> Result<Option<Position>, Problem> {
+    pub fn next_document(&mut self) -> Result<Option<Position>, Problem> {
         while self
             .take_if(|event| matches!(event, Event::Scalar { text, is_plain: true, .. } if is_null(text)))?
         {
@@ -132,13 +132,13 @@ impl<'a> Documents<'a> {
     }
 
     /// Enters the document if it is a mapping.
-    pub(super) fn enter_mapping(&mut self) -> Result<bool, Problem> {
+    pub fn enter_mapping(&mut self) -> Result<bool, Problem> {
         self.entered = Entered::default();
         self.take_if(|event| matches!(event, Event::MappingStart(_)))
     }
 
     /// The next key of the entered mapping. Its value must be read next.
-    pub(super) fn next_key(&mut self) -> Result<Option<Key>, Problem> {
+    pub fn next_key(&mut self) -> Result<Option<Key>, Problem> {
         while !self.entered.is_at_end {
             if self.take_if(|event| matches!(event, Event::End))? {
                 self.entered.is_at_end = true;
@@ -164,17 +164,17 @@ impl<'a> Documents<'a> {
     }
 
     /// Enters the next value if it is a list that no alias can refer to.
-    pub(super) fn enter_list(&mut self) -> Result<bool, Problem> {
+    pub fn enter_list(&mut self) -> Result<bool, Problem> {
         Ok(self.entered.value.is_none() && self.take_if(|event| matches!(event, Event::ListStart(0)))?)
     }
 
     /// The next item of the entered list.
-    pub(super) fn next_item(&mut self) -> Result<Option<Node>, Problem> {
+    pub fn next_item(&mut self) -> Result<Option<Node>, Problem> {
         if self.take_if(|event| matches!(event, Event::End))? { Ok(None) } else { self.value().map(Some) }
     }
 
     /// Hands out the items of the next value one by one. Returns the value instead if it is no list.
-    pub(super) fn each_item(
+    pub fn each_item(
         &mut self,
         mut take: impl FnMut(&Node) -> Result<(), Problem>,
     ) -> Result<Option<Node>, Problem> {
@@ -195,12 +195,12 @@ impl<'a> Documents<'a> {
     }
 
     /// Whether an anchor has been read on this line or a later one.
-    pub(super) fn has_anchor_from(&self, at: Position) -> bool {
+    pub fn has_anchor_from(&self, at: Position) -> bool {
         self.anchors.values().any(|(node, _)| node.at.line >= at.line)
     }
 
     /// The next value, whole.
-    pub(super) fn value(&mut self) -> Result<Node, Problem> {
+    pub fn value(&mut self) -> Result<Node, Problem> {
         if let Some(value) = self.entered.value.take() {
             return Ok(value);
         }

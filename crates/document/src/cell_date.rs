@@ -16,13 +16,13 @@ const TIMES: [&str; 5] = ["", " %H:%M", " %H:%M:%S", " %I:%M %p", " %I:%M:%S %p"
 
 /// The orders that the dates of a column show. A single one decides `1/2/2026`.
 #[derive(Clone, Copy, Default)]
-pub(super) struct DateOrder {
+pub struct DateOrder {
     has_day_first: bool,
     has_month_first: bool,
 }
 
 impl DateOrder {
-    pub(super) fn observe(&mut self, cell: &str) {
+    pub fn observe(&mut self, cell: &str) {
         match (read(cell, &DAY_FIRST), read(cell, &MONTH_FIRST)) {
             (Some(_), None) => self.has_day_first = true,
             (None, Some(_)) => self.has_month_first = true,
@@ -31,7 +31,7 @@ impl DateOrder {
     }
 
     /// The cell in ISO 8601. One in no known format is left for the server to judge.
-    pub(super) fn iso(self, cell: &str) -> Result<String, String> {
+    pub fn iso(self, cell: &str) -> Result<String, String> {
         let time = match (read(cell, &DAY_FIRST), read(cell, &MONTH_FIRST)) {
             (Some(by_day), Some(by_month))
                 if by_day != by_month && self.has_day_first == self.has_month_first =>
@@ -58,7 +58,7 @@ fn read(cell: &str, dates: &[&str]) -> Option<DateTime> {
 }
 
 /// Whether any reading of a date lies ahead, in UTC; `None` if the cell is no date.
-pub(super) fn is_future(cell: &str) -> Option<bool> {
+pub fn is_future(cell: &str) -> Option<bool> {
     let now = Timestamp::now();
     if let Ok(time) = cell.parse::<Timestamp>() {
         return Some(time > now);

@@ -9,7 +9,7 @@ const CURRENCIES: [(&str, &str); 5] =
 const SPACERS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '’'];
 
 /// The decimal marks that the unambiguous amounts of a table show. They decide `1,000` and `1.000`.
-pub(super) struct Notation {
+pub struct Notation {
     separator: u8,
     has_decimal_comma: bool,
     has_decimal_point: bool,
@@ -18,7 +18,7 @@ pub(super) struct Notation {
 }
 
 impl Notation {
-    pub(super) fn new(separator: u8) -> Self {
+    pub fn new(separator: u8) -> Self {
         Self {
             separator,
             has_decimal_comma: false,
@@ -28,7 +28,7 @@ impl Notation {
         }
     }
 
-    pub(super) fn observe(&mut self, cell: &str) {
+    pub fn observe(&mut self, cell: &str) {
         let (number, _) = split(cell);
         match (plain(number, '.'), plain(number, ',')) {
             (Some(_), None) => {
@@ -44,7 +44,7 @@ impl Notation {
     }
 
     /// Prices often have three decimals, so `1.125` has them if the other prices show only that decimal mark.
-    pub(super) fn price(&self, cell: &str) -> Result<String, String> {
+    pub fn price(&self, cell: &str) -> Result<String, String> {
         let ((number, unit), mark) = (split(cell), if self.has_decimal_comma { ',' } else { '.' });
         match plain(number, mark) {
             Some(plain) if self.has_decimal_comma != self.has_decimal_point && number.contains(mark) => {
@@ -55,7 +55,7 @@ impl Notation {
     }
 
     /// The amount as a plan has it. A currency becomes its unit, which the server checks against the resource.
-    pub(super) fn amount(&self, at: Position, cell: &str) -> Result<String, Problem> {
+    pub fn amount(&self, at: Position, cell: &str) -> Result<String, Problem> {
         let (number, unit) = split(cell);
         if number.is_empty() {
             return Ok(cell.to_owned());
