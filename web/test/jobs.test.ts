@@ -147,7 +147,7 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await admin.go("Overview");
     await page.getByRole("list", { name: "Denials per hour" }).getByTitle(/: 1$/).waitFor();
     await page
-      .getByRole("list", { name: "Spent per hour, including held estimates" })
+      .getByRole("list", { name: "Used or held per hour" })
       .getByTitle(/: 24,012,345$/)
       .waitFor();
     await admin.go("Cost");

@@ -9,7 +9,7 @@ import { scenario } from "./support/scenario";
 // The 401 is that of the first visit. A 403 or 404 means that the dashboard asked for what the person may not have.
 const FIRST_VISIT = { expected: /status of 401/ };
 const EDITS =
-  /^(Add|Apply|Book|Change|Close|Delete|Disable|Edit|Enable|Extend|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Unlock)/;
+  /^(Add|Apply|Approve|Ask|Deny|Import|Book|Change|Close|Delete|Disable|Edit|Enable|Extend|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Unlock)/;
 
 async function enterAs(page: Page, node: Node, role: string, scope: string, ...others: string[]): Promise<void> {
   await acme(node);
@@ -60,6 +60,7 @@ scenario("a viewer is offered no edits and no events", FIRST_VISIT, async (page,
     "Quotas",
     "Jobs",
     "Queue",
+    "Requests",
     "Cost",
     "Statements",
     "Balances",
@@ -100,6 +101,7 @@ scenario(
       "Quotas",
       "Jobs",
       "Queue",
+      "Requests",
       "Cost",
       "Statements",
       "Balances",
@@ -126,7 +128,7 @@ scenario(
     await page.goto(quotaPage("acme/ml"));
     await sees(card(page, "Holds"), "train-1");
     await button(page, "Book").waitFor();
-    assert.deepEqual(await edits(page), ["Book"]);
+    assert.deepEqual(await edits(page), ["Book", "Ask for more"]);
     assert.deepEqual(await page.getByRole("navigation", { name: "Path" }).getByRole("link").allInnerTexts(), [
       "Tree",
       "ml",
@@ -173,9 +175,9 @@ scenario("a person with several subtrees picks one", FIRST_VISIT, async (page, n
 scenario("a consumer has the consumer view, until it is granted more", FIRST_VISIT, async (page, node) => {
   await enterAs(page, node, "consumer", "acme/ml");
   assert.deepEqual(await menu(page), ["Allowance"]);
-  await sees(card(page, "acme/ml"), /vcpus\s*5\s*at most 15\s*at most 20/);
+  await sees(card(page, "vcpus"), /At most 15 .*available/, "15 of 20 left", /Taken\s*5/);
   await field(page, "Scope").fill("acme/ml/vision");
-  await sees(card(page, "acme/ml/vision"), /vcpus\s*5\s*at most 5\s*at most 10/);
+  await sees(card(page, "vcpus"), /At most 5 .*available/, "5 of 10 left", /Taken\s*5/);
   await grant(node, "kim", "viewer", "acme/ml");
   await page.reload();
   await sees(card(page, "Fullest quotas"), "acme/ml/vision");

@@ -45,8 +45,9 @@ try {
   await visit("scope", "tree?scope=demo-llm");
   await visit("tree", "tree?open=demo-gpus&open=demo-llm");
   await visit("cost", "cost?scope=demo-llm");
+  await visit("allowance", "allowance?scope=demo-llm/support-bot");
   await visit("balances", "balances");
-  for (const name of "quotas jobs queue bookings insight alerts rules events templates cluster".split(" "))
+  for (const name of "quotas jobs queue requests bookings insight alerts rules events templates cluster".split(" "))
     await visit(name, name);
   await initAuth(node);
   await visit("sign-in", "");

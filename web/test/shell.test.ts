@@ -142,6 +142,7 @@ scenario(
       "Quotas",
       "Jobs",
       "Queue",
+      "Requests",
       "Cost",
       "Statements",
       "Balances",

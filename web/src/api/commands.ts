@@ -106,6 +106,18 @@ export const setPriority = (id: number, priority: string) =>
 export const reclaim = ({ scope, resource }: QuotaName) =>
   post("/reclaim", { scope, resource }, { verb: "queue reclaim", args: [scope, resource] });
 
+// ---- Requests for more quota
+
+export const askIncrease = ({ scope, resource }: QuotaName, amount: string, terms: Texts, lasting: boolean) =>
+  post(
+    "/increases",
+    { scope, resource, amount, ...terms, lasting },
+    onQuota("increase ask", { scope, resource }, { ...terms, ...(lasting && { until: "never" }) }, amount),
+  );
+
+export const closeIncrease = (action: "approve" | "deny" | "withdraw", id: number, terms: Texts = {}) =>
+  post(`/increases/${id}/${action}`, terms, { verb: `increase ${action}`, args: [id], flags: terms });
+
 // ---- Templates, plans and rules
 
 /** `version` is the one that is replaced, or 0. */
@@ -184,6 +196,21 @@ export const requirePrice = (resource: string, amount: "required" | "optional", 
     { verb: "price require", args: [resource], flags: { scope, off: amount === "optional" } },
   );
 
+export interface PriceFileOptions {
+  file_name: string;
+  scope?: string;
+  per?: string;
+  columns: string[];
+  ignore: string[];
+}
+
+export const importPrices = (prices: Plan["prices"], { file_name, scope, per, columns, ignore }: PriceFileOptions) =>
+  post(
+    "/plans/apply",
+    { plan: { prices } },
+    { verb: "price import", flags: { file: file_name, scope, per, column: columns, ignore } },
+  );
+
 export const addCredit = (quota: QuotaName, amount: string, terms: Texts) =>
   post(`${quotaPath(quota)}/credits`, { amount, ...terms }, onQuota("credit add", quota, terms, amount));
 
@@ -248,11 +275,11 @@ export const createKey = (name: string, { role, scope, expires_at }: Texts) =>
     { verb: "auth key create", args: [name], flags: { role, scope, expires: expires_at } },
   );
 
-export const rotateKey = (name: string, { expires_at }: Texts) =>
+export const rotateKey = (name: string, { expires_at, overlap }: Texts) =>
   post(
     `/auth/keys/${segment(name)}/rotate`,
-    { expires_at },
-    { verb: "auth key rotate", args: [name], flags: { expires: expires_at } },
+    { expires_at, overlap },
+    { verb: "auth key rotate", args: [name], flags: { expires: expires_at, overlap } },
   );
 
 export const revokeKey = (name: string, cascade: boolean) =>

@@ -19,6 +19,12 @@ export interface Tail {
   more: boolean;
 }
 
+/** The revision at which a time begins. The node finds it by bisection, however long ago that was. */
+async function firstAt(from: Params[string], signal: AbortSignal): Promise<number> {
+  const page = await read<ListEventsResponse>("/events", { from, page_size: 1, omit_commands: true }, signal);
+  return page.events[0]?.revision ?? page.next_revision;
+}
+
 /** The newest events that pass a filter. The API lists only forwards, so this walks back in growing windows. */
 export class EventTail {
   private tail?: Tail;
@@ -34,8 +40,9 @@ export class EventTail {
   /** Adds what is new, and searches further back if `wanted` has grown since the last call. */
   async load(wanted: number, signal: AbortSignal): Promise<Tail> {
     const end = await read<ListEventsResponse>("/events", { page_size: 1, omit_commands: true }, signal);
-    const first = end.compacted_at + 1;
-    const newest = end.revision;
+    const { from: since, to: before } = this.filter;
+    const first = since ? await firstAt(since, signal) : end.compacted_at + 1;
+    const newest = before ? Math.min((await firstAt(before, signal)) - 1, end.revision) : end.revision;
     const known = this.tail && this.continues(this.tail, first, newest) ? this.tail : undefined;
     let oldest = known?.oldest ?? newest + 1;
     let events = known ? [...(await this.between(known.newest + 1, newest, signal)), ...known.events] : [];

@@ -2,7 +2,7 @@ import { may } from "../auth/rights";
 import { now } from "../lib/clock";
 import { type Params, queryString } from "../lib/encoding";
 import { lineage } from "../lib/paths";
-import { ask, get, read } from "./http";
+import { ask, get, read, request } from "./http";
 import type * as api from "./types";
 
 /** An item with the revision that it shows, so that live updates know which is newer. */
@@ -51,6 +51,9 @@ export const templates = pager<api.Template>("/quotas/templates", "templates", {
 export const drift = (scope: string) => pager<api.Drift>("/drift", "drifts", { scope });
 
 export const prices = (scope: string) => pager<api.Price>("/prices", "prices", { scope });
+
+export const parsePrices = (file: Record<string, unknown>, signal: AbortSignal) =>
+  ask<api.ParsedPrices>("/price-files/parse", file, signal);
 
 export const credits = ({ scope, resource }: api.QuotaName) =>
   pager<api.Credit>(`/scopes/${encodeURIComponent(scope)}/credits`, "credits", { resource });
@@ -114,8 +117,17 @@ export const overview = (scope: string, signal: AbortSignal) =>
 export const scope = async (path: string, signal: AbortSignal) =>
   (await read<{ scope: api.Scope }>(`/scopes/${encodeURIComponent(path)}`, {}, signal)).scope;
 
-export const consumerView = (path: string, signal: AbortSignal) =>
-  read<api.GetConsumerViewResponse>(`/scopes/${encodeURIComponent(path)}/view`, {}, signal);
+export const standing = (params: Params, signal: AbortSignal) =>
+  read<api.GetStandingResponse>("/standing", params, signal);
+
+/** The token of a link names its scope. */
+export const linkedStanding = (token: string, signal: AbortSignal) =>
+  request<api.GetStandingResponse>("/standing", { signal }, token);
+
+export const standingLink = (scope: string, ttl: string, signal: AbortSignal) =>
+  ask<api.CreateStandingLinkResponse>("/standing/links", { scope, ttl }, signal);
+
+export const increases = (filter: Params) => pager<api.Increase>("/increases", "increases", filter);
 
 export const quota = (id: string, signal: AbortSignal) =>
   read<api.Quota>(`/quotas/${encodeURIComponent(id)}`, {}, signal);
@@ -141,6 +153,9 @@ const iso = (ms: number) => new Date(ms).toISOString();
 
 export const denials = (scope: string, fromMs: number, toMs: number | undefined, signal: AbortSignal) =>
   read<api.GetDenialsResponse>("/denials", { scope, from: iso(fromMs), to: toMs && iso(toMs) }, signal);
+
+export const spend = async (scope: string, fromMs: number, toMs: number, signal: AbortSignal) =>
+  (await cost(scope, { from: iso(fromMs), to: iso(toMs), by: "resource" }, signal)).total;
 
 /** Counts are kept by the hour, so this covers the present hour and the 23 before it. */
 export function denialsOfADay(scope: string, signal: AbortSignal) {

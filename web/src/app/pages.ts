@@ -3,7 +3,6 @@ import { may, maySomewhere, type Permission, subtrees } from "../auth/rights";
 import type { IconName } from "../components/Icon";
 import { AccessPage } from "../pages/AccessPage";
 import { AlertsPage } from "../pages/alerts/AlertsPage";
-import { AllowancePage } from "../pages/AllowancePage";
 import { BalancesPage } from "../pages/BalancesPage";
 import { BookingsPage } from "../pages/BookingsPage";
 import { ClusterPage } from "../pages/ClusterPage";
@@ -16,7 +15,9 @@ import { OverviewPage } from "../pages/overview/OverviewPage";
 import { QueuePage } from "../pages/QueuePage";
 import { QuotaPage } from "../pages/quota/QuotaPage";
 import { QuotasPage } from "../pages/QuotasPage";
+import { RequestsPage } from "../pages/requests/RequestsPage";
 import { RulesPage } from "../pages/rules/RulesPage";
+import { AllowancePage } from "../pages/standing/AllowancePage";
 import { StatementPage } from "../pages/statements/StatementPage";
 import { StatementsPage } from "../pages/statements/StatementsPage";
 import { TemplatesPage } from "../pages/TemplatesPage";
@@ -43,6 +44,7 @@ const PAGES: Page[] = [
   { path: "allowance", component: AllowancePage, needs: "check", menu: { title: "Allowance", icon: "bars", key: "a" } },
   { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
   { path: "queue", component: QueuePage, needs: "view", menu: { title: "Queue", icon: "queue", key: "w" } },
+  { path: "requests", component: RequestsPage, needs: "view", menu: { title: "Requests", icon: "inbox", key: "u" } },
   { path: "cost", component: CostPage, needs: "view", menu: { title: "Cost", icon: "cost", key: "m" } },
   {
     path: "statements",

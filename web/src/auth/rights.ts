@@ -6,6 +6,7 @@ import { Store, tabValue } from "../lib/store";
 
 export type Permission =
   | "check"
+  | "ask"
   | "settle"
   | "view"
   | "events"

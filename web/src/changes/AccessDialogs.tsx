@@ -29,7 +29,7 @@ function showToken({ name, token }: ApiKeyResponse) {
 }
 
 export function NewKeyDialog() {
-  const { text, has, body, times, field, select, time } = useForm({
+  const { text, has, body, times, field, scopeField, select, time } = useForm({
     name: "",
     role: "",
     scope: home("grants"),
@@ -51,7 +51,7 @@ export function NewKeyDialog() {
         {select("role", "Role", choices(names))}
       </div>
       <div class="fields">
-        {field("scope", "Scope", "acme/ml, or / for everything")}
+        {scopeField("scope", "Scope", "acme/ml, or / for everything")}
         {time("expires_at", "Expires (default: never)")}
       </div>
     </ChangeDialog>
@@ -59,18 +59,23 @@ export function NewKeyDialog() {
 }
 
 export function RotateKeyDialog({ name }: { name: string }) {
-  const { times, time } = useForm({ expires_at: "" });
+  const { has, body, times, field, time } = useForm({ expires_at: "", overlap: "" });
   return (
     <ChangeDialog<ApiKeyResponse>
       title={`Rotate key ${name}`}
       confirm="Rotate"
       done="The key was rotated."
       destructive
-      change={rotateKey(name, times("expires_at"))}
+      change={rotateKey(name, { ...times("expires_at"), ...body("overlap") })}
       result={showToken}
     >
-      <p>Its present token stops working at once.</p>
-      <div class="fields">{time("expires_at", "Expires (default: as before)")}</div>
+      <p>
+        Its present token stops working {has("overlap") ? "after the overlap" : "at once"}. Its holds and grants stay.
+      </p>
+      <div class="fields">
+        {field("overlap", "Overlap", "such as 1h")}
+        {time("expires_at", "Expires (default: as before)")}
+      </div>
     </ChangeDialog>
   );
 }
@@ -92,7 +97,7 @@ export function RevokeKeyDialog({ name }: { name: string }) {
 }
 
 export function GrantDialog() {
-  const { text, has, field, select } = useForm({ principal: "", role: "", scope: home("grants") });
+  const { text, has, field, scopeField, select } = useForm({ principal: "", role: "", scope: home("grants") });
   const names = useRoles().map(({ name }) => name);
   const change = grantRole({ principal: text("principal"), role: text("role"), scope: text("scope") });
   return (
@@ -106,7 +111,7 @@ export function GrantDialog() {
       <div class="fields">{field("principal", "Principal", "A key's name, oidc:SUBJECT, group:NAME or cert:NAME")}</div>
       <div class="fields">
         {select("role", "Role", choices(names))}
-        {field("scope", "Scope", "acme/ml, or / for everything")}
+        {scopeField("scope", "Scope", "acme/ml, or / for everything")}
       </div>
     </ChangeDialog>
   );

@@ -19,6 +19,7 @@ const KINDS = Object.entries({
   anomaly: "Anomaly",
   balance: "Low credit balance",
   overdue: "Overdue preemption",
+  increase: "Request for more quota",
 });
 const SEVERITIES = Object.keys(SEVERITY_TONES).map((name): [string, string] => [name, words(name)]);
 /** The kinds that have a window instead of percentages, with its default. */
@@ -39,12 +40,12 @@ const fieldsOf = (scope: string, alert?: Alert) => ({
 });
 
 export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) {
-  const { text, body, field, select } = useForm(fieldsOf(scope, alert));
+  const { text, body, field, scopeField, select } = useForm(fieldsOf(scope, alert));
   const [chosen, setChosen] = useState(alert?.channels ?? []);
   const within = WINDOWS[text("kind")];
   const counts = text("kind") === "denials";
   const isBalance = text("kind") === "balance";
-  const byPercent = !within && !isBalance && text("kind") !== "overdue";
+  const byPercent = !within && !isBalance && !["overdue", "increase"].includes(text("kind"));
   // The node refuses a field that the kind does not use.
   const change = putAlert(
     {
@@ -67,7 +68,7 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
         <>
           <p class="muted">It replaces an alert of the same name at that scope.</p>
           <div class="fields">
-            {field("scope", "Scope", "acme")}
+            {scopeField("scope", "Scope", "acme")}
             {field("name", "Name")}
           </div>
         </>

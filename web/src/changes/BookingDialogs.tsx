@@ -7,7 +7,7 @@ import { plural } from "../lib/format";
 import { ChangeDialog } from "./ChangeDialog";
 
 export function BookDialog({ scope, resource }: QuotaName) {
-  const { text, has, body, times, field, select, time } = useForm({
+  const { text, has, body, times, field, scopeField, select, time } = useForm({
     scope,
     resource,
     amount: "",
@@ -33,7 +33,7 @@ export function BookDialog({ scope, resource }: QuotaName) {
       hint="Give a scope, a resource, an amount and an end."
     >
       <div class="fields">
-        {field("scope", "Scope", "acme/ml")}
+        {scopeField("scope", "Scope", "acme/ml")}
         {select("resource", "Resource", choices(capacities))}
         {field("amount", "Amount")}
       </div>

@@ -23,7 +23,7 @@ const actor = preference("actor");
 interface Props<T> {
   title: string;
   confirm: string;
-  done: string;
+  done: string | ((answer: T) => string);
   /** Absent while the form is incomplete; `hint` then says what is missing. */
   change?: Change;
   hint?: string;
@@ -39,13 +39,15 @@ interface Props<T> {
   onStale?: () => void;
   /** The reason, if the form has its own field for it. */
   reason?: string;
+  /** Puts the error of a dry run into the terms of the form. */
+  reword?: (message: string) => string;
   destructive?: boolean;
   children?: ComponentChildren;
 }
 
 /** Every change goes through here: a form, its dry run, and a confirmation that is safe to retry. */
 export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
-  const { effect, onStale } = props;
+  const { effect, onStale, reword = String } = props;
   const [reason, setReason] = useState("");
   const [recheck, setRecheck] = useState<"running" | "differs">();
   const name = useStore(actor);
@@ -59,17 +61,18 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
   const { sending, unresolved, submit } = useSend((outcome) => {
     if (outcome.state === "done") {
       if (props.result) return openDialog(props.result(outcome.answer as T));
+      const done = typeof props.done === "string" ? props.done : props.done(outcome.answer as T);
       if (props.next && open.current) replaceUrl(props.next);
       // A toast is gone too soon for a side effect that the preview did not show.
       const notes = notesOf(outcome.answer).filter((note) => !notesOf(preview.data).includes(note));
       if (open.current && notes.length > 0)
         return openDialog(
-          <ResultDialog title={props.done}>
+          <ResultDialog title={done}>
             <Notes notes={notes} />
           </ResultDialog>,
         );
       if (open.current) closeDialog();
-      toast([props.done, ...notes].join(" "));
+      toast([done, ...notes].join(" "));
     } else if (open.current) return;
     else if (outcome.state === "refused") toast(`${props.title}: ${refused}. ${outcome.error.message}`);
     else toast(`${props.title}: the outcome is unknown. See the events before you try again.`);
@@ -133,7 +136,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
             <Notes notes={notesOf(preview.data)} />
             {preview.error && (
               <Notice tone="danger">
-                {labelled(preview.error, form.current)}{" "}
+                {reword(labelled(preview.error, form.current))}{" "}
                 {(preview.error.problem?.status ?? 500) >= 500 && (
                   <button type="button" class="small" onClick={preview.retry}>
                     Try again

@@ -3,7 +3,7 @@ import { useForm } from "../hooks/useForm";
 import { ChangeDialog } from "./ChangeDialog";
 
 export function EnableInvoicesDialog({ scope }: { scope: string }) {
-  const { text, has, body, field, check } = useForm({ scope, tz: "", each_child: "" });
+  const { text, has, body, field, scopeField, check } = useForm({ scope, tz: "", each_child: "" });
   return (
     <ChangeDialog
       title="Enable invoices"
@@ -13,7 +13,7 @@ export function EnableInvoicesDialog({ scope }: { scope: string }) {
       hint="Give a scope. Its use from now on goes on monthly statements."
     >
       <div class="fields">
-        {field("scope", "Scope")}
+        {scopeField("scope", "Scope")}
         {field("tz", "Time zone", "UTC")}
       </div>
       {check("each_child", "Each present and future child is a customer")}
@@ -22,7 +22,7 @@ export function EnableInvoicesDialog({ scope }: { scope: string }) {
 }
 
 export function DisableInvoicesDialog({ scope }: { scope: string }) {
-  const { text, has, field } = useForm({ scope });
+  const { text, has, scopeField } = useForm({ scope });
   return (
     <ChangeDialog
       title="Disable invoices"
@@ -32,14 +32,14 @@ export function DisableInvoicesDialog({ scope }: { scope: string }) {
       change={has("scope") ? disableInvoices(text("scope")) : undefined}
       hint="Give the scope at which invoices were enabled."
     >
-      <div class="fields">{field("scope", "Scope")}</div>
+      <div class="fields">{scopeField("scope", "Scope")}</div>
       <p>Later use goes on no statement. Statements stay, and open months can still be closed.</p>
     </ChangeDialog>
   );
 }
 
 export function CloseMonthDialog({ scope, month }: { scope: string; month: string }) {
-  const { text, has, field } = useForm({ scope, month });
+  const { text, has, field, scopeField } = useForm({ scope, month });
   return (
     <ChangeDialog
       title="Close a month"
@@ -49,7 +49,7 @@ export function CloseMonthDialog({ scope, month }: { scope: string; month: strin
       hint="Give a month that has ended."
     >
       <div class="fields">
-        {field("scope", "At and below scope", "every tree")}
+        {scopeField("scope", "At and below scope", "every tree")}
         {field("month", "Month", "YYYY-MM")}
       </div>
       <p>Earlier open months are closed too. This cannot be undone: later refunds adjust the open month.</p>

@@ -20,7 +20,7 @@ function amountOf(price: Price): string {
 }
 
 export function PriceDialog({ price }: { price?: Price }) {
-  const { text, has, body, times, field, select, lines, time } = useForm({
+  const { text, has, body, times, field, scopeField, select, lines, time } = useForm({
     resource: price?.resource ?? "",
     amount: price ? amountOf(price) : "",
     per: price && isPerMillion(price) ? "million" : "",
@@ -70,7 +70,7 @@ export function PriceDialog({ price }: { price?: Price }) {
         )}
       </p>
       <div class="fields">
-        {!price && field("scope", "At and below scope", "every tree")}
+        {!price && scopeField("scope", "At and below scope", "every tree")}
         {!isRequirement && time("effective_at", "From (default: now)")}
       </div>
       {!price &&
@@ -82,7 +82,7 @@ export function PriceDialog({ price }: { price?: Price }) {
 }
 
 export function MarkupDialog({ price }: { price?: Price }) {
-  const { text, has, body, times, field, time } = useForm({
+  const { text, has, body, times, field, scopeField, time } = useForm({
     amount: price?.markup ?? "",
     scope: price?.scope ?? "",
     effective_at: "",
@@ -97,7 +97,7 @@ export function MarkupDialog({ price }: { price?: Price }) {
     >
       <div class="fields">
         {field("amount", "Markup", "such as 10%")}
-        {!price && field("scope", "At and below scope", "every tree")}
+        {!price && scopeField("scope", "At and below scope", "every tree")}
         {time("effective_at", "From (default: now)")}
       </div>
       <p class="muted">

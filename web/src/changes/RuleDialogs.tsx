@@ -8,7 +8,7 @@ import { ChangeDialog } from "./ChangeDialog";
 import { quotaEffects } from "./Effects";
 
 export function RuleDialog({ scope, rule }: { scope: string; rule?: AssignmentRule }) {
-  const { text, body, field, select } = useForm({
+  const { text, body, field, scopeField, select } = useForm({
     scope,
     name: "",
     template: "",
@@ -38,7 +38,7 @@ export function RuleDialog({ scope, rule }: { scope: string; rule?: AssignmentRu
         <>
           <p class="muted">It replaces a rule of the same name at that scope.</p>
           <div class="fields">
-            {field("scope", "Below scope", "acme")}
+            {scopeField("scope", "Below scope", "acme")}
             {field("name", "Name")}
           </div>
         </>

@@ -30,7 +30,7 @@ export function OverrideDialog({ quota }: { quota: QuotaName }) {
 
 export function LendDialog({ quota }: { quota: QuotaName }) {
   const prefix = `${parentOf(quota.scope)}/`;
-  const { text, has, times, field, time } = useForm({ to: prefix, amount: "", until: "" });
+  const { text, has, times, field, scopeField, time } = useForm({ to: prefix, amount: "", until: "" });
   const change = transferQuota(quota, text("to"), text("amount"), times("until"));
   return (
     <ChangeDialog
@@ -41,7 +41,7 @@ export function LendDialog({ quota }: { quota: QuotaName }) {
       hint="Give a sibling scope and an amount. Their parent's quota must allow transfers."
     >
       <div class="fields">
-        {field("to", "To scope")}
+        {scopeField("to", "To scope")}
         {field("amount", "Amount")}
         {time("until", "Until (default: for good)")}
       </div>

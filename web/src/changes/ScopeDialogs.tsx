@@ -13,7 +13,7 @@ const LABELS = "One KEY=VALUE per line";
 
 export function NewScopeDialog({ parent }: { parent: string }) {
   const prefix = parent && `${parent}/`;
-  const { text, body, field, lines } = useForm({ path: prefix, kind: "", labels: "" });
+  const { text, body, field, scopeField, lines } = useForm({ path: prefix, kind: "", labels: "" });
   const labels = parseLabels(text("labels"));
   return (
     <ChangeDialog
@@ -26,7 +26,7 @@ export function NewScopeDialog({ parent }: { parent: string }) {
       hint="Give a path, and each label once, as KEY=VALUE on a line of its own."
     >
       <div class="fields">
-        {field("path", "Path", "acme, or acme/ml below it")}
+        {scopeField("path", "Path", "acme, or acme/ml below it")}
         {field("kind", "Kind", "such as team")}
       </div>
       {lines("labels", "Labels", LABELS)}
@@ -57,7 +57,7 @@ export function LabelsDialog({ scope }: { scope: Scope }) {
 }
 
 export function MoveScopeDialog({ path }: { path: string }) {
-  const { text, field } = useForm({ to: path });
+  const { text, scopeField } = useForm({ to: path });
   return (
     <ChangeDialog
       title={`Move ${path}`}
@@ -68,7 +68,7 @@ export function MoveScopeDialog({ path }: { path: string }) {
       next={scopeHref(text("to"))}
     >
       <p>Its quotas, holds and grants, and the scopes below it, move with it.</p>
-      <div class="fields">{field("to", "New path")}</div>
+      <div class="fields">{scopeField("to", "New path")}</div>
     </ChangeDialog>
   );
 }

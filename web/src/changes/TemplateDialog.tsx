@@ -26,7 +26,7 @@ export function TemplateDialog(initial: { scope?: string; template?: string }) {
       preview={(answer: ApplyTemplateResponse) => <Changes answer={answer} />}
     >
       <div class="fields">
-        <Field label="Scope" placeholder="acme/ml" value={scope} onChange={setScope} />
+        <Field isScope label="Scope" placeholder="acme/ml" value={scope} onChange={setScope} />
         <Select label="Template" value={name} onChange={setName} options={choices(all.map(({ name }) => name))} />
       </div>
     </ChangeDialog>

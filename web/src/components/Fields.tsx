@@ -1,7 +1,8 @@
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useId, useLayoutEffect, useState } from "preact/hooks";
 import { param, setParams } from "../app/router";
 import { home, lastScope, type Permission, subtrees } from "../auth/rights";
 import { useResources } from "../hooks/useResources";
+import { ScopeOptions } from "./ScopeOptions";
 
 export type Option = [value: string, text: string];
 
@@ -13,16 +14,21 @@ interface FieldProps {
   onChange: (value: string) => void;
   placeholder?: string;
   type?: "text" | "search" | "date" | "datetime-local";
+  /** It holds the path of a scope, and offers completions. */
+  isScope?: boolean;
   onKeyDown?: (event: KeyboardEvent) => void;
 }
 
-export function Field({ name, label, value, onChange, onKeyDown, placeholder, type = "text" }: FieldProps) {
+export function Field({ name, label, value, onChange, onKeyDown, placeholder, isScope, type = "text" }: FieldProps) {
+  const id = useId();
+  const [focused, setFocused] = useState(false);
   return (
     <label data-name={name} class={`field ${type}`}>
       <span>{label}</span>
       <input
-        type={type}
-        list={undefined}
+        {...(isScope ? { type: type === "search" ? type : "text", list: id } : { type, list: undefined })}
+        onFocus={() => setFocused(true)}
+        onBlur={() => setFocused(false)}
         value={value}
         placeholder={placeholder}
         autocomplete="off"
@@ -30,6 +36,7 @@ export function Field({ name, label, value, onChange, onKeyDown, placeholder, ty
         onKeyDown={onKeyDown}
         onInput={(event) => onChange(event.currentTarget.value)}
       />
+      {isScope && <datalist id={id}>{focused && <ScopeOptions typed={value.trim()} />}</datalist>}
     </label>
   );
 }
@@ -167,7 +174,7 @@ export function ScopeFilter({
   return (
     <>
       <SubtreePicker permission={permission} />
-      <Filter name="scope" label={label} placeholder={home(permission) || everywhere} type="search" />
+      <Filter isScope name="scope" label={label} placeholder={home(permission) || everywhere} type="search" />
     </>
   );
 }

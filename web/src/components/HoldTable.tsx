@@ -2,6 +2,7 @@ import type { Hold, HoldLine } from "../api/types";
 import { may } from "../auth/rights";
 import { ReleaseDialog } from "../changes/ReleaseDialog";
 import { describeLine } from "../events/kinds";
+import type { SortControl } from "../lib/sort";
 import { DialogButton } from "./Dialog";
 import { Badge, Table } from "./Layout";
 import { HoldLink, JobLink } from "./Links";
@@ -14,9 +15,17 @@ export function Preemption({ hold }: { hold: Hold }) {
   return hold.preemptible ? <Badge>Preemptible</Badge> : null;
 }
 
-export function HoldTable({ holds, shown = () => true }: { holds: Hold[]; shown?: (line: HoldLine) => boolean }) {
+export function HoldTable({
+  holds,
+  sort,
+  shown = () => true,
+}: {
+  holds: Hold[];
+  sort?: SortControl;
+  shown?: (line: HoldLine) => boolean;
+}) {
   return (
-    <Table class="stacked" columns={["Hold", "Job", "Takes", "Since", "Expires", ""]}>
+    <Table sort={sort} class="stacked" columns={["Hold", "Job", "Takes", "Since", "Expires", ""]}>
       {holds.map((hold) => (
         <tr key={hold.hold_id}>
           <td>

@@ -4,6 +4,7 @@ const PATHS = {
   bars: "M3 5h14M3 10h10M3 15h6",
   job: "M3 6.5h14V16H3zM7 6.5V4h6v2.5M3 11h14",
   queue: "M3 6v8M6.5 6v8M10 10h7.5M14.5 7l3 3-3 3",
+  inbox: "M3 11l2-7h10l2 7v5H3zM3 11h4l1 2h4l1-2h4",
   events: "M2 10h3.5L8 4l4 12 2.5-6H18",
   template: "M7 7h10v10H7zM13 4.5V3H3v10h1.5",
   cluster: "M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.01M6 14h.01",

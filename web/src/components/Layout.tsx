@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { SortControl } from "../lib/sort";
 
 interface HeaderProps {
   title: string;
@@ -98,26 +99,61 @@ const headings = (columns: string[]) =>
 export function Table({
   columns,
   children,
+  sort,
   ...table
 }: {
   columns: string[];
   class?: string;
+  sort?: SortControl;
   children: ComponentChildren;
 }) {
   return (
-    <div class="scroll">
+    <Scroll>
       <table {...table} style={headings(columns)}>
         <thead>
           <tr>
             {columns.map((column) => (
-              <th key={column} scope="col" class={column.startsWith(">") ? "number" : undefined}>
-                {column.replace(/^>/, "")}
-              </th>
+              <Heading key={column} column={column} sort={sort} />
             ))}
           </tr>
         </thead>
         <tbody>{children}</tbody>
       </table>
+    </Scroll>
+  );
+}
+
+function Heading({ column, sort }: { column: string; sort?: SortControl }) {
+  const [isNumber, text] = [column.startsWith(">"), column.replace(/^>/, "")];
+  if (!text) return <td />;
+  const direction = sort?.column !== text ? undefined : sort.descending ? "descending" : "ascending";
+  return (
+    <th scope="col" class={isNumber ? "number" : undefined} aria-sort={direction}>
+      {sort?.columns.includes(text) ? (
+        <button type="button" class="sort" onClick={() => sort.toggle(text, isNumber)}>
+          {text}
+        </button>
+      ) : (
+        text
+      )}
+    </th>
+  );
+}
+
+/** A tab stop only while its content overflows, so that the keyboard can scroll it. */
+function Scroll({ children }: { children: ComponentChildren }) {
+  const element = useRef<HTMLDivElement>(null);
+  const [overflows, setOverflows] = useState(false);
+  useLayoutEffect(() => {
+    const box = element.current;
+    if (!box) return;
+    const observer = new ResizeObserver(() => setOverflows(box.scrollWidth > box.clientWidth));
+    for (const part of [box, ...box.children]) observer.observe(part);
+    return () => observer.disconnect();
+  }, []);
+  return (
+    <div ref={element} class="scroll" tabIndex={overflows ? 0 : undefined}>
+      {children}
     </div>
   );
 }

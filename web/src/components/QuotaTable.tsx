@@ -2,6 +2,7 @@ import type { At } from "../api/reads";
 import type { QuotaSummary } from "../api/types";
 import { useLiveUsage } from "../hooks/useLive";
 import { unitText } from "../lib/money";
+import type { SortControl } from "../lib/sort";
 import { Figure, Obtainable } from "./Figure";
 import { Table } from "./Layout";
 import { QuotaLink } from "./Links";
@@ -11,11 +12,13 @@ interface Props {
   quotas: At<QuotaSummary>[];
   /** Without the columns of amounts, as on a narrow screen. */
   brief?: boolean;
+  sort?: SortControl;
 }
 
-export function QuotaTable({ quotas, brief }: Props) {
+export function QuotaTable({ quotas, brief, sort }: Props) {
   return (
     <Table
+      sort={sort}
       class={brief ? "" : "amounts"}
       columns={["Quota", "Utilisation", ...(brief ? [] : [">Used", ">Held", ">Limit", ">Available", ">Obtainable"])]}
     >

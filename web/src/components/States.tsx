@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import type { ApiError } from "../api/http";
 import { connection } from "../api/live";
 import type { Query } from "../hooks/useQuery";
+import { count } from "../lib/format";
 import { useStore } from "../lib/store";
 import type { Tone } from "./Layout";
 
@@ -74,7 +75,7 @@ export function More({
 }
 
 interface ListProps<T> {
-  query: Growing<{ items: T[]; more: boolean }>;
+  query: Growing<{ items: T[]; more: boolean }> & { sortedAmong?: number };
   empty: ComponentChildren;
   children: (items: T[]) => ComponentChildren;
 }
@@ -84,6 +85,11 @@ export function List<T>({ query, empty, children }: ListProps<T>) {
     <Loaded query={query}>
       {({ items, more }) => (
         <>
+          {query.sortedAmong !== undefined && (
+            <Notice tone="warning">
+              Only the first {count(query.sortedAmong)} rows are sorted. Narrow the filters to sort all.
+            </Notice>
+          )}
           {items.length > 0 ? children(items) : <Empty>{more ? "Nothing found so far." : empty}</Empty>}
           <More query={query} />
         </>

@@ -1,14 +1,15 @@
 import type { ComponentChildren } from "preact";
 import type { Tail } from "../api/event-tail";
 import { check } from "../api/reads";
-import type { Event, HoldAmount } from "../api/types";
+import type { Blocking, Event, HoldAmount, Rule } from "../api/types";
 import { href } from "../app/router";
 import { may } from "../auth/rights";
+import { AskButton } from "../changes/IncreaseDialogs";
 import { JobLink } from "../components/Links";
 import { Empty, type Growing, Loaded, More, Notice } from "../components/States";
 import { Ago } from "../components/Time";
 import { useQuery } from "../hooks/useQuery";
-import { plural } from "../lib/format";
+import { plural, sum } from "../lib/format";
 import { quantity } from "../lib/money";
 import { briefly, Explanation } from "./Explanation";
 import { isDenial, rejectionOf, reservationsOf } from "./kinds";
@@ -20,10 +21,20 @@ function describeRequest(lines: HoldAmount[]): string {
   return [...new Set(lines.map((line) => line.scope))].map((scope) => `${at(scope).join(", ")} at ${scope}`).join("; ");
 }
 
+/** The rules that a raise lifts. Caps, rates and pools stay. */
+const RAISABLE: Rule[] = ["hard_limit", "burst_limit", "burst_ended", "period_limit"];
+
+/** The nearest limit in the way for which the person may ask. */
+const askable = (blocking: Blocking[]) =>
+  blocking
+    .filter(({ rule = "hard_limit", scope }) => RAISABLE.includes(rule) && may("ask", scope))
+    .sort((a, b) => b.scope.length - a.scope.length)[0];
+
 export function Denial({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
   const reservations = reservationsOf(event);
   const only = reservations.length === 1 ? reservations[0] : event.command?.consume;
+  const limit = askable(rejection?.denied?.blocking ?? []);
   const who = only?.consumer || event.actor || event.principal;
   return (
     <article class="denial">
@@ -38,6 +49,11 @@ export function Denial({ event }: { event: Event }) {
         </a>
       </header>
       {rejection && <Explanation rejection={rejection} at={event.log_time} />}
+      {limit && (
+        <div class="actions">
+          <AskButton quota={limit} amount={sum(limit.limit, limit.shortfall)} />
+        </div>
+      )}
     </article>
   );
 }

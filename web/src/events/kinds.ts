@@ -3,6 +3,7 @@ import type { Tone } from "../components/Layout";
 import { SEVERITY_TONES } from "../lib/automation";
 import { quotaId } from "../lib/encoding";
 import { sum, words } from "../lib/format";
+import { STATE_TONES } from "../lib/increase";
 import { quantity } from "../lib/money";
 
 /** The fields of an event beside its body. Whatever else is there names its kind, also one that is newer than this list. */
@@ -54,6 +55,8 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.preempted) return [event.preempted.cause === "run_time" ? "Ending" : "Preempted", "warning"];
   if (event.notice_withdrawn) return ["Notice withdrawn", "ok"];
   if (event.preemption_overdue) return ["Overdue", "danger"];
+  const state = event.increase_changed?.increase?.state;
+  if (state) return [`Increase ${state === "open" ? "asked" : state}`, STATE_TONES[state]];
   const kind = kindOf(event);
   if (["quota_locked", "clock_ended", "schedule_failed", "time_refused", "budget_exhausted"].includes(kind))
     return [words(kind), "warning"];

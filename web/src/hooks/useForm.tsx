@@ -26,6 +26,9 @@ export function formOf<Name extends string>(values: Record<Name, string>, set: (
     field: (name: Name, label: string, placeholder = "") => (
       <Field label={label} placeholder={placeholder} {...bind(name)} />
     ),
+    scopeField: (name: Name, label: string, placeholder = "") => (
+      <Field isScope label={label} placeholder={placeholder} {...bind(name)} />
+    ),
     lines: (name: Name, label: string, placeholder: string) => (
       <Lines label={label} placeholder={placeholder} {...bind(name)} />
     ),
@@ -45,7 +48,7 @@ export function formOf<Name extends string>(values: Record<Name, string>, set: (
 }
 
 /** A year of five digits is no date to the browser, and goes to the node as it is. */
-const rfc3339 = (local: string) => (new Date(local).toJSON() as string | null)?.replace(".000Z", "Z") ?? local;
+export const rfc3339 = (local: string) => (new Date(local).toJSON() as string | null)?.replace(".000Z", "Z") ?? local;
 
 /** A time as the value of a `time` field. */
 export function localTime(time: string | number): string {

@@ -107,10 +107,18 @@ export function useGrowingQuery<T>(
   step: number,
   load: (wanted: number, signal: AbortSignal) => Promise<T>,
   options?: QueryOptions,
-): Query<T> & { grow: () => void } {
+): Query<T> & { wanted: number; grow: () => void } {
   const id = JSON.stringify(key);
   const [grown, setGrown] = useState({ id, wanted: step });
   const wanted = grown.id === id ? grown.wanted : step;
-  const query = useQuery(key, (signal) => load(wanted, signal), { ...options, extent: wanted });
-  return { ...query, grow: () => setGrown({ id, wanted: wanted + step }) };
+  const query = useQuery(key, (signal) => load(wanted, signal), { extent: wanted, ...options });
+  return { ...query, wanted, grow: () => setGrown({ id, wanted: wanted + step }) };
+}
+
+const TYPING_PAUSE_MS = 200;
+
+/** Lets a query wait for the next keystroke, which aborts it. */
+export async function afterTyping(signal: AbortSignal): Promise<void> {
+  await new Promise((resume) => setTimeout(resume, TYPING_PAUSE_MS));
+  signal.throwIfAborted();
 }

@@ -36,6 +36,7 @@ export function describeCondition(alert: Alert): string {
     forecast: `${severity} when forecast to run out within ${within}`,
     balance: `${severity} when a credit balance is below ${figure(String(alert.count), unitOf(alert.resource))}`,
     overdue: `${severity} when a preempted hold is overdue`,
+    increase: `${severity} while a request for more quota is open`,
     anomaly: `${severity} at an anomaly in the last ${within}`,
   }[alert.kind ?? "utilization"];
   return alert.resource ? `${alert.resource}: ${condition}` : condition;

@@ -36,6 +36,8 @@ export function textsOf(policy: Partial<Policy> = {}) {
     default_ttl: duration(policy.default_ttl_ms),
     max_ttl: duration(policy.max_ttl_ms),
     allow_transfer: flag(policy.allow_transfer),
+    "auto_approve.up_to": policy.auto_approve?.up_to ?? "",
+    "auto_approve.for": duration(policy.auto_approve?.for_ms),
     "autoscale.min": auto?.min ?? "",
     "autoscale.max": auto?.max ?? "",
     "autoscale.up_percent": String(auto?.up_percent ?? ""),
@@ -56,9 +58,15 @@ const SEPARATORS: Partial<Record<PolicyField, RegExp>> = { caps: /,?\s+/, label_
 export const AUTOSCALE_DEFAULTS = { up_percent: "80", down_percent: "30", for: "5m", step: "25%", cooldown: "10m" };
 
 type Autoscale = typeof AUTOSCALE_DEFAULTS & { min: string; max: string; shadow: boolean };
+type AutoApprove = { up_to: string; for?: string };
 
 /** Fields of a policy for a request. null clears one. */
-export type PolicyPatch = Record<string, string | boolean | string[] | Autoscale | null>;
+export type PolicyPatch = Record<string, string | boolean | string[] | Autoscale | AutoApprove | null>;
+
+function autoApproveOf(texts: PolicyTexts): AutoApprove | null {
+  const [up_to, span] = [texts["auto_approve.up_to"].trim(), texts["auto_approve.for"].trim()];
+  return up_to ? { up_to, for: span || undefined } : null;
+}
 
 function autoscaleOf(texts: PolicyTexts): Autoscale | null {
   const text = (name: keyof Autoscale) => texts[`autoscale.${name}`].trim();
@@ -73,13 +81,15 @@ export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
   const patch: PolicyPatch = {};
   for (const name of Object.keys(texts) as PolicyField[]) {
     const text = texts[name].trim();
-    if (text === before[name] || name.startsWith("autoscale.")) continue;
+    if (text === before[name] || name.includes(".")) continue;
     const separator = SEPARATORS[name];
     if (SWITCHES.includes(name)) patch[name] = text !== "";
     else patch[name] = text === "" ? null : separator ? text.split(separator) : text;
   }
   const autoscale = autoscaleOf(texts);
   if (JSON.stringify(autoscale) !== JSON.stringify(autoscaleOf(before))) patch.autoscale = autoscale;
+  const approval = autoApproveOf(texts);
+  if (JSON.stringify(approval) !== JSON.stringify(autoApproveOf(before))) patch.auto_approve = approval;
   return patch;
 }
 
@@ -93,6 +103,7 @@ export function flagsOf(
     const flag = name.replaceAll("_", "-");
     if (value === null || typeof value !== "object") flags[flag] = String(value ?? "none");
     else if (Array.isArray(value)) flags[flag] = value;
+    else if ("up_to" in value) Object.assign(flags, { [flag]: value.up_to, "auto-approve-for": value.for });
     else
       Object.assign(flags, {
         autoscale: `${value.min}..${value.max}`,

@@ -1,4 +1,5 @@
 import { apiKeys, grants, roles } from "../api/reads";
+import type { ApiKey, RoleGrant } from "../api/types";
 import { hasAuth, may } from "../auth/rights";
 import {
   DeleteRoleDialog,
@@ -16,6 +17,7 @@ import { List, Loaded, Notice } from "../components/States";
 import { Ago, In } from "../components/Time";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
+import { sortOf } from "../lib/sort";
 
 export function AccessPage() {
   return (
@@ -45,18 +47,28 @@ export function AccessPage() {
 }
 
 function Keys() {
-  const list = useList("keys", apiKeys, 25);
+  const sort = sortOf<ApiKey>({
+    Name: ({ name }) => name,
+    "Token made": ({ created_at }) => Date.parse(created_at ?? ""),
+    Expires: ({ expires_at }) => Date.parse(expires_at ?? ""),
+  });
+  const list = useList("keys", apiKeys, 25, { sort });
   return (
     <Card title="API keys">
       <List query={list} empty="There is no key here.">
         {(items) => (
-          <Table class="stacked" columns={["Name", "Grants", "Token made", "Expires", ""]}>
-            {items.map(({ name, grants, created_at, expires_at }) => (
+          <Table class="stacked" sort={sort} columns={["Name", "Grants", "Token made", "Expires", ""]}>
+            {items.map(({ name, grants, created_at, expires_at, previous_expires_at }) => (
               <tr key={name}>
                 <th scope="row">{name}</th>
                 <td class="wide">{grants.map(({ role, scope }) => `${role} at ${scope}`).join(", ") || "none"}</td>
                 <td class="muted">
                   <Ago time={created_at} />
+                  {previous_expires_at && (
+                    <div>
+                      the previous one ends <In time={previous_expires_at} />
+                    </div>
+                  )}
                 </td>
                 <td class="muted">{expires_at ? <In time={expires_at} /> : "never"}</td>
                 <td>
@@ -76,12 +88,20 @@ function Keys() {
 
 function Grants() {
   const scope = filteredScope("grants");
-  const list = useList(scope, grants(scope), 25);
+  const sort = sortOf<RoleGrant>(
+    {
+      Principal: ({ principal }) => principal,
+      Role: ({ role }) => role,
+      Scope: ({ scope }) => scope,
+    },
+    "sort_grants",
+  );
+  const list = useList(scope, grants(scope), 25, { sort });
   return (
     <Card title="Grants" aside={<DialogButton dialog={<GrantDialog />}>New grant</DialogButton>}>
       <List query={list} empty="There is no grant here.">
         {(items) => (
-          <Table class="stacked" columns={["Principal", "Role", "Scope", ""]}>
+          <Table class="stacked" sort={sort} columns={["Principal", "Role", "Scope", ""]}>
             {items.map((grant) => (
               <tr key={`${grant.principal} ${grant.role} ${grant.scope}`}>
                 <th scope="row">{grant.principal}</th>

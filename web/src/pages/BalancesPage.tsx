@@ -1,4 +1,5 @@
 import { balances } from "../api/reads";
+import type { Balance } from "../api/types";
 import { filteredScope, ScopeFilter } from "../components/Fields";
 import { Figure } from "../components/Figure";
 import { Badge, Card, PageHeader, Table } from "../components/Layout";
@@ -7,10 +8,18 @@ import { List } from "../components/States";
 import { useList } from "../hooks/useList";
 import { dateTime } from "../lib/format";
 import { unitOf } from "../lib/money";
+import { byName, sortOf } from "../lib/sort";
 
 export function BalancesPage() {
   const scope = filteredScope("view");
-  const list = useList(scope, balances(scope), 50);
+  const sort = sortOf<Balance>({
+    Quota: byName,
+    Balance: ({ balance }) => Number(balance),
+    Pinned: ({ pinned }) => Number(pinned),
+    Debt: ({ debt }) => Number(debt),
+    "Next expiry": ({ expires_at }) => Date.parse(expires_at ?? ""),
+  });
+  const list = useList(scope, balances(scope), 50, { sort });
   return (
     <>
       <PageHeader title="Balances" />
@@ -20,7 +29,7 @@ export function BalancesPage() {
       <Card title="Credits and debts">
         <List query={list} empty="No quota here has had a credit.">
           {(items) => (
-            <Table class="stacked" columns={["Quota", ">Balance", ">Pinned", ">Debt", "Next expiry"]}>
+            <Table class="stacked" sort={sort} columns={["Quota", ">Balance", ">Pinned", ">Debt", "Next expiry"]}>
               {items.map((row) => (
                 <tr key={`${row.scope}:${row.resource}`}>
                   <td class="name">

@@ -3,6 +3,7 @@ import { href, param, route, setParams } from "../app/router";
 import { hasAuth } from "../auth/rights";
 import { Filter, ResourceFilter, Select } from "../components/Fields";
 import { Card, PageHeader } from "../components/Layout";
+import { TimeFilter } from "../components/TimeFilter";
 import { Searched } from "../events/Denials";
 import { EventTable } from "../events/EventTable";
 import { DENIAL_KINDS, isDenial } from "../events/kinds";
@@ -63,6 +64,7 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
     },
   ],
   ["invoices", { title: "Invoices", kinds: ["invoices_enabled", "invoices_disabled", "statements_issued"] }],
+  ["increases", { title: "Requests for more", kinds: ["increase_changed"] }],
   ["rules", { title: "Rules", kinds: ["rule_put", "rule_deleted", "rule_applied"] }],
   ["autoscaling", { title: "Autoscaling", kinds: ["limit_scaled"] }],
   [
@@ -97,6 +99,8 @@ export function EventsPage() {
     principal: param("principal").trim(),
     actor: param("actor"),
     hold_id: param("hold_id").trim(),
+    from: param("from"),
+    to: param("to"),
     kinds: GROUPS.get(kind)?.kinds ?? [kind],
   };
   const events = useEvents(filter, filter, 50, {
@@ -117,7 +121,7 @@ export function EventsPage() {
         </button>
       </PageHeader>
       <div class="fields filters">
-        <Filter name="scope" label="At and below scope" placeholder="Everywhere" type="search" />
+        <Filter isScope name="scope" label="At and below scope" placeholder="Everywhere" type="search" />
         <Select
           label="Kind"
           value={kind}
@@ -128,6 +132,8 @@ export function EventsPage() {
         {hasAuth() && <Filter name="principal" label="Principal" placeholder="Anybody" />}
         <Filter name="actor" label={hasAuth() ? "On behalf of" : "Actor"} placeholder="Anybody" />
         <Filter name="hold_id" label="Hold" placeholder="Any" />
+        <TimeFilter name="from" label="From" />
+        <TimeFilter name="to" label="Before" />
       </div>
       <Card title="Feed" aside={paused && <span class="muted">Paused</span>}>
         <Searched query={events} empty="No event matches">

@@ -1,5 +1,5 @@
 import { history, holds } from "../api/reads";
-import type { Event } from "../api/types";
+import type { Event, Hold } from "../api/types";
 import { href, param } from "../app/router";
 import { maySomewhere } from "../auth/rights";
 import { filteredScope, ScopeFilter, SubtreePicker } from "../components/Fields";
@@ -13,6 +13,7 @@ import { Denials, Recheck } from "../events/Denials";
 import { EventTable } from "../events/EventTable";
 import { DENIAL_KINDS, isDenial, reservationsOf } from "../events/kinds";
 import { useEvents, useList } from "../hooks/useList";
+import { sortOf } from "../lib/sort";
 
 export function JobsPage() {
   const job = param("name");
@@ -43,15 +44,21 @@ export function JobsPage() {
 
 function AllJobs() {
   const scope = filteredScope("view");
-  const running = useList(scope, holds({ scope }), 10);
+  const sort = sortOf<Hold>({
+    Hold: ({ hold_id }) => hold_id,
+    Job: ({ job }) => job,
+    Since: ({ created_at }) => Date.parse(created_at ?? ""),
+    Expires: ({ expires_at }) => Date.parse(expires_at ?? ""),
+  });
+  const running = useList(scope, holds({ scope }), 10, { sort });
   return (
     <>
       <div class="fields filters">
         <ScopeFilter permission="view" />
       </div>
-      <Card title="Running" aside={<span class="muted">Oldest first</span>}>
+      <Card title="Running" aside={!sort.column && <span class="muted">Oldest first</span>}>
         <List query={running} empty="No job holds anything.">
-          {(items) => <HoldTable holds={items} />}
+          {(items) => <HoldTable sort={sort} holds={items} />}
         </List>
       </Card>
       <Queue filter={{ scope, resource: "" }} />

@@ -11,6 +11,7 @@ import { QuotaTable } from "../components/QuotaTable";
 import { List } from "../components/States";
 import { useList } from "../hooks/useList";
 import { summarize, useFollow } from "../hooks/useLive";
+import { byName, sortOf } from "../lib/sort";
 
 const STATUSES: [string, string][] = [
   ["", "Fullest first"],
@@ -30,7 +31,18 @@ export function QuotasPage() {
   const filter = { scope: filteredScope("view"), resource: param("resource") };
   const status = param("status");
   const pager = status ? byPath({ ...filter, status: status === "all" ? "" : status }) : fullest(filter);
-  const list = useList([filter, status], pager, 50, { on: ["quota_changed"] });
+  const sort = sortOf<QuotaSummary>({
+    Quota: byName,
+    Utilisation: ({ utilization }) => utilization,
+    Used: ({ used }) => Number(used),
+    Held: ({ held }) => Number(held),
+    Limit: ({ limit }) => Number(limit),
+    Available: ({ available }) => Number(available),
+    Obtainable: ({ obtainable }) => Number(obtainable),
+  });
+  const list = useList([filter, status], pager, 50, { sort, on: ["quota_changed"] });
+  const shown = STATUSES.find(([value]) => value === status)?.[1] ?? "Quotas";
+  const title = sort.column && ["", "all"].includes(status) ? `By ${sort.column.toLowerCase()}` : shown;
   useFollow(list.data ? filter.scope : undefined, filter.resource);
   return (
     <>
@@ -51,9 +63,9 @@ export function QuotasPage() {
         <ResourceFilter />
         <Select label="Show" value={status} onChange={(value) => setParams({ status: value })} options={STATUSES} />
       </div>
-      <Card title={STATUSES.find(([value]) => value === status)?.[1] ?? "Quotas"}>
+      <Card title={title}>
         <List query={list} empty={status ? "No quota matches." : "No quota here has an amount as its limit."}>
-          {(items) => <QuotaTable quotas={items} />}
+          {(items) => <QuotaTable sort={sort} quotas={items} />}
         </List>
       </Card>
       {!status && <Unranked filter={filter} />}

@@ -50,7 +50,7 @@ export async function watchedPage(
     // Chromium cannot tell that an intercepted page is local, and would ask before it opens a socket to its own node.
     await context.grantPermissions(["local-network-access"], { origin });
     await context.route(
-      (url) => !foreign(url) && /^\/(assets\/[\w.]+)?$/.test(url.pathname),
+      (url) => !foreign(url) && /^\/(assets\/[\w.]+|standing)?$/.test(url.pathname),
       async (route) => {
         const name = new URL(route.request().url()).pathname.split("/")[2] ?? "index.html";
         const headers = (await route.fetch()).headers();

@@ -15,7 +15,7 @@ import { Comparison } from "./Comparison";
 import { PolicyFields } from "./PolicyFields";
 
 export function NewQuotaDialog({ scope, resource = "" }: { scope: string; resource?: string }) {
-  const { text, has, field, select } = useForm({ scope, resource });
+  const { text, has, scopeField, select } = useForm({ scope, resource });
   const policy = useForm(textsOf());
   const resources = useResources();
   const chosen = resources.find(text("resource"));
@@ -29,7 +29,7 @@ export function NewQuotaDialog({ scope, resource = "" }: { scope: string; resour
       hint="Give a scope, a resource and a limit. A quota with only a rate has the limit unlimited."
     >
       <div class="fields">
-        {field("scope", "Scope", "acme/ml")}
+        {scopeField("scope", "Scope", "acme/ml")}
         {select("resource", "Resource", choices(resources.names()))}
       </div>
       {chosen && (

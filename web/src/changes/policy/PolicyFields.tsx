@@ -61,6 +61,10 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
         {field("autoscale.cooldown", "Cool-down", AUTO.cooldown)}
         {check("autoscale.shadow", "Only record its decisions")}
       </Section>
+      <Section title="Requests for more" isUsed={uses("auto_approve.up_to")}>
+        {field("auto_approve.up_to", "Approve at once up to", "off")}
+        {uses("auto_approve.up_to") && field("auto_approve.for", "For at most", "such as 7d")}
+      </Section>
       <Section
         title="Enforcement and holds"
         isUsed={uses("enforcement", "on_reduce", "overcommit", "default_ttl", "max_ttl", "allow_transfer")}

@@ -13,6 +13,7 @@ import { toast } from "../../components/Toast";
 import { useQuery } from "../../hooks/useQuery";
 import { dateTime, words } from "../../lib/format";
 import { exactMoney } from "../../lib/money";
+import { sortOf } from "../../lib/sort";
 import { exportStep, saveReport } from "./export";
 import { Prices } from "./Prices";
 import { chosenRange, nameOf, periodsOf, type Range, range, rangeOptions, stepOf } from "./range";
@@ -56,6 +57,10 @@ export function CostPage() {
 
 function Report({ scope, group, span }: { scope: string; group: string; span: Range }) {
   const report = useQuery([scope, group, span], (signal) => cost(scope, { ...span, by: group }, signal));
+  const sort = sortOf<CostRow>({
+    [words(group)]: (row) => row.group,
+    Cost: ({ cost }) => Number(cost),
+  });
   const download = () => {
     saveReport(scope, group, span).catch((error: unknown) => toast(ApiError.from(error).message));
   };
@@ -86,8 +91,8 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
             {rows.length === 0 ? (
               <Empty>Nothing was charged in this time.</Empty>
             ) : (
-              <Table columns={[words(group), ">Cost", "Share"]}>
-                {rows.slice(0, MAX_ROWS).map((row) => (
+              <Table sort={sort} columns={[words(group), ">Cost", "Share"]}>
+                {sort.apply(rows.slice(0, MAX_ROWS)).map((row) => (
                   <Row key={row.group} row={row} total={total} isLink={group === "scope" && row.group !== scope} />
                 ))}
               </Table>

@@ -1,8 +1,11 @@
 import { prices } from "../../api/reads";
 import type { Price } from "../../api/types";
+import { param } from "../../app/router";
 import { may } from "../../auth/rights";
+import { ImportPricesDialog } from "../../changes/ImportPricesDialog";
 import { MarkupDialog, PriceDialog } from "../../changes/MoneyDialogs";
 import { DialogButton } from "../../components/Dialog";
+import { Filter } from "../../components/Fields";
 import { Badge, Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
 import { useList } from "../../hooks/useList";
@@ -10,6 +13,7 @@ import { now } from "../../lib/clock";
 import { dayAndTime } from "../../lib/format";
 import { labelText } from "../../lib/labels";
 import { quoted } from "../../lib/money";
+import { sortOf } from "../../lib/sort";
 
 function describe(price: Price): string {
   if (price.markup) return price.markup === "inherit" ? "inherited markup" : `reported cost + ${price.markup}`;
@@ -18,20 +22,38 @@ function describe(price: Price): string {
   return quoted(price.amount, price.into) + (price.per_hour ? ", per hour" : "");
 }
 
+const nameOf = ({ resource, labels }: Price) => `${resource} ${labelText(labels)}`;
+
 export function Prices({ scope }: { scope: string }) {
-  const list = useList(scope, prices(scope), 50);
+  const sort = sortOf<Price>(
+    {
+      Resource: nameOf,
+      Price: ({ amount }) => Number(amount),
+      Scope: ({ scope }) => scope,
+      From: ({ effective_at }) => Date.parse(effective_at ?? ""),
+    },
+    "sort_prices",
+  );
+  const terms = param("price").normalize().toLowerCase().split(/\s+/).filter(Boolean);
+  const keep = (price: Price) => terms.every((term) => `${nameOf(price)} ${price.scope}`.toLowerCase().includes(term));
+  const search = terms.length > 0 && { keep, sparse: true, everyMs: 30_000 };
+  const list = useList([scope, terms], prices(scope), 50, { sort, ...search });
   const maySet = may("resources", "");
   const actions = (
     <>
+      <DialogButton dialog={<ImportPricesDialog />}>Import prices</DialogButton>
       <DialogButton dialog={<MarkupDialog />}>Set a markup</DialogButton>
       <DialogButton dialog={<PriceDialog />}>Set a price</DialogButton>
     </>
   );
   return (
     <Card title="Prices" aside={maySet && actions}>
-      <List query={list} empty="Nothing has a price.">
+      <div class="fields filters padded">
+        <Filter name="price" label="Search prices" placeholder="A resource, a model or a scope" />
+      </div>
+      <List query={list} empty={search ? "No price matches." : "Nothing has a price."}>
         {(items) => (
-          <Table class="stacked" columns={["Resource", "Price", "Scope", "From", "State", ""]}>
+          <Table class="stacked" sort={sort} columns={["Resource", "Price", "Scope", "From", "State", ""]}>
             {items.map((price, index) => (
               <tr key={index}>
                 <th scope="row">

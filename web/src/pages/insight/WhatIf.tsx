@@ -13,7 +13,7 @@ import { days } from "./view";
 
 /** A replay is costly, so it runs once for each press of the button and is never refreshed. */
 export function WhatIf({ initial }: { initial: QuotaName }) {
-  const { text, field } = useForm({ ...initial, limit: "" });
+  const { text, field, scopeField } = useForm({ ...initial, limit: "" });
   const [run, setRun] = useState<Query<GetWhatIfResponse> & { trial: Trial }>();
   const [leaving] = useState(() => new AbortController());
   useEffect(() => () => leaving.abort(), []);
@@ -32,7 +32,7 @@ export function WhatIf({ initial }: { initial: QuotaName }) {
         Decides the requests of the last {plural(days(), "day")} again under another limit. Nothing is changed.
       </p>
       <form class="fields padded" onSubmit={onSubmit}>
-        {field("scope", "Scope")}
+        {scopeField("scope", "Scope")}
         {field("resource", "Resource", "such as vcpus")}
         {field("limit", "Limit", "An amount or unlimited")}
         <button type="submit" disabled={run?.loading || Object.values(trial).includes("")}>

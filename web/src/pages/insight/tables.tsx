@@ -3,6 +3,7 @@ import { Badge, Card, Table } from "../../components/Layout";
 import { Excerpt } from "../../components/States";
 import { count, dayAndTime, percent, plural, words } from "../../lib/format";
 import { estimatedFigure, figure } from "../../lib/money";
+import { byName, sortOf } from "../../lib/sort";
 import { ChartLink } from "./view";
 
 const keyOf = ({ scope, resource }: QuotaName) => `${scope}:${resource}`;
@@ -31,12 +32,24 @@ export function Anomalies({ anomalies }: { anomalies: UsageAnomaly[] }) {
 }
 
 export function Trends({ report }: { report: GetAnalyticsResponse }) {
+  const sort = sortOf<GetAnalyticsResponse["usage"][number]>({
+    Quota: byName,
+    Average: ({ average }) => average,
+    Peak: ({ peak }) => peak,
+    Limit: ({ limit }) => Number(limit),
+    Efficiency: ({ efficiency }) => efficiency,
+    Denials: ({ denials }) => denials,
+  });
   const trends = new Map(report.trends.map((trend) => [keyOf(trend), trend]));
   return (
     <Card title="Trends and efficiency">
-      <Excerpt items={report.usage} empty="There is no quota here.">
+      <Excerpt items={sort.apply(report.usage)} empty="There is no quota here.">
         {(items) => (
-          <Table class="stacked" columns={["Quota", "Trend", ">Average", ">Peak", ">Limit", ">Efficiency", ">Denials"]}>
+          <Table
+            class="stacked"
+            sort={sort}
+            columns={["Quota", "Trend", ">Average", ">Peak", ">Limit", ">Efficiency", ">Denials"]}
+          >
             {items.map((quota) => (
               <tr key={keyOf(quota)}>
                 <td>

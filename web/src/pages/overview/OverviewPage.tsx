@@ -16,6 +16,7 @@ import { useEvents } from "../../hooks/useList";
 import { useFollow } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { count } from "../../lib/format";
+import { Attention } from "./Attention";
 import { MostDenied } from "./MostDenied";
 import { Trends } from "./Trends";
 
@@ -66,6 +67,7 @@ export function OverviewPage() {
                   href={denialsHref}
                 />
               </div>
+              <Attention scope={scope} />
               <div class="columns">
                 <Trends scope={scope} totals={resources} />
                 <Card title="Fullest quotas" aside={<a href={href("quotas", { scope })}>All quotas</a>}>

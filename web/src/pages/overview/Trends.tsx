@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import { denials, tree, usageSeries } from "../../api/reads";
+import { denials, spend, tree, usageSeries } from "../../api/reads";
 import type { QuotaName, ResourceTotal } from "../../api/types";
 import { param, setParams } from "../../app/router";
 import { type Column, Columns } from "../../components/Columns";
@@ -14,7 +14,7 @@ import { useResources } from "../../hooks/useResources";
 import { tick } from "../../lib/chart";
 import { now } from "../../lib/clock";
 import { count } from "../../lib/format";
-import { figure, isMoney } from "../../lib/money";
+import { exactMoney, figure, isMoney } from "../../lib/money";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -67,6 +67,7 @@ function Usage({ scope, totals, range }: { scope: string; totals: ResourceTotal[
   const picker = (
     <Select label="Series" value={idOf(chosen)} options={options} onChange={(chart) => setParams({ chart })} />
   );
+  if (chosen.resource === "cost_usd") return <Spend scope={chosen.scope} range={range} picker={picker} />;
   return <Series name={chosen} range={range} picker={picker} />;
 }
 
@@ -85,8 +86,7 @@ function Series({ name: { scope, resource }, range, picker }: { name: QuotaName;
     });
   };
   const query = useQuery([scope, resource, kind, range], load, { everyMs: 30_000 });
-  const measure =
-    kind === "budget" ? `Spent per ${range.period}, including held estimates` : `Average use per ${range.period}`;
+  const measure = kind === "budget" ? `Used or held per ${range.period}` : `Average use per ${range.period}`;
   return (
     <>
       <div class="caption muted">
@@ -100,20 +100,46 @@ function Series({ name: { scope, resource }, range, picker }: { name: QuotaName;
   );
 }
 
-function DenialCounts({ scope, range }: { scope: string; range: Range }) {
-  // The node sums a span into one answer, so each period takes a request; those that have ended only one.
+type Sum = (fromMs: number, toMs: number, signal: AbortSignal) => Promise<Omit<Column, "label">>;
+
+/** The node sums a span into one answer, so each period takes a request; those that have ended only one. */
+function useSums(scope: string, range: Range, sum: Sum) {
   const ended = useMemo(() => new Map<number, Column>(), [scope, range]);
   const column = async (start: number, signal: AbortSignal): Promise<Column> => {
     const hasEnded = start + range.step + SETTLE_MS < now();
-    const answer = await denials(scope, start, start + range.step, signal);
-    const value = answer.denials.reduce((sum, one) => sum + (DENIAL_KINDS.includes(one.reason) ? one.count : 0), 0);
-    const found = { label: labelOf(start, range), value, text: count(value) + (answer.omitted > 0 ? "+" : "") };
+    const found = { label: labelOf(start, range), ...(await sum(start, start + range.step, signal)) };
     if (hasEnded) ended.set(start, found);
     return found;
   };
   const load = (signal: AbortSignal) =>
     Promise.all(startsOf(range).map(async (start) => ended.get(start) ?? column(start, signal)));
-  const query = useQuery([scope, range], load, { everyMs: 15_000 });
+  return useQuery([scope, range], load, { everyMs: 15_000 });
+}
+
+/** From the cost report, since the usage series counts the estimates that are held. */
+function Spend({ scope, range, picker }: { scope: string; range: Range; picker: VNode }) {
+  const query = useSums(scope, range, async (...span) => {
+    const total = await spend(scope, ...span);
+    return { value: Number(total), text: exactMoney(total) };
+  });
+  const measure = `Spent per ${range.period}`;
+  return (
+    <>
+      <div class="caption muted">
+        {measure}
+        {picker}
+      </div>
+      <Loaded query={query}>{(columns) => <Columns name={measure} columns={columns} prefix="$" least={0.02} />}</Loaded>
+    </>
+  );
+}
+
+function DenialCounts({ scope, range }: { scope: string; range: Range }) {
+  const query = useSums(scope, range, async (...span) => {
+    const answer = await denials(scope, ...span);
+    const value = answer.denials.reduce((sum, one) => sum + (DENIAL_KINDS.includes(one.reason) ? one.count : 0), 0);
+    return { value, text: count(value) + (answer.omitted > 0 ? "+" : "") };
+  });
   const measure = `Denials per ${range.period}`;
   return (
     <>

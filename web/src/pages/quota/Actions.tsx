@@ -1,6 +1,7 @@
 import type { Quota } from "../../api/types";
 import { may, mayChangeQuotas } from "../../auth/rights";
 import { BookDialog } from "../../changes/BookingDialogs";
+import { AskDialog } from "../../changes/IncreaseDialogs";
 import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
 import { AddCreditDialog } from "../../changes/MoneyDialogs";
 import { DeleteQuotaDialog, PolicyDialog } from "../../changes/policy/PolicyDialogs";
@@ -22,6 +23,10 @@ export function Actions({ quota }: { quota: Quota }) {
     kind === "budget" &&
       may("credits", parentOf(scope)) &&
       (["Add credit", <AddCreditDialog quota={quota} />] as const),
+    !mayChange &&
+      may("ask", scope) &&
+      quota.effective_limit !== undefined &&
+      (["Ask for more", <AskDialog quota={quota} />] as const),
     mayChange && (["Override", <OverrideDialog quota={quota} />] as const),
     parentOf(scope) !== "" && may("quotas", parentOf(scope)) && (["Lend", <LendDialog quota={quota} />] as const),
     mayChange && !quota.lock && (["Lock", <LockDialog quota={quota} />] as const),

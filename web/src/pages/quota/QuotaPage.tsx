@@ -20,6 +20,7 @@ import { Credits } from "./Credits";
 import { OverTime } from "./OverTime";
 import { History, Holders, Holds, LimitsAbove, PolicyCard, RecentDenials } from "./panels";
 import { Pool } from "./Pool";
+import { Raised } from "./Raised";
 import { UsageCard } from "./UsageCard";
 
 export function QuotaPage({ route }: { route: Route }) {
@@ -76,6 +77,7 @@ function Details({ quota }: { quota: Quota }) {
           <strong>Locked{quota.lock.actor && ` by ${quota.lock.actor}`}:</strong> {quota.lock.reason}
         </Notice>
       )}
+      <Raised quota={quota} />
       <div class="stats">
         <div class="stat">
           <span class="muted">Utilisation{quota.credits?.paid_before && " since top-up"}</span>

@@ -30,7 +30,13 @@ export function RulesPage() {
       </PageHeader>
       <div class="fields filters">
         <ScopeFilter permission="view" />
-        <Filter name="explain" label="Explain scope" placeholder="A path, to see which rule wins there" type="search" />
+        <Filter
+          isScope
+          name="explain"
+          label="Explain scope"
+          placeholder="A path, to see which rule wins there"
+          type="search"
+        />
       </div>
       {explained && <Assignment scope={explained} />}
       <Card title="Definitions">

@@ -10,6 +10,7 @@ import { Card, PageHeader, Table } from "../../components/Layout";
 import { Path } from "../../components/Links";
 import { List } from "../../components/States";
 import { useList } from "../../hooks/useList";
+import { sortOf } from "../../lib/sort";
 import { Downloads } from "./Downloads";
 
 const STATES: Option[] = [
@@ -21,7 +22,15 @@ const COLUMNS = ["Statement", "Customer", "Month", ">Cost", ">Credits applied", 
 export function StatementsPage() {
   const [scope, month, open] = [filteredScope("view"), param("month").trim(), param("state") === "open"];
   const filter = { scope, month, open };
-  const list = useList(filter, statements(filter), 50);
+  const sort = sortOf<Statement>({
+    Statement: ({ number }) => number,
+    Customer: ({ scope }) => scope,
+    Month: ({ month }) => month,
+    Cost: ({ cost }) => Number(cost),
+    "Credits applied": ({ credits_applied }) => Number(credits_applied),
+    "Amount due": ({ due }) => Number(due),
+  });
+  const list = useList(filter, statements(filter), 50, { sort });
   const downloads = (
     <Downloads
       name={[open ? "drafts" : "statements", month].filter(Boolean).join("-")}
@@ -56,7 +65,7 @@ export function StatementsPage() {
           empty={open ? "No open month matches." : "No statement matches. Closing a month issues them."}
         >
           {(items) => (
-            <Table class="stacked" columns={COLUMNS}>
+            <Table class="stacked" sort={sort} columns={COLUMNS}>
               {items.map((it) => (
                 <Row key={`${it.customer_id} ${it.month}`} statement={it} />
               ))}

@@ -7,7 +7,7 @@ import { Bar, NoCeiling, StatusBadge } from "../../components/Meter";
 import { type Growing, Loaded, More } from "../../components/States";
 import { useList } from "../../hooks/useList";
 import { useLiveUsage } from "../../hooks/useLive";
-import { count, percent } from "../../lib/format";
+import { count, percent, sum } from "../../lib/format";
 import { exactFigure, figure } from "../../lib/money";
 import { lastSegment } from "../../lib/paths";
 
@@ -124,7 +124,11 @@ function Cell({ read }: { read: At<QuotaSummary> }) {
       title={`${exactFigure(quota.used, quota.unit)} used, ${exactFigure(quota.held, quota.unit)} held`}
     >
       <span>
-        <span>{quota.limit === undefined ? `${figure(quota.used, quota.unit)} used` : percent(quota.utilization)}</span>
+        <span>
+          {quota.limit === undefined
+            ? `${figure(sum(quota.used, quota.held), quota.unit)} taken`
+            : percent(quota.utilization)}
+        </span>
         {quota.limit === undefined ? (
           <NoCeiling usage={quota} />
         ) : (

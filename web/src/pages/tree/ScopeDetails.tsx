@@ -39,6 +39,11 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
           <a class="button" href={href("", { scope: path })}>
             Overview
           </a>
+          {may("check", path) && (
+            <a class="button" href={href("allowance", { scope: path })}>
+              Allowance
+            </a>
+          )}
           <a class="button" href={href("rules", { explain: path })}>
             Explain rules
           </a>

@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { createKey, initAuth, signIn } from "./support/auth";
+import { violations } from "./support/axe";
+import { button, card, confirm, field, gone, link, sees } from "./support/browser";
+import { Console, fill } from "./support/console";
+import { acme, allocate, deny, quotaPage } from "./support/ledger";
+import { scenario } from "./support/scenario";
+
+const FIRST_VISIT = { expected: /status of 401/ };
+
+scenario("a consumer asks for more, and a manager approves less for less time", FIRST_VISIT, async (page, node) => {
+  await acme(node);
+  await allocate(node, "acme/ml", "20", "train-1");
+  await deny(node, "acme/ml", "8", "train-2");
+  await initAuth(node);
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.goto("/");
+  await signIn(page, await createKey(node, "kim", "consumer", "acme/ml"));
+  const ask = async (limit: string) => {
+    await button(card(page, "vcpus"), "Ask for more").click();
+    await fill(page.getByRole("dialog"), { "New limit": limit, Reason: "a <b>deadline</b>" });
+    await sees(card(page, "Preview"), "This goes to an approver");
+    await confirm(page, "Ask");
+    await sees(card(page, "vcpus"), "awaits a decision");
+  };
+  await ask("400");
+  assert.deepEqual(await card(page, "Requests for more").getByRole("button").allInnerTexts(), ["Withdraw"]);
+  await button(page, "Withdraw").click();
+  await confirm(page, "Withdraw");
+  await ask("40");
+
+  const manager = await page.context().newPage();
+  await manager.goto("/");
+  await signIn(manager, await createKey(node, "lee", "manager", "acme"));
+  await sees(card(manager, "Open requests"), "acme/ml vcpus to 40");
+  await link(card(manager, "Open requests"), "Show all (1)").click();
+  const inbox = card(manager, "Inbox");
+  await sees(inbox, "a <b>deadline</b>", "by kim", "20 of 20", "20 of 100", "1 denial", "peak in 7 days was 20");
+  assert.deepEqual(await inbox.getByRole("button").allInnerTexts(), ["Approve", "Deny"]);
+  assert.deepEqual(await violations(manager), []);
+  await button(inbox, "Approve").click();
+  await fill(manager.getByRole("dialog"), {
+    "Limit (default: as asked)": "28",
+    "Until (default: as asked)": "2040-01-05T00:00",
+  });
+  await confirm(manager, "Approve");
+  await sees(inbox, "No request awaits");
+
+  await page.reload();
+  await sees(card(page, "Requests for more"), "to 28 until Jan 5, 2040", "Approved by lee");
+  await sees(card(page, "vcpus"), "8 of 28 left");
+  await allocate(node, "acme/ml", "8", "train-2");
+});
+
+scenario("a denial offers to ask, and each step of a request has its command", FIRST_VISIT, (page, node) =>
+  Console.use(page, node, async (admin) => {
+    await admin.run(`for scope in acme acme/ml; do quorate scope create $scope; done
+      quorate quota set acme/ml vcpus 20
+      quorate reserve acme/ml:vcpus=26 || test $? = 3`);
+    const ask = async (entries: Parameters<typeof fill>[1], preview = "goes to an approver") => {
+      await page.goto(quotaPage("acme/ml"));
+      await button(card(page, "Recent denials"), "Ask for more").click();
+      assert.equal(await field(page, "New limit").inputValue(), "26");
+      await fill(admin.dialog, { Reason: "a deadline", ...entries });
+      await admin.confirm(preview);
+      await admin.go("Requests");
+    };
+    await ask({ "With no end": true });
+    await admin.change("Deny", { Reason: "not for good" }, "Increase denied");
+    await sees(card(page, "Other requests"), /Denied by .*: not for good/);
+    await ask({});
+    await admin.change("Withdraw", {});
+    await ask({ "Until (default: as the quota says)": "2040-02-01T00:00" });
+    await admin.change(
+      "Approve",
+      { "Limit (default: as asked)": "24", Reason: "a part" },
+      "limit 24 until Feb 1, 2040",
+    );
+
+    await page.goto(quotaPage("acme/ml"));
+    await sees(page.getByRole("status"), "Raised to 24 until Feb 1, 2040", "The policy's limit is 20");
+    await admin.change("End the raise", {}, "Increase ended");
+    await gone(button(page, "End the raise"));
+    await admin.change("Edit policy", {
+      "Requests for more": true,
+      "Approve at once up to": "30",
+      "For at most": "7d",
+    });
+    await ask({}, "approves this at once");
+    await sees(card(page, "Other requests"), /Approved acme\/ml vcpus to 26 until/);
+  }),
+);
