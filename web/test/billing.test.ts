@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { GetStatementResponse, ListStatementsResponse, Statement } from "../src/api/types";
 import { csvCell, csvRow } from "../src/lib/csv";
 import { createKey, initAuth, signIn } from "./support/auth";
+import { violations } from "./support/axe";
 import { button, card, confirm, counts, field, gone, link, meter, saved, sees } from "./support/browser";
 import { Console, fill } from "./support/console";
 import { quotaPage } from "./support/ledger";
@@ -59,6 +60,7 @@ scenario(
     const focus = await node.shell("quorate invoice get 1 --focus");
     assert.deepEqual(await saved(page, "FOCUS"), { name: "statement-1-focus.csv", text: focus });
 
+    assert.deepEqual(await violations(page), []);
     await page.emulateMedia({ media: "print" });
     await gone(page.getByRole("button").or(page.getByRole("navigation")));
     assert.equal(await page.evaluate(() => getComputedStyle(document.body).colorScheme), "light");

@@ -125,7 +125,7 @@ export const linkedStanding = (token: string, signal: AbortSignal) =>
   request<api.GetStandingResponse>("/standing", { signal }, token);
 
 export const standingLink = (scope: string, ttl: string, signal: AbortSignal) =>
-  ask<api.CreateStandingLinkResponse>("/standing/links", { scope, ttl }, signal);
+  ask<api.GetStandingLinkResponse>("/standing/links", { scope, ttl }, signal);
 
 export const increases = (filter: Params) => pager<api.Increase>("/increases", "increases", filter);
 

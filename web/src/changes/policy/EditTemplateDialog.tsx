@@ -11,7 +11,7 @@ import { ChangeDialog } from "../ChangeDialog";
 import { Effects } from "../Effects";
 import { PolicyFields } from "./PolicyFields";
 
-const AMOUNTS = /^(limit|soft|burst|caps|rollover|rate|rate_burst|autoscale\.(min|max|step))$/;
+const AMOUNTS = /^(limit|soft|burst|caps|rollover|rate|rate_burst|auto_approve\.up_to|autoscale\.(min|max|step))$/;
 
 /** "cost_usd: limit $300.00 → $400.00" */
 function differences(template: Template | undefined, quotas: { resource: string; texts: PolicyTexts }[]): string[] {

@@ -100,28 +100,15 @@ function Series({ name: { scope, resource }, range, picker }: { name: QuotaName;
   );
 }
 
-type Sum = (fromMs: number, toMs: number, signal: AbortSignal) => Promise<Omit<Column, "label">>;
-
-/** The node sums a span into one answer, so each period takes a request; those that have ended only one. */
-function useSums(scope: string, range: Range, sum: Sum) {
-  const ended = useMemo(() => new Map<number, Column>(), [scope, range]);
-  const column = async (start: number, signal: AbortSignal): Promise<Column> => {
-    const hasEnded = start + range.step + SETTLE_MS < now();
-    const found = { label: labelOf(start, range), ...(await sum(start, start + range.step, signal)) };
-    if (hasEnded) ended.set(start, found);
-    return found;
-  };
-  const load = (signal: AbortSignal) =>
-    Promise.all(startsOf(range).map(async (start) => ended.get(start) ?? column(start, signal)));
-  return useQuery([scope, range], load, { everyMs: 15_000 });
-}
-
 /** From the cost report, since the usage series counts the estimates that are held. */
 function Spend({ scope, range, picker }: { scope: string; range: Range; picker: VNode }) {
-  const query = useSums(scope, range, async (...span) => {
-    const total = await spend(scope, ...span);
-    return { value: Number(total), text: exactMoney(total) };
-  });
+  // Late use and refunds change periods that have ended, so each is read every time.
+  const column = async (start: number, signal: AbortSignal): Promise<Column> => {
+    const total = await spend(scope, start, start + range.step, signal);
+    return { label: labelOf(start, range), value: Number(total), text: exactMoney(total) };
+  };
+  const load = (signal: AbortSignal) => Promise.all(startsOf(range).map((start) => column(start, signal)));
+  const query = useQuery([scope, range], load, { everyMs: 60_000 });
   const measure = `Spent per ${range.period}`;
   return (
     <>
@@ -135,11 +122,19 @@ function Spend({ scope, range, picker }: { scope: string; range: Range; picker: 
 }
 
 function DenialCounts({ scope, range }: { scope: string; range: Range }) {
-  const query = useSums(scope, range, async (...span) => {
-    const answer = await denials(scope, ...span);
+  // The node sums a span into one answer, so each period takes a request; those that have ended only one.
+  const ended = useMemo(() => new Map<number, Column>(), [scope, range]);
+  const column = async (start: number, signal: AbortSignal): Promise<Column> => {
+    const hasEnded = start + range.step + SETTLE_MS < now();
+    const answer = await denials(scope, start, start + range.step, signal);
     const value = answer.denials.reduce((sum, one) => sum + (DENIAL_KINDS.includes(one.reason) ? one.count : 0), 0);
-    return { value, text: count(value) + (answer.omitted > 0 ? "+" : "") };
-  });
+    const found = { label: labelOf(start, range), value, text: count(value) + (answer.omitted > 0 ? "+" : "") };
+    if (hasEnded) ended.set(start, found);
+    return found;
+  };
+  const load = (signal: AbortSignal) =>
+    Promise.all(startsOf(range).map(async (start) => ended.get(start) ?? column(start, signal)));
+  const query = useQuery([scope, range], load, { everyMs: 15_000 });
   const measure = `Denials per ${range.period}`;
   return (
     <>

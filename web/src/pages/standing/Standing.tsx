@@ -2,7 +2,7 @@ import type { ComponentChildren } from "preact";
 import type { GetStandingResponse, HoldAmount, QuotaStanding, StandingHold } from "../../api/types";
 import { Money } from "../../components/Figure";
 import { Badge, Card } from "../../components/Layout";
-import { Empty } from "../../components/States";
+import { Empty, Notice } from "../../components/States";
 import { Ago, In } from "../../components/Time";
 import { dayAndTime } from "../../lib/format";
 import { quantity, unitOf } from "../../lib/money";
@@ -38,7 +38,7 @@ export function Standing({ standing, hasActivity, offer, children }: Props) {
   );
 }
 
-function Activity({ spend, running, more_running, waiting, more_waiting, denials }: GetStandingResponse) {
+function Activity({ spend, running, more_running, waiting, more_waiting, denials, incomplete }: GetStandingResponse) {
   return (
     <div class="tiles">
       {spend && (
@@ -54,7 +54,8 @@ function Activity({ spend, running, more_running, waiting, more_waiting, denials
       <Work title="Running" holds={running} more={more_running} ends="ends" />
       {waiting.length > 0 && <Work title="Waiting" holds={waiting} more={more_waiting} ends="times out" />}
       <Card title="Latest denials">
-        {denials.length === 0 && <p class="padded muted">None were recorded lately.</p>}
+        {incomplete && <Notice tone="warning">Denials or spend are missing for the moment.</Notice>}
+        {denials.length === 0 && !incomplete && <p class="padded muted">None were recorded lately.</p>}
         <ul class="entries">
           {denials.map(({ time, lines, description }, index) => (
             <li key={index}>
