@@ -114,9 +114,11 @@ fn paragraph((number, advice): (usize, &v1::Recommendation)) -> String {
     for (saving, unit) in
         [(&advice.saving, advice.resource.as_str()), (&advice.monthly_saving, "cost_usd a month")]
     {
-        lines.extend(saving.as_ref().map(|saving| match saving.strip_prefix('-') {
-            Some(more) => format!("adds up to {more} {unit}"),
-            None => format!("saves up to {saving} {unit}"),
+        lines.extend(saving.as_ref().filter(|saving| *saving != "0").map(|saving| {
+            match saving.strip_prefix('-') {
+                Some(more) => format!("adds up to {more} {unit}"),
+                None => format!("saves up to {saving} {unit}"),
+            }
         }));
     }
     let holds: Vec<_> = advice.hold_ids.iter().map(u64::to_string).collect();

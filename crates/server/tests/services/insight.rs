@@ -310,7 +310,8 @@ async fn a_cheaper_tier_and_old_holds_are_found() {
     assert!(advice.iter().all(|it| it.scope == "acme"), "{advice:?}");
     let [tier, leak, old] = [Kind::Tier, Kind::LeakedHold, Kind::IdleHold]
         .map(|kind| advice.iter().find(|it| it.kind() == kind).expect("one of each kind"));
-    assert_eq!((&*tier.template, tier.monthly_saving()), ("developer", "70"));
+    assert_eq!((&*tier.template, tier.monthly_saving()), ("developer", "0"));
+    assert!(tier.evidence.iter().any(|fact| fact.ends_with("falls by 70 a month")), "{tier:?}");
     assert!(
         tier.evidence.iter().any(|fact| fact.starts_with("free does not fit: instances: the peak is 6")),
         "{tier:?}"
@@ -340,10 +341,99 @@ async fn a_tier_that_a_rule_gave_is_advised_on() {
         days.peak("acme/ml", 6).await;
     }
     let tier = days.advice("acme").await.into_iter().find(|it| it.kind() == Kind::Tier).expect("a tier");
-    assert_eq!((&*tier.scope, &*tier.template, tier.monthly_saving()), ("acme/ml", "developer", "70"));
+    assert_eq!((&*tier.scope, &*tier.template, tier.monthly_saving()), ("acme/ml", "developer", "0"));
+    assert!(tier.evidence.iter().any(|fact| fact.ends_with("falls by 70 a month")), "{tier:?}");
     assert!(tier.evidence.iter().any(|fact| fact.contains("what a rule gave")), "{tier:?}");
     days.apply(tier.plan).await;
     assert!(days.advice("acme").await.iter().all(|it| it.kind() != Kind::Tier));
+}
+
+fn monthly(amount: &str) -> v1::Policy {
+    v1::Policy { period: "month".into(), ..policy(amount) }
+}
+
+/// Tiers with a cost and a policy on calls, which cost 1 each. `acme` is on the first.
+async fn on_tiers(tiers: Vec<(&str, v1::Policy, v1::Policy)>) -> Days {
+    let days = Days::new(vec![scope("acme", "api_calls", policy("1"))]).await;
+    let scopes =
+        vec![v1::PlannedScope { path: "acme".into(), template: tiers[0].0.into(), ..Default::default() }];
+    let templates = tiers.into_iter().map(|(name, cost, calls)| v1::PlannedTemplate {
+        name: name.into(),
+        quotas: [scope("", "cost_usd", cost).quotas, scope("", "api_calls", calls).quotas].concat(),
+        ..Default::default()
+    });
+    days.apply(Some(v1::Plan { scopes, templates: templates.collect(), ..Default::default() })).await;
+    days.price("api_calls", "1").await;
+    days
+}
+
+#[tokio::test]
+async fn a_tier_keeps_the_caps_and_admits_the_recorded_bursts() {
+    let capped = |amount| v1::Policy { caps: vec!["50/day".into()], ..monthly(amount) };
+    let mut days = on_tiers(vec![
+        ("large", capped("1500"), policy("9000")),
+        ("uncapped", monthly("200"), policy("9000")),
+        ("slow", capped("300"), v1::Policy { rate: "5/1s".into(), ..policy("9000") }),
+        ("fitting", capped("400"), policy("9000")),
+    ])
+    .await;
+    for day in [0, 8] {
+        days.go_to(24 * day);
+        days.spend("acme", 10).await;
+    }
+    let tier = days.advice("acme").await.into_iter().find(|it| it.kind() == Kind::Tier).expect("a tier");
+    assert_eq!((&*tier.template, tier.monthly_saving()), ("fitting", "0"));
+    for fact in ["slow does not fit: it would have refused", "the plan admits every request"] {
+        assert!(tier.evidence.iter().any(|it| it.starts_with(fact)), "{tier:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_prepaid_scope_is_given_no_allowance() {
+    let tiers = vec![("prepaid", policy("0"), policy("9000")), ("large", monthly("1500"), policy("9000"))];
+    let mut days = on_tiers(tiers).await;
+    let credit = v1::AddCreditRequest {
+        request_id: days.id(),
+        scope: "acme".into(),
+        resource: "cost_usd".into(),
+        name: "payment".into(),
+        amount: "20".into(),
+        ..Default::default()
+    };
+    QuotasClient::new(days.channel.clone()).add_credit(credit).await.expect("a credit");
+    for day in [0, 8] {
+        days.go_to(24 * day);
+        days.spend("acme", 10).await;
+        assert_eq!(days.advice("acme").await, []);
+    }
+}
+
+#[tokio::test]
+async fn a_budget_is_not_lowered_under_an_estimate_that_was_held() {
+    let daily = || v1::Policy { period: "day".into(), ..policy("1000") };
+    let mut days = Days::new(["exact", "rough"].map(|path| scope(path, "api_calls", daily())).into()).await;
+    for day in 0..8 {
+        days.go_to(24 * day);
+        days.spend("exact", 8).await;
+        days.spend("rough", 8).await;
+    }
+    let mut estimate = v1::ReserveRequest { request_id: days.id(), ..instances("rough", 500, None) };
+    estimate.lines[0].resource = "api_calls".into();
+    let hold_id = days.ledger().reserve(estimate).await.expect("room").into_inner().hold_id;
+    let release = v1::ReleaseRequest { request_id: days.id(), hold_id, ..Default::default() };
+    days.ledger().release(release).await.expect("released");
+    assert_eq!(summaries(&days.advice("").await), ["lower the limit of api_calls at exact from 1000 to 10"]);
+}
+
+#[tokio::test]
+async fn a_release_saves_no_more_than_was_spent() {
+    let mut days = Days::new(vec![scope("acme", "instances", policy("10"))]).await;
+    days.price("instances", "1").await;
+    days.reserve("acme", 1).await.expect("room");
+    days.go_to(48);
+    days.peak("acme", 1).await;
+    let saving: f64 = days.advice("acme").await[0].monthly_saving().parse().expect("a number");
+    assert!((47.0..49.0).contains(&saving), "{saving}");
 }
 
 #[tokio::test]

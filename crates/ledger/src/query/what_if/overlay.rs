@@ -17,6 +17,8 @@ use crate::{
 /// The plan of a replay.
 #[derive(Default)]
 pub struct Overlay {
+    /// Refused requests stay refused, so that holds which nobody releases cause no denials.
+    pub keeps_refusals: bool,
     templates: BTreeMap<Name, PutTemplate>,
     /// The templates that it refers to, as they are today: for the time before they were made.
     fallbacks: BTreeMap<Name, PutTemplate>,

@@ -22,6 +22,9 @@ use super::{MOST_FINDINGS, bounded, float};
 use crate::service::cost_projection::CostPeriod;
 use crate::service::{Caller, Failure, Service, cost, page};
 
+/// Fewer than for recommendations alone, since a dashboard waits for the answer.
+const TRIAL_EVENTS: u64 = 20_000;
+
 /// The mean spend per period in `length` hours; `None` without a period.
 fn spend_per_period(subject: &Subject, hours: &[Hour], length: f64, now: LogTime) -> Option<f64> {
     let policy = subject.policy.as_ref()?;
@@ -75,7 +78,7 @@ fn usage(subject: &Subject, hours: &[Hour], denials: u64, now: LogTime) -> v1::Q
 
 impl Service {
     /// By priced resource, the largest first; `None` if money is not counted.
-    async fn cost_by_resource(
+    pub(super) async fn cost_by_resource(
         &self,
         survey: &Survey,
         path: &Path,
@@ -129,7 +132,7 @@ impl Service {
             }
         };
         let revision = self.each_history(&mut survey, (start, MEMORY_MS), visit).await?;
-        let recommendations = self.advise(sight, &mut survey, &adviser).await?;
+        let recommendations = self.advise(sight, &mut survey, &mut adviser, TRIAL_EVENTS).await?;
         let costs = self.cost_by_resource(&survey, &path, span).await?;
         let cost = costs.as_deref().map(cost::sum);
         let projected_monthly_cost = match cost {

@@ -82,6 +82,12 @@ fn prevention(place: &Place<'_>, resource: ResourceId) -> Option<v1::Plan> {
     Some(place.plan(resource, v1::Policy { default_ttl_ms: LEAKED_AFTER_MS, ..said }))
 }
 
+/// For a plan whose time to live would have ended a hold that was still needed.
+pub(super) fn without_prevention(mut advice: v1::Recommendation) -> v1::Recommendation {
+    advice.evidence.retain(|fact| !fact.starts_with("the plan "));
+    v1::Recommendation { plan: None, ..advice }
+}
+
 impl Group {
     fn advice(self, place: &Place<'_>, resource: ResourceId, kind: Kind) -> Advice {
         let Self { path, oldest, ids, count, amount } = self;
@@ -112,7 +118,12 @@ impl Group {
             hold_ids: ids,
             ..Default::default()
         };
-        (advice, place.monthly(resource, amount, None))
+        // A budget costs nothing while it is only held.
+        let accrues = place.state.resource(resource).kind == ResourceKind::Capacity;
+        (
+            advice,
+            place.monthly(resource, amount, None).map(|worth| if accrues { worth } else { Decimal::ZERO }),
+        )
     }
 }
 

@@ -64,7 +64,7 @@ impl Proposal {
         })
     }
 
-    /// `None` if something else moves the limit, or the limits below need it.
+    /// `None` if something else moves the limit, the limits below need it, or credits pay beyond it.
     pub(super) fn advice(&self, place: &Place<'_>) -> Option<Advice> {
         let resource = self.account.1;
         let quota =
@@ -77,6 +77,9 @@ impl Proposal {
         let enough_for =
             |effective: Decimal| (effective / ratio).round_dp_with_strategy(decimals, AwayFromZero);
         let (is_raise, mut evidence) = (self.target > before, self.evidence.clone());
+        if is_raise && place.is_prepaid(resource) {
+            return None;
+        }
         let (mut hard, mut is_blocked) = (enough_for(self.target), false);
         if !is_raise {
             let least = enough_for(place.state.leeway_down(place.scope, resource).min(before));

@@ -6,6 +6,7 @@
 //! | `forecast`, `patterns` | forecasts and exhaustion; anomalies and trends |
 //! | `recommend` | recommendations, and what their kinds share |
 //! | `limits`, `tiers`, `holds` | each kind |
+//! | `trial` | their plans against the recorded requests |
 //! | `analytics` | all but forecasts, in one pass |
 //!
 //! Usage is kept by the number of a scope, so a reused path has none of its predecessor's.
@@ -20,6 +21,7 @@ mod patterns;
 mod recommend;
 mod survey;
 mod tiers;
+mod trial;
 
 use prost::Message;
 use quorate_insight::series::DAY_MS;

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use quorate_codec::{number, policy};
+use quorate_codec::{command, number, policy};
 use quorate_describe::span_text;
 use quorate_insight::anomalies::MEMORY_MS;
 use quorate_insight::budget::most_per_period;
@@ -10,6 +10,7 @@ use quorate_insight::series::HOUR_MS;
 use quorate_insight::statistics::rounded;
 use quorate_ledger::{Amount, LogTime, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId, State};
 use quorate_proto::v1;
+use quorate_proto::v1::RecommendationKind as Kind;
 use rust_decimal::Decimal;
 
 use super::denials::{Denials, Denied};
@@ -17,12 +18,16 @@ use super::history::{History, values, within};
 use super::limits::Proposal;
 use super::survey::{Selection, Subject, Survey, period_ms};
 use super::tiers::Tiers;
-use super::{MONTH_MS, MOST_FINDINGS, bounded, float};
+use super::trial::Trial;
+use super::{MONTH_MS, MOST_FINDINGS, bounded, float, holds};
 use crate::service::access::Sight;
 use crate::service::{Caller, Failure, Service};
 
 /// Less history does not show that a smaller limit or tier would do: it may miss the busy day of the week.
 pub(super) const WEEK_HOURS: usize = 7 * 24;
+
+/// Advice is tried against so many of the latest events.
+const TRIAL_EVENTS: u64 = 250_000;
 
 /// The use of one account from the start of the evidence until now.
 pub(super) struct Demand<'a> {
@@ -78,7 +83,7 @@ impl Demand<'_> {
     }
 }
 
-/// A recommendation with its monthly saving.
+/// A recommendation with the monthly worth of the quota that it frees.
 pub(super) type Advice = (v1::Recommendation, Option<Decimal>);
 
 /// A scope in the present state, as the caller may know it.
@@ -106,6 +111,15 @@ impl<'a> Place<'a> {
         self.state
             .leeway_up(self.scope.id, resource)
             .filter(|(above, _)| self.sight.sees(above.path.as_str()))
+    }
+
+    /// Whether credits pay for the use beyond the limit, which a higher limit would give away.
+    pub(super) fn is_prepaid(&self, resource: ResourceId) -> bool {
+        self.scope.quota(resource).is_some_and(|quota| {
+            let credits = quota.credits_at(self.now).unwrap_or_default();
+            let has_no_allowance = quota.policy.effective().is_some_and(Amount::is_zero);
+            credits.is_funded && (has_no_allowance || credits.balance > 0 || credits.paid > 0)
+        })
     }
 
     /// Said whether or not there is such a limit.
@@ -177,13 +191,11 @@ impl Adviser {
     }
 }
 
-fn ranked(mut all: Vec<Advice>, warnings: &mut Vec<String>) -> Vec<v1::Recommendation> {
-    all.sort_by_key(|(advice, saving)| {
-        (advice.kind() != v1::RecommendationKind::RaiseLimit, Reverse(*saving))
-    });
-    let priced =
-        |(advice, saving): Advice| v1::Recommendation { monthly_saving: saving.map(number::write), ..advice };
-    bounded(all.into_iter().map(priced).collect(), MOST_FINDINGS, "recommendations", warnings)
+/// By worth, and no more than an answer holds.
+fn rank(all: &mut Vec<Advice>) {
+    all.sort_by_key(|(advice, worth)| (advice.kind() != Kind::RaiseLimit, Reverse(*worth)));
+    // One more than is shown tells that there are more.
+    all.truncate(MOST_FINDINGS + 1);
 }
 
 impl Service {
@@ -213,7 +225,8 @@ impl Service {
         &self,
         sight: &Sight,
         survey: &mut Survey,
-        adviser: &Adviser,
+        adviser: &mut Adviser,
+        events: u64,
     ) -> Result<Vec<v1::Recommendation>, Failure> {
         let mut all = self.forgotten_holds(sight, survey).await?;
         for proposal in &adviser.proposals {
@@ -226,19 +239,75 @@ impl Service {
             all.extend(self.at_place(sight, (*id, path), survey.now, |place| adviser.tiers.change(place)));
             survey.pause().await?;
         }
-        Ok(ranked(all, &mut survey.warnings))
+        rank(&mut all);
+        let trial = Trial { since: adviser.start, events, deadline: survey.wanted.deadline };
+        let fallback = |(advice, worth): Advice| match advice.kind() {
+            Kind::Tier => {
+                let (id, path) = survey.tiered.iter().find(|(_, path)| path.as_str() == advice.scope)?;
+                adviser.tiers.refute(*id, &advice.template);
+                self.at_place(sight, (*id, path), survey.now, |place| adviser.tiers.change(place))
+            }
+            Kind::LeakedHold => Some((holds::without_prevention(advice), worth)),
+            _ => None,
+        };
+        let all = self.tried(trial, all, fallback).await?;
+        self.with_savings(survey, all).await
     }
 
-    fn advise_tier(&self, sight: &Sight, survey: &mut Survey, tiers: &Tiers) -> Vec<v1::Recommendation> {
-        let mut all = Vec::new();
-        for (id, path) in &survey.tiered {
-            match self.at_place(sight, (*id, path), survey.now, |place| Some(tiers.cheapest(place))) {
-                Some(Ok(advice)) => all.push(advice),
-                Some(Err(reasons)) => survey.warnings.extend(reasons),
-                None => survey.warnings.push(format!("{path} was moved or deleted meanwhile")),
+    async fn advise_tier(
+        &self,
+        sight: &Sight,
+        survey: &mut Survey,
+        adviser: &mut Adviser,
+    ) -> Result<Vec<v1::Recommendation>, Failure> {
+        let Some((id, path)) = survey.tiered.first() else { return Ok(Vec::new()) };
+        let trial = Trial { since: adviser.start, events: TRIAL_EVENTS, deadline: survey.wanted.deadline };
+        let mut cheapest = |tiers: &Tiers| {
+            let found = self.at_place(sight, (*id, path), survey.now, |place| Some(tiers.cheapest(place)));
+            let found = found.unwrap_or_else(|| Err(vec![format!("{path} was moved or deleted meanwhile")]));
+            found.map_err(|reasons| survey.warnings.extend(reasons)).ok()
+        };
+        let first = Vec::from_iter(cheapest(&adviser.tiers));
+        let fallback = |(advice, _): Advice| {
+            adviser.tiers.refute(*id, &advice.template);
+            cheapest(&adviser.tiers)
+        };
+        let all = self.tried(trial, first, fallback).await?;
+        self.with_savings(survey, all).await
+    }
+
+    async fn with_savings(
+        &self,
+        survey: &mut Survey,
+        mut all: Vec<Advice>,
+    ) -> Result<Vec<v1::Recommendation>, Failure> {
+        rank(&mut all);
+        let mut priced = Vec::new();
+        for (mut advice, mut saving) in all {
+            if let Some(worth) = saving.filter(|worth| *worth > Decimal::ZERO) {
+                saving = Some(if advice.hold_ids.is_empty() {
+                    // A limit that admits the same requests leaves their cost as it is.
+                    let worth = number::write(worth);
+                    advice.evidence.push(format!(
+                        "the spend stays; the most that can be spent falls by {worth} a month"
+                    ));
+                    Decimal::ZERO
+                } else {
+                    worth.min(self.recent_cost(survey, &advice).await?)
+                });
             }
+            priced.push(v1::Recommendation { monthly_saving: saving.map(number::write), ..advice });
         }
-        ranked(all, &mut survey.warnings)
+        Ok(bounded(priced, MOST_FINDINGS, "recommendations", &mut survey.warnings))
+    }
+
+    /// The cost of the advised resource at its scope in the last 30 days, in whole cents.
+    async fn recent_cost(&self, survey: &Survey, advice: &v1::Recommendation) -> Result<Decimal, Failure> {
+        let path = command::path("scope", &advice.scope)?;
+        let start = survey.now.saturating_sub(MONTH_MS).next_multiple_of(HOUR_MS);
+        let costs = self.cost_by_resource(survey, &path, start..LogTime::MAX).await?;
+        let own = costs.into_iter().flatten().find(|(resource, _)| *resource == advice.resource);
+        Ok(own.map_or(Decimal::ZERO, |(_, cost)| cost.approximate().trunc_with_scale(2).max(Decimal::ZERO)))
     }
 
     pub(in crate::service) async fn get_recommendations(
@@ -254,8 +323,8 @@ impl Service {
         // Earlier use shows that a quota is idle, and not new.
         let revision = self.each_history(&mut survey, (start, MEMORY_MS), visit).await?;
         let recommendations = match request.tier_only {
-            true => self.advise_tier(&caller.sight, &mut survey, &adviser.tiers),
-            false => self.advise(&caller.sight, &mut survey, &adviser).await?,
+            true => self.advise_tier(&caller.sight, &mut survey, &mut adviser).await?,
+            false => self.advise(&caller.sight, &mut survey, &mut adviser, TRIAL_EVENTS).await?,
         };
         Ok(v1::GetRecommendationsResponse { recommendations, warnings: survey.warnings, revision })
     }

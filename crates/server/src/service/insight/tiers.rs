@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_codec::number;
 use quorate_ledger::money::COST;
-use quorate_ledger::tree::Template;
+use quorate_ledger::tree::{Template, Terms, Timing};
 use quorate_ledger::value::Every;
 use quorate_ledger::{Amount, Limit, Policy, ScopeId, State};
 use quorate_proto::v1;
@@ -74,11 +74,19 @@ impl Tiers {
                 }
                 continue;
             };
+            if let Some(reason) = exceeded_cap(demand, policy) {
+                *verdict = Err(reason);
+                continue;
+            }
             // A quota that already scales as the tier says can reach its upper bound.
             let own = demand.subject.policy.as_ref().and_then(Policy::autoscale);
             let scaling = policy.autoscale().filter(|it| !it.shadow && own == Some(*it));
             let most = scaling.map_or(policy.limit, |it| Limit::Amount(it.max));
             let Some(limit) = policy.effective_of(most) else { continue };
+            // Credits pay beyond the limit that the scope has now.
+            if demand.subject.policy.as_ref() == Some(policy) && !demand.subject.credit_balance.is_zero() {
+                continue;
+            }
             let (need, reason) = demand.under(policy);
             let reason = format!("{reason}; the tier allows {limit}");
             if need > float(limit.number()) {
@@ -86,6 +94,13 @@ impl Tiers {
             } else if need > 0.0 {
                 evidence.push(reason);
             }
+        }
+    }
+
+    pub(super) fn refute(&mut self, scope: ScopeId, template: &str) {
+        let at = self.all.iter().position(|tier| tier.template.name.as_str() == template);
+        if let Some((fit, at)) = self.fits.get_mut(&scope).zip(at) {
+            fit.verdicts[at] = Err("it would have refused a request that was granted".to_owned());
         }
     }
 
@@ -108,14 +123,18 @@ impl Tiers {
         let mut refusals = Vec::new();
         for (at, (tier, verdict)) in self.all.iter().zip(&fit.verdicts).enumerate() {
             let name = &tier.template.name;
-            let mut evidence =
-                match verdict.clone().and_then(|facts| nests(place, &tier.template).map(|()| facts)) {
-                    Ok(evidence) => evidence,
-                    Err(reason) => {
-                        refusals.push(format!("{name} does not fit: {reason}"));
-                        continue;
-                    }
-                };
+            let checked = verdict.clone().and_then(|facts| {
+                present.map_or(Ok(()), |own| is_comparable(&self.all[own].template, &tier.template))?;
+                keeps_safeguards(place, &tier.template)?;
+                nests(place, &tier.template).map(|()| facts)
+            });
+            let mut evidence = match checked {
+                Ok(evidence) => evidence,
+                Err(reason) => {
+                    refusals.push(format!("{name} does not fit: {reason}"));
+                    continue;
+                }
+            };
             evidence.push(format!("{name} costs up to {} a month", number::write(tier.price)));
             evidence.extend(refusals.pop());
             evidence
@@ -141,6 +160,51 @@ impl Tiers {
         refusals.push(format!("no tier fits; a tier is a template with a limit on {COST}"));
         Err(refusals)
     }
+}
+
+/// A new cap that the hourly spend exceeds.
+fn exceeded_cap(demand: &Demand<'_>, policy: &Policy) -> Option<String> {
+    let own = demand.subject.policy.as_ref().map_or(&[][..], |own| &own.pacing().caps);
+    policy.pacing().caps.iter().filter(|cap| !own.contains(cap)).find_map(|cap| {
+        let timing = Timing { period: Some(cap.every), ..Timing::default() };
+        let (need, reason) = demand.under(&Policy::with_timing(policy.limit, Terms::default(), timing));
+        (need > float(cap.amount.number())).then(|| format!("{reason}; the tier caps it at {}", cap.amount))
+    })
+}
+
+/// Tiers of one product share a resource besides their cost, or limit nothing else.
+fn is_comparable(present: &Template, other: &Template) -> Result<(), String> {
+    let shared = present.quotas.iter().filter(|(id, _)| other.policy(*id).is_some()).count();
+    if shared > 1 || present.quotas.len().max(other.quotas.len()) == 1 {
+        return Ok(());
+    }
+    Err(format!("it limits other resources than {}", present.name))
+}
+
+/// A template replaces whole policies. It may move the figure of a cap, a rate or a guarantee, but not drop one.
+fn keeps_safeguards(place: &Place<'_>, template: &Template) -> Result<(), String> {
+    for (id, new) in &template.quotas {
+        let Some(old) = place.scope.quota(*id).map(|quota| &quota.policy) else { continue };
+        let (resource, before, after) = (place.state.resource(*id), old.pacing(), new.pacing());
+        let awaits_credit = old.effective().is_some_and(Amount::is_zero)
+            && old.timing().period.is_none()
+            && new.timing().period.is_some();
+        let keeps_caps = before.caps.iter().all(|cap| after.caps.iter().any(|it| it.every == cap.every))
+            && before.label_caps.iter().all(|own| {
+                after.label_caps.iter().any(|it| it.selector == own.selector && it.cap.every == own.cap.every)
+            });
+        let keeps_allowance = (old.limit, old.timing().period) == (new.limit, new.timing().period);
+        let lost = [
+            (awaits_credit || place.is_prepaid(*id) && !keeps_allowance, "change the part that credits pay"),
+            (!keeps_caps, "remove a cap"),
+            (old.timing().rate.is_some() && new.timing().rate.is_none(), "remove the rate"),
+            (before.sharing.guarantee.is_some() && after.sharing.guarantee.is_none(), "remove the guarantee"),
+        ];
+        if let Some((_, effect)) = lost.iter().find(|(is_lost, _)| *is_lost) {
+            return Err(format!("{}: it would {effect}", resource.name));
+        }
+    }
+    Ok(())
 }
 
 /// Checks a template against the limits above and below a scope.

@@ -8,8 +8,7 @@ use quorate_base::long_work::wait_aside;
 use quorate_codec::command::Message;
 use quorate_codec::event::Recorded;
 use quorate_codec::{Corrupt, block, event, plan};
-use quorate_ledger::query::what_if::Overlay;
-use quorate_ledger::query::what_if::Replay;
+use quorate_ledger::query::what_if::{Overlay, Replay, Report};
 use quorate_ledger::{LogTime, Malformed, ResourceId, Revision};
 use quorate_node::{Error, ErrorKind, Read};
 use quorate_proto::v1;
@@ -79,23 +78,57 @@ impl Service {
             0 => revision,
             _ => self.node.first_at(to_ms, first, revision, caller.deadline).await? - 1,
         };
-        let mut coverage =
-            Coverage { ignored, is_compacted: oldest > 1 && first == oldest, ..Coverage::default() };
-        let Some(replay) = Box::pin(self.open_replay(caller, first, last, overlay, &mut coverage)).await?
+        let max_events = if max_events == 0 { MAX_EVENTS } else { max_events };
+        let (report, coverage) = self.replay(overlay, [first, last], max_events, caller.deadline).await?;
+        Ok(wait_aside(move || response::encode(&report, &Coverage { ignored, ..coverage }, revision)))
+    }
+
+    /// Replays the granted requests among the latest events since a time, and gives the time of the first event. `None`
+    /// if the replay did not reach the last one.
+    pub(super) async fn try_plan(
+        &self,
+        plan: v1::Plan,
+        since: LogTime,
+        events: u64,
+        deadline: Instant,
+    ) -> Result<Option<(Report, LogTime)>, Failure> {
+        let Ok(_turn) = timeout_at(deadline, self.what_if.lock()).await else { return Ok(None) };
+        let last = self.node.state().revision();
+        let mut overlay = self.overlay_of(Some(plan), last)?;
+        overlay.keeps_refusals = true;
+        let mut first = self.node.first_at(since, self.node.compacted_at() + 1, last, deadline).await?;
+        if let Some(cut) = last.checked_sub(events).filter(|cut| *cut > first) {
+            // A replay begins with a log entry.
+            first = self.node.export(cut, cut, deadline).await?.end + 1;
+        }
+        let (report, coverage) = self.replay(overlay, [first, last], MAX_EVENTS, deadline).await?;
+        Ok(coverage.first.filter(|_| coverage.truncated.is_none()).map(|(_, time)| (report, time)))
+    }
+
+    async fn replay(
+        &self,
+        overlay: Overlay,
+        [first, last]: [Revision; 2],
+        max_events: u32,
+        deadline: Instant,
+    ) -> Result<(Report, Coverage), Failure> {
+        let is_compacted = first > 1 && first == self.node.compacted_at() + 1;
+        let mut coverage = Coverage { is_compacted, ..Coverage::default() };
+        let Some(replay) = Box::pin(self.open_replay(deadline, first, last, overlay, &mut coverage)).await?
         else {
-            return Ok(response::encode(&Default::default(), &coverage, revision));
+            return Ok((Report::default(), coverage));
         };
         let mut next = Some(replay.actual().revision() + 1);
-        let time = caller.deadline.saturating_duration_since(Instant::now()) / 4 * 3;
+        let time = deadline.saturating_duration_since(Instant::now()) / 4 * 3;
         let mut run = Run {
             replay,
             coverage,
             entry: Vec::new(),
-            events_left: (if max_events == 0 { MAX_EVENTS } else { max_events }) as usize,
+            events_left: max_events as usize,
             stop: Instant::now() + time.min(MAX_DURATION),
         };
         while let Some(from) = next.filter(|_| run.coverage.truncated.is_none()) {
-            let page = self.node.export(from, last, caller.deadline).await?;
+            let page = self.node.export(from, last, deadline).await?;
             next = page.next;
             // The lock bounds it, so it takes none of the few threads that the node's own long work has.
             wait_aside(|| run.page(&page.block, next.is_none())).map_err(|corrupt| {
@@ -105,7 +138,7 @@ impl Service {
             yield_now().await;
         }
         let Run { replay, coverage, .. } = run;
-        Ok(wait_aside(move || response::encode(&replay.finish(), &coverage, revision)))
+        Ok((wait_aside(move || replay.finish()), coverage))
     }
 
     fn overlay_of(&self, message: Option<v1::Plan>, revision: Revision) -> Result<Overlay, Failure> {
@@ -124,7 +157,7 @@ impl Service {
     /// is after `last`.
     async fn open_replay(
         &self,
-        caller: &Caller,
+        deadline: Instant,
         mut first: Revision,
         last: Revision,
         overlay: Overlay,
@@ -137,13 +170,13 @@ impl Service {
                     event.request_id.is_empty() || event.part.as_ref().is_some_and(|part| part.index > 0)
                 });
                 if is_cut {
-                    first = self.node.export(first, first, caller.deadline).await?.end + 1;
+                    first = self.node.export(first, first, deadline).await?.end + 1;
                 }
                 if first > last {
                     break;
                 }
             }
-            match self.node.view(Read::AtRevision(first - 1), caller.deadline).await {
+            match self.node.view(Read::AtRevision(first - 1), deadline).await {
                 Ok(view) => return Ok(Some(wait_aside(|| Box::new(Replay::new(&view, overlay))))),
                 Err(Error { kind: ErrorKind::Compacted { earliest }, .. }) if earliest >= first => {
                     (first, coverage.is_compacted) = (earliest + 1, true);
