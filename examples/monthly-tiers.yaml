@@ -1,4 +1,4 @@
-# The shipped tiers with a monthly `cost_usd`, for a ledger formed at cluster version 12:
+# The shipped tiers with a monthly `cost_usd` and no GPUs below `startup`, for a ledger formed before cluster version 15:
 # `quorate apply -f examples/monthly-tiers.yaml`, then `quorate template apply SCOPE TIER`.
 # A new ledger has them already.
 templates:
@@ -9,6 +9,7 @@ templates:
       - {resource: memory_gb, policy: {limit: 4, burst: 6, max_burst: 1h}}
       - {resource: storage_gb, policy: {limit: 10}}
       - {resource: instances, policy: {limit: 3}}
+      - {resource: concurrent_gpus, policy: {limit: 0}}
       - {resource: cost_usd, policy: {limit: 0, period: month}}
   - name: developer
     description: 'One developer at work'
@@ -17,6 +18,7 @@ templates:
       - {resource: memory_gb, policy: {limit: 16, burst: 24, max_burst: 1h}}
       - {resource: storage_gb, policy: {limit: 100}}
       - {resource: instances, policy: {limit: 10}}
+      - {resource: concurrent_gpus, policy: {limit: 0}}
       - {resource: cost_usd, policy: {limit: 29.99, period: month}}
   - name: startup
     description: 'A small team in production'

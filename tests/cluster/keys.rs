@@ -207,3 +207,63 @@ async fn a_follower_makes_the_ids_that_a_stream_lacks_and_version_12_refuses_key
     eventually("the cluster is upgraded", async || cluster.client(0).upgrade_cluster(0).await.ok()).await;
     assert_eq!(submit().await, ["6 false ", "7 false ", "8 false ", "8 true "]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_verb_of_a_hold_takes_its_name_and_the_events_verify() {
+    let (_cluster, shell) = of_one().await;
+    let reserve = "reserve acme:vcpus=2 --ttl 1h --defer-cost --name zo\u{eb}";
+    let named = "--scope acme --name zoe\u{308}";
+    shell.answer(reserve).await;
+    shell.failure(reserve, 4, &["exists already", "until it ends"]).await;
+    assert_eq!(shell.json(&format!("hold get {named}")).await["hold"]["name"], "zo\u{eb}");
+    for verb in
+        ["renew 2h", "resize acme:vcpus=5", "hold start-cost", "hold extend --for 3h", "commit", "release"]
+    {
+        shell.answer(&format!("{verb} {named}")).await;
+    }
+    for verb in ["release", "hold get"] {
+        shell.failure(&format!("{verb} {named}"), 1, &["not found", "no live hold at acme"]).await;
+        shell.failure(&format!("{verb} --name ada"), 2, &["--scope"]).await;
+        shell.failure(&format!("{verb} 4 {named}"), 2, &[]).await;
+    }
+    shell.answer(reserve).await;
+    let export = shell.directory.path().join("events.jsonl").display().to_string();
+    for words in [format!("events export -o {export}"), format!("verify {export}")] {
+        assert_eq!(shell.run(&words).await.code, Some(0), "{words}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_on_any_node_says_that_its_hold_has_ended() {
+    let cluster = Cluster::of_three().await;
+    let shell = furnish(&cluster).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let (leader, follower) = (cluster.nodes[leader].client(), cluster.nodes[follower].client());
+    let hold_id = leader.reserve(new_request_id(), reserve("seat")).await.unwrap().hold_id;
+    assert!(!follower.reserve(new_request_id(), reserve("seat")).await.unwrap().hold_ended);
+    leader.release(new_request_id(), v1::ReleaseRequest { hold_id, ..Default::default() }).await.unwrap();
+    let again = follower.reserve(new_request_id(), reserve("seat")).await.unwrap();
+    assert_eq!((again.hold_id, again.replayed), (hold_id, true));
+    assert!(again.hold_ended || again.notes.concat().contains("may have ended"), "{again:?}");
+    cluster.converge().await;
+    for check in ["", " --check"] {
+        let text = shell.answer(&format!("reserve acme:vcpus=1 --key seat{check}")).await;
+        assert!(text.starts_with("ended:") && text.contains("(replayed)"), "{text}");
+    }
+
+    let file = shell.directory.path().join("two.jsonl");
+    let line = |name| {
+        let lines = serde_json::json!([{"scope": "acme", "resource": "vcpus", "amount": 1}]);
+        serde_json::json!({"reserve": {"name": name, "lines": lines}})
+    };
+    std::fs::write(&file, format!("{}\n{}", line("a"), line("b"))).unwrap();
+    for flags in ["--key each", "--atomic --key whole"] {
+        let batch = format!("batch -f {} {flags}", file.display());
+        shell.answer(&batch).await;
+        for (ended, name) in [(1, "a"), (2, "b")] {
+            shell.answer(&format!("release --scope acme --name {name}")).await;
+            cluster.converge().await;
+            assert_eq!(shell.answer(&batch).await.matches("ended:").count(), ended, "{flags}");
+        }
+    }
+}

@@ -117,7 +117,7 @@ async fn pruning_is_atomic_repeatable_and_spares_what_an_export_cut_off() {
     let diff = shell.run(&format!("diff --prune -f {file}")).await;
     assert!(diff.code == Some(5) && diff.stdout.contains("deleted scope acme/ml/alice"), "{diff:?}");
     let apply = format!("apply --prune -f {file} --request-id {}", new_request_id());
-    assert_eq!(shell.json(&apply).await["changed"], 8);
+    assert_eq!(shell.json(&apply).await["changed"], 9);
     assert_eq!(shell.json(&apply).await["replayed"], true);
     shell.answer("scope get other").await;
     let events = shell.directory.path().join("events").display().to_string();

@@ -54,7 +54,7 @@ def furnish(url, root):
         {"put_alert": {"alert": {"scope": root, "name": "full"}}},
         reserve(ml, "vcpus", "12", commit=True, consumer="trainer"),
         reserve(ml, "vcpus", "1000"),
-        reserve(root, "memory_gb", "32", ttl="1h", job="train-1", labels={"tier": "gold"}, key=root),
+        reserve(root, "memory_gb", "32", ttl="1h", job="train-1", labels={"tier": "gold"}, key=root, name=root),
         {
             "override_quota": {
                 "scope": root,
@@ -84,6 +84,8 @@ def valid_request(url, tenant, operation):
         "id": tenant.hold_id if "Allocation" in name else tenant.quota_id,
         "hold_id": tenant.hold_id,
         "hold_key": root,
+        "hold_scope": root,
+        "hold_name": root,
         "schedule_id": tenant.schedule_id,
         "booking_id": tenant.booking_id,
         "charge_id": tenant.charge_id,
@@ -112,16 +114,18 @@ def valid_request(url, tenant, operation):
         call("POST", f"{url}/api/v1/resources", {"resource": resource})
     if name.startswith("ExplainWaiter"):
         locked = {"scope": f"{root}/web", "resource": "memory_gb", "amount": "1"}
-        request = {"lines": [locked], "wait": "1h", "key": f"{root}-waiter"}
+        request = {"lines": [locked], "wait": "1h", "key": f"{root}-waiter", "name": root}
         waiter = call("POST", f"{url}/api/v1/holds", request, status=202).json()
-        variables |= {"hold_id": waiter["hold_id"], "hold_key": request["key"]}
+        variables |= {"hold_id": waiter["hold_id"], "hold_key": request["key"], "hold_scope": locked["scope"]}
     if name.startswith("ReportLease"):
         calls = {"scope": root, "resource": "api_calls", "amount": "90"}
-        request = {"lines": [calls], "lease": True, "ttl": "1h", "key": f"{root}-lease"}
+        request = {"lines": [calls], "lease": True, "ttl": "1h", "key": f"{root}-lease", "name": "lease"}
         lease = call("POST", f"{url}/api/v1/holds", request).json()
-        variables |= {"hold_id": lease["hold_id"], "hold_key": request["key"]}
+        variables |= {"hold_id": lease["hold_id"], "hold_key": request["key"], "hold_name": "lease"}
     if name.endswith("Increase"):
-        call("POST", f"{url}/api/v1/quotas", {"scope": f"{root}/ml", "resource": "memory_gb", "limit": "32"}, status=201)
+        call(
+            "POST", f"{url}/api/v1/quotas", {"scope": f"{root}/ml", "resource": "memory_gb", "limit": "32"}, status=201
+        )
         if name != "AskIncrease":
             request = {"scope": f"{root}/ml", "resource": "memory_gb", "amount": "64", "reason": "launch"}
             variables["increase_id"] = call("POST", f"{url}/api/v1/increases", request).json()["increase_id"]

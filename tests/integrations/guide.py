@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from harness import PATIENCE, ROOT
+from nodes import Nodes
 
 PRELUDE = """set -euo pipefail
 trap 'echo "failed: $BASH_COMMAND"' ERR
@@ -55,3 +56,10 @@ def run_guide(
         assert old in script, f"the commands of {page} do not contain {old}"
         script = script.replace(old, new)
     return run_script(script, env, cwd)
+
+
+def run_next_month(page: str, node: Nodes, cwd: Path) -> str:
+    """Goes on with a guide that ran in `cwd`, whose files and one-line functions it keeps."""
+    node.restart_next_month()
+    functions = re.findall(r"(?m)^\w+\(\) \{.*\}\n", "".join(blocks(page)))
+    return run_script("".join(functions + blocks(page, "tested next month")), node.env, cwd)

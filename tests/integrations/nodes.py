@@ -6,6 +6,7 @@ import socket
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -49,6 +50,7 @@ class Nodes:
         self.endpoints = ",".join(self.grpc.values())
         self.api = f"http://{self.http[1]}/api/v1"
         self.env = isolated_env(directory) | {"QUORATE_ENDPOINTS": self.endpoints}
+        self.launcher: list[str] = []
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         members = "".join(
             f'[[members]]\nnode_id = {n}\nclient_address = "{self.grpc[n]}"\npeer_address = "{peer[n]}"\n'
@@ -76,7 +78,7 @@ class Nodes:
     def start(self) -> None:
         """Starts the nodes that are down, and waits until they listen."""
         for n in self.grpc.keys() - self.processes.keys():
-            command = [PROGRAM, "start", "--config", self.directory / f"node{n}.toml"]
+            command = [*self.launcher, PROGRAM, "start", "--config", self.directory / f"node{n}.toml"]
             self.processes[n] = self.stack.enter_context(running(command, self.directory / f"node{n}.log"))
         for n, process in self.processes.items():
             eventually(listening, self.grpc[n], process, self.directory / f"node{n}.log")
@@ -87,6 +89,18 @@ class Nodes:
             process = self.processes.pop(number)
             process.kill()
             process.wait()
+
+    def restart_next_month(self) -> None:
+        """Sets the clocks of the nodes, and of commands under `env`, to the middle of next month."""
+        now = datetime.now(UTC)
+        # In Berlin, where a guide bills, the month ends up to two hours earlier.
+        then = ((now + timedelta(hours=2)).replace(day=1) + timedelta(days=32)).replace(day=15, hour=12)
+        self.launcher = ["datefudge", f"+{(then - now).total_seconds():.0f} seconds"]
+        variables = execute([*self.launcher, "env"], self.env).stdout.splitlines()
+        self.env |= dict(line.split("=", 1) for line in variables if line.startswith(("LD_", "DATEFUDGE")))
+        self.kill()
+        self.start()
+        self.leader()
 
     def leader(self) -> int:
         def find() -> int:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from guide import blocks, run_guide
+from guide import blocks, run_guide, run_next_month
 from nodes import Nodes
 
 GUIDE = "docs/guides/llm-gateway.md"
@@ -28,3 +28,10 @@ def test_the_guide_leads_from_the_first_call_to_the_invoice(closed: Callable[[st
         ("llm/ada", "0", "0.00", "0.0038"),
         ("llm/bob", "1.04", "0.00", "0"),
     ]
+
+    assert run_next_month(GUIDE, node, tmp_path).count("use a new key") == 1
+    assert [it["credits_applied"] for it in node.json("invoice", "list", "llm")["statements"]] == ["0", "1.04"]
+    (bob,) = node.json("invoice", "list", "llm/bob", "--open")["statements"]
+    assert (bob["credits_applied"], bob["due"]) == ("23.95", "2.00")
+    assert node.json("quota", "get", "llm/bob", "cost_usd")["quota"]["credits"]["balance"] == "10.01"
+    assert node.json("quota", "get", "llm/ada", "cost_usd")["quota"]["counters"]["used"] == "0"

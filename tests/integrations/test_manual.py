@@ -3,11 +3,12 @@
 import re
 import shutil
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 import requests
-from guide import blocks, run_script
+from guide import blocks, run_next_month, run_script
 from harness import PATIENCE, ROOT, eventually
 from nodes import Nodes
 
@@ -34,6 +35,8 @@ EXAMPLES = (
     "reference/grpc",
     "reference/holds",
     "reference/http",
+    "reference/idempotency",
+    "reference/insight",
     "reference/live",
     "reference/plans",
     "reference/projections",
@@ -92,9 +95,17 @@ def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Node
     assert node.json("quota", "get", "acme/web", "api_calls")["quota"]["counters"]["used"] == "3000"
 
 
-def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(node: Nodes, tmp_path: Path) -> None:
+def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(
+    closed: Callable[[str], Nodes], tmp_path: Path
+) -> None:
+    node = closed("")
     follow("docs/guides/saas-tiers.md", node, tmp_path)
     assert "alert_resolved" in node.run("events", "list", "--kind", "alert_resolved", "--output", "json").stdout
+
+    run_next_month("docs/guides/saas-tiers.md", node, tmp_path)
+    assert [hold["name"] for hold in node.json("hold", "list", "customers")["holds"]] == ["dee", "ada"]
+    assert node.json("quota", "get", "customers/initech", "api_calls")["quota"]["counters"]["used"] == "1200"
+    node.run("scope", "update", "customers/initech", "--label", "tier=trial")
 
     def limits() -> dict[str, str]:
         quotas = node.json("quota", "list", "customers/initech")["quotas"]
@@ -118,6 +129,10 @@ def test_an_api_is_limited_by_the_minute_and_by_the_day(node: Nodes, tmp_path: P
     assert seconds_to_midnight() - 1 <= for_the_budget <= longest + 1
     assert re.search(r"(?m)^ *20 429$", output), output
     assert output.count("denied Consume") == 3, output
+
+    node.restart_next_month()
+    node.run("consume", "api/acme:api_calls=5")
+    assert "period limit 5, used 5" in node.run("consume", "api/acme:api_calls=1", code=3).stderr
 
 
 def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_path: Path) -> None:

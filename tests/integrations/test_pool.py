@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from guide import run_guide
+from guide import run_guide, run_next_month
 from harness import PROGRAM, ROOT, eventually
 from jobs import TIMEOUT, events, holds, line
 from nodes import Nodes, start_nodes
@@ -63,6 +63,9 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
     assert "something" not in history
     for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):
         assert text in history, history
+
+    run_next_month("docs/guides/gpu-pool.md", node, tmp_path)
+    assert [hold.get("name") or hold["key"] for hold in holds(node)] == ["train", "nightly", "tune"]
 
 
 def test_shares_survive_an_export_and_show_in_a_diff(node: Nodes) -> None:

@@ -60,6 +60,7 @@ struct Held {
     id: u64,
     scope: String,
     resource: String,
+    name: String,
 }
 
 /// Who does it, and what he remembers.
@@ -76,6 +77,7 @@ pub struct Keeper {
     rounds_at_13: u8,
     /// Whether a command of cluster version 13 was decided: from then on reservations and claims have idempotency keys.
     has_keys: bool,
+    has_names: bool,
     /// It needs cluster version 13, so it opens when `put_off` has run out.
     fair: Option<Fair>,
     /// The garden opens with the fair, and so do the gateway and the pool unless the run stays at cluster version 13.
@@ -110,6 +112,7 @@ impl Keeper {
             // The seed of the run is `seed / 100`.
             rounds_at_13: if version < 13 && seed / 100 % 4 == 3 { 8 } else { 0 },
             has_keys: false,
+            has_names: version >= 15,
             fair: None,
             has_garden,
             calls: Vec::new(),
@@ -282,7 +285,12 @@ impl Keeper {
                     && !garden::contains(&reserve.lines[0].scope) =>
             {
                 let line = reserve.lines.into_iter().next().expect("it reserves one line");
-                self.holds.push(Held { id: result.revision, scope: line.scope, resource: line.resource });
+                self.holds.push(Held {
+                    id: result.revision,
+                    scope: line.scope,
+                    resource: line.resource,
+                    name: reserve.name,
+                });
             }
             Some(Command::SetQuota(set)) if made && set.effective_at_ms > 0 => {
                 self.schedules.push((set.scope, set.resource, result.revision));
@@ -434,6 +442,10 @@ impl Keeper {
                 r#final: Some(random.random()),
                 ..Default::default()
             }),
+            17 if held.as_ref().is_some_and(|held| !held.name.is_empty()) => {
+                let Held { scope, name, .. } = held.clone().expect("it has a name");
+                Command::Release(ReleaseRequest { hold_scope: scope, hold_name: name, ..Default::default() })
+            }
             17 if held.is_some() => Command::Release(ReleaseRequest {
                 hold_id,
                 lines: vec![line("1".into())],
@@ -500,6 +512,7 @@ impl Keeper {
                 })
             }
             number => Command::Reserve(ReserveRequest {
+                name: if self.has_names && units == "1" { "feed".into() } else { String::new() },
                 lines: vec![Line { scope, resource, amount: units, ..Default::default() }],
                 mode: [Mode::Strict, Mode::Partial, Mode::Force][number % 3].into(),
                 commit: random.random_ratio(1, 5),

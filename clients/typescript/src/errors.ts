@@ -26,6 +26,11 @@ export class RejectionError extends QuorateError {
     super(reason, message);
   }
 
+  /** Whether this is the rejection of an earlier attempt. Only a new key or request id is decided anew. */
+  get replayed(): boolean {
+    return this.metadata["replayed"] === "true";
+  }
+
   /** The quotas that block a denial, from the root down; otherwise empty. */
   get blocking(): Blocking[] {
     let reason = this.rejection?.reason;

@@ -40,6 +40,18 @@ describe("three real nodes", () => {
 
   jobTests(cluster);
 
+  test("a name is free again where a key is replayed", async (t) => {
+    const { client, lines } = await budget(t, "named", "1");
+    const reserve = (name, key) => client.ledger.reserve({ lines, name, key });
+    const first = await reserve("ada", "named-ada");
+    await assert.rejects(reserve("ada"), { reason: "HOLD_NAME_TAKEN" });
+    await assert.rejects(reserve("bob", "named-bob"), { reason: "DENIED" });
+    await client.ledger.release({ holdScope: "named", holdName: "ada" });
+    await assert.rejects(reserve("bob", "named-bob"), { reason: "DENIED", replayed: true });
+    assert.ok((await reserve("ada", "named-ada")).holdEnded);
+    assert.notEqual((await reserve("ada")).holdId, first.holdId);
+  });
+
   test("a change has its notes", async (t) => {
     const { client } = await budget(t, "noted", "8");
     const limit = { limit: { case: "amount", value: "8" } };

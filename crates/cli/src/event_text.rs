@@ -299,11 +299,12 @@ fn reserved_text(reserved: &v1::Reserved) -> String {
         0 => String::new(),
         ms => format!(" until {}", utc(ms)),
     };
-    let who: Vec<String> = [("job", &reserved.job), ("consumer", &reserved.consumer)]
-        .into_iter()
-        .filter(|(_, name)| !name.is_empty())
-        .map(|(what, name)| format!("{what} {name}"))
-        .collect();
+    let who: Vec<String> =
+        [("name", &reserved.name), ("job", &reserved.job), ("consumer", &reserved.consumer)]
+            .into_iter()
+            .filter(|(_, name)| !name.is_empty())
+            .map(|(what, name)| format!("{what} {name}"))
+            .collect();
     let who = if who.is_empty() { String::new() } else { format!(" for {}", who.join(", ")) };
     let overruns = overruns(&reserved.overruns);
     format!("{how} hold {}: {}{part}{who}{until}{overruns}", reserved.hold_id, lines.join(" "))

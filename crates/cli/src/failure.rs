@@ -130,8 +130,13 @@ impl Failure {
             Self::Located { place, failure } => {
                 failure.explain(invocation, now_ms).replacen(": ", &format!(": {}: ", one_line(place)), 1)
             }
-            Self::Client(ClientError::Rejected { rejection: Some(rejection), .. }) => {
-                explain(rejection, invocation, now_ms)
+            Self::Client(error @ ClientError::Rejected { rejection: Some(rejection), .. }) => {
+                match describe::replayed_denial(rejection).filter(|_| error.is_replayed()) {
+                    Some(lines) => {
+                        lines.iter().map(|line| one_line(line)).collect::<Vec<_>>().join("\n  ") + "\n"
+                    }
+                    None => explain(rejection, invocation, now_ms),
+                }
             }
             Self::Client(ClientError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
                 format!("error: {}\n", unimplemented_text(status.message()))
@@ -228,6 +233,9 @@ impl Failure {
                 _ => status.message(),
             });
         }
+        if matches!(self, Self::Client(it) if it.is_replayed()) {
+            error["replayed"] = json!(true);
+        }
         if is_outage {
             error["outage"] = json!(true);
         }
@@ -320,7 +328,7 @@ fn hint(reason: &Reason, invocation: &[String]) -> Option<&'static str> {
             "to record budget that was used all the same, commit its lines with --actual"
         }
         Reason::PreconditionFailed(failed) if failed.reason == "UNKNOWN_HOLD_KEY" => {
-            "keys are per principal: name another's hold by its id"
+            "keys are per principal: name another's hold by its id, or reserve with --name"
         }
         _ => return None,
     })

@@ -24,15 +24,26 @@ pub(super) struct HoldName {
     /// In place of the number: the --key with which it was reserved
     #[arg(long, value_name = "TEXT", value_parser = super::key::parse)]
     hold_key: Option<String>,
+    /// In place of the number: the --name with which it was reserved, by any principal
+    #[arg(long = "name", value_name = "TEXT", value_parser = super::key::parse, requires = "hold_scope",
+        conflicts_with = "hold_key")]
+    hold_name: Option<String>,
+    /// With --name: the scope of the hold
+    #[arg(long = "scope", value_name = "SCOPE", requires = "hold_name")]
+    hold_scope: Option<String>,
 }
 
 impl HoldName {
-    /// The fields `hold_id` and `hold_key`, and the hold in words.
-    pub(super) fn parts(self) -> (u64, String, String) {
-        match (self.hold.unwrap_or_default(), self.hold_key) {
-            (_, Some(key)) => (0, key.clone(), format!("with the key \"{key}\"")),
-            (hold, None) => (hold, String::new(), hold.to_string()),
-        }
+    /// The fields `hold_id`, `hold_key`, `hold_scope` and `hold_name`, and the hold in words.
+    pub(super) fn parts(self) -> (u64, [String; 3], String) {
+        let id = self.hold.unwrap_or_default();
+        let texts = [self.hold_key, self.hold_scope, self.hold_name].map(Option::unwrap_or_default);
+        let words = match texts.each_ref().map(String::as_str) {
+            ["", _, ""] => id.to_string(),
+            ["", scope, name] => format!("\"{name}\" of {scope}"),
+            [key, ..] => format!("with the key \"{key}\""),
+        };
+        (id, texts, words)
     }
 }
 
@@ -189,10 +200,12 @@ pub struct ListHoldsArgs {
 impl CommitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { name, lines, keep_rest, close, force, actual, cost, estimated, labels, preview } = self;
-        let (hold_id, hold_key, hold) = name.parts();
+        let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
         let message = v1::CommitRequest {
             hold_id,
             hold_key,
+            hold_scope,
+            hold_name,
             lines,
             close,
             force,
@@ -219,12 +232,14 @@ impl CommitArgs {
 impl ReleaseArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { name, lines, condition, preview } = self;
-        let (hold_id, hold_key, hold) = name.parts();
+        let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
         let part = if lines.is_empty() { "" } else { "a part of " };
         let validate_only = preview.is_wanted();
         let message = v1::ReleaseRequest {
             hold_id,
             hold_key,
+            hold_scope,
+            hold_name,
             lines,
             validate_only,
             if_unchanged: condition.message(),
@@ -242,9 +257,17 @@ impl ReleaseArgs {
 impl RenewArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { name, ttl: ttl_ms, preview } = self;
-        let (hold_id, hold_key, hold) = name.parts();
+        let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
         let validate_only = preview.is_wanted();
-        let message = v1::RenewRequest { hold_id, hold_key, ttl_ms, validate_only, ..Default::default() };
+        let message = v1::RenewRequest {
+            hold_id,
+            hold_key,
+            hold_scope,
+            hold_name,
+            ttl_ms,
+            validate_only,
+            ..Default::default()
+        };
         let response = context.send(message, Client::renew_with).await?;
         let now_ms = context.now_ms();
         context.output.show(&response, |response| {
@@ -259,11 +282,13 @@ impl RenewArgs {
 impl ResizeArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { name, lines, condition, preview } = self;
-        let (hold_id, hold_key, hold) = name.parts();
+        let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
         let validate_only = preview.is_wanted();
         let message = v1::ResizeRequest {
             hold_id,
             hold_key,
+            hold_scope,
+            hold_name,
             lines,
             validate_only,
             if_unchanged: condition.message(),
@@ -286,8 +311,11 @@ impl HoldCommand {
         match self {
             Self::Get(GetHoldArgs { name, read }) => {
                 let response = match name.parts() {
-                    (hold, key, _) if key.is_empty() => read.client(context).get_hold(hold).await?,
-                    (_, key, _) => read.client(context).get_hold_by_key(&key).await?,
+                    (_, [_, scope, name], _) if !name.is_empty() => {
+                        read.client(context).get_hold_by_name(&scope, &name).await?
+                    }
+                    (hold, [key, ..], _) if key.is_empty() => read.client(context).get_hold(hold).await?,
+                    (_, [key, ..], _) => read.client(context).get_hold_by_key(&key).await?,
                 };
                 let now_ms = context.now_ms();
                 context.output.show(&response, |response| {
@@ -301,18 +329,32 @@ impl HoldCommand {
             }
             Self::List(arguments) => arguments.run(context).await,
             Self::Extend(ExtendArgs { name, run, preview }) => {
-                let (hold_id, hold_key, hold) = name.parts();
+                let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
                 let (run_ms, validate_only) = (Some(run), preview.is_wanted());
-                let message =
-                    v1::UpdateHoldRequest { hold_id, hold_key, run_ms, validate_only, ..Default::default() };
+                let message = v1::UpdateHoldRequest {
+                    hold_id,
+                    hold_key,
+                    hold_scope,
+                    hold_name,
+                    run_ms,
+                    validate_only,
+                    ..Default::default()
+                };
                 let response = context.send(message, Client::update_hold).await?;
                 let done = format!("extended: hold {hold} to end in {}", span_text(run));
                 show_change(context, preview, &done, &response).await
             }
             Self::StartCost(StartCostArgs { name, preview }) => {
-                let (hold_id, hold_key, hold) = name.parts();
+                let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
                 let validate_only = preview.is_wanted();
-                let message = v1::StartCostRequest { hold_id, hold_key, validate_only, ..Default::default() };
+                let message = v1::StartCostRequest {
+                    hold_id,
+                    hold_key,
+                    hold_scope,
+                    hold_name,
+                    validate_only,
+                    ..Default::default()
+                };
                 let response = context.send(message, Client::start_cost).await?;
                 context.output.show(&response, |response| {
                     preview.sentence(&format!("cost started: hold {hold}"), &Told::from(response))
@@ -454,7 +496,7 @@ fn line_text(line: &v1::HoldLine) -> String {
 }
 
 pub(super) fn purpose(hold: &v1::Hold) -> String {
-    let names = [("key", &hold.key), ("job", &hold.job), ("consumer", &hold.consumer)];
+    let names = [("name", &hold.name), ("key", &hold.key), ("job", &hold.job), ("consumer", &hold.consumer)];
     let names = names.into_iter().filter(|(_, name)| !name.is_empty());
     let mut words: Vec<String> = names.map(|(what, name)| format!("{what} {name}")).collect();
     words.extend(hold.labels.iter().map(|(key, value)| format!("{key}={value}")));

@@ -34,16 +34,18 @@ pub(super) fn with_flag(program: clap::Command) -> clap::Command {
     })
 }
 
-/// `--hold-key` stands in place of the first positional argument, so the others move up.
+/// `--hold-key` or `--name` stands in place of the first positional argument, so the others move up.
 pub(super) fn with_hold_key(program: clap::Command, words: &[String]) -> clap::Command {
-    if !words.iter().any(|word| word == "--hold-key" || word.starts_with("--hold-key=")) {
+    if !words.iter().any(|word| matches!(word.split('=').next(), Some("--hold-key" | "--name"))) {
         return program;
     }
     each_verb(program, &|verb| {
         if !verb.get_arguments().any(|flag| flag.get_id() == "hold_key") {
             return verb;
         }
-        verb.mut_arg("hold", |hold| hold.long("hold").required(false).hide(true).conflicts_with("hold_key"))
+        verb.mut_arg("hold", |hold| {
+            hold.long("hold").required(false).hide(true).conflicts_with_all(["hold_key", "hold_name"])
+        })
     })
 }
 

@@ -58,10 +58,13 @@ impl LeaseCommand {
             }
             Self::Close(usage) => (usage, String::new(), None, true),
         };
-        let ((hold_id, hold_key, hold), validate_only) = (name.parts(), preview.is_wanted());
+        let ((hold_id, [hold_key, hold_scope, hold_name], hold), validate_only) =
+            (name.parts(), preview.is_wanted());
         let message = v1::ReportLeaseRequest {
             hold_id,
             hold_key,
+            hold_scope,
+            hold_name,
             used,
             top_up,
             ttl_ms,

@@ -82,12 +82,14 @@ impl QueueCommand {
         match self {
             Self::List(arguments) => arguments.run(context).await,
             Self::Prioritize(PrioritizeArgs { name, priority, preview }) => {
-                let (hold_id, hold_key, hold) = name.parts();
+                let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
                 let done = format!("prioritized: hold {hold} with priority {priority}");
                 let (priority, validate_only) = (Some(priority), preview.is_wanted());
                 let message = v1::UpdateHoldRequest {
                     hold_id,
                     hold_key,
+                    hold_scope,
+                    hold_name,
                     priority,
                     validate_only,
                     ..Default::default()
@@ -102,8 +104,14 @@ impl QueueCommand {
                 show_change(context, preview, &done, &response).await
             }
             Self::Explain(ExplainArgs { name, read }) => {
-                let (hold_id, hold_key, _) = name.parts();
-                let message = v1::ExplainWaiterRequest { hold_id, hold_key, ..Default::default() };
+                let (hold_id, [hold_key, hold_scope, hold_name], _) = name.parts();
+                let message = v1::ExplainWaiterRequest {
+                    hold_id,
+                    hold_key,
+                    hold_scope,
+                    hold_name,
+                    ..Default::default()
+                };
                 let response = read.client(context).explain_waiter(message).await?;
                 let text = explanation(&response, context.now_ms());
                 Ok(context.output.show(&response, |response| read.told(&text, response.revision))?)

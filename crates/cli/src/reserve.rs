@@ -16,7 +16,9 @@ use super::{Context, Failure, arguments, waiting};
 const HELP: &str = "\
 All lines are granted together with all scopes above them, or nothing is. An amount is in the
 unit of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
-Exit codes: 0 granted, 3 denied, locked or not granted within --wait, 4 another sequence.";
+Exit codes: 0 granted, 3 denied, locked or not granted within --wait, 4 another sequence or a name in use.";
+
+const ENDED: &str = "has ended since, and holds nothing; to reserve again, use a new key or request id";
 
 /// How long the grant of a killed `reserve --wait` lasts.
 const ACKNOWLEDGE_WITHIN_MS: u64 = 60_000;
@@ -83,6 +85,9 @@ pub struct ReserveArgs {
     /// Your estimate of the cost; it replaces the prices where `quorate price markup` applies
     #[arg(long, value_name = "USD", value_parser = arguments::amount)]
     cost: Option<String>,
+    /// Name the hold within its scope until it ends; settle it with --scope and --name
+    #[arg(long, value_name = "TEXT", value_parser = super::key::parse)]
+    name: Option<String>,
     /// What it is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
@@ -122,6 +127,7 @@ impl ReserveArgs {
         }
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {
+            true if response.hold_ended => format!("ended: the hold of this key (replayed) {ENDED}"),
             true if response.outcome() == v1::Outcome::Waiting => would_wait(response),
             true => format!(
                 "it fits, as of revision {}{}{}",
@@ -159,6 +165,7 @@ impl ReserveArgs {
             defer_cost: self.defer_cost,
             lease: self.lease,
             cost: self.cost.unwrap_or_default(),
+            name: self.name.unwrap_or_default(),
             job: self.job,
             consumer: self.consumer,
             labels: arguments::labels(self.labels)?,
@@ -209,6 +216,12 @@ fn would_wait(response: &v1::ReserveResponse) -> String {
 
 /// What a reservation got, in one sentence; below it the lines that got less, and the warnings.
 pub(super) fn granted(response: &v1::ReserveResponse, asked: &v1::ReserveRequest, now_ms: u64) -> String {
+    if response.hold_ended {
+        return format!(
+            "ended: hold {} of revision {} (replayed) {ENDED}",
+            response.hold_id, response.revision
+        );
+    }
     let how = match (response.outcome(), asked.commit) {
         (v1::Outcome::Waiting, _) => return waiting::queued_text(response, now_ms) + &notes(&response.notes),
         (v1::Outcome::Partial, false) => "granted in part",

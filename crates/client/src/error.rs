@@ -67,6 +67,11 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// Whether this is the rejection of an earlier attempt. Only a new key or request id is decided anew.
+    pub fn is_replayed(&self) -> bool {
+        matches!(self, Self::Rejected { status, .. } if Details::of(status).is_replayed)
+    }
+
     /// The ledger's reason, if it rejected the call.
     pub fn reason(&self) -> Option<&Reason> {
         match self {
@@ -88,6 +93,7 @@ pub(super) struct Details {
     reason: Option<String>,
     /// When to come again.
     pause: Duration,
+    is_replayed: bool,
 }
 
 impl Details {
@@ -99,6 +105,10 @@ impl Details {
         let pause = each::<pb::RetryInfo>(&all, RETRY_INFO_TYPE).find_map(|retry| retry.retry_delay);
         Self {
             rejection: each(&all, REJECTION_TYPE).next(),
+            is_replayed: info
+                .as_ref()
+                .and_then(|info| info.metadata.get("replayed"))
+                .is_some_and(|it| it == "true"),
             reason: info.map(|info| info.reason),
             pause: pause.and_then(|pause| pause.try_into().ok()).unwrap_or_default(),
         }

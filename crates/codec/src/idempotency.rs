@@ -3,7 +3,7 @@
 use quorate_ledger::command::{ByHoldKey, Keyed};
 pub use quorate_ledger::retry::MAX_KEY_BYTES;
 use quorate_ledger::retry::{Key, KeyHash};
-use quorate_ledger::{Command, Malformed};
+use quorate_ledger::{Command, Malformed, Path};
 use quorate_proto::v1;
 
 use super::batch::fingerprint_of;
@@ -26,11 +26,24 @@ pub fn keyed(text: &str, command: Command) -> Result<Command, Malformed> {
     Keys { key: text.to_owned(), ..Keys::default() }.wrap(command)
 }
 
+/// Reads the field `hold_scope` of a request; `None` unless the request finds its hold by name.
+#[doc(hidden)]
+pub fn scope_of_name(scope: &str, name: &str, hold_key: &str) -> Result<Option<Path>, Malformed> {
+    match (scope, name, hold_key) {
+        ("", "", _) => Ok(None),
+        (_, "", _) => Err(Malformed::new("hold_name", "is missing; hold_scope is the scope of a name")),
+        ("", ..) => Err(Malformed::new("hold_scope", "is missing; a name is looked up in a scope")),
+        (.., "") => command::path("hold_scope", scope).map(Some),
+        _ => Err(Malformed::new("hold_name", "is given together with hold_key; give one of them")),
+    }
+}
+
 /// What the message of a command says about keys.
 #[derive(Default)]
 pub(super) struct Keys {
     key: String,
     hold_key: String,
+    hold_name: Option<(Path, String)>,
     from_now_ms: [u64; 2],
 }
 
@@ -47,17 +60,20 @@ impl Keys {
             *taken = std::mem::take(from_now);
         }
         let key = message.key_mut().map(std::mem::take).unwrap_or_default();
-        Ok(Self {
-            key,
-            hold_key: message.hold_key_mut().map(std::mem::take).unwrap_or_default(),
-            from_now_ms,
-        })
+        let hold_key = message.hold_key_mut().map(std::mem::take).unwrap_or_default();
+        let name = message.hold_name_mut().map(std::mem::take).unwrap_or_default();
+        let scope = message.hold_scope_mut().map(std::mem::take).unwrap_or_default();
+        let hold_name = scope_of_name(&scope, &name, &hold_key)?.map(|scope| (scope, name));
+        Ok(Self { key, hold_key, hold_name, from_now_ms })
     }
 
     pub(super) fn wrap(self, mut command: Command) -> Result<Command, Malformed> {
         if !self.hold_key.is_empty() {
             command =
                 Command::ByHoldKey(Box::new(ByHoldKey::new(key("hold_key", &self.hold_key)?, command)?));
+        }
+        if let Some((scope, name)) = self.hold_name {
+            command = Command::ByHoldKey(Box::new(ByHoldKey::named(scope, &name, command)?));
         }
         if self.key.is_empty() {
             return Ok(command);
@@ -126,6 +142,13 @@ pub(super) fn encode_keyed(keyed: &Keyed) -> Message {
 
 pub(super) fn encode_by_hold_key(by_key: &ByHoldKey) -> Message {
     let mut message = command::encode(by_key.command());
-    by_key.key().as_str().clone_into(message.hold_key_mut().expect("it is a command on a hold"));
+    let set =
+        |field: Option<&mut String>, text: &str| text.clone_into(field.expect("it is a command on a hold"));
+    if let Some(scope) = by_key.scope() {
+        set(message.hold_scope_mut(), scope.as_str());
+        set(message.hold_name_mut(), by_key.key().as_str());
+    } else {
+        set(message.hold_key_mut(), by_key.key().as_str());
+    }
     message
 }

@@ -37,7 +37,8 @@
 //! | 6 | lots, credit | 255, then 7 or 10; scope and resource, 4 bytes each; the number of the credit, 4 bytes |
 //! | 6 | receipt, expired hold | 255, then 8 or 11; the id of the hold, 8 bytes |
 //! | 6 | prices for labels | 255, 9; as for prices; the number of the entry, 4 bytes |
-//! | 6 | preemptible hold, waiter, flags, job terms | 255, then 12, 13, 15 or 16; its id, 8 bytes |
+//! | 6 | preemptible hold, waiter, flags | 255, then 12, 13 or 15; its id, 8 bytes |
+//! | 6 | job terms, name of a hold | 255, 16, then 0 or 1; its id, 8 bytes |
 //! | 6 | progress of a queue, past of a scope, of deleted scopes | 255, then 14, 17 or 18; the scope or root, 4 bytes |
 //! | 6 | lots, claims, debts, customers | 255, 19; the kind of row, 1 byte; hold or revision, 8 bytes; scope, and resource or month, 4 bytes each |
 //! | 7 | up to 16 holds | the revisions that created them, without the last four bits, 8 bytes; 4 |
@@ -169,7 +170,8 @@ pub fn record(key: RowKey) -> Vec<u8> {
         RowKey::Pool(PoolKey::Waiter(id)) => (6, &[&[0xFF, 13], &id.to_be_bytes()]),
         RowKey::Pool(PoolKey::Progress(root)) => (6, &[&[0xFF, 14], &root.0.to_be_bytes()]),
         RowKey::Pool(PoolKey::Flags(id)) => (6, &[&[0xFF, 15], &id.to_be_bytes()]),
-        RowKey::Pool(PoolKey::Job(id)) => (6, &[&[0xFF, 16], &id.to_be_bytes()]),
+        RowKey::Pool(PoolKey::Job(id)) => (6, &[&[0xFF, 16, 0], &id.to_be_bytes()]),
+        RowKey::Pool(PoolKey::Name(id)) => (6, &[&[0xFF, 16, 1], &id.to_be_bytes()]),
         RowKey::Pool(PoolKey::History(scope)) => (6, &[&[0xFF, 17], &scope.0.to_be_bytes()]),
         RowKey::Pool(PoolKey::Retired(root)) => (6, &[&[0xFF, 18], &root.0.to_be_bytes()]),
         RowKey::Book(key) => (6, &[&[0xFF, 19], &book(*key)]),
@@ -300,6 +302,7 @@ mod tests {
             RowKey::Pool(PoolKey::Progress(ScopeId(0))),
             RowKey::Pool(PoolKey::Flags(1)),
             RowKey::Pool(PoolKey::Job(1)),
+            RowKey::Pool(PoolKey::Name(0)),
             RowKey::Pool(PoolKey::History(ScopeId(1))),
             RowKey::Pool(PoolKey::Retired(ScopeId(0))),
             RowKey::Hold(1),

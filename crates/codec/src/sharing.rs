@@ -1,5 +1,7 @@
 //! The parts of a queue that events, rows and reads have in common.
 
+use std::sync::Arc;
+
 use quorate_ledger::hold::{HoldFlags, JobTerms, RunTime};
 use quorate_ledger::pool::{Cursor, Earmark, NoticeCause, Progress, Scheduling, WaitTerms};
 use quorate_ledger::{HoldId, ScopeId};
@@ -26,6 +28,7 @@ pub(super) fn encode_request(hold_id: HoldId, actor: &str, terms: &WaitTerms) ->
         defer_cost: terms.flags.defer_cost,
         commit: terms.commit,
         ttl_ms: terms.ttl_ms,
+        name: terms.name.as_deref().unwrap_or_default().to_owned(),
         run_ms: terms.run_ms,
         acknowledge_within_ms: terms.acknowledge_within_ms,
         alternatives: Vec::new(),
@@ -42,10 +45,15 @@ pub(super) fn decode_terms(message: &v1::Queued) -> Result<WaitTerms, Corrupt> {
         flags: HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false },
         commit,
         ttl_ms,
+        name: decode_name(&message.name),
         run_ms: message.run_ms,
         acknowledge_within_ms: message.acknowledge_within_ms,
         tags: decode_tags(WHAT, &origin.job, &origin.consumer, message.labels.clone())?,
     })
+}
+
+pub(super) fn decode_name(name: &str) -> Option<Arc<str>> {
+    (!name.is_empty()).then(|| name.into())
 }
 
 pub(super) fn encode_earmark(earmark: Option<Earmark>) -> i32 {

@@ -197,6 +197,10 @@ fn hold_key(state: &State, id: HoldId) -> String {
     state.hold_key(id).map(|named| named.key.as_str().to_owned()).unwrap_or_default()
 }
 
+fn hold_name(state: &State, id: HoldId) -> String {
+    state.hold_name(id).map(|name| name.text.to_string()).unwrap_or_default()
+}
+
 /// A live hold.
 pub fn hold(state: &State, live: &Hold) -> v1::Hold {
     live_hold(state, &live.clone().into())
@@ -213,6 +217,7 @@ pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
         epoch_id: state.fencing_epoch().unwrap_or(0),
         hold_id: live.id,
         key: hold_key(state, live.id),
+        name: hold_name(state, live.id),
         state: hold::encode_state(live.state()).into(),
         lines: lines.collect(),
         created_at_ms: live.created_at,
@@ -250,6 +255,7 @@ pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
     v1::Hold {
         hold_id: waiter.id,
         key: hold_key(state, waiter.id),
+        name: hold_name(state, waiter.id),
         state: v1::HoldState::Waiting.into(),
         lines: shown(&waiter.lines),
         alternatives: waiter

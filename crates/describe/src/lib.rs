@@ -10,6 +10,7 @@
 mod booking;
 pub mod escape;
 mod malformed;
+mod replay;
 #[cfg(test)]
 mod samples;
 mod time;
@@ -17,7 +18,8 @@ mod time;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
 
-pub use self::malformed::problem_text;
+pub use self::malformed::{problem_text, with_readable_times};
+pub use self::replay::replayed_denial;
 pub use self::time::{distance, span_text, utc};
 
 /// All of it in one line: "denied: acme/ml  memory_gb  hard limit 20, …".
@@ -62,10 +64,10 @@ pub fn label(rejection: &v1::Rejection) -> &'static str {
             "GUARANTEE_CONFLICT" => "guarantee conflict",
             "UNAUTHENTICATED" => "unauthenticated",
             "PERMISSION_DENIED" => "permission denied",
-            "API_KEY_EXISTS" | "CREDIT_EXISTS" => "exists already",
-            "UNKNOWN_HOLD_KEY" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY" | "UNKNOWN_ROLE" | "UNKNOWN_GRANT"
-            | "UNKNOWN_RULE" | "UNKNOWN_ALERT" | "UNKNOWN_CREDIT" | "UNKNOWN_INCREASE" | "UNKNOWN_CHARGE"
-            | "UNKNOWN_STATEMENT" => "not found",
+            "API_KEY_EXISTS" | "CREDIT_EXISTS" | "HOLD_NAME_TAKEN" => "exists already",
+            "UNKNOWN_HOLD_KEY" | "UNKNOWN_HOLD_NAME" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY"
+            | "UNKNOWN_ROLE" | "UNKNOWN_GRANT" | "UNKNOWN_RULE" | "UNKNOWN_ALERT" | "UNKNOWN_CREDIT"
+            | "UNKNOWN_INCREASE" | "UNKNOWN_CHARGE" | "UNKNOWN_STATEMENT" => "not found",
             _ => "precondition failed",
         },
         Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),

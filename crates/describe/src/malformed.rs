@@ -4,14 +4,29 @@
 use super::{span_text, utc};
 
 /// Fields that are points in time; other fields that end in `_ms` are durations.
-const TIMES: [&str; 7] =
-    ["start_ms", "end_ms", "until_ms", "effective_at_ms", "from_ms", "to_ms", "at_time_ms"];
+const TIMES: [&str; 10] = [
+    "start",
+    "start_time",
+    "end_time",
+    "start_ms",
+    "end_ms",
+    "until_ms",
+    "effective_at_ms",
+    "from_ms",
+    "to_ms",
+    "at_time_ms",
+];
 
 /// The problem of a field, for people.
 pub fn problem_text(field: &str, problem: &str) -> String {
     if problem.contains("decimals, the resource allows") {
         return format!("{problem}; round it, or raise the decimals with: quorate resource update");
     }
+    with_readable_times(field, problem)
+}
+
+/// The problem of a field, with dates and durations in place of milliseconds.
+pub fn with_readable_times(field: &str, problem: &str) -> String {
     let name = field.rsplit('.').next().unwrap_or(field);
     let problem = problem.replace(" ms since 1970", MARK);
     let mut words = problem.split(' ').peekable();
@@ -20,8 +35,8 @@ pub fn problem_text(field: &str, problem: &str) -> String {
         let (digits, rest) = word.split_at(word.bytes().take_while(u8::is_ascii_digit).count());
         let is_alone = matches!(rest, "" | "," | ";");
         // "100 years" says its unit already.
-        let has_unit =
-            rest.is_empty() && words.peek().is_some_and(|next| UNITS.contains(&next.trim_end_matches(',')));
+        let has_unit = rest.is_empty()
+            && words.peek().is_some_and(|next| UNITS.contains(&next.trim_end_matches([',', ';'])));
         // Other numbers are ids or counts, as in "of booking 404".
         let is_value = text.last().is_some_and(|word| BEFORE_VALUES.contains(&word.as_str()));
         let is_ms = is_value && is_alone && !has_unit;
@@ -45,7 +60,7 @@ const MARK: &str = "ms-since-1970";
 /// The words that a time or a duration follows.
 const BEFORE_VALUES: [&str; 7] = ["is", "of", "at", "before", "after", "until", "over"];
 
-const UNITS: [&str; 4] = ["ms", "years", "periods;", "periods"];
+const UNITS: [&str; 7] = ["ms", "s", "min", "h", "d", "years", "periods"];
 
 #[cfg(test)]
 mod tests {
@@ -76,6 +91,7 @@ mod tests {
             ("ttl_ms", "is 0; leave it out", "is 0; leave it out"),
         ] {
             assert_eq!(problem_text(field, problem), shown);
+            assert_eq!(problem_text(field, shown), shown, "a client rewords the text of a node");
         }
     }
 }

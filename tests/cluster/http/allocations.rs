@@ -115,3 +115,33 @@ async fn without_a_quorum_a_node_lives_is_not_ready_and_answers_what_may_be_stal
     hasty.send("GET", &path, "").await.problem(503, "UNAVAILABLE", "");
     hasty.send("PATCH", &path, json!({"limit": 1})).await.problem(503, "NOT_TRIED", "");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replays_promise_neither_a_hold_that_has_ended_nor_a_wait() {
+    let (_cluster, http) = of(1, ON).await;
+    quota(&http, "acme", 1).await;
+    let [ada, bob] = ["ada", "bob"].map(|key| http.with("idempotency-key", key));
+    let seat = json!({"lines": [memory("acme", 1)], "ttl": "1h", "name": "a/b"});
+    ada.post(ALLOCATIONS, seat.clone()).await.expect(201);
+    http.post(ALLOCATIONS, seat.clone()).await.problem(409, "HOLD_NAME_TAKEN", "a/b");
+    assert_ne!(bob.post(ALLOCATIONS, memory("acme", 1)).await.header("retry-after"), "");
+    let release = "/api/v1/hold-names/acme/a%2Fb/release";
+    http.post(release, json!({})).await.expect(200);
+    http.post(release, json!({})).await.problem(404, "UNKNOWN_HOLD_NAME", "a/b");
+
+    assert_has(&ada.post(ALLOCATIONS, seat).await.expect(201), json!({"replayed": true, "hold_ended": true}));
+    let again = bob.post(ALLOCATIONS, memory("acme", 1)).await;
+    let detail = again.problem(429, "DENIED", "use a new key")["detail"].to_string();
+    assert!(!detail.contains("fits at") && !detail.contains("waiting"), "{detail}");
+    assert_eq!(again.header("retry-after"), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_problem_gives_times_as_dates() {
+    let (_cluster, http) = of(1, ON).await;
+    quota(&http, "acme", 1).await;
+    let (mut body, past) = (memory("acme", 1), "2020-01-01T00:00:00.000Z");
+    body["end_time"] = past.into();
+    let problem = http.post("/api/v1/quotas/reservations", body).await.problem(400, "MALFORMED", past);
+    assert!(!problem.to_string().contains("1577836800000"), "{problem}");
+}

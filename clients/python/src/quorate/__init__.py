@@ -4,7 +4,7 @@ from . import rpc, v1
 from ._amounts import Line, Shortage, Usage
 from ._blocking import Client, Hold, Limiter, Watch
 from ._breaker import CircuitBreaker
-from ._client import AsyncClient
+from ._client import AsyncClient, HoldName
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
 from ._hold import AsyncHold
 from ._limiter import AsyncLimiter
@@ -22,6 +22,7 @@ __all__ = [
     "Fault",
     "Hold",
     "HoldLost",
+    "HoldName",
     "Limiter",
     "Line",
     "Notice",

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Self, TypedDict, Unpack
 from weakref import WeakSet
 
@@ -35,13 +36,32 @@ class Tags(Identity, total=False):
 
 
 class Terms(Tags, total=False):
-    """Also the standing of a reservation in the queue, in a reclaim, beside bookings and in billing."""
+    """Also the name of a reservation, and its standing in the queue, in a reclaim, beside bookings and in billing."""
 
+    name: str
     priority: int
     preemptible: bool
     confirm_release: bool
     lasting: bool
     defer_cost: bool
+
+
+@dataclass(frozen=True)
+class HoldName:
+    """Stands for the id of the live hold that was reserved with `name` in a scope."""
+
+    scope: str
+    name: str
+
+
+class _HoldFields(TypedDict, total=False):
+    hold_id: int
+    hold_scope: str
+    hold_name: str
+
+
+def _hold_fields(hold: int | HoldName) -> _HoldFields:
+    return {"hold_scope": hold.scope, "hold_name": hold.name} if isinstance(hold, HoldName) else {"hold_id": hold}
 
 
 def _reservation(
@@ -121,7 +141,7 @@ class AsyncClient:
 
     async def commit(
         self,
-        hold_id: int,
+        hold_id: int | HoldName,
         *lines: Line,
         close: bool = False,
         force: bool = False,
@@ -134,19 +154,19 @@ class AsyncClient:
         """Commits `lines`, or everything, and gives back the rest. `AsyncHold.commit` explains `actual`."""
         amounts = encode(v1.HoldAmount, lines)
         request = v1.CommitRequest(
-            hold_id=hold_id, lines=amounts, close=close, force=force, actual=actual, labels=labels, **identity
+            lines=amounts, close=close, force=force, actual=actual, labels=labels, **_hold_fields(hold_id), **identity
         )
         request.estimated, request.cost = estimated, encode_cost(cost)
         return await self.call(rpc.Ledger.Commit, request)
 
-    async def release(self, hold_id: int, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:
+    async def release(self, hold_id: int | HoldName, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:
         """Gives back `lines`, or everything."""
-        request = v1.ReleaseRequest(hold_id=hold_id, lines=encode(v1.HoldAmount, lines), **identity)
+        request = v1.ReleaseRequest(lines=encode(v1.HoldAmount, lines), **_hold_fields(hold_id), **identity)
         return await self.call(rpc.Ledger.Release, request)
 
-    async def renew(self, hold_id: int, ttl: float, **identity: Unpack[Identity]) -> v1.RenewResponse:
+    async def renew(self, hold_id: int | HoldName, ttl: float, **identity: Unpack[Identity]) -> v1.RenewResponse:
         """Lets a hold live for `ttl` from now."""
-        request = v1.RenewRequest(hold_id=hold_id, ttl_ms=milliseconds(ttl), **identity)
+        request = v1.RenewRequest(ttl_ms=milliseconds(ttl), **_hold_fields(hold_id), **identity)
         return await self.call(rpc.Ledger.Renew, request)
 
     async def consume(

@@ -29,6 +29,11 @@ class Rejected(QuorateError):
         self.rejection = rejection or v1.Rejection()
         self.metadata = metadata or {}
 
+    @property
+    def replayed(self) -> bool:
+        """Whether this is the rejection of an earlier attempt. Only a new key or request id is decided anew."""
+        return self.metadata.get("replayed") == "true"
+
 
 class Denied(Rejected):
     """A quota has no room."""

@@ -12,7 +12,7 @@ use quorate_ledger::{Command, Malformed, Name, Path};
 use quorate_proto::v1;
 
 use super::{Message, encode_labels, labels};
-use crate::{idempotency, number};
+use crate::{idempotency, number, sharing};
 
 /// Most holders that a denial names per blocking quota.
 const MAX_HOLDERS: u32 = 10;
@@ -96,7 +96,12 @@ fn job(message: &v1::ReserveRequest) -> Result<JobRequest, Malformed> {
     let alternatives = message.alternatives.iter().enumerate();
     let alternatives =
         alternatives.map(|(n, it)| asked_lines(&format!("alternatives[{n}]."), &it.lines).map(Arc::from));
-    Ok(JobRequest { alternatives: alternatives.collect::<Result<_, _>>()?, run_ms, acknowledge_within_ms })
+    Ok(JobRequest {
+        alternatives: alternatives.collect::<Result<_, _>>()?,
+        run_ms,
+        acknowledge_within_ms,
+        name: sharing::decode_name(&message.name),
+    })
 }
 
 pub(super) fn update(message: &v1::UpdateHoldRequest) -> Result<Command, Malformed> {
@@ -162,6 +167,7 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
             .collect(),
         run_ms: job.and_then(|job| job.run_ms),
         acknowledge_within_ms: job.and_then(|job| job.acknowledge_within_ms),
+        name: text(job.and_then(|job| job.name.as_ref())),
         mode: encode_mode(command.mode),
         commit: command.commit,
         ttl_ms: command.ttl_ms,

@@ -128,12 +128,13 @@ fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Re
         defer_cost,
         lease,
         terms: scheduled.and_then(|it| sharing::encode_job(&it.job)),
+        name: scheduled.and_then(|it| it.name.as_deref()).unwrap_or_default().to_owned(),
         queued_at_ms: queued.map(|(time, _)| *time),
         actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
 }
 
-/// `None` for a firm hold without flags or job terms that did not wait.
+/// `None` for a firm hold without flags, job terms or a name that did not wait.
 pub(super) fn decode_scheduled(message: Option<&Message>) -> Result<Option<Scheduled>, Corrupt> {
     let it = match message {
         Some(Message::Reserved(it @ v1::Reserved { priority, preemptible, confirm_release, .. })) => {
@@ -145,6 +146,7 @@ pub(super) fn decode_scheduled(message: Option<&Message>) -> Result<Option<Sched
                     confirm_release: *confirm_release,
                 },
                 job: sharing::decode_job(it.terms)?,
+                name: sharing::decode_name(&it.name),
                 queued: it.queued_at_ms.map(|time| (time, it.actor.as_str().into())),
             }
         }
@@ -153,7 +155,8 @@ pub(super) fn decode_scheduled(message: Option<&Message>) -> Result<Option<Sched
         }
         _ => return Ok(None),
     };
-    Ok((it.scheduling.preemptible || it.flags.any() || it.job.any() || it.queued.is_some()).then_some(it))
+    let has_terms = it.flags.any() || it.job.any() || it.name.is_some();
+    Ok((it.scheduling.preemptible || has_terms || it.queued.is_some()).then_some(it))
 }
 
 fn decode_reserved(

@@ -307,6 +307,7 @@ fn decode_row(message: storage::Row, decimals: Decimals<'_>) -> Result<Row, Corr
         Message::Unsettled(row) => decode_unsettled(row)?,
         Message::Book(row) => Row::Book(books::decode(row)?.into()),
         Message::Preemptible(row) => Row::Pool(pool::decode_preemptible(row)?),
+        Message::HoldName(row) => Row::Pool(pool::decode_name(row)),
         Message::Job(row) => Row::Pool(PoolRow::Job(row.hold_id, sharing::decode_job(row.terms)?)),
         Message::History(row) => Row::Pool(pool::decode_history(row)?),
         Message::Retired(row) => Row::Pool(pool::decode_retired(row)?),

@@ -1,6 +1,6 @@
 //! Rows of waiters, preemptible holds, flags, job terms, the past of scopes, and unfinished scans.
 
-use quorate_ledger::hold::{HoldFlags, HoldLine};
+use quorate_ledger::hold::{HoldFlags, HoldLine, HoldName};
 use quorate_ledger::pool::{Borrowing, History, LaneHistory, Notice, PoolRow, Preemptible, Retired, Waiter};
 use quorate_ledger::{ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
@@ -46,6 +46,11 @@ pub(super) fn encode(row: &PoolRow) -> Message {
         PoolRow::Job(id, terms) => {
             Message::Job(storage::JobRow { hold_id: *id, terms: sharing::encode_job(terms) })
         }
+        PoolRow::Name(id, name) => Message::HoldName(storage::HoldNameRow {
+            hold_id: *id,
+            scope_id: name.scope.0,
+            name: name.text.to_string(),
+        }),
         PoolRow::History(scope, it) => Message::History(storage::HistoryRow {
             scope_id: scope.0,
             subtree: Some(encode_lane(&it.subtree)),
@@ -99,6 +104,10 @@ pub(super) fn decode_flags(row: storage::HoldFlagsRow) -> PoolRow {
         row.hold_id,
         HoldFlags { lasting: row.lasting, defer_cost: row.defer_cost, lease: row.lease },
     )
+}
+
+pub(super) fn decode_name(row: storage::HoldNameRow) -> PoolRow {
+    PoolRow::Name(row.hold_id, HoldName { scope: ScopeId(row.scope_id), text: row.name.into() })
 }
 
 pub(super) fn decode_waiter(row: storage::WaiterRow, decimals: Decimals<'_>) -> Result<PoolRow, Corrupt> {

@@ -1,7 +1,7 @@
 //! Guarantees, waiters, victims and extended bookings: samples for the round trips, and their own tests.
 
 use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, Scheduled, WaitEnd};
-use quorate_ledger::hold::{HoldFlags, JobTerms, RunTime};
+use quorate_ledger::hold::{HoldFlags, HoldName, JobTerms, RunTime};
 use quorate_ledger::pool::{
     Borrowing, Cursor, Earmark, History, LaneHistory, Notice, NoticeCause, PoolRow, Preemptible, Progress,
     Retired, Scheduling, WaitTerms, Waiter,
@@ -51,6 +51,7 @@ fn terms() -> WaitTerms {
         commit: false,
         ttl_ms: Some(8),
         tags: tags(),
+        name: Some("ada".into()),
         run_ms: Some(7),
         acknowledge_within_ms: Some(6),
     }
@@ -157,7 +158,8 @@ fn grants() -> [Body; 3] {
     ]
     .map(|(hold, scheduling, queued)| {
         let mut body = Body::Reserved(Reserved { hold, ..reserved() });
-        body.itemization_mut().scheduled = Some(Scheduled { scheduling, flags: LASTING, job: JOB, queued });
+        body.itemization_mut().scheduled =
+            Some(Scheduled { scheduling, flags: LASTING, job: JOB, name: Some("ada".into()), queued });
         body
     })
 }
@@ -247,7 +249,12 @@ pub(super) fn rows() -> Vec<Row> {
         .chain([None, Some(notice)].map(preemptible))
         .chain(PROGRESS.map(|progress| PoolRow::Progress(SCOPE, progress)))
         .chain([LASTING, DEFERRED].map(|flags| PoolRow::Flags(3, flags)))
-        .chain([PoolRow::Job(3, JOB), history, retired])
+        .chain([
+            PoolRow::Job(3, JOB),
+            PoolRow::Name(3, HoldName { scope: SCOPE, text: "ada".into() }),
+            history,
+            retired,
+        ])
         .map(Row::Pool)
         .chain([Row::Account(
             SCOPE,

@@ -1,9 +1,10 @@
-//! Alternatives and run times, and the commands of a pool's operator.
+//! Alternatives, run times and names of holds, and the commands of a pool's operator.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Line, Mode, Reserve, check_duration};
+use crate::retry::Key;
 use crate::{HoldId, Malformed, Name, Path};
 
 /// The request's own lines included.
@@ -15,6 +16,7 @@ pub struct JobRequest {
     pub alternatives: Vec<Arc<[Line]>>,
     pub run_ms: Option<u64>,
     pub acknowledge_within_ms: Option<u64>,
+    pub name: Option<Arc<str>>,
 }
 
 impl Reserve {
@@ -25,6 +27,13 @@ impl Reserve {
         }
         for (field, span) in [("run_ms", job.run_ms), ("acknowledge_within_ms", job.acknowledge_within_ms)] {
             span.map_or(Ok(()), |span| check_duration(field, span))?;
+        }
+        if let Some(name) = &job.name {
+            Key::unhashed("name", name)?;
+            // The name then moves with its hold, and needs the same permissions.
+            if self.lines().iter().any(|line| line.scope != self.lines()[0].scope) {
+                return Err(Malformed::new("name", "is for a hold whose lines all have one scope"));
+            }
         }
         if job.alternatives.len() >= MAX_ALTERNATIVES {
             let problem =
@@ -52,6 +61,11 @@ impl Reserve {
         }
         self.job = Some(Box::new(job));
         Ok(self)
+    }
+
+    #[inline]
+    pub(crate) fn name(&self) -> Option<&Arc<str>> {
+        self.job.as_ref()?.name.as_ref()
     }
 
     /// Its own lines, and those of each alternative.

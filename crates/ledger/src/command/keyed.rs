@@ -1,9 +1,9 @@
 //! Commands that carry a key of the caller: their own idempotency key, or that of the hold they are about.
 
-use super::Command;
+use super::{Command, HoldRef};
 use crate::access::Identity;
 use crate::retry::{Key, KeyFingerprint};
-use crate::{HoldId, Malformed};
+use crate::{HoldId, Malformed, Path};
 
 /// A command under an idempotency key. Made by `codec::idempotency`, which knows how to hash.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,10 +31,12 @@ impl Keyed {
     }
 }
 
-/// A commit, release, renewal or resizing of the hold that was reserved under a key.
+/// A commit, release, renewal or resizing of the hold that was reserved under a key or a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ByHoldKey {
     key: Key,
+    /// With a scope, `key` is a name in it.
+    scope: Option<Path>,
     command: Command,
 }
 
@@ -42,10 +44,26 @@ impl ByHoldKey {
     /// The hold id in `command` must be 0.
     pub fn new(key: Key, mut command: Command) -> Result<Self, Malformed> {
         match hold_mut(&mut command) {
-            Some(0) => Ok(Self { key, command }),
+            Some(0) => Ok(Self { key, scope: None, command }),
             Some(_) => Err(Malformed::new("hold_key", "is given together with hold_id; give one of them")),
             None => Err(Malformed::new("hold_key", "is for commands on a hold")),
         }
+    }
+
+    #[doc(hidden)]
+    pub fn named(scope: Path, name: &str, command: Command) -> Result<Self, Malformed> {
+        let by_key = Self::new(Key::unhashed("hold_name", name)?, command)
+            .map_err(|error| Malformed::new("hold_name", error.problem))?;
+        Ok(Self { scope: Some(scope), ..by_key })
+    }
+
+    #[doc(hidden)]
+    pub fn scope(&self) -> Option<&Path> {
+        self.scope.as_ref()
+    }
+
+    pub(crate) fn hold(&self) -> HoldRef<'_> {
+        self.scope().map_or(HoldRef::Key(&self.key), |scope| HoldRef::Name(scope, &self.key))
     }
 
     /// The key of the reservation.
@@ -99,7 +117,7 @@ impl Command {
                 keyed.key.own(identity);
                 keyed.command.own_keys(identity);
             }
-            Self::ByHoldKey(by_key) => by_key.key.own(identity),
+            Self::ByHoldKey(by_key) if by_key.scope.is_none() => by_key.key.own(identity),
             Self::Batch(batch) => batch.commands.iter_mut().for_each(|command| command.own_keys(identity)),
             _ => {}
         }

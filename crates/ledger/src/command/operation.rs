@@ -88,6 +88,7 @@ pub(crate) struct Reservation<'a> {
 pub(crate) enum HoldRef<'a> {
     Id(HoldId),
     Key(&'a Key),
+    Name(&'a Path, &'a Key),
 }
 
 /// A change of an existing hold. Its [`HoldRef`] names the hold: the id within a command is 0 under a hold key.
@@ -120,7 +121,7 @@ impl Command {
             Self::Keyed(it) => return Operation { key: Some(it), ..it.command.operation() },
             Self::Conditional(it) => return Operation { condition: Some(it), ..it.command.operation() },
             Self::Forced(it) => return Operation { force: true, ..it.command().operation() },
-            Self::ByHoldKey(it) => return it.command().operation().on(HoldRef::Key(it.key())),
+            Self::ByHoldKey(it) => return it.command().operation().on(it.hold()),
             Self::Reserve(it) => Action::Reserve(Reservation::of(it)),
             Self::ReserveBooked(it) => {
                 Action::Reserve(Reservation { booking: Some(it.booking), ..Reservation::of(&it.reserve) })
@@ -229,7 +230,7 @@ impl<'a> Action<'a> {
         match self {
             Self::Reserve(reservation) => Subject::Lines(reservation.terms.lines()),
             Self::Settle(HoldRef::Id(id), _) => Subject::Hold(id),
-            Self::Settle(HoldRef::Key(key), _) => Subject::HoldKey(key),
+            Self::Settle(HoldRef::Key(key) | HoldRef::Name(_, key), _) => Subject::HoldKey(key),
             Self::Consume(Consume { lines, .. })
             | Self::Refund(Refund { lines, .. })
             | Self::CreateBooking(CreateBooking { lines, .. }) => Subject::Amounts(lines),

@@ -18,7 +18,12 @@ impl Command {
         let places =
             |lines: &[HoldAmount]| lines.iter().map(|it| (it.scope.clone(), it.resource.clone())).collect();
         let (lines, field): (Vec<_>, _) = match &mut self {
-            Self::Reserve(it) if it.job.is_some() => {
+            Self::Reserve(it)
+                if it
+                    .job
+                    .as_ref()
+                    .is_some_and(|job| job.run_ms.is_some() || !job.alternatives.is_empty()) =>
+            {
                 return Err(malformed("does not go with alternatives or a run time"));
             }
             Self::Reserve(it) if !it.commit && it.mode != Mode::Partial && !it.flags.any() => {

@@ -124,6 +124,7 @@ impl Command {
             Self::ApplyWithGrants(plan) => plan.plan().since(),
             Self::Forced(forced) if matches!(forced.command(), Self::ApplyTemplate(_)) => 14,
             Self::Forced(forced) => forced.command().since(),
+            Self::ByHoldKey(by_key) if by_key.scope().is_some() => 15,
             Self::ByHoldKey(by_key) => by_key.command().since(),
             Self::Keyed(keyed) => keyed.command().since(),
             Self::Batch(batch) => batch.commands().iter().map(Self::since).fold(OLDEST, Version::max),
@@ -186,7 +187,7 @@ impl Command {
             Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
             Self::Reserve(it) if it.cost.is_some() => ("a reported cost".to_owned(), self.since()),
             Self::Reserve(_) | Self::ReserveBooked(_) | Self::ReserveShared(_) if self.since() > 14 => {
-                ("an alternative, a run time or an acknowledgement".to_owned(), self.since())
+                ("a name, an alternative, a run time or an acknowledgement".to_owned(), self.since())
             }
             Self::SetQuota(_) | Self::PutTemplate(_) | Self::ApplyPlan(_) | Self::ApplyAndPrune(_)
                 if self.since() > 13 =>
@@ -219,6 +220,7 @@ impl Command {
             Self::Forced(forced) if forced.command().since() > 13 => {
                 return forced.command().upgrade_required(version);
             }
+            Self::ByHoldKey(it) if it.scope().is_some() => ("the name of a hold".to_owned(), self.since()),
             Self::ByHoldKey(by_key) if self.since() > 13 => {
                 return by_key.command().upgrade_required(version);
             }

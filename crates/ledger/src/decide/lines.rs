@@ -129,5 +129,6 @@ pub(crate) fn hold_named(state: &State, hold: HoldRef<'_>, now: LogTime) -> Resu
     match hold {
         HoldRef::Id(id) => Ok(id),
         HoldRef::Key(key) => state.hold_with_key(key, now),
+        HoldRef::Name(scope, name) => state.hold_with_name(scope, name.as_str(), now),
     }
 }

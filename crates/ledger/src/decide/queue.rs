@@ -6,7 +6,7 @@ use super::reserve::{self, held_lines};
 use super::{Context, Decided};
 use crate::command::{Line, Mode, Reservation, Reserve};
 use crate::event::{QueueChange, QueueEvent};
-use crate::hold::Origin;
+use crate::hold::{HOLD_NAME_TAKEN, Origin};
 use crate::outcome::Blocking;
 use crate::pool::{WaitTerms, Waiter};
 use crate::tree::Rule;
@@ -27,6 +27,7 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
     if wait_ms.is_none() && reserve.job.is_none() {
         return reserve::reserve(cx, reservation, None, true);
     }
+    check_name(cx, reserve)?;
     // A mistake in any alternative is told, even if another fits.
     let choices: Vec<_> = reserve.choices().map(|it| held_lines(cx.state, it)).collect::<Result<_, _>>()?;
     let decide =
@@ -55,6 +56,7 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
         commit: reserve.commit,
         ttl_ms: reserve.ttl_ms,
         tags,
+        name: reserve.name().cloned(),
         run_ms: reserve.job.as_ref().and_then(|job| job.run_ms),
         acknowledge_within_ms: reserve.job.as_ref().and_then(|job| job.acknowledge_within_ms),
     };
@@ -69,6 +71,20 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
             .collect(),
         change: QueueChange::Queued(terms),
     }))))
+}
+
+/// Before any limit, so that a full quota does not hide that the hold exists.
+fn check_name(cx: Context<'_>, reserve: &Reserve) -> Result<(), Rejection> {
+    let scope = &reserve.lines()[0].scope;
+    if let Some(name) = reserve.name()
+        && let Ok(id) = cx.state.hold_with_name(scope, name, cx.now)
+    {
+        return Err(refusal(
+            HOLD_NAME_TAKEN,
+            format!("hold {id} at {scope} has the name \"{name}\" until it ends"),
+        ));
+    }
+    Ok(())
 }
 
 /// The first alternative that fits with the fewest borrowing lines, or the rejection of each.

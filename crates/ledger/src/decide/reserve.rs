@@ -91,6 +91,7 @@ pub(crate) fn reserve(
         flags,
         scheduling,
         job,
+        name: waiter.map_or(terms.name(), |waiter| waiter.terms.name.as_ref()).cloned(),
         queued,
         reported,
         ..Decision::new(Body::Reserved(reserved), touched)

@@ -24,6 +24,7 @@ pub(crate) struct Decision {
     pub(crate) flags: HoldFlags,
     pub(crate) scheduling: Scheduling,
     pub(crate) job: Option<Box<JobTerms>>,
+    pub(crate) name: Option<Arc<str>>,
     /// When, and by whom, the waiter of a new hold was queued.
     pub(crate) queued: Option<(LogTime, Arc<str>)>,
     /// The bookings that a forced change of a limit breaks.
@@ -50,6 +51,7 @@ impl Decision {
             flags: HoldFlags::default(),
             scheduling: Scheduling::default(),
             job: None,
+            name: None,
             queued: None,
             broken: Vec::new(),
             actual_of: None,
@@ -74,6 +76,7 @@ impl Decision {
         let is_itemized = is_scheduled
             || flags.any()
             || self.job.is_some()
+            || self.name.is_some()
             || actual_of.is_some()
             || basis != Basis::Measured
             || self.refunded.is_some()
@@ -85,12 +88,8 @@ impl Decision {
             if is_itemized || !items.is_empty() {
                 let scheduling = if is_scheduled { self.scheduling } else { Scheduling::default() };
                 let job = self.job.as_deref().copied().unwrap_or_default();
-                let scheduled = (is_scheduled || flags.any() || job.any()).then_some(Scheduled {
-                    scheduling,
-                    flags,
-                    job,
-                    queued,
-                });
+                let scheduled = (is_scheduled || flags.any() || job.any() || self.name.is_some())
+                    .then_some(Scheduled { scheduling, flags, job, name: self.name.take(), queued });
                 let itemization = Itemization {
                     items,
                     actual_of,
@@ -124,6 +123,7 @@ pub(crate) struct FlatEvent<'a> {
     pub(crate) flags: HoldFlags,
     pub(crate) scheduling: Scheduling,
     pub(crate) job: Option<&'a JobTerms>,
+    pub(crate) name: Option<&'a Arc<str>>,
     pub(crate) queued_by: Option<&'a Arc<str>>,
     pub(crate) broken: &'a [BookingId],
     pub(crate) actual_of: Option<HoldId>,
@@ -154,6 +154,7 @@ impl Event {
             flags: scheduled.map(|it| it.flags).unwrap_or_default(),
             scheduling: scheduled.map(|it| it.scheduling).unwrap_or_default(),
             job: scheduled.map(|it| &it.job).filter(|job| job.any()),
+            name: scheduled.and_then(|it| it.name.as_ref()),
             queued_by: scheduled.and_then(|it| Some(&it.queued.as_ref()?.1)),
             broken: annotated.map_or(&[], |it| &it.broken),
             actual_of: itemization.and_then(|it| it.actual_of),

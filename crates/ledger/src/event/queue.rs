@@ -52,13 +52,14 @@ pub struct QueueScanned {
     pub progress: Progress,
 }
 
-/// The additions to a `Reserved` that is preemptible, has flags or job terms, or has waited. A `Renewed` can have job
-/// terms too.
+/// The additions to a `Reserved` that is preemptible, has flags, job terms or a name, or has waited. A `Renewed` can
+/// have job terms too.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Scheduled {
     pub scheduling: Scheduling,
     pub flags: HoldFlags,
     pub job: JobTerms,
+    pub name: Option<Arc<str>>,
     /// The time and the actor of a queued request.
     pub queued: Option<(LogTime, Arc<str>)>,
 }

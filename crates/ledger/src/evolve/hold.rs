@@ -1,11 +1,13 @@
 //! Folding what happens to holds.
 
+use std::sync::Arc;
+
 use quorate_base::planted::{Bug, planted};
 
 use crate::event::{EventLine, HoldAfter, Reserved};
-use crate::hold::{Closing, HoldLines, JobTerms, Unsettled};
+use crate::hold::{Closing, HoldLines, HoldName, JobTerms, Unsettled};
 use crate::money::{BookKey, BookRow};
-use crate::pool::PoolKey;
+use crate::pool::{PoolKey, PoolRow};
 use crate::state::{Row, RowKey};
 use crate::{FlatEvent, Hold, HoldId, HoldLine, HoldState, PackedHold, ResourceKind, ScopeId, State, rules};
 
@@ -30,7 +32,15 @@ impl State {
             self.write_book(BookRow::Markup(reserved.hold, reported.markup));
         }
         self.add_hold_key(reserved.hold, event);
+        self.name_hold(reserved.hold, &reserved.lines, event.name);
         self.count_overruns(&reserved.overruns);
+    }
+
+    #[inline]
+    pub(super) fn name_hold(&mut self, id: HoldId, lines: &[EventLine], name: Option<&Arc<str>>) {
+        if let Some((text, line)) = name.zip(lines.first()) {
+            self.write(Row::Pool(PoolRow::Name(id, HoldName { scope: line.scope, text: text.clone() })));
+        }
     }
 
     pub(super) fn commit(&mut self, id: HoldId, after: Option<&HoldAfter>, revision: u64) {
@@ -84,6 +94,9 @@ impl State {
 
     pub(crate) fn remember_closed(&mut self, id: HoldId, closed: HoldState, within: Option<ScopeId>) {
         self.erase(RowKey::HoldKey(id));
+        if self.hold_name(id).is_some() {
+            self.erase(RowKey::Pool(PoolKey::Name(id)));
+        }
         if let Some(forgotten) = self.holds.closed.next_forgotten() {
             self.mark(RowKey::Closed(forgotten));
             self.holds.closed.remove(forgotten);

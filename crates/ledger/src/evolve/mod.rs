@@ -340,6 +340,9 @@ impl State {
                 if *is_new && self.has(rules::NEW_LEDGER_SETTINGS) {
                     self.globals.settings.begin_new_ledger();
                 }
+                if *is_new && self.has(rules::TIERS_LIMIT_GPUS) {
+                    self.close_tiers_to_gpus();
+                }
                 self.watch_all_exhaustions();
             }
             Body::ClusterSettingsUpdated { settings, .. } => {

@@ -74,6 +74,9 @@ impl State {
             PoolRow::Preemptible(id, _) | PoolRow::Flags(id, _) | PoolRow::Job(id, _) => {
                 self.live_hold(*id).is_some()
             }
+            PoolRow::Name(id, name) => {
+                self.lines_named(*id).is_some_and(|lines| lines.iter().any(|line| line.scope == name.scope))
+            }
             PoolRow::Progress(root, _) => self.find_scope(*root).is_some(),
             PoolRow::History(scope, it) => {
                 self.find_scope(*scope).is_some() && is_known(&it.subtree) && is_known(&it.own)
@@ -101,6 +104,7 @@ impl State {
         match change {
             QueueChange::Queued(terms) => {
                 let signed = event.cause.request().expect("nothing is queued by time").2.clone();
+                self.name_hold(id, lines, terms.name.as_ref());
                 let lines = hold::lines(lines).to_vec();
                 let waiter = Waiter {
                     id,

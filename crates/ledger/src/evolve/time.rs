@@ -9,7 +9,7 @@ use crate::event::{EventLine, PriceListed};
 use crate::money::{Billing, COST, PriceEntry, PriceKey, row_number, with_step};
 use crate::pool::{BookedLine, Booking};
 use crate::state::{Row, RowKey};
-use crate::tree::{Metering, Template, Timing};
+use crate::tree::{Limit, Metering, Template, Terms, Timing};
 use crate::value::Every;
 use crate::{
     Body, Cause, FlatEvent, HoldId, HoldLine, HoldState, LogTime, Place, Policy, Quota, Rejection,
@@ -300,6 +300,21 @@ impl State {
                 *policy = Policy::with_timing(policy.limit, policy.terms().clone(), monthly);
             }
             self.put_template(&Arc::new(tier));
+        }
+    }
+
+    /// A tier that is silent about GPUs leaves its scope all those of the parent.
+    pub(crate) fn close_tiers_to_gpus(&mut self) {
+        let Some((gpus, _)) = self.catalogue().find(|(_, it)| it.name.as_str() == "concurrent_gpus") else {
+            return;
+        };
+        let small =
+            self.templates().filter(|it| it.version == 1 && matches!(it.name.as_str(), "free" | "developer"));
+        for mut tier in small.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
+            if let Err(at) = tier.quotas.binary_search_by_key(&gpus, |(id, _)| *id) {
+                tier.quotas.insert(at, (gpus, Policy::new(Limit::Amount(self.zero(gpus)), Terms::default())));
+                self.put_template(&Arc::new(tier));
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod index;
 mod job;
+mod names;
 mod packed;
 mod table;
 mod unsettled;
@@ -15,7 +16,7 @@ use crate::value::Rising;
 use crate::{Amount, Labels, LogTime, ResourceId, Revision, ScopeId};
 
 pub(crate) use self::table::*;
-pub use self::{index::*, job::*, packed::*, unsettled::*};
+pub use self::{index::*, job::*, names::*, packed::*, unsettled::*};
 
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;

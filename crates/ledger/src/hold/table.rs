@@ -5,7 +5,8 @@ use std::num::NonZeroU64;
 use std::sync::OnceLock;
 
 use super::{
-    ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, JobTerms, PackedHold, PlannedHold, UnsettledHolds,
+    ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, HoldNames, JobTerms, PackedHold, PlannedHold,
+    UnsettledHolds,
 };
 use crate::value::{MAX_DEPTH, Rising, set_entry};
 use crate::{LogTime, Place, Revision, Scope, ScopeId, Tree};
@@ -27,6 +28,7 @@ pub(crate) struct Holds {
     /// Only of the holds that have any.
     flags: BTreeMap<HoldId, HoldFlags>,
     pub(crate) jobs: BTreeMap<HoldId, JobTerms>,
+    pub(crate) names: HoldNames,
     /// The number of live leases; follows from the flags.
     leases: BTreeMap<Place, usize>,
 }

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::access::Identity;
-use crate::hold::{HoldFlags, JobTerms, Origin, Tags};
+use crate::hold::{HoldFlags, HoldName, JobTerms, Origin, Tags};
 use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId, Tree};
 
 pub use self::{booking::*, history::*};
@@ -42,6 +42,7 @@ pub struct WaitTerms {
     pub commit: bool,
     pub ttl_ms: Option<u64>,
     pub tags: Option<Arc<Tags>>,
+    pub name: Option<Arc<str>>,
     pub run_ms: Option<u64>,
     pub acknowledge_within_ms: Option<u64>,
 }
@@ -133,6 +134,7 @@ pub enum PoolKey {
     Progress(ScopeId),
     Flags(HoldId),
     Job(HoldId),
+    Name(HoldId),
     History(ScopeId),
     Retired(ScopeId),
 }
@@ -144,6 +146,7 @@ pub enum PoolRow {
     Progress(ScopeId, Progress),
     Flags(HoldId, HoldFlags),
     Job(HoldId, JobTerms),
+    Name(HoldId, HoldName),
     History(ScopeId, Arc<History>),
     Retired(ScopeId, Arc<Retired>),
 }
@@ -156,6 +159,7 @@ impl PoolRow {
             Self::Progress(root, _) => PoolKey::Progress(*root),
             Self::Flags(hold, _) => PoolKey::Flags(*hold),
             Self::Job(hold, _) => PoolKey::Job(*hold),
+            Self::Name(hold, _) => PoolKey::Name(*hold),
             Self::History(scope, _) => PoolKey::History(*scope),
             Self::Retired(root, _) => PoolKey::Retired(*root),
         }

@@ -105,6 +105,7 @@ impl Pool {
             PoolKey::Progress(root) => PoolRow::Progress(root, *self.progress.get(&root)?),
             PoolKey::Flags(id) => PoolRow::Flags(id, Some(holds.hold_flags(id)).filter(|flags| flags.any())?),
             PoolKey::Job(id) => PoolRow::Job(id, *holds.jobs.get(&id)?),
+            PoolKey::Name(id) => PoolRow::Name(id, holds.hold_name(id)?.clone()),
             PoolKey::History(scope) => PoolRow::History(scope, self.histories.get(&scope)?.clone()),
             PoolKey::Retired(root) => PoolRow::Retired(root, self.retired.get(&root)?.clone()),
         })
@@ -116,6 +117,7 @@ impl Pool {
             .chain(self.progress.iter().map(|(root, progress)| PoolRow::Progress(*root, *progress)))
             .chain(holds.flagged().map(|(id, flags)| PoolRow::Flags(id, flags)))
             .chain(holds.jobs.iter().map(|(id, terms)| PoolRow::Job(*id, *terms)))
+            .chain(holds.names.iter().map(|(id, name)| PoolRow::Name(*id, name.clone())))
             .chain(self.histories.iter().map(|(scope, history)| PoolRow::History(*scope, history.clone())))
             .chain(self.retired.iter().map(|(root, retired)| PoolRow::Retired(*root, retired.clone())))
     }
@@ -196,6 +198,7 @@ impl Pool {
             (_, Some(PoolRow::Progress(root, progress))) => drop(self.progress.insert(*root, *progress)),
             (_, Some(PoolRow::Flags(id, flags))) => holds.set_flags(*id, Some(*flags)),
             (_, Some(PoolRow::Job(id, terms))) => drop(holds.jobs.insert(*id, *terms)),
+            (_, Some(PoolRow::Name(id, name))) => holds.names.set(*id, Some(name)),
             (_, Some(PoolRow::History(scope, history))) => _ = self.histories.insert(*scope, history.clone()),
             (_, Some(PoolRow::Retired(root, retired))) => drop(self.retired.insert(*root, retired.clone())),
             (PoolKey::Preemptible(id), None) => drop(self.preemptible.remove(&id)),
@@ -203,6 +206,7 @@ impl Pool {
             (PoolKey::Progress(root), None) => drop(self.progress.remove(&root)),
             (PoolKey::Flags(id), None) => holds.set_flags(id, None),
             (PoolKey::Job(id), None) => drop(holds.jobs.remove(&id)),
+            (PoolKey::Name(id), None) => holds.names.set(id, None),
             (PoolKey::History(scope), None) => drop(self.histories.remove(&scope)),
             (PoolKey::Retired(root), None) => drop(self.retired.remove(&root)),
         }
@@ -223,7 +227,11 @@ impl Pool {
             }
             PoolRow::Waiter(waiter) => self.index_waiter(tree, waiter, is_in),
             PoolRow::History(scope, _) => drop(self.stale_queues.insert(*scope)),
-            PoolRow::Progress(..) | PoolRow::Flags(..) | PoolRow::Job(..) | PoolRow::Retired(..) => {}
+            PoolRow::Progress(..)
+            | PoolRow::Flags(..)
+            | PoolRow::Job(..)
+            | PoolRow::Name(..)
+            | PoolRow::Retired(..) => {}
         }
     }
 
@@ -450,7 +458,7 @@ impl PoolRow {
             }
             Self::Waiter(waiter) => Some(waiter.terms.deadline),
             Self::Job(_, terms) => terms.deadline(),
-            Self::Flags(..) | Self::History(..) | Self::Retired(..) => None,
+            Self::Flags(..) | Self::Name(..) | Self::History(..) | Self::Retired(..) => None,
             Self::Progress(_, progress) => {
                 progress.cursor.map(|cursor| cursor.moved_at).into_iter().chain(progress.retry_at).min()
             }

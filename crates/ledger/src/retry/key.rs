@@ -45,6 +45,11 @@ impl Key {
         Ok(Self { text: text.into(), hash })
     }
 
+    /// The name of a hold has the syntax of a key, and is found by its text.
+    pub(crate) fn unhashed(field: &str, text: &str) -> Result<Self, Malformed> {
+        Self::new(field, text, KeyHash::default())
+    }
+
     /// Makes it a key of one principal alone.
     #[doc(hidden)]
     pub fn own(&mut self, identity: &Identity<'_>) {

@@ -11,7 +11,7 @@ use crate::automation::{
     Assignment, AssignmentRule, Candidate, Condition, ConditionKey, Cursor, Monitor, Named, Notice,
     Notification, Placed, Scaler,
 };
-use crate::hold::{BookingId, HoldFlags, JobTerms, PlannedHold, Tag};
+use crate::hold::{BookingId, HoldFlags, HoldName, JobTerms, PlannedHold, Tag};
 use crate::money::{Billing, Credit, OldLot, PriceEntry, PriceKey, PriceStep};
 use crate::pool::{Booking, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
@@ -155,6 +155,9 @@ delegate! { #[doc(hidden)] impl:
     pub fn live_holds_from(id: HoldId) -> impl Iterator<Item = &PackedHold> = holds;
     pub fn hold_count(scope: ScopeId) -> isize = holds;
     pub fn job_terms(id: HoldId) -> JobTerms = holds;
+    pub fn hold_name(id: HoldId) -> Option<&HoldName> = holds;
+    pub fn hold_with_name(path: &Path, text: &str, now: LogTime) -> Result<HoldId, Rejection> = holds(tree);
+    pub fn awaits_sweep(id: HoldId, now: LogTime) -> bool = holds;
     pub fn hold_flags(id: HoldId) -> HoldFlags = holds;
     pub fn holds_maybe_tagged<'a>(tag: Tag<'_>, from: HoldId)
         -> impl Iterator<Item = &'a PackedHold> + use<'a> = holds;

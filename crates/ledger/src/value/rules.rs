@@ -85,6 +85,8 @@ pub const ARCHIVE_RECORDS: Since = Since(15);
 pub(crate) const BOOKED_AUTO_CREATE: Since = Since(15);
 /// Conditions, schedule ids and template versions of a lost history are refused.
 pub const EPOCH_FENCES: Since = Since(15);
+/// In a new ledger, the tiers below `startup` have no GPUs.
+pub(crate) const TIERS_LIMIT_GPUS: Since = Since(15);
 /// The one admission cuts every partial reserve.
 pub(crate) const UNIFORM_PARTIALS: Since = Since(15);
 /// The accruals below a credit are charged before it starts or expires.

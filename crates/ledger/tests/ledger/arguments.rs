@@ -79,6 +79,7 @@ impl Arguments {
             "named",
             "key",
             "hold_key",
+            "hold_name",
             "if_unchanged",
             "if_hold",
             "if_key",

@@ -97,7 +97,7 @@
 //! that made the id is off). For a batch or a plan they stand at its `end`. With `named=NAME` the
 //! hold, booking or schedule that is made can be named so later, instead of by its number. With `preview`
 //! before it, a command is only looked at. `key=TEXT` is an idempotency key; `hold_key=TEXT` names a
-//! hold whose number is given as 0.
+//! hold whose number is given as 0, as does `hold_name=PATH@TEXT` for one that was reserved with `name=TEXT`.
 //!
 //! # Commands of the script
 //!
@@ -132,6 +132,7 @@ mod check;
 mod coverage;
 mod driver;
 mod escalation;
+mod hold_names;
 mod increases;
 mod journal;
 mod label_caps;
@@ -244,6 +245,8 @@ scripts! {
     the_largest_holders_are_known: "holders",
     the_oldest_events_are_let_go: "compact",
     a_repeat_under_a_key_gets_the_first_outcome: "keys",
+    a_name_belongs_to_its_scope_until_its_hold_ends: "hold_names",
+    the_small_tiers_of_a_new_ledger_have_no_gpus: "tier_gpus",
     a_key_names_its_hold_while_that_lives: "hold_keys",
     a_full_table_refuses_new_keys_and_forgets_none_early: "key_table",
     the_cluster_version_only_rises: "upgrade",

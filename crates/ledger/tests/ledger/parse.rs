@@ -67,6 +67,11 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                             .into(),
                     );
                 }
+                if let Some((scope, name)) = arguments.key("hold_name").and_then(|text| text.split_once('@'))
+                {
+                    let scope = quorate_codec::command::path("hold_scope", scope)?;
+                    return Ok(Command::ByHoldKey(command::ByHoldKey::named(scope, name, command)?.into()));
+                }
                 let Some(key) = arguments.key("hold_key") else { return Ok(command) };
                 Ok(Command::ByHoldKey(Box::new(command::ByHoldKey::new(
                     idempotency::key("hold_key", key)?,
@@ -477,6 +482,7 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         "or",
         "for",
         "acknowledge_within",
+        "name",
     ])?;
     let alternatives = arguments.keys().filter(|(key, _)| *key == "or");
     let alternatives =
@@ -484,6 +490,7 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
     let job = command::JobRequest {
         alternatives: alternatives.collect::<Result<_>>()?,
         run_ms: arguments.duration("for")?,
+        name: arguments.key("name").map(Into::into),
         acknowledge_within_ms: arguments.duration("acknowledge_within")?,
     };
     let booking = arguments.number("booking")?;

@@ -31,6 +31,7 @@ fn test(field: &FieldDescriptor) -> Option<&'static str> {
         (Kind::String, name) if matches!(name, "resource" | "resources") || is_resource_name => {
             Some("is_it(Named::Resource(value))")
         }
+        (Kind::String, "hold_scope") => Some("!value.is_empty() && is_it(Named::Scope(value))"),
         (Kind::Uint64, "hold_id") => Some("is_it(Named::Hold(*value))"),
         _ => nested(field).map(|_| "value.any(is_it)"),
     }

@@ -30,8 +30,8 @@ fn commands(fields: &[FieldDescriptor]) -> String {
         )
     };
     let (request_id, validate_only) = (accessor("request_id", "String"), accessor("validate_only", "bool"));
-    let (key, hold_key) = (accessor("key", "String"), accessor("hold_key", "String"));
-    let methods = [field_name(fields), request_id, validate_only, key, hold_key].join("\n");
+    let texts = lines(["key", "hold_key", "hold_name", "hold_scope"], |name| accessor(name, "String"));
+    let methods = [field_name(fields), request_id, validate_only, texts].join("\n");
     format!("#[allow(dead_code)] impl v1::batch_command::Command {{\n{methods}\n}}\n{}", keys(fields))
 }
 

@@ -25,10 +25,11 @@ pub fn generate(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
 /// An expression that visits `value`, one value of a field; `None` if the field holds no such text.
 fn visit(field: &FieldDescriptor) -> Option<String> {
     let kind = match (field.kind(), field.name()) {
-        (Kind::String, "scope" | "scopes" | "path" | "from" | "to" | "roots") => "Path",
+        (Kind::String, "scope" | "scopes" | "path" | "from" | "to" | "roots" | "hold_scope") => "Path",
         (
             Kind::String,
-            "resource" | "resources" | "into" | "template" | "name" | "actor" | "pattern" | "selector",
+            "resource" | "resources" | "into" | "template" | "name" | "hold_name" | "actor" | "pattern"
+            | "selector",
         ) => "Name",
         (Kind::String, "job" | "consumer" | "unit") => "Tag",
         (Kind::String, "reason" | "description" | "purpose") => "Prose",

@@ -146,6 +146,11 @@ impl Service {
         if !replayed.is_empty() {
             Box::pin(self.restore_charges(replayed, caller)).await;
         }
+        let replays: Vec<_> =
+            decided.iter_mut().flatten().filter_map(charged::replayed).map(|it| it.1).collect();
+        if !replays.is_empty() {
+            Box::pin(self.catch_up_for_replays(replays, caller)).await;
+        }
         if caller.sight.confined().is_some() {
             decided.iter_mut().flatten().for_each(|outcome| caller.sight.verdict(&mut outcome.verdict));
         }
@@ -200,7 +205,10 @@ impl Service {
                 ))
             });
             match done {
-                Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
+                Ok((shape, mut done)) => {
+                    self.find_ended_holds(&mut done);
+                    results.add_done(tag, shape, done, bytes);
+                }
                 Err(failure) if holders > 0 && explained < MAX_EXPLAINED => {
                     explained += 1;
                     results.add(&response::not_done(
@@ -538,7 +546,7 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
     let Command::Batch(commands) = command.unkeyed() else {
         unreachable!("a batch decodes to a batch");
     };
-    let CommandResult { grant, revision, replayed, preview, mut name_warnings, .. } = done;
+    let CommandResult { grant, revision, replayed, ended_holds, preview, mut name_warnings, .. } = done;
     let parts = &grant.details().parts;
     assert_eq!(parts.len(), asked.len(), "every command of a batch is a part");
     let is_preview = preview.is_some();
@@ -551,6 +559,7 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
             // Rules react to the whole batch, which has no field for their notes.
             done.grant = done.grant.with_notes([part.notes(), grant.notes()].concat());
         }
+        done.ended_holds.extend(super::ended::hold_of(part).filter(|id| ended_holds.contains(id)));
         done.preview = is_preview.then(Box::default);
         done.name_warnings = name_warnings.take(position);
         response::done(asked.tag, response::shape(command), done, share(parts.len()))

@@ -31,6 +31,8 @@ pub(super) struct CommandResult {
     pub grant: Grant,
     pub revision: Revision,
     pub replayed: bool,
+    /// Of a replay: its holds that have ended since.
+    pub ended_holds: Vec<ledger::HoldId>,
     /// Of a command that was only looked at.
     pub preview: Option<Box<Preview>>,
     /// How many bytes its warnings may take.
@@ -46,6 +48,7 @@ impl CommandResult {
             grant,
             revision,
             replayed,
+            ended_holds: Vec::new(),
             preview: None,
             warning_bytes: MAX_WARNINGS,
             name_warnings: NameWarnings::default(),
@@ -132,6 +135,10 @@ impl Service {
         let mut done = result(self.propose_for(caller, request).await?)?;
         if done.replayed && has_charge {
             Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller)).await;
+        }
+        if done.replayed {
+            Box::pin(self.catch_up_for_replays(vec![&mut done.grant], caller)).await;
+            self.find_ended_holds(&mut done);
         }
         if !done.replayed && matches!(done.grant.what, Granted::Waiting { .. }) {
             Box::pin(self.advise_waiter(&mut done.grant, done.revision, caller.deadline)).await;
@@ -235,6 +242,7 @@ impl Service {
             lookup.check(Some(rejection))?;
         }
         let mut done = seen?;
+        self.find_ended_holds(&mut done);
         if done.replayed && has_charge(&request.command) {
             Box::pin(self.restore_charges(vec![(done.revision, &mut done.grant)], caller)).await;
         }
@@ -335,15 +343,19 @@ pub(super) fn holders_asked(message: &Message) -> usize {
 pub(super) struct Asking {
     hold_id: ledger::HoldId,
     hold_key: String,
+    hold_name: Option<Box<(ledger::Path, String)>>,
     pub(super) labels: Labels,
 }
 
 impl Asking {
     pub(super) fn of(message: &Message) -> Self {
         match message {
-            Message::Renew(v1::RenewRequest { hold_id, hold_key, .. })
-            | Message::Commit(v1::CommitRequest { hold_id, hold_key, .. }) => {
-                Self { hold_id: *hold_id, hold_key: hold_key.clone(), ..Self::default() }
+            Message::Renew(v1::RenewRequest { hold_id, hold_key, hold_scope, hold_name, .. })
+            | Message::Commit(v1::CommitRequest { hold_id, hold_key, hold_scope, hold_name, .. }) => {
+                let scope =
+                    quorate_codec::idempotency::scope_of_name(hold_scope, hold_name, hold_key).ok().flatten();
+                let hold_name = scope.map(|scope| Box::new((scope, hold_name.clone())));
+                Self { hold_id: *hold_id, hold_key: hold_key.clone(), hold_name, ..Self::default() }
             }
             Message::Reserve(v1::ReserveRequest { labels, .. })
             | Message::Consume(v1::ConsumeRequest { labels, .. })
@@ -365,7 +377,11 @@ impl Asking {
             key.own(&caller.session.identity());
             state.live_hold(state.hold_with_key(&key, state.time()).ok()?)
         };
-        state.live_hold(self.hold_id).or_else(by_key)
+        let by_name = || {
+            let (scope, name) = self.hold_name.as_deref()?;
+            state.live_hold(state.hold_with_name(scope, name, state.time()).ok()?)
+        };
+        state.live_hold(self.hold_id).or_else(by_key).or_else(by_name)
     }
 }
 

@@ -5,6 +5,7 @@
 use quorate_base::panics::Panicked;
 use quorate_codec::rejection;
 use quorate_describe as describe;
+use quorate_ledger::hold::{HOLD_NAME_TAKEN, UNKNOWN_HOLD_NAME};
 use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CHARGE, UNKNOWN_CREDIT};
 use quorate_ledger::pool::UNKNOWN_BOOKING;
 use quorate_ledger::retry::{KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
@@ -130,8 +131,8 @@ impl Failure {
     /// The whole message of a rejection; `None` when there is none.
     pub(crate) fn rejection(&self) -> Option<v1::Rejection> {
         let (rejection, holders) = match self {
-            Self::Malformed(error) => return Some(rejection::encode(&Rejection::Malformed(error.clone()))),
-            Self::Rejected { rejection, holders, .. } => (rejection, holders),
+            Self::Malformed(error) => (&Rejection::Malformed(error.clone()), &[][..]),
+            Self::Rejected { rejection, holders, .. } => (&**rejection, &holders[..]),
             Self::Failed(_)
             | Self::NoEvents(_)
             | Self::PositionLost { .. }
@@ -148,6 +149,7 @@ impl Failure {
                 (blocking.booked_at_ms, blocking.booking_ids) = holders.booked.clone();
             }
         }
+        reword_times(&mut message);
         Some(message)
     }
 
@@ -158,7 +160,7 @@ impl Failure {
                 let rejection = rejection::encode(&Rejection::Malformed(error.clone()));
                 (Code::InvalidArgument, MALFORMED, describe::sentence(&rejection))
             }
-            Self::Rejected { rejection, holders, .. } => {
+            Self::Rejected { rejection, holders, replayed, .. } => {
                 let mut message = rejection::encode(rejection);
                 if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
                     for (blocking, explanation) in denied.blocking.iter_mut().zip(holders) {
@@ -168,7 +170,9 @@ impl Failure {
                 }
                 // Text is longer than the message that it describes, so the rest would be cut anyway.
                 rejection::shorten(&mut message, characters);
-                (code(rejection), reason(rejection), describe::sentence(&message))
+                let replay = replayed.then(|| describe::replayed_denial(&message)).flatten();
+                let text = replay.map_or_else(|| describe::sentence(&message), |lines| lines.join("; "));
+                (code(rejection), reason(rejection), text)
             }
             Self::Failed(error) | Self::NoEvents(NoEvents::Failed(error)) => {
                 (error.kind.code(), failure_reason(error), error.problem.clone())
@@ -188,6 +192,19 @@ impl Failure {
             }
         };
         ErrorDetail { code, reason, message: truncate(&describe::escape::lines(&message), characters) }
+    }
+}
+
+/// Events keep the milliseconds, since they must verify.
+fn reword_times(rejection: &mut v1::Rejection) {
+    match &mut rejection.reason {
+        Some(v1::rejection::Reason::Malformed(it)) => {
+            it.problem = describe::with_readable_times(&it.field, &it.problem);
+        }
+        Some(v1::rejection::Reason::PartFailed(part)) => {
+            part.rejection.iter_mut().for_each(|it| reword_times(it));
+        }
+        _ => {}
     }
 }
 
@@ -224,7 +241,7 @@ fn code(rejection: &Rejection) -> Code {
             Code::PermissionDenied
         }
         Rejection::PreconditionFailed { reason, .. }
-            if matches!(&**reason, access::API_KEY_EXISTS | CREDIT_EXISTS) =>
+            if matches!(&**reason, access::API_KEY_EXISTS | CREDIT_EXISTS | HOLD_NAME_TAKEN) =>
         {
             Code::AlreadyExists
         }
@@ -232,6 +249,7 @@ fn code(rejection: &Rejection) -> Code {
             if matches!(
                 &**reason,
                 UNKNOWN_HOLD_KEY
+                    | UNKNOWN_HOLD_NAME
                     | UNKNOWN_BOOKING
                     | UNKNOWN_INCREASE
                     | UNKNOWN_CREDIT

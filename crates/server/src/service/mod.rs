@@ -13,7 +13,7 @@
 //! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
 //! | `command`, `response` | one ledger command, decided or as a dry run; its response |
 //! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
-//! | `charged` | the charge of a replayed answer |
+//! | `charged`, `ended` | the charge of a replayed answer; whether its hold has ended |
 //! | `identity` | request ids for commands that come without one |
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
@@ -55,6 +55,7 @@ mod command;
 mod cost;
 mod cost_projection;
 mod credits;
+mod ended;
 mod envoy;
 mod events;
 mod export;

@@ -77,8 +77,22 @@ impl Filter {
 }
 
 /// The id of the hold that a request names. Another tenant's is unknown.
-pub(super) fn visible_hold(state: &State, caller: &Caller, id: HoldId, key: &str) -> Result<HoldId, Failure> {
+pub(super) fn visible_hold(
+    state: &State,
+    caller: &Caller,
+    id: HoldId,
+    [key, scope, name]: [&str; 3],
+) -> Result<HoldId, Failure> {
     let unknown = |rejection| Failure::not_found(rejection, state.revision());
+    if let Some(scope) = quorate_codec::idempotency::scope_of_name(scope, name, key)? {
+        return if id != 0 {
+            Err(Malformed::new("hold_name", "is given together with hold_id; give one of them").into())
+        } else if caller.sight.sees(scope.as_str()) {
+            state.hold_with_name(&scope, name, state.time()).map_err(unknown)
+        } else {
+            Err(unknown(Rejection::UnknownScopes(vec![scope])))
+        };
+    }
     let id = match (id, key) {
         (id, "") => id,
         (0, key) => {
@@ -183,7 +197,12 @@ impl Service {
     ) -> Result<v1::GetHoldResponse, Failure> {
         let state = self.view(caller, request.read).await?;
         let revision = state.revision();
-        let id = visible_hold(&state, caller, request.hold_id, &request.hold_key)?;
+        let id = visible_hold(
+            &state,
+            caller,
+            request.hold_id,
+            [&request.hold_key, &request.hold_scope, &request.hold_name],
+        )?;
         let hold = match (state.live_hold(id), state.waiter(id), state.closing(id)) {
             (Some(hold), ..) => caller.sight.hold(view::live_hold(&state, hold)),
             (_, Some(waiter), _) => caller.sight.hold(view::waiter(&state, waiter)),

@@ -141,7 +141,12 @@ impl Service {
     ) -> Result<v1::ExplainWaiterResponse, Failure> {
         let (state, now) = self.view_and_time(caller, request.read).await?;
         let (sight, revision) = (&caller.sight, state.revision());
-        let id = visible_hold(&state, caller, request.hold_id, &request.hold_key)?;
+        let id = visible_hold(
+            &state,
+            caller,
+            request.hold_id,
+            [&request.hold_key, &request.hold_scope, &request.hold_name],
+        )?;
         let waiter = state.waiter(id).ok_or_else(|| Failure::not_found(not_waiting(&state, id), revision))?;
         // Its obstacle would name the scopes of its other lines.
         if !waiter.lines.iter().all(|line| sight.sees(state.scope(line.scope).path.as_str())) {

@@ -109,17 +109,7 @@ impl From<CommandResult> for v1::ReserveResponse {
             _ if granted.is_empty() => (v1::Outcome::Granted, 0),
             _ => (v1::Outcome::Partial, 0),
         };
-        let hold_id = match done.grant.what {
-            Granted::Hold { hold, .. }
-            | Granted::Waiting { hold, .. }
-            | Granted::Lease { hold, .. }
-            | Granted::Alternative { hold, .. }
-                if done.preview.is_none() =>
-            {
-                hold
-            }
-            _ => 0,
-        };
+        let hold_id = super::ended::hold_of(&done.grant).filter(|_| done.preview.is_none()).unwrap_or(0);
         let (warnings, warnings_omitted) = done.warnings();
         Self {
             hold_id,
@@ -133,6 +123,7 @@ impl From<CommandResult> for v1::ReserveResponse {
             notes: done.notes(),
             revision: done.revision,
             replayed: done.replayed,
+            hold_ended: !done.ended_holds.is_empty(),
             outcome: outcome.into(),
             granted: granted.iter().map(|amount| number::write(*amount)).collect(),
             expires_at_ms: done.expires_at_ms(),

@@ -545,7 +545,7 @@ async fn an_exported_plan_changes_nothing_and_its_difference_is_told() {
         ..Default::default()
     };
     let applied = bench.quotas.apply_template(apply).await.expect("applied").into_inner();
-    assert_eq!((applied.template_version, applied.changed), (1, 5));
+    assert_eq!((applied.template_version, applied.changed), (1, 6));
     let drift = v1::GetDriftRequest::default();
     assert_eq!(bench.quotas.get_drift(drift.clone()).await.expect("drift").into_inner().drifts, []);
     let mut plan = {

@@ -46,7 +46,7 @@ impl Scheduler {
                 PoolKey::Preemptible(id) => run.end_notice(id),
                 PoolKey::Waiter(id) => run.change(id, QueueChange::Dequeued(WaitEnd::TimedOut)),
                 PoolKey::Progress(root) => roots.push(root),
-                PoolKey::Flags(_) | PoolKey::History(_) | PoolKey::Retired(_) => {
+                PoolKey::Flags(_) | PoolKey::Name(_) | PoolKey::History(_) | PoolKey::Retired(_) => {
                     unreachable!("they have no deadline")
                 }
             }

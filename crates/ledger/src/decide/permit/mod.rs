@@ -50,6 +50,9 @@ impl<'a> Permit<'a> {
         &Operation { mut action, condition, force, .. }: &Operation<'_>,
     ) -> Allowed {
         if let Action::Settle(hold, _) = &mut action {
+            if let HoldRef::Name(scope, _) = *hold {
+                self.sees(std::iter::once(scope))?;
+            }
             let Ok(id) = hold_named(self.state, *hold, self.now) else { return self.action(action) };
             *hold = HoldRef::Id(id);
         }
@@ -76,6 +79,10 @@ impl<'a> Permit<'a> {
             Action::Settle(HoldRef::Key(_), settlement) => {
                 self.whole(Permission::Settle, "hold", std::iter::empty())?;
                 // The rejection is recorded, and would stand among the events of the scopes that it names.
+                self.sees(settlement.lines().iter().map(|line| &line.scope))
+            }
+            Action::Settle(HoldRef::Name(scope, _), settlement) => {
+                self.at(Permission::Settle, std::iter::once(scope))?;
                 self.sees(settlement.lines().iter().map(|line| &line.scope))
             }
             Action::Consume(consume) => self.consume(consume),

@@ -6,6 +6,7 @@ use std::slice::from_ref;
 use super::report::Shift;
 use super::{Replay, queue};
 use crate::command::{Action, Batch, Line, Release, Reservation, Reserve, Subject, hold_mut};
+use crate::decide::lines::hold_named;
 use crate::decide::quota_name;
 use crate::event::QueueChange;
 use crate::outcome::Verdict;
@@ -95,7 +96,8 @@ impl Replay {
     ) {
         // An id that names nothing in fact may name something else in the fork.
         let is_replayable = |command: &Command| is_use(command) && self.names_what_exists(command);
-        if !self.is_up_to_limits(rejection)
+        if self.overlay.keeps_refusals
+            || !self.is_up_to_limits(rejection)
             || !commands.iter().all(is_replayable)
             || !commands.iter().any(is_demand)
         {
@@ -192,17 +194,17 @@ impl Replay {
         match &mut command {
             Command::ByHoldKey(by_key) => {
                 let hold =
-                    hold_of(event).or_else(|| self.actual.hold_with_key(by_key.key(), event.time).ok())?;
+                    hold_of(event).or_else(|| hold_named(&self.actual, by_key.hold(), event.time).ok())?;
                 return self.translated(&by_key.on(hold), event);
             }
-            Command::Reserve(reserve) => drop_sequences(reserve),
+            Command::Reserve(reserve) => drop_preconditions(reserve),
             Command::ReserveShared(shared) => {
-                drop_sequences(&mut shared.reserve);
+                drop_preconditions(&mut shared.reserve);
                 // Its client would have acknowledged a grant at any other time too.
                 shared.reserve.job.iter_mut().for_each(|job| job.acknowledge_within_ms = None);
             }
             Command::ReserveBooked(booked) => {
-                drop_sequences(&mut booked.reserve);
+                drop_preconditions(&mut booked.reserve);
                 booked.booking = self.id_in_fork(booked.booking)?;
             }
             Command::ReportLease(report) => {
@@ -250,8 +252,9 @@ fn parts_of<'a>(request: &Request, grant: &'a Grant) -> &'a [Grant] {
     if is_batch(request) { &grant.details().parts } else { from_ref(grant) }
 }
 
-/// The preconditions were met, and the fork numbers sequences differently.
-fn drop_sequences(reserve: &mut Reserve) {
+/// The preconditions were met, and the fork numbers sequences differently. A newly admitted hold would keep its name.
+fn drop_preconditions(reserve: &mut Reserve) {
+    reserve.job.iter_mut().for_each(|job| job.name = None);
     if reserve.lines().iter().any(|line| line.if_sequence.is_some()) {
         let lines: Vec<_> =
             reserve.lines().iter().map(|line| Line { if_sequence: None, ..line.clone() }).collect();

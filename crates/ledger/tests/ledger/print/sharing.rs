@@ -47,6 +47,7 @@ pub fn scheduled(body: &Body, hold: HoldId) -> String {
                 (scheduled.job.alternative > 0)
                     .then(|| format!(", alternative {}", scheduled.job.alternative)),
                 scheduled.job.acknowledge_by.map(|by| format!(", to be acknowledged by {}", time(by))),
+                scheduled.name.as_ref().map(|name| format!(", named {name}")),
                 waiter,
             ]
             .into_iter()

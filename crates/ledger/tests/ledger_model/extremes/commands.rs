@@ -182,7 +182,13 @@ kinds! { d;
     };
     ByHoldKey, 2 => {
         let inner = [Command::Commit(command::Commit::all(0)), Command::Release(command::Release::all(0))];
-        command::ByHoldKey::new(idempotency::key("key", &d.key()).ok()?, d.pick(&inner)).ok()?.into()
+        let state = d.state;
+        let named = state.live_holds_from(0).find_map(|hold| state.hold_name(hold.id)).filter(|_| d.chance(50));
+        let by_key = match named {
+            Some(name) => command::ByHoldKey::named(state.scope(name.scope).path.clone(), &name.text, d.pick(&inner)),
+            None => command::ByHoldKey::new(idempotency::key("key", &d.key()).ok()?, d.pick(&inner)),
+        };
+        by_key.ok()?.into()
     };
     Keyed, 6 => {
         let inner = if d.chance(50) { Command::Reserve(d.reserve()?) } else { d.command()? };
@@ -362,6 +368,7 @@ impl Draw<'_> {
         });
         let job = command::JobRequest {
             alternatives: Vec::from_iter(other),
+            name: self.maybe(percent, Self::key).filter(|_| reserve.lines().len() == 1).map(Into::into),
             run_ms: self.maybe(percent, Self::duration),
             acknowledge_within_ms: wait_ms.and(self.maybe(percent, Self::duration)),
         };

@@ -112,7 +112,8 @@ fn status(failure: &Failure, budget: Budget) -> Status {
 }
 
 fn bad_request(error: &Malformed, budget: Budget) -> ErrorDetails {
-    ErrorDetails::with_bad_request_violation(&error.field, truncate(&error.problem, budget.characters))
+    let problem = quorate_describe::with_readable_times(&error.field, &error.problem);
+    ErrorDetails::with_bad_request_violation(&error.field, truncate(&problem, budget.characters))
 }
 
 fn retry_after(error: &Error) -> Option<Duration> {

@@ -71,7 +71,8 @@ impl Problem {
             "VERSION_MISMATCH" | "TEMPLATE_VERSION_MISMATCH" if has_precondition => {
                 self.status = StatusCode::PRECONDITION_FAILED;
             }
-            "DENIED" => {
+            // A retry under the same key would get the same denial after any wait.
+            "DENIED" if !self.is_replayed() => {
                 let fits_at = self.message.rejection.as_ref().and_then(fits_at_ms);
                 self.retry_after = fits_at.map(|ms| Duration::from_millis(ms.saturating_sub(now_ms)));
             }

@@ -109,7 +109,7 @@ fn operation(route: &Route, first: &Route, schemas: &mut Schemas) -> Value {
     let (rpc, request) = (&route.rpc, route.rpc.input());
     let (description, example) = comments::of_rpc(rpc);
     let suffix =
-        route.variables.first().filter(|_| route.is_additional).map(|field| format!("By_{}", field.name()));
+        route.variables.last().filter(|_| route.is_additional).map(|field| format!("By_{}", field.name()));
     let mut all: Vec<_> = route
         .variables
         .iter()

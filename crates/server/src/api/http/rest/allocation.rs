@@ -48,6 +48,7 @@ pub(super) async fn create(call: Call) -> Answer {
         if_unchanged: None,
         alternatives: asked.alternatives,
         run_ms: asked.run_ms,
+        name: asked.name.clone(),
         acknowledge_within_ms: None,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
@@ -66,6 +67,8 @@ pub(super) async fn create(call: Call) -> Answer {
         granted: granted.granted,
         warnings: granted.warnings,
         replayed: granted.replayed,
+        hold_ended: granted.hold_ended,
+        name: asked.name,
         revision: granted.revision,
         notes: granted.notes,
         deadline_ms: granted.deadline_ms,
@@ -87,6 +90,7 @@ pub(super) async fn read(call: Call) -> Answer {
         state,
         lines,
         job,
+        name,
         expires_at_ms,
         deadline_ms,
         notice_ends_at_ms,
@@ -102,6 +106,7 @@ pub(super) async fn read(call: Call) -> Answer {
         state,
         lines,
         job,
+        name,
         expires_at_ms,
         deadline_ms,
         notice_ends_at_ms,
