@@ -19,7 +19,7 @@ export function Effects({ answer: { would_write, would_write_omitted } }: { answ
   if (events.length + omitted === 0) return <p>Nothing would change.</p>;
   return (
     <>
-      <ul class="effects">
+      <ul class="effects" tabIndex={0}>
         {events.slice(0, MAX_SHOWN).map((event, index) => (
           <li key={index}>
             <strong>{labelOf(event)[0]}</strong> <Summary event={event} />

@@ -12,7 +12,7 @@ export function Copyable({ label, text }: { label: string; text: string }) {
           {copied === text ? "Copied" : "Copy"}
         </button>
       )}
-      <pre>{text}</pre>
+      <pre tabIndex={0}>{text}</pre>
     </section>
   );
 }

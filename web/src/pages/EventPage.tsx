@@ -50,7 +50,7 @@ function Details({ event }: { event: Event }) {
         />
         <details class="padded">
           <summary>JSON</summary>
-          <pre>{JSON.stringify(event, null, 2)}</pre>
+          <pre tabIndex={0}>{JSON.stringify(event, null, 2)}</pre>
         </details>
       </Card>
     </>

@@ -132,6 +132,8 @@ export function EventsPage() {
         {hasAuth() && <Filter name="principal" label="Principal" placeholder="Anybody" />}
         <Filter name="actor" label={hasAuth() ? "On behalf of" : "Actor"} placeholder="Anybody" />
         <Filter name="hold_id" label="Hold" placeholder="Any" />
+      </div>
+      <div class="fields filters">
         <TimeFilter name="from" label="From" />
         <TimeFilter name="to" label="Before" />
       </div>

@@ -49,7 +49,7 @@ export function Prices({ scope }: { scope: string }) {
   return (
     <Card title="Prices" aside={maySet && actions}>
       <div class="fields filters padded">
-        <Filter name="price" label="Search prices" placeholder="A resource, a model or a scope" />
+        <Filter name="price" label="Search prices" placeholder="Resource, model or scope" />
       </div>
       <List query={list} empty={search ? "No price matches." : "Nothing has a price."}>
         {(items) => (
