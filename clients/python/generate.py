@@ -13,7 +13,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSe
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 # These reads are POST routes because they have a body.
-POSTED_READS = {"Check", "CheckAllocation", "CheckPlacement", "GetWhatIf"}
+POSTED_READS = {"Check", "CheckAllocation", "CheckPlacement", "GetStandingLink", "GetWhatIf"}
 
 
 def compile_protos(protos: Path, source: Path) -> list[FileDescriptorProto]:

@@ -159,6 +159,7 @@ def valid_request(url, tenant, operation):
         "ListQueue": {"scope": root},
         "ExtendBooking": {"end": "2040-01-03T00:00:00Z"},
         "GetUsage": {"scope": root},
+        "GetStanding": {"scope": root},
         "GetDenials": {"scope": root},
         "GetDrift": {"scope": root},
         "GetAssignment": {"scope": f"{root}/ml"},

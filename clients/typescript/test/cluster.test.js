@@ -52,6 +52,19 @@ describe("three real nodes", () => {
     assert.notEqual((await reserve("ada")).holdId, first.holdId);
   });
 
+  test("a gateway explains a denial, and links its customer to the standing", async (t) => {
+    const line = { scope: "standing", resource: "cost_usd", amount: "7" };
+    await cluster.command("quota standing cost_usd 10");
+    const gateway = cluster.client(t, { token: (await cluster.command("gateway standing")).token });
+    await gateway.ledger.consume({ lines: [line] });
+    const [{ blocked, available }] = (await gateway.query.getStanding(line)).quotas;
+    assert.deepEqual({ blocked, available }, { blocked: true, available: "3" });
+    const { token } = await gateway.query.getStandingLink({ scope: line.scope });
+    const customer = cluster.client(t, { token });
+    assert.equal((await customer.query.getStanding({})).scope, line.scope);
+    await assert.rejects(customer.ledger.consume({ lines: [line] }), { reason: "PERMISSION_DENIED" });
+  });
+
   test("a change has its notes", async (t) => {
     const { client } = await budget(t, "noted", "8");
     const limit = { limit: { case: "amount", value: "8" } };

@@ -103,7 +103,14 @@ pub(super) async fn carry_out(
     let client = if discovery_is_on()? && command.runs_long() { client } else { client.without_discovery() };
     let client = client.noting_tries();
     let request_id = global.request_id.unwrap_or_else(new_request_id);
-    let mut context = Context { client, request_id, is_id_settled: global.request_id.is_some(), key, output };
+    let mut context = Context {
+        client,
+        request_id,
+        is_id_settled: global.request_id.is_some(),
+        key,
+        output,
+        questions: Vec::new(),
+    };
     let result = match command {
         Command::Scope(command) => command.run(&mut context).await,
         Command::Resource(command) => command.run(&mut context).await,
@@ -165,7 +172,9 @@ pub(super) async fn carry_out(
         matches!(result, Err(Failure::Client(ClientError::Unavailable { .. } | ClientError::Unknown { .. })))
             && context.client.met_outage() == Some(true);
     if let (Err(failure), Format::Table) = (&result, global.output) {
-        *hint = spelling::hint(&context.client, failure).await;
+        let advice =
+            Box::pin(super::standing::after_denial(&context.client, failure, context.questions)).await;
+        *hint = spelling::hint(&context.client, failure).await.or(advice);
     }
     result
 }

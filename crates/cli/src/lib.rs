@@ -74,6 +74,7 @@ mod secret_file;
 mod settings;
 mod spelling;
 mod spend;
+mod standing;
 mod start;
 mod template;
 mod times;
@@ -435,6 +436,8 @@ struct Context<'a> {
     /// The idempotency key, which `send` adds to the command.
     key: Option<String>,
     output: &'a mut Output,
+    /// To be asked for advice if the verb ends in a denial.
+    questions: Vec<quorate_client::v1::GetStandingRequest>,
 }
 
 impl Context<'_> {

@@ -11,7 +11,7 @@ use super::job::{JobArgs, choice_text};
 use super::output::{notes, one_line, replayed};
 use super::run::Signals;
 use super::times::{span, utc_and_distance};
-use super::{Context, Failure, arguments, waiting};
+use super::{Context, Failure, arguments, standing, waiting};
 
 const HELP: &str = "\
 All lines are granted together with all scopes above them, or nothing is. An amount is in the
@@ -115,6 +115,7 @@ impl ReserveArgs {
         let (check, blocks, no_block) = (self.check, self.blocks(), self.no_block);
         let message = self.message().map_err(Failure::Usage)?;
         let request = message.clone();
+        context.questions = standing::questions_of(&message);
         let response = if check {
             context.client.check(message).await?
         } else if blocks {

@@ -7,7 +7,7 @@ use super::charge::{charged, returned};
 use super::preview::{Preview, Told};
 use super::reserve::warnings;
 use super::times::Bound;
-use super::{Context, Failure, arguments};
+use super::{Context, Failure, arguments, standing};
 
 #[derive(Debug, Args)]
 struct Spend {
@@ -109,6 +109,10 @@ impl ConsumeArgs {
             validate_only,
             ..Default::default()
         };
+        let priced = message.lines.iter().filter(|_| message.cost.is_empty());
+        context.questions = priced
+            .map(|it| standing::question([&it.scope, &it.resource, &it.amount], &message.labels))
+            .collect();
         let response = context.send(message, Client::consume).await?;
         context.output.show(&response, |response| {
             let over = charged(&response.charged, response.charge_id)

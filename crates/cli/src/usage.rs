@@ -11,6 +11,7 @@ use super::output::{or_dash, table, text_or_dash};
 use super::pages::{Extent, Page};
 use super::quota::QuotaName;
 use super::read::ReadArgs;
+use super::standing::{LinkArgs, ViewArgs};
 use super::times::utc;
 use super::{Context, Failure, arguments, spelling, times};
 
@@ -27,8 +28,10 @@ pub enum UsageCommand {
     Holders(HoldersArgs),
     /// Count denials and rejections by reason
     Denials(DenialsArgs),
-    /// Show a consumer's view of a scope: limit, usage and availability
+    /// Show where a scope stands: how much it can take, which limit binds, and how to get more
     View(ViewArgs),
+    /// Make a short-lived, read-only link to the standing of one scope
+    Link(LinkArgs),
 }
 
 #[derive(Debug, Args)]
@@ -104,14 +107,6 @@ pub struct DenialsArgs {
     read: ReadArgs,
 }
 
-#[derive(Debug, Args)]
-pub struct ViewArgs {
-    /// Such as acme/ml
-    scope: String,
-    #[command(flatten)]
-    read: ReadArgs,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum HistoryCommand {
     /// Of a quota: its policy changes, reservations and releases
@@ -182,6 +177,7 @@ impl UsageCommand {
             Self::Holders(arguments) => arguments.run(context).await,
             Self::Denials(arguments) => arguments.run(context).await,
             Self::View(arguments) => arguments.run(context).await,
+            Self::Link(arguments) => arguments.run(context).await,
         }
     }
 }
@@ -385,32 +381,6 @@ impl DenialsArgs {
             spelling::note_unknown(context, &scope, "").await;
         }
         Ok(())
-    }
-}
-
-impl ViewArgs {
-    async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let client = self.read.client(context);
-        let message = v1::GetConsumerViewRequest { scope: self.scope, ..Default::default() };
-        let response = client.get_consumer_view(message).await?;
-        Ok(context.output.show(&response, |response| {
-            let rows = response.quotas.iter().map(|quota| {
-                let bound = |amount: &Option<String>| match (amount, quota.hidden_limit) {
-                    (Some(amount), true) => format!("at most {amount}"),
-                    (Some(amount), false) => amount.clone(),
-                    (None, true) => "hidden".to_owned(),
-                    (None, false) => "unlimited".to_owned(),
-                };
-                vec![
-                    quota.resource.clone(),
-                    quota.unit.clone(),
-                    bound(&quota.limit),
-                    quota.used.clone(),
-                    bound(&quota.available),
-                ]
-            });
-            table(&["resource", "unit", "#limit", "#used", "#available"], rows)
-        })?)
     }
 }
 

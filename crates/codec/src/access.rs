@@ -3,6 +3,7 @@
 pub(crate) use quorate_ledger::access::Permission;
 use quorate_ledger::access::{ApiKey, KeyOrigin, Permissions, Principal, PrincipalName, TokenHash};
 use quorate_ledger::command::{AccessChange, Assignment, NewKey};
+use quorate_ledger::value::MAX_DURATION_MS;
 use quorate_ledger::{Malformed, Path, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
@@ -75,7 +76,12 @@ pub(super) fn decode(change: &Change) -> Result<AccessChange, Malformed> {
             scope("scope", &create.scope)?,
         ),
         Change::RotateApiKey(rotate) => {
-            AccessChange::RotateKey(new_key(&rotate.name, &rotate.token_hash, rotate.expires_at_ms)?)
+            let key = new_key(&rotate.name, &rotate.token_hash, rotate.expires_at_ms)?;
+            match rotate.overlap_ms {
+                0 => AccessChange::RotateKey(key),
+                1..=MAX_DURATION_MS => AccessChange::RotateKeyOverlapping(key, rotate.overlap_ms),
+                _ => return Err(Malformed::new("overlap_ms", "is over 100 years")),
+            }
         }
         Change::RevokeApiKey(revoke) if revoke.cascade => {
             AccessChange::RevokeKeyCascading(PrincipalName::of_key("name", &revoke.name)?)
@@ -113,9 +119,10 @@ pub(super) fn encode(change: &AccessChange) -> Change {
                 ..Default::default()
             })
         }
-        AccessChange::RotateKey(key) => {
+        AccessChange::RotateKey(key) | AccessChange::RotateKeyOverlapping(key, _) => {
             let (name, token_hash, expires_at_ms) = parts(key);
             Change::RotateApiKey(v1::RotateApiKeyRequest {
+                overlap_ms: if let AccessChange::RotateKeyOverlapping(_, ms) = change { *ms } else { 0 },
                 name,
                 token_hash,
                 expires_at_ms,
@@ -168,6 +175,8 @@ pub(super) fn encode_row(principal: &Principal) -> storage::PrincipalRow {
         scope_id: key.home.map(|id| id.0),
         created_at_ms: key.created_at,
         expires_at_ms: key.expires_at.unwrap_or(0),
+        previous_token_hash: key.previous.map(|(hash, _)| hash.to_vec()).unwrap_or_default(),
+        previous_expires_at_ms: key.previous.map_or(0, |(_, end)| end),
         maker: origin.maker,
         parent_principal_id: origin.parent,
         tenant: origin.tenant,
@@ -202,6 +211,10 @@ pub(super) fn decode_row(row: storage::PrincipalRow) -> Result<Principal, Corrup
             key.created_at_ms,
             Some(key.expires_at_ms).filter(|ms| *ms > 0),
             Some(origin).filter(|origin| !origin.maker.is_empty()),
+            match key.previous_expires_at_ms {
+                0 => None,
+                end => Some((array(&key.previous_token_hash, WHAT, "previous_token_hash")?, end)),
+            },
         ))
     };
     let grant = |grant: &storage::GrantRow| Ok((grant.scope_id.map(ScopeId), name("role", &grant.role)?));

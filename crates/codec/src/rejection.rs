@@ -413,7 +413,7 @@ fn decode_mismatch(quota: Option<v1::QuotaName>, expected: u64, actual: u64) -> 
 }
 
 /// The message of a rule.
-pub(super) fn encode_rule(rule: Rule) -> v1::Rule {
+pub fn encode_rule(rule: Rule) -> v1::Rule {
     match rule {
         Rule::HardLimit => v1::Rule::HardLimit,
         Rule::BurstLimit => v1::Rule::BurstLimit,

@@ -34,6 +34,7 @@
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
 mod archive;
+mod attestation;
 pub mod background;
 mod backlog;
 pub(crate) mod backup;

@@ -277,6 +277,23 @@ async fn without_a_valid_token_nothing_is_answered_and_nothing_is_written() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_is_refused_everything_but_its_standing() {
+    let ((_cluster, admin), table) = (furnished().await, table());
+    let everything: String = table.iter().map(|row| row.request.as_str()).collect();
+    let place = Place::furnish(&admin, &admin, OWN, &everything).await;
+    let link = admin.with(text(&admin.ok("GetStandingLink", json!({"scope": OWN})).await["token"]));
+    link.ok("GetStanding", json!({})).await;
+    let mut wrong = Vec::new();
+    for row in table.iter().filter(|row| row.flag != "public") {
+        for way in &row.ways {
+            let answer = ask(&link, way, place.fill(&row.request)).await;
+            wrong.extend((answer.code != Code::PermissionDenied).then(|| format!("{way:?}: {answer:?}")));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
 /// A caller, and its letter in one row.
 struct Cell<'a> {
     who: String,

@@ -7,6 +7,7 @@
 //! | `tenants` | a tenant's answers do not depend on its neighbour |
 //! | `figures` | a figure is the same on every interface, and gives no hidden limit away |
 //! | `billing` | actual use, caps and credits under the roles `gateway` and `billing` |
+//! | `standing` | the standing of a scope under the least roles; links |
 //! | `past` | what a tenant reads of the past |
 //! | `streams` | watches and streams of commands while identities change |
 //! | `limits` | limits per principal; failed sign-ins |
@@ -26,6 +27,7 @@ mod matrix;
 mod migration;
 mod past;
 mod provisioned;
+mod standing;
 mod streams;
 mod tenants;
 mod tls;

@@ -204,6 +204,7 @@ impl Tenant {
             ("ListQuotas", json!({"read": past})),
             ("GetUsage", json!({"read": past})),
             ("GetConsumerView", json!({"scope": scope})),
+            ("GetStanding", json!({"scope": scope, "quotas_only": true})),
             ("Check", json!({"lines": memory(&scope, 60), "largest_holders": 3})),
             ("CheckAllocation", json!({"lines": memory(&scope, 5)})),
             (

@@ -177,6 +177,8 @@ class Client:
     consume = _blocking(AsyncClient.consume)
     check = _blocking(AsyncClient.check)
     usage = _blocking(AsyncClient.usage)
+    standing = _blocking(AsyncClient.standing)
+    standing_link = _blocking(AsyncClient.standing_link)
     hold = _delegate(AsyncClient.hold, Hold)
     limiter = _delegate(AsyncClient.limiter, Limiter)
     watch = _delegate(AsyncClient.watch, Watch)

@@ -186,6 +186,21 @@ class AsyncClient:
         response = await self.call(rpc.Query.GetQuota, v1.GetQuotaRequest(scope=scope, resource=resource))
         return Usage.decode(response.quota.counters)
 
+    async def standing(self, of: str | Line = "", *, labels: Mapping[str, str] | None = None) -> v1.GetStandingResponse:
+        """Says how much a scope can take now, which limit binds, and how to get more.
+
+        The default is the caller's only subtree. For a line, such as a denied one, `quotas[0]` explains its amount.
+        """
+        request = v1.GetStandingRequest(scope=of.scope if isinstance(of, Line) else of, labels=labels)
+        if isinstance(of, Line):
+            request.resource, request.amount, request.quotas_only = of.resource, str(of.amount), True
+        return await self.call(rpc.Query.GetStanding, request)
+
+    async def standing_link(self, scope: str, *, ttl: float = 900) -> v1.GetStandingLinkResponse:
+        """Makes a read-only link to the standing of one scope. Append its `path` to the dashboard's address."""
+        request = v1.GetStandingLinkRequest(scope=scope, ttl_ms=milliseconds(ttl))
+        return await self.call(rpc.Query.GetStandingLink, request)
+
     def hold(
         self,
         *lines: Line,

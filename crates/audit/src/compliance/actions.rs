@@ -114,7 +114,11 @@ fn access(query: &Query, event: &v1::Event, state: Option<&State>) -> Option<Fin
             format!("the key {} was created with the role {}", key.name, key.role),
         ),
         Change::RotateApiKey(key) if may_reach(&key.name) => {
-            ("rotate_api_key", TOP, format!("the key {} was rotated", key.name))
+            let overlap = match key.overlap_ms {
+                0 => String::new(),
+                ms => format!(", with an overlap of {}", quorate_describe::span_text(ms)),
+            };
+            ("rotate_api_key", TOP, format!("the key {} was rotated{overlap}", key.name))
         }
         Change::RevokeApiKey(key) if key.cascade && may_reach(&key.name) => {
             ("revoke_api_key", TOP, format!("the key {} was revoked, with the keys that it made", key.name))

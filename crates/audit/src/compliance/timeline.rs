@@ -185,7 +185,9 @@ impl<'a> Timeline<'a> {
                     subjects.insert(Subject::Cluster);
                     subjects.extend(state.principals_after("").map(|found| principal(found.name.as_str())));
                 }
-                AccessChange::CreateKey(key, ..) | AccessChange::RotateKey(key) => {
+                AccessChange::CreateKey(key, ..)
+                | AccessChange::RotateKey(key)
+                | AccessChange::RotateKeyOverlapping(key, _) => {
                     subjects.insert(principal(key.name.as_str()));
                 }
                 AccessChange::RevokeKey(name) => {

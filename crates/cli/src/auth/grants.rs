@@ -75,6 +75,11 @@ pub(crate) fn change_text(change: &Change) -> String {
             format!("turned authentication on with the API key {}{open}", init.name)
         }
         Change::CreateApiKey(key) => format!("created API key {} as {} on {}", key.name, key.role, key.scope),
+        Change::RotateApiKey(key) if key.overlap_ms > 0 => format!(
+            "rotated API key {}, with an overlap of {}",
+            key.name,
+            quorate_describe::span_text(key.overlap_ms)
+        ),
         Change::RotateApiKey(key) => format!("rotated API key {}", key.name),
         Change::RevokeApiKey(key) if key.cascade => {
             format!("revoked API key {} and the keys that it made", key.name)

@@ -55,13 +55,16 @@ pub(super) enum KeyCommand {
         #[command(flatten)]
         extent: Extent,
     },
-    /// Give a key a new token; the old one stops working at once
+    /// Give a key a new token; the old one stops working at once, or after --overlap
     Rotate {
         /// As `auth key list` shows it
         name: String,
         /// After how long, like 90d, or when, like 2027-01-31 [default: as before]
         #[arg(long, value_name = "WHEN", value_parser = expiry)]
         expires: Option<Moment>,
+        /// Keep the old token working for so long, like 1h; either token settles the holds of both
+        #[arg(long, value_name = "DURATION", value_parser = span)]
+        overlap: Option<u64>,
         #[command(flatten)]
         preview: Preview,
     },
@@ -182,11 +185,12 @@ impl KeyCommand {
                 let response = context.send(message, Client::create_api_key).await;
                 token.show(context, preview, "created: API key", response)
             }
-            Self::Rotate { name, expires, preview } => {
+            Self::Rotate { name, expires, overlap, preview } => {
                 let token = NewToken::new(context)?;
                 let (token_hash, validate_only, expires_at_ms) =
                     (token.hash(), preview.is_wanted(), context.log_time_of(expires).await?);
                 let message = v1::RotateApiKeyRequest {
+                    overlap_ms: overlap.unwrap_or(0),
                     name,
                     token_hash,
                     expires_at_ms,
@@ -236,7 +240,10 @@ async fn list(context: &mut Context<'_>, extent: Extent) -> Result<(), Failure> 
         };
         vec![
             key.name.clone(),
-            key.credential.clone(),
+            match key.previous_expires_at_ms {
+                0 => key.credential.clone(),
+                end => format!("{} (and the old token until {})", key.credential, utc(end)),
+            },
             utc(key.created_at_ms),
             expires,
             super::grants::summary(&key.grants),

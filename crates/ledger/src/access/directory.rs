@@ -53,6 +53,9 @@ pub struct ApiKey {
     /// Unknown for a key from before cluster version 14.
     #[doc(hidden)]
     pub origin: Option<KeyOrigin>,
+    /// After a rotation with an overlap: the old token, and its end.
+    #[doc(hidden)]
+    pub previous: Option<(TokenHash, LogTime)>,
 }
 
 impl ApiKey {
@@ -63,8 +66,19 @@ impl ApiKey {
         created_at: LogTime,
         expires_at: Option<LogTime>,
         origin: Option<KeyOrigin>,
+        previous: Option<(TokenHash, LogTime)>,
     ) -> Self {
-        Self { hash, home, created_at, expires_at, origin }
+        Self { hash, home, created_at, expires_at, origin, previous }
+    }
+
+    pub(crate) fn hashes(&self) -> impl Iterator<Item = TokenHash> {
+        [self.hash].into_iter().chain(self.previous.map(|(hash, _)| hash))
+    }
+
+    /// The time from which one of its tokens is refused.
+    #[doc(hidden)]
+    pub fn end_of(&self, hash: &TokenHash) -> Option<LogTime> {
+        self.previous.filter(|(old, _)| old == hash).map(|(_, end)| end).or(self.expires_at)
     }
 }
 
@@ -100,13 +114,15 @@ impl Directory {
                 self.by_parent.remove(&(parent, id));
             }
             if let Some(key) = before.key {
-                self.by_hash.remove(&key.hash);
+                for hash in key.hashes() {
+                    self.by_hash.remove(&hash);
+                }
                 self.by_home.remove(&(key.home, id));
             }
         }
         if let Some(principal) = principal {
             self.by_name.insert(principal.name.clone(), id);
-            self.by_hash.extend(principal.key.as_ref().map(|key| (key.hash, id)));
+            self.by_hash.extend(principal.key.iter().flat_map(ApiKey::hashes).map(|hash| (hash, id)));
             self.by_home.extend(principal.key.as_ref().map(|key| (key.home, id)));
             self.by_parent.extend(principal.parent().map(|parent| (parent, id)));
             self.by_grant.extend(principal.grants.iter().map(|(scope, _)| (*scope, id)));

@@ -31,6 +31,7 @@ impl State {
                 AccessChange::RevokeKey(_)
                     | AccessChange::RevokeKeyCascading(_)
                     | AccessChange::RotateKey(_)
+                    | AccessChange::RotateKeyOverlapping(..)
                     | AccessChange::Revoke(_)
             ),
             // Alerts can be delivered and stopped on a nearly full disk.

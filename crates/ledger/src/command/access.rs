@@ -55,6 +55,8 @@ pub enum AccessChange {
     DeleteRole(Name),
     /// Removes a key, and the keys that descend from it.
     RevokeKeyCascading(PrincipalName),
+    /// Replaces the token of a key, and keeps the old one valid for so many milliseconds.
+    RotateKeyOverlapping(NewKey, u64),
 }
 
 impl AccessChange {
@@ -67,7 +69,7 @@ impl AccessChange {
         match self {
             Self::Init { .. } => "InitAuth",
             Self::CreateKey(..) => "CreateApiKey",
-            Self::RotateKey(_) => "RotateApiKey",
+            Self::RotateKey(_) | Self::RotateKeyOverlapping(..) => "RotateApiKey",
             Self::RevokeKey(_) | Self::RevokeKeyCascading(_) => "RevokeApiKey",
             Self::Grant(_) => "GrantRole",
             Self::Revoke(_) => "RevokeRole",

@@ -132,6 +132,7 @@ impl Command {
                 settings.iter().map(|(setting, _)| setting.since()).fold(OLDEST, Version::max)
             }
             Self::Access(change) => match **change {
+                AccessChange::RotateKeyOverlapping(..) => 15,
                 AccessChange::RevokeKeyCascading(_) => 14,
                 AccessChange::PutRole(_, permissions) if permissions.has(Permission::Invoices) => 15,
                 AccessChange::PutRole(_, permissions) if permissions.has(Permission::Ask) => 15,
@@ -201,6 +202,9 @@ impl Command {
                 ("late use, an estimate or a reported cost".to_owned(), self.since())
             }
             Self::Refund(_) if self.since() > 14 => ("refunding a charge by its id".to_owned(), self.since()),
+            Self::Access(change) if matches!(**change, AccessChange::RotateKeyOverlapping(..)) => {
+                ("a rotation with an overlap".to_owned(), self.since())
+            }
             Self::Access(_) if self.since() > 14 => {
                 ("the permission invoices or ask".to_owned(), self.since())
             }

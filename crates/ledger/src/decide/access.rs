@@ -45,7 +45,9 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
             }
             check_token(cx, key).map(|()| true)?
         }
-        AccessChange::RotateKey(key) => check_rotation(cx, key).map(|()| true)?,
+        AccessChange::RotateKey(key) | AccessChange::RotateKeyOverlapping(key, _) => {
+            check_rotation(cx, key).map(|()| true)?
+        }
         AccessChange::RevokeKey(name) => {
             state.principal(name.as_str()).ok_or_else(|| unknown_key(name))?;
             keep_an_administrator(cx, |other| other == name).map(|()| true)?

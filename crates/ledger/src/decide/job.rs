@@ -36,7 +36,7 @@ pub(super) fn terms(
 
 /// The run time that was asked for, or the shortest that a quota allows.
 #[inline]
-fn checked_run(
+pub(super) fn checked_run(
     cx: Context<'_>,
     charges: &[Charge<'_>],
     asked: Option<u64>,
@@ -57,7 +57,7 @@ fn checked_run(
     }
 }
 
-fn run_time(cx: Context<'_>, lines: &[HoldLine], run_ms: u64, is_declared: bool) -> RunTime {
+pub(super) fn run_time(cx: Context<'_>, lines: &[HoldLine], run_ms: u64, is_declared: bool) -> RunTime {
     let ends_at = cx.now.saturating_add(run_ms);
     let notice = cx.state.tree.notice_of(lines).min(run_ms / NOTICE_FRACTION);
     RunTime { ends_at, notice_at: Some(ends_at - notice), is_declared }

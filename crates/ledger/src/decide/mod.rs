@@ -18,6 +18,7 @@ pub(crate) mod lines;
 pub(crate) mod old_reclaim;
 pub(crate) mod permit;
 pub(crate) mod price;
+pub(crate) mod probe;
 pub(crate) mod queue;
 pub(crate) mod quota;
 pub(crate) mod reclaim;

@@ -23,6 +23,7 @@ impl State {
             home,
             created_at: now,
             expires_at: key.expires_at,
+            previous: None,
         };
         match change {
             AccessChange::Init { key, keep_open } => {
@@ -45,13 +46,8 @@ impl State {
                     principal.grants.insert(grant);
                 });
             }
-            AccessChange::RotateKey(key) => self.change_principal(&key.name, |principal| {
-                let old = principal.key.as_mut().expect("what is rotated is a key");
-                *old = ApiKey {
-                    expires_at: key.expires_at.or(old.expires_at),
-                    ..api_key(key, old.home, old.origin.take())
-                };
-            }),
+            AccessChange::RotateKey(key) => self.rotate_key(key, 0),
+            AccessChange::RotateKeyOverlapping(key, overlap_ms) => self.rotate_key(key, *overlap_ms),
             AccessChange::RevokeKey(name) => self.revoke_key(name),
             AccessChange::RevokeKeyCascading(name) => {
                 let family = self.directory.key_family(name);
@@ -76,6 +72,21 @@ impl State {
                 self.change_roles(|roles| roles.retain(|other, _| other != name));
             }
         }
+    }
+
+    /// An overlap revives no expired token, and outlasts neither expiry.
+    fn rotate_key(&mut self, new: &NewKey, overlap_ms: u64) {
+        let now = self.time;
+        self.change_principal(&new.name, |principal| {
+            let key = principal.key.as_mut().expect("only a key is rotated");
+            let end = key
+                .expires_at
+                .into_iter()
+                .chain(new.expires_at)
+                .fold(now.saturating_add(overlap_ms), u64::min);
+            key.previous = (end > now).then_some((key.hash, end));
+            (key.hash, key.created_at, key.expires_at) = (new.hash, now, new.expires_at.or(key.expires_at));
+        });
     }
 
     fn change_roles(&mut self, change: impl FnOnce(&mut std::collections::BTreeMap<Name, Permissions>)) {

@@ -6,7 +6,8 @@ mod export;
 mod holders;
 mod pool;
 pub mod rollout;
+mod standing;
 mod start;
 pub mod what_if;
 
-pub use self::{drift::*, dry_run::*, export::*, holders::*, pool::*};
+pub use self::{drift::*, dry_run::*, export::*, holders::*, pool::*, standing::*};

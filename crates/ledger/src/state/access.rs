@@ -44,9 +44,11 @@ impl State {
         }
         if !is_anonymous && identity.is_key() {
             let key = self.principal(identity.principal).and_then(|principal| principal.key.as_ref());
-            match key.filter(|key| credential_of(&key.hash) == identity.credential) {
+            let hash =
+                key.and_then(|key| key.hashes().find(|hash| credential_of(hash) == identity.credential));
+            match key.zip(hash) {
                 None => return Err(unauthenticated("the token is unknown, or was revoked or rotated")),
-                Some(key) if key.expires_at.is_some_and(|end| now >= end) => {
+                Some((key, hash)) if key.end_of(&hash).is_some_and(|end| now >= end) => {
                     return Err(unauthenticated("the token has expired"));
                 }
                 Some(_) => {}

@@ -290,6 +290,7 @@ scripts! {
     spends_periods_rates_prices_and_bookings_need_version_13: "time_needs_13",
     authentication_is_turned_on_once: "auth_init",
     a_token_ends_by_rotation_revocation_or_expiry_in_log_order: "auth_keys",
+    an_old_token_works_until_the_end_of_its_overlap: "auth_overlap",
     a_grant_follows_its_scope_until_it_is_revoked: "auth_grants",
     subjects_and_groups_belong_to_their_issuer: "auth_issuers",
     each_shipped_role_works_inside_its_subtree_only: "auth_shipped_roles",

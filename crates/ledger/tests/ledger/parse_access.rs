@@ -11,7 +11,7 @@ use super::Result;
 use super::arguments::Arguments;
 
 pub fn change(name: &str, arguments: &Arguments, now: LogTime) -> Result<AccessChange> {
-    arguments.check_keys(&["token", "expires_in"])?;
+    arguments.check_keys(&["token", "expires_in", "overlap"])?;
     let key = || -> Result<NewKey> {
         let name = PrincipalName::of_key("name", arguments.word(0)?)?;
         Ok(NewKey { name, hash: hash(arguments)?, expires_at: arguments.time_in("expires_in", now)? })
@@ -19,7 +19,10 @@ pub fn change(name: &str, arguments: &Arguments, now: LogTime) -> Result<AccessC
     Ok(match name {
         "init_auth" => AccessChange::Init { key: key()?, keep_open: arguments.has_word("keep_open") },
         "api_key" => AccessChange::CreateKey(key()?, arguments.name(1)?, scope(arguments)?),
-        "rotate_key" => AccessChange::RotateKey(key()?),
+        "rotate_key" => match arguments.duration("overlap")? {
+            Some(ms) => AccessChange::RotateKeyOverlapping(key()?, ms),
+            None => AccessChange::RotateKey(key()?),
+        },
         "revoke_key" if arguments.has_word("cascade") => AccessChange::RevokeKeyCascading(key()?.name),
         "revoke_key" => AccessChange::RevokeKey(key()?.name),
         "grant" => AccessChange::Grant(assignment(arguments)?),

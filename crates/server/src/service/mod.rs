@@ -18,6 +18,7 @@
 //! | `batch`, `results` | batches and streams of commands; their encoded results |
 //! | `quotas`, `query`, `usage` | reads of the state |
 //! | `bookings`, `prices`, `credits`, `rates`, `cost` | reads of bookings, prices, credits and token buckets; the cost report |
+//! | `standing/` | the room, obstacles and remedies of one scope |
 //! | `queue` | reads of waiters and their victims |
 //! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
 //! | `cost_projection` | the projected cost, for the cost report and the analytics |
@@ -86,6 +87,7 @@ mod response;
 mod results;
 mod rollout;
 mod size;
+mod standing;
 mod summary;
 mod time;
 mod trace;

@@ -46,6 +46,7 @@ impl Operation {
                     | Self::ListBalances
                     | Self::GetUsageSeries
                     | Self::GetUsage
+                    | Self::GetStanding
                     | Self::GetDrift
                     | Self::ListQueue
                     | Self::ExportPlan

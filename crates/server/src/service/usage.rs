@@ -229,29 +229,41 @@ pub(super) fn consumer_view(
     now: LogTime,
 ) -> Result<v1::GetConsumerViewResponse, Failure> {
     let scope = page::scope(state, path)?;
-    let lineage = || std::iter::successors(Some(scope), |scope| scope.parent.map(|id| state.scope(id)));
-    // Where no quota says how much, nothing can be taken: that is not unlimited.
-    let mut resources: Vec<ResourceId> = lineage()
+    let quotas = governed(state, scope).into_iter().map(|id| consumer_quota(state, sight, scope, id, now));
+    Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })
+}
+
+/// The resources with a quota at or above a scope. Of the others nothing can be taken.
+pub(super) fn governed(state: &State, scope: &Scope) -> Vec<ResourceId> {
+    let mut resources: Vec<ResourceId> = state
+        .path_up(scope.id)
         .flat_map(Scope::accounts)
         .filter(|account| account.quota.as_ref().is_some_and(Quota::governs))
         .map(|account| account.resource)
         .collect();
     resources.sort_unstable();
     resources.dedup();
-    let lineage = || lineage().filter(|scope| sight.sees(scope.path.as_str()));
-    let quotas = resources.into_iter().map(|id| {
-        let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
-        let headroom = Headroom::of(state, scope, id, now, |path| sight.sees(path));
-        let taken = standing(scope).map_or_else(Sum::default, |own| own.taken().into());
-        let resource = state.resource(id);
-        v1::ConsumerQuota {
-            resource: resource.name.to_string(),
-            unit: resource.unit.clone(),
-            limit: lineage().filter_map(|scope| standing(scope)?.limit).min().map(|limit| limit.to_string()),
-            used: taken.to_string(),
-            available: headroom.text(),
-            hidden_limit: headroom.hidden_limit,
-        }
-    });
-    Ok(v1::GetConsumerViewResponse { quotas: quotas.collect(), revision: state.revision() })
+    resources
+}
+
+pub(super) fn consumer_quota(
+    state: &State,
+    sight: &Sight,
+    scope: &Scope,
+    id: ResourceId,
+    now: LogTime,
+) -> v1::ConsumerQuota {
+    let lineage = state.path_up(scope.id).filter(|scope| sight.sees(scope.path.as_str()));
+    let standing = |scope: &Scope| Some(state.standing(scope.id, scope.account(id)?, now));
+    let headroom = Headroom::of(state, scope, id, now, |path| sight.sees(path));
+    let taken = standing(scope).map_or_else(Sum::default, |own| own.taken().into());
+    let resource = state.resource(id);
+    v1::ConsumerQuota {
+        resource: resource.name.to_string(),
+        unit: resource.unit.clone(),
+        limit: lineage.filter_map(|scope| standing(scope)?.limit).min().map(|limit| limit.to_string()),
+        used: taken.to_string(),
+        available: headroom.text(),
+        hidden_limit: headroom.hidden_limit,
+    }
 }

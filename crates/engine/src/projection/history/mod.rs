@@ -10,7 +10,7 @@
 //! | stretch, 4 bytes; 2; hold, 8 bytes; first revision, 8 bytes | `Revisions`, except the one that created the hold |
 //! | stretch, 4 bytes; 3; job; 0; first revision, 8 bytes | `Revisions` |
 //! | stretch, 4 bytes; 4; hold, its first 7 bytes; first revision, 8 bytes | `Revisions` that closed holds (`ends`) |
-//! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` of denials (`denied`) |
+//! | stretch, 4 bytes; 5; path; 0; resource; 0; first revision, 8 bytes | `Revisions` of denials (`denied`, `requesters`) |
 //! | 0xff, 4 times; 6; revision, 8 bytes | `ScopeMoved`, its paths only |
 //! | 0xff, 4 times; 7 | `UpkeepCursor` of `prune` |
 //!
@@ -20,6 +20,7 @@ pub mod denied;
 mod ends;
 mod jobs;
 mod prune;
+pub mod requesters;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -28,7 +29,7 @@ use prost::encoding::decode_varint;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::event::stored::Happened;
 use quorate_codec::fields::{Fields, Writer};
-use quorate_codec::{Corrupt, local};
+use quorate_codec::{Corrupt, block, local};
 use quorate_ledger::{HoldId, ResourceId, Revision, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
@@ -37,6 +38,7 @@ use smallvec::SmallVec;
 
 use self::ends::Ends;
 use self::jobs::Jobs;
+use self::requesters::Denial;
 use super::backlog::{Backlog, Tally};
 use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
@@ -256,8 +258,10 @@ impl Projection for History {
             Happened::Rejected(rejected) => {
                 let quotas =
                     rejected.rejection.iter().flat_map(denials::kinds).filter(|kind| !kind.scope.is_empty());
-                for quota in quotas {
-                    let run = now.denied.entry(denied::prefix(&quota.scope, &quota.resource)).or_default();
+                let denial = Denial::of(block::event(event.bytes)?);
+                let of_quotas = quotas.map(|quota| denied::prefix(&quota.scope, &quota.resource));
+                for prefix in of_quotas.chain(denial.iter().flat_map(Denial::prefixes)) {
+                    let run = now.denied.entry(prefix).or_default();
                     if run.last != revision {
                         run.push(revision);
                     }

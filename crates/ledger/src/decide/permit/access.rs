@@ -17,7 +17,9 @@ impl Permit<'_> {
                 self.pass_on(self.state.role(role).unwrap_or_default(), scope.as_ref())?;
                 self.name_key(&key.name)
             }
-            AccessChange::RotateKey(key) => self.take_over(&key.name),
+            AccessChange::RotateKey(key) | AccessChange::RotateKeyOverlapping(key, _) => {
+                self.take_over(&key.name)
+            }
             AccessChange::RevokeKey(name) => self.take_over(name),
             AccessChange::RevokeKeyCascading(name) => {
                 self.take_over(name)?;

@@ -16,6 +16,9 @@ pub fn change(change: &AccessChange) -> String {
             format!("key {} made{}: {}", key.name, until(key.expires_at), role_at(role, scope.as_ref()))
         }
         AccessChange::RotateKey(key) => format!("key {} rotated{}", key.name, until(key.expires_at)),
+        AccessChange::RotateKeyOverlapping(key, ms) => {
+            format!("key {} rotated{}, overlapping {ms} ms", key.name, until(key.expires_at))
+        }
         AccessChange::RevokeKeyCascading(name) => format!("key {name} revoked with its descendants"),
         AccessChange::RevokeKey(name) => format!("key {name} revoked"),
         AccessChange::Grant(Assignment { principal, role, scope }) => {

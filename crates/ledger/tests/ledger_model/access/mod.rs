@@ -138,7 +138,7 @@ impl<'a> Run<'a> {
             self.tally.count(format!("{} {expected:?}", variant(wish)));
         }
         if outcome.verdict.is_ok() {
-            self.oracle.follow(wish, outcome.revision);
+            self.oracle.follow(wish, outcome.revision, self.now);
         }
         if let Ok(Grant { what: Granted::Waiting { hold, .. }, .. }) = outcome.verdict {
             self.waiters.insert(hold, caller);
@@ -168,7 +168,7 @@ impl<'a> Run<'a> {
                     self.tally.count("a waiter granted");
                 }
                 Body::Queue(queue) if matches!(queue.change, QueueChange::Dequeued(WaitEnd::Rejected(_))) => {
-                    self.oracle.follow(&Wish::Release(queue.hold), event.revision);
+                    self.oracle.follow(&Wish::Release(queue.hold), event.revision, self.now);
                 }
                 _ => {}
             }

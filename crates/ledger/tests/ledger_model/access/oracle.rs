@@ -41,6 +41,8 @@ pub enum Expected {
 
 struct Key {
     token: u64,
+    /// The token before the last rotation, and its end.
+    old: Option<(u64, u64)>,
     /// Where it is administered.
     home: String,
     expires_at: Option<u64>,
@@ -78,6 +80,10 @@ fn is_key(principal: &str) -> bool {
 impl Oracle {
     pub fn token_of(&self, key: &str) -> Option<u64> {
         self.keys.get(key).map(|key| key.token)
+    }
+
+    pub fn old_token_of(&self, key: &str) -> Option<u64> {
+        Some(self.keys.get(key)?.old?.0)
     }
 
     pub fn holds(&self) -> impl DoubleEndedIterator<Item = u64> {
@@ -123,7 +129,10 @@ impl Oracle {
     }
 
     pub fn expect(&self, caller: &Caller, wish: &Wish, now: u64) -> Expected {
-        let is_valid = |key: &Key| key.token == caller.token && key.expires_at.is_none_or(|end| now < end);
+        let overlaps = |key: &Key| key.old.is_some_and(|(token, end)| token == caller.token && now < end);
+        let is_valid = |key: &Key| {
+            (key.token == caller.token || overlaps(key)) && key.expires_at.is_none_or(|end| now < end)
+        };
         let is_accepted = match caller.principal {
             "anonymous" => !self.roles_of(caller).is_empty(),
             name => !is_key(name) || self.keys.get(name).is_some_and(is_valid),
@@ -222,7 +231,7 @@ impl Oracle {
     }
 
     /// Takes note of a wish that was carried out, with this as its last revision.
-    pub fn follow(&mut self, wish: &Wish, revision: u64) {
+    pub fn follow(&mut self, wish: &Wish, revision: u64, now: u64) {
         let stored =
             |grant: &Grant| (grant.principal.to_owned(), grant.role.to_owned(), grant.scope.to_owned());
         match wish {
@@ -271,12 +280,13 @@ impl Oracle {
             Wish::CreateKey(grant, token, expires_at) => {
                 self.keys.insert(
                     grant.principal,
-                    Key { token: *token, home: grant.scope.into(), expires_at: *expires_at },
+                    Key { token: *token, old: None, home: grant.scope.into(), expires_at: *expires_at },
                 );
                 self.grants.insert(stored(grant));
             }
-            Wish::RotateKey(key, token, expires_at) => {
+            Wish::RotateKey(key, token, expires_at, overlap) => {
                 let key = self.keys.get_mut(key).expect("it was made");
+                key.old = Some((key.token, key.expires_at.unwrap_or(u64::MAX).min(now + overlap)));
                 (key.token, key.expires_at) = (*token, expires_at.or(key.expires_at));
             }
             Wish::RevokeKey(key) => {
@@ -288,7 +298,7 @@ impl Oracle {
             Wish::PutRole(role, permissions) => self.roles.extend([(*role, permissions.clone())]),
             Wish::Batch(wishes) => {
                 let first = revision + 1 - wishes.len() as u64;
-                (first..).zip(wishes).for_each(|(revision, wish)| self.follow(wish, revision));
+                (first..).zip(wishes).for_each(|(revision, wish)| self.follow(wish, revision, now));
             }
         }
     }

@@ -38,7 +38,8 @@ impl Random {
             4 | 5 => Caller { group: self.is(2).then_some("g"), ..named("oidc:o") },
             _ => {
                 let key = self.pick(&KEYS);
-                Caller { token: oracle.token_of(key).filter(|_| !self.is(16)).unwrap_or(2), ..named(key) }
+                let token = oracle.old_token_of(key).filter(|_| self.is(4)).or(oracle.token_of(key));
+                Caller { token: token.filter(|_| !self.is(16)).unwrap_or(2), ..named(key) }
             }
         }
     }
@@ -67,7 +68,7 @@ impl Random {
             }
             22 => Wish::Compact,
             23..27 => Wish::CreateKey(Grant { principal: key, ..grant }, token, end),
-            27 => Wish::RotateKey(key, token, end),
+            27 => Wish::RotateKey(key, token, end, token % 3 * 20),
             28 => Wish::RevokeKey(key),
             29..35 => Wish::Grant(grant),
             35..37 => Wish::Revoke(self.existing(oracle).unwrap_or(grant)),

@@ -63,7 +63,8 @@ pub enum Wish {
     Compact,
     /// With its token and its expiry.
     CreateKey(Grant, u64, Option<u64>),
-    RotateKey(&'static str, u64, Option<u64>),
+    /// With its token, expiry and overlap.
+    RotateKey(&'static str, u64, Option<u64>, u64),
     RevokeKey(&'static str),
     Grant(Grant),
     Revoke(Grant),
@@ -145,8 +146,8 @@ impl Wish {
                     name: principal, token_hash: token_hash(token), role: role, scope: scope, expires_at_ms: end.unwrap_or(0)
                 })
             }
-            Self::RotateKey(name, token, end) => message!(RotateApiKey RotateApiKeyRequest {
-                name: name, token_hash: token_hash(token), expires_at_ms: end.unwrap_or(0)
+            Self::RotateKey(name, token, end, overlap) => message!(RotateApiKey RotateApiKeyRequest {
+                name: name, token_hash: token_hash(token), expires_at_ms: end.unwrap_or(0), overlap_ms: overlap
             }),
             Self::RevokeKey(name) => message!(RevokeApiKey RevokeApiKeyRequest { name: name }),
             Self::Grant(Grant { principal, role, scope }) => {

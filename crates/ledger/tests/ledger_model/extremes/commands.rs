@@ -509,6 +509,9 @@ impl Draw<'_> {
         Some(match self.rng.random_range(0..10) {
             0 | 1 => AccessChange::Init { key, keep_open: self.chance(50) },
             2 => AccessChange::CreateKey(key, self.role(), self.maybe(80, Self::path)),
+            3 if key.hash[0] > 2 => {
+                AccessChange::RotateKeyOverlapping(key, quorate_ledger::value::MAX_DURATION_MS)
+            }
             3 => AccessChange::RotateKey(key),
             4 if self.chance(50) => AccessChange::RevokeKeyCascading(key.name),
             4 => AccessChange::RevokeKey(key.name),

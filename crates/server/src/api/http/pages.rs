@@ -25,8 +25,9 @@ const SWAGGER_POLICY: &str = "default-src 'none'; script-src 'self'; style-src '
     img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// Built by `scripts/web.sh build` and committed, so that `cargo install` needs no Node.js.
-const DASHBOARD: [(&str, &str, &[u8]); 5] = [
+const DASHBOARD: [(&str, &str, &[u8]); 6] = [
     ("/", "text/html; charset=utf-8", include_bytes!("../../../../../web/dist/index.html")),
+    ("/standing", "text/html; charset=utf-8", include_bytes!("../../../../../web/dist/index.html")),
     ("/assets/app.js", "text/javascript; charset=utf-8", include_bytes!("../../../../../web/dist/app.js")),
     ("/assets/app.css", "text/css; charset=utf-8", include_bytes!("../../../../../web/dist/app.css")),
     ("/assets/icon.svg", "image/svg+xml", include_bytes!("../../../../../web/dist/icon.svg")),

@@ -8,10 +8,12 @@
 //! | `sight`, `redact` | what a tenant is told of outcomes; of events, holds, quotas and bookings |
 //! | `watch` | ending a watch with its permission |
 //! | `keys` | tokens and names for new API keys |
+//! | `link` | signed tokens that read the standing of one scope |
 //! | `reads` | lists of keys, grants and roles; who the caller is |
 
 mod keys;
 mod limits;
+mod link;
 mod need;
 mod reads;
 mod redact;

@@ -27,6 +27,8 @@ pub(in crate::service) enum Need {
     Subtree(&'static [Permission]),
     /// One of these at the scope of the request if it names one. The handler shows only what the caller sees.
     Filtered(&'static [Permission]),
+    /// As `Subtree` with `check` or `view`; or a link to the scope, which meets no other need.
+    Standing,
 }
 
 impl Operation {
@@ -79,6 +81,9 @@ impl Operation {
             Self::ListChannels => Need::Filtered(&[P::View, P::Alerts]),
             Self::ListBookings => Need::Subtree(&[P::View, P::Book]),
             Self::GetConsumerView => Need::Subtree(&[P::Check, P::View]),
+            Self::GetStanding => Need::Standing,
+            // A forgotten scope must not default to all of a gateway's customers.
+            Self::GetStandingLink => Need::Filtered(&[P::View]),
             // Its handler checks the scope, and the ledger each repair.
             Self::Reconcile => Need::Filtered(&[P::View]),
             Self::ListTree | Self::GetCharge | Self::GetStatement => Need::Filtered(&[P::View]),
@@ -118,6 +123,9 @@ impl Need {
             Self::Identity | Self::AnyGrant => return Ok(None),
             Self::Top(permission) | Self::TopNow(permission) => {
                 return rights.require(permission, None).map(|()| None);
+            }
+            Self::Standing => {
+                return Self::Subtree(&[Permission::Check, Permission::View]).check(rights, scope);
             }
             Self::Subtree(wanted) | Self::Filtered(wanted) => wanted,
         };
@@ -188,8 +196,11 @@ impl Service {
             // As "anonymous" it could take effect, and then again as a retry under its principal's own id.
             return Err(super::session::untried("it reaches no leader"));
         }
-        let rights = &session.rights;
-        Ok(match need.check(rights, scope).map_err(|refusal| self.refused(refusal))? {
+        let checked = match &session.link {
+            Some(link) => link.authorize(need, scope).map(Some),
+            None => need.check(&session.rights, scope),
+        };
+        Ok(match checked.map_err(|refusal| self.refused(refusal))? {
             Some(sight) => Some(Caller { sight, ..renewed.unwrap_or_else(|| caller.clone()) }),
             None => renewed,
         })

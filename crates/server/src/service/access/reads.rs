@@ -53,7 +53,7 @@ impl Service {
         request: v1::ListApiKeysRequest,
     ) -> Result<v1::ListApiKeysResponse, Failure> {
         let size = page::size(request.page_size)?;
-        let state = self.view(caller, request.read).await?;
+        let (state, now) = self.view_and_time(caller, request.read).await?;
         let sees = |scope: Option<&Path>| caller.sight.sees(scope.map_or("", Path::as_str));
         let found = state.principals_after(&request.page_token).filter_map(|principal| {
             let key = principal.key.as_ref().filter(|_| sees(state.home_of(principal)))?;
@@ -65,6 +65,11 @@ impl Service {
                 credential: credential_of(&key.hash),
                 created_at_ms: key.created_at,
                 expires_at_ms: key.expires_at.unwrap_or(0),
+                previous_expires_at_ms: key
+                    .previous
+                    .map(|(_, end)| end)
+                    .filter(|end| *end > now)
+                    .unwrap_or(0),
                 grants: grants(&state, principal, sees),
             };
             Some((principal, key))

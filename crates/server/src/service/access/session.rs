@@ -14,6 +14,7 @@ use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
 use super::Sight;
+use super::link::{self, Link};
 use crate::service::{Caller, Failure, Service};
 
 /// For so long a signature is not looked at again.
@@ -49,6 +50,8 @@ enum Proof {
     Nothing,
     Token(TokenHash),
     Vouched(Arc<Claims>),
+    /// Its token, which only the membership can verify.
+    Link(Arc<str>),
 }
 
 /// A caller as of one generation of keys and grants.
@@ -69,6 +72,8 @@ pub(crate) struct Session {
     pub(super) is_in_doubt: bool,
     /// Its token ends when a file is deleted, which raises no generation.
     is_recovery: bool,
+    /// The bearer of a link has no rights besides.
+    pub(in crate::service) link: Option<Link>,
 }
 
 impl Session {
@@ -87,6 +92,7 @@ impl Session {
             sight,
             is_in_doubt: false,
             is_recovery: false,
+            link: None,
         }
     }
 
@@ -104,7 +110,7 @@ impl Session {
     pub(super) fn claims(&self) -> Option<&Claims> {
         match &self.proof {
             Proof::Vouched(claims) => Some(claims),
-            Proof::Nothing | Proof::Token(_) => None,
+            Proof::Nothing | Proof::Token(_) | Proof::Link(_) => None,
         }
     }
 
@@ -221,8 +227,9 @@ impl Service {
             proof => proof?,
         };
         let first = self.session_of(proof.clone());
-        let is_settled =
-            |session: &Arc<Session>| session.generation > 0 && !session.rights.anywhere().is_empty();
+        let is_settled = |session: &Arc<Session>| {
+            session.link.is_some() || session.generation > 0 && !session.rights.anywhere().is_empty()
+        };
         if matches!(proof, Proof::Nothing) || first.as_ref().is_ok_and(is_settled) {
             return first;
         }
@@ -252,6 +259,7 @@ impl Service {
             (None, None) => return Ok(Proof::Nothing),
             (None, Some(subject)) => Claims { principal: format!("cert:{subject}"), ..Claims::default() },
             (Some(token), _) if token::is_ours(token) => return Ok(Proof::Token(token::hash(token))),
+            (Some(token), _) if token.starts_with(link::PREFIX) => return Ok(Proof::Link(token.into())),
             (Some(_), _) if self.gate.oidc.all().is_empty() => {
                 return Err(unauthenticated("the token is malformed: one is qrt_ and 64 hexadecimal digits"));
             }
@@ -272,6 +280,13 @@ impl Service {
     fn session_of(&self, proof: Proof) -> Result<Arc<Session>, Failure> {
         // Before the state: a session may be newer than its generation, and never older.
         let (generation, now) = (self.node.access_generation(), self.now_ms());
+        if let Proof::Link(token) = &proof {
+            let link = self.verify_link(token, now).map_err(|refusal| Failure::not_found(refusal, 0))?;
+            // The links of one scope share their limits, and use up none of their maker's.
+            let (principal, expires_ms) = (format!("link:{}", link.scope.0), Some(link.expires_at));
+            let nobody = Session::nobody(proof, generation, Rights::default());
+            return Ok(Arc::new(Session { principal, expires_ms, link: Some(link), ..nobody }));
+        }
         let state = self.node.state();
         if !state.has_auth() {
             let is_first = |first| matches!(proof, Proof::Token(hash) if hash == first);
@@ -297,7 +312,7 @@ impl Service {
     fn identified(&self, state: &State, proof: Proof, generation: u64) -> Result<Session, Failure> {
         let mut session = Session::nobody(proof, generation, Rights::default());
         match &session.proof {
-            Proof::Nothing => {}
+            Proof::Nothing | Proof::Link(_) => {}
             Proof::Vouched(claims) => {
                 let Claims { principal, groups, expires_ms, .. } = &**claims;
                 let subject = Identity::named(principal);
@@ -310,7 +325,7 @@ impl Service {
                 if let Some(principal) = state.principal_with_token(hash) {
                     (session.principal, session.credential) =
                         (principal.name.to_string(), access::credential_of(hash));
-                    session.expires_ms = principal.key.as_ref().and_then(|key| key.expires_at);
+                    session.expires_ms = principal.key.as_ref().and_then(|key| key.end_of(hash));
                     let tenant = principal
                         .origin()
                         .map(|origin| origin.tenant.as_str())

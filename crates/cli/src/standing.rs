@@ -1,0 +1,229 @@
+//! The standing of a scope: `usage view`, `usage link`, and the advice after a denial.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use clap::Args;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, v1};
+use tonic::Code;
+
+use super::output::{one_line, or_dash, table, text_or_dash};
+use super::read::ReadArgs;
+use super::spend::lines_text;
+use super::times::{span, utc, utc_and_distance};
+use super::{Context, Failure, arguments};
+
+/// A denial is the answer, so its advice must not delay it for long.
+const ADVICE_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_ADVISED_LINES: usize = 4;
+
+#[derive(Debug, Args)]
+pub struct ViewArgs {
+    /// Such as acme/ml [default: the only subtree of your grants]
+    #[arg(value_parser = arguments::wanted)]
+    scope: Option<String>,
+    /// Only this resource
+    #[arg(long, value_name = "NAME", value_parser = arguments::wanted)]
+    resource: Option<String>,
+    /// Explain a request for this amount of the resource
+    #[arg(long, requires = "resource", value_parser = arguments::amount)]
+    amount: Option<String>,
+    /// Of your requests, for prices and caps by label; may be given several times
+    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = arguments::label)]
+    labels: Vec<(String, String)>,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+#[derive(Debug, Args)]
+pub struct LinkArgs {
+    /// The one scope that the link shows, such as acme/ml
+    scope: String,
+    /// How long it works, at most 24h [default: 15m]
+    #[arg(long, value_name = "DURATION", value_parser = span)]
+    ttl: Option<u64>,
+    /// The address of the dashboard, such as `https://quota.example.org` [default: print only the path]
+    #[arg(long, value_name = "URL")]
+    base_url: Option<String>,
+}
+
+impl ViewArgs {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let (client, scope) = (self.read.client(context), self.scope.unwrap_or_default());
+        let has_amount = self.amount.is_some();
+        let is_plain = self.resource.is_none() && self.labels.is_empty();
+        let message = v1::GetStandingRequest {
+            scope: scope.clone(),
+            resource: self.resource.unwrap_or_default(),
+            amount: self.amount.unwrap_or_default(),
+            labels: arguments::labels(self.labels).map_err(Failure::Usage)?,
+            ..Default::default()
+        };
+        match client.get_standing(message).await {
+            // An older release has only the consumer view.
+            Err(ClientError::Rejected { status, .. }) if is_plain && status.code() == Code::Unimplemented => {
+                let view = client.get_consumer_view(v1::GetConsumerViewRequest { scope, read: None }).await?;
+                let row = |v1::ConsumerQuota { resource, unit, limit, used, available, hidden_limit }| {
+                    v1::QuotaStanding {
+                        resource,
+                        unit,
+                        limit,
+                        used,
+                        available,
+                        hidden_limit,
+                        ..Default::default()
+                    }
+                };
+                let quotas: Vec<_> = view.quotas.iter().cloned().map(row).collect();
+                Ok(context.output.show(&view, |_| quota_table(&quotas, false))?)
+            }
+            response => Ok(context.output.show(&response?, |standing| text(standing, has_amount))?),
+        }
+    }
+}
+
+impl LinkArgs {
+    pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        let message = v1::GetStandingLinkRequest { scope: self.scope, ttl_ms: self.ttl.unwrap_or(0) };
+        let (link, base) =
+            (context.client.get_standing_link(message).await?, self.base_url.unwrap_or_default());
+        context.output.show(&link, |link| format!("{}{}", base.trim_end_matches('/'), link.path))?;
+        let until = utc_and_distance(link.expires_at_ms, context.now_ms());
+        context.output.note(&format!("it opens on the HTTP port of any node until {until}"));
+        Ok(())
+    }
+}
+
+fn quota_table(quotas: &[v1::QuotaStanding], has_amount: bool) -> String {
+    let rows = quotas.iter().map(|quota| {
+        let bound = |amount: Option<&str>| match (amount, quota.hidden_limit) {
+            (Some(amount), true) if amount != "0" => format!("at most {amount}"),
+            (Some(amount), _) => amount.to_owned(),
+            (None, true) => "hidden".to_owned(),
+            (None, false) => "unlimited".to_owned(),
+        };
+        let available = if quota.blocked && !has_amount { Some("0") } else { quota.available.as_deref() };
+        let [limit, available] = [quota.limit.as_deref(), available].map(bound);
+        vec![quota.resource.clone(), quota.unit.clone(), limit, quota.used.clone(), available]
+    });
+    table(&["resource", "unit", "#limit", "#used", "#available"], rows)
+}
+
+fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
+    let now = standing.time_ms;
+    let mut parts = vec![quota_table(&standing.quotas, has_amount)];
+    parts.extend(standing.quotas.iter().map(|quota| details(quota, now)));
+    for (title, holds, has_more) in [
+        ("running", &standing.running, standing.more_running),
+        ("waiting", &standing.waiting, standing.more_waiting),
+    ] {
+        let rows = holds.iter().map(|hold| {
+            let lines = lines_text(&hold.lines) + if hold.preemptible { " (preemptible)" } else { "" };
+            let until = (hold.ends_at_ms > 0).then(|| utc_and_distance(hold.ends_at_ms, now));
+            vec![format!("hold {}", hold.hold_id), lines, text_or_dash(&hold.job), or_dash(until)]
+        });
+        if !holds.is_empty() {
+            parts.push(
+                table(&[title, "lines", "job", "until"], rows) + if has_more { "\nand more" } else { "" },
+            );
+        }
+    }
+    if !standing.denials.is_empty() {
+        let row = |it: &v1::StandingDenial| {
+            vec![utc(it.time_ms), text_or_dash(&lines_text(&it.lines)), it.description.clone()]
+        };
+        parts.push(table(&["denied", "lines", "by"], standing.denials.iter().map(row)));
+    }
+    if let Some(spend) = standing.spend.as_ref().filter(|spend| spend.spent != "0") {
+        parts.push(format!("spent: {} cost_usd since {}", spend.spent, utc(spend.start_ms)));
+    }
+    if standing.incomplete {
+        parts.push("denials or spend are missing, because this node is still indexing its events".to_owned());
+    }
+    parts.join("\n\n")
+}
+
+fn details(quota: &v1::QuotaStanding, now: u64) -> String {
+    let mut text = advice(quota);
+    let debt = quota.debt.clone().filter(|debt| debt != "0");
+    let borrowable = quota.borrowable.clone().filter(|_| quota.borrowable != quota.available);
+    for (name, amount) in [
+        ("guaranteed", &quota.guaranteed),
+        ("with borrowing", &borrowable),
+        ("credits", &quota.credit_balance),
+        ("debt", &debt),
+    ] {
+        text.extend(amount.iter().map(|amount| format!("\n  {name}: {amount}")));
+    }
+    for it in &quota.constraints {
+        text += &format!("\n  {}: {} used, {} left", one_line(&it.description), it.used(), it.remaining());
+        if it.resets_at_ms > 0 {
+            text += &format!(", resets {}", quorate_describe::distance(it.resets_at_ms, now));
+        }
+    }
+    text
+}
+
+/// The advice of the node, with the flags and verbs of its remedies.
+fn advice(quota: &v1::QuotaStanding) -> String {
+    let how = |remedy| match remedy {
+        v1::Remedy::Wait if quota.binding.iter().any(|it| it.kind() == v1::ConstraintKind::Pool) => {
+            Some("\n  to wait: add --wait DURATION to the reservation".to_owned())
+        }
+        v1::Remedy::Borrow => Some("\n  to borrow: add --preemptible to the reservation".to_owned()),
+        v1::Remedy::Ask => {
+            // The scope's own constraints come first.
+            let own = quota
+                .binding
+                .iter()
+                .find(|it| matches!(it.kind(), v1::ConstraintKind::Limit | v1::ConstraintKind::Balance))?;
+            Some(format!(
+                "\n  to ask: quorate increase ask {} {} AMOUNT --reason TEXT",
+                own.scope, own.resource
+            ))
+        }
+        _ => None,
+    };
+    one_line(&quota.advice) + &quota.remedies().filter(|_| quota.blocked).filter_map(how).collect::<String>()
+}
+
+/// The question to ask about a line, should its request be denied.
+pub(super) fn question(
+    [scope, resource, amount]: [&String; 3],
+    labels: &BTreeMap<String, String>,
+) -> v1::GetStandingRequest {
+    let [scope, resource, amount] = [scope, resource, amount].map(String::clone);
+    v1::GetStandingRequest { scope, resource, amount, labels: labels.clone(), quotas_only: true, read: None }
+}
+
+/// A standing judges a strict, firm request at the listed prices, so other reservations get no advice.
+pub(super) fn questions_of(request: &v1::ReserveRequest) -> Vec<v1::GetStandingRequest> {
+    let is_plain = request.mode() != v1::Mode::Partial
+        && !request.preemptible
+        && request.booking_id == 0
+        && request.cost.is_empty();
+    let lines = request.lines.iter().filter(|_| is_plain);
+    lines.map(|it| question([&it.scope, &it.resource, &it.amount], &request.labels)).collect()
+}
+
+/// The advice for each line of a denial that is blocked on its own. A node that cannot answer gives none.
+pub(super) async fn after_denial(
+    client: &Client,
+    failure: &Failure,
+    questions: Vec<v1::GetStandingRequest>,
+) -> Option<String> {
+    let Failure::Client(ClientError::Rejected { rejection: Some(rejection), .. }) = failure else {
+        return None;
+    };
+    let Some(Reason::Denied(_)) = rejection.reason else { return None };
+    let ask = async {
+        let mut texts = Vec::new();
+        for question in questions.into_iter().take(MAX_ADVISED_LINES) {
+            let standing = client.get_standing(question).await.ok()?;
+            texts.extend(standing.quotas.iter().filter(|quota| quota.blocked).map(advice));
+        }
+        (!texts.is_empty()).then(|| texts.join("\n"))
+    };
+    tokio::time::timeout(ADVICE_TIMEOUT, ask).await.ok()?
+}
