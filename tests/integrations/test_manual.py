@@ -148,6 +148,16 @@ def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_pat
     assert (policy["limit"]["amount"], policy["enforcement"]) == ("9", "ENFORCEMENT_SHADOW")
 
 
+def test_a_consumer_learns_where_it_stands_and_borrows(node: Nodes, tmp_path: Path) -> None:
+    output = follow("docs/guides/under-a-quota.md", node, tmp_path)
+    assert "spent: 9.97 cost_usd" in output
+
+
+def test_a_link_reads_the_standing_of_its_scope(node: Nodes, tmp_path: Path) -> None:
+    follow("docs/reference/standing.md", node, tmp_path)
+    assert requests.get(f"http://{node.http[1]}/standing", timeout=PATIENCE).text.startswith("<!doctype html>")
+
+
 def test_a_charge_is_refunded_to_its_payers(node: Nodes, tmp_path: Path) -> None:
     follow("docs/reference/charges.md", node, tmp_path)
     assert node.json("quota", "get", "acme", "cost_usd")["quota"]["credits"]["balance"] == "20"

@@ -238,7 +238,7 @@ impl Oracle {
             Wish::Create(_) | Wish::Label(_) | Wish::Quota(..) | Wish::Compact | Wish::Extend(..) => {}
             Wish::Book(scope) => self.bookings.extend([(revision, (*scope).into())]),
             &Wish::Wait { scope, amount, .. } => {
-                self.follow(&Wish::Reserve { scopes: vec![scope], amount, force: false }, revision);
+                self.follow(&Wish::Reserve { scopes: vec![scope], amount, force: false }, revision, now);
             }
             Wish::Delete(gone) => {
                 self.grants.retain(|(.., scope)| !is_within(scope, gone));

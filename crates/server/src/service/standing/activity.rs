@@ -104,7 +104,7 @@ impl Service {
         };
         match read.await {
             Err(Failure::Failed(error)) if matches!(error.kind, ErrorKind::Unavailable) => {
-                response.incomplete = true
+                response.incomplete = true;
             }
             result => result?,
         }
