@@ -213,10 +213,9 @@ pub(super) async fn after_denial(
     failure: &Failure,
     questions: Vec<v1::GetStandingRequest>,
 ) -> Option<String> {
-    let Failure::Client(ClientError::Rejected { rejection: Some(rejection), .. }) = failure else {
-        return None;
-    };
-    let Some(Reason::Denied(_)) = rejection.reason else { return None };
+    let Failure::Client(error @ ClientError::Rejected { .. }) = failure else { return None };
+    // No wait or top-up changes a replayed denial.
+    let (Some(Reason::Denied(_)), false) = (error.reason(), error.is_replayed()) else { return None };
     let ask = async {
         let mut texts = Vec::new();
         for question in questions.into_iter().take(MAX_ADVISED_LINES) {
