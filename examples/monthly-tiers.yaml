@@ -46,4 +46,5 @@ templates:
       - {resource: memory_gb, policy: {limit: 1536, soft: 1024}}
       - {resource: storage_gb, policy: {limit: 10240, soft: 10240}}
       - {resource: instances, policy: {limit: 500, soft: 500}}
+      - {resource: concurrent_gpus, policy: {limit: inherit}}
       - {resource: cost_usd, policy: {limit: 999.99, soft: 999.99, period: month}}

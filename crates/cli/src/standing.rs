@@ -149,6 +149,7 @@ fn details(quota: &v1::QuotaStanding, now: u64) -> String {
     let debt = quota.debt.clone().filter(|debt| debt != "0");
     let borrowable = quota.borrowable.clone().filter(|_| quota.borrowable != quota.available);
     for (name, amount) in [
+        ("raised to", &quota.raised.as_ref().map(super::increase::raise_text)),
         ("guaranteed", &quota.guaranteed),
         ("with borrowing", &borrowable),
         ("credits", &quota.credit_balance),

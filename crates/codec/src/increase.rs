@@ -95,7 +95,7 @@ pub(crate) fn decode_state(number: i32) -> Result<IncreaseState, Corrupt> {
     required(IncreaseState::ALL.into_iter().find(|state| encode_state(*state) == number), WHAT, "state")
 }
 
-pub(crate) fn encode_raise(increase: &Increase) -> Option<v1::Raise> {
+pub fn encode_raise(increase: &Increase) -> Option<v1::Raise> {
     let Raise { amount, until } = increase.approved?;
     Some(v1::Raise { increase_id: increase.id, amount: amount.to_string(), until_ms: until })
 }

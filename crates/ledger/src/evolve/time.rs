@@ -303,16 +303,20 @@ impl State {
         }
     }
 
-    /// A tier that is silent about GPUs leaves its scope all those of the parent.
+    /// A tier that is silent about GPUs leaves its scope all those of the parent, or the limit of its last tier.
     pub(crate) fn close_tiers_to_gpus(&mut self) {
         let Some((gpus, _)) = self.catalogue().find(|(_, it)| it.name.as_str() == "concurrent_gpus") else {
             return;
         };
-        let small =
-            self.templates().filter(|it| it.version == 1 && matches!(it.name.as_str(), "free" | "developer"));
-        for mut tier in small.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
+        let untouched = self.templates().filter(|it| it.version == 1);
+        for mut tier in untouched.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
+            let limit = match tier.name.as_str() {
+                "free" | "developer" => Limit::Amount(self.zero(gpus)),
+                "enterprise" => Limit::Inherit,
+                _ => continue,
+            };
             if let Err(at) = tier.quotas.binary_search_by_key(&gpus, |(id, _)| *id) {
-                tier.quotas.insert(at, (gpus, Policy::new(Limit::Amount(self.zero(gpus)), Terms::default())));
+                tier.quotas.insert(at, (gpus, Policy::new(limit, Terms::default())));
                 self.put_template(&Arc::new(tier));
             }
         }

@@ -39,7 +39,7 @@ pub(crate) fn permissions(all: Permissions, version: Version) -> Permissions {
     let newer = [
         (rules::GATEWAY_ROLES, Permissions::SINCE_14),
         (rules::INVOICE_ROLES, Permissions::of(&[Permission::Invoices])),
-        (rules::ASK_PERMISSION, Permissions::of(&[Permission::Ask])),
+        (rules::INCREASES, Permissions::of(&[Permission::Ask])),
     ];
     newer
         .iter()

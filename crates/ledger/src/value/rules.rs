@@ -99,8 +99,8 @@ pub(crate) const FALLBACK_PRICES: Since = Since(15);
 pub(crate) const INVOICE_ROLES: Since = Since(15);
 /// The policy's limit rolls over beneath an unlimited override.
 pub(crate) const KEPT_ROLLOVER: Since = Since(15);
-/// The permission to ask for more quota.
-pub(crate) const ASK_PERMISSION: Since = Since(15);
+/// Requests for more quota, and the permission to ask.
+pub const INCREASES: Since = Since(15);
 /// Nesting ignores an override also when it is made.
 pub(crate) const UNNESTED_OVERRIDES: Since = Since(15);
 /// Policies have label caps.

@@ -19,7 +19,7 @@ pub(super) fn hold_of(grant: &Grant) -> Option<HoldId> {
         | Granted::Waiting { hold, .. }
         | Granted::Lease { hold, .. }
         | Granted::Alternative { hold, .. } => Some(hold),
-        Granted::Version(_) | Granted::Booking(_) | Granted::Done => None,
+        Granted::Version(_) | Granted::Booking(_) | Granted::Increase(..) | Granted::Done => None,
     }
 }
 

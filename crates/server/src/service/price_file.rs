@@ -45,6 +45,10 @@ fn parse(
         rest::PriceUnit::Million => Some(Per::Million),
         rest::PriceUnit::Hour => Some(Per::Hour),
     };
+    // Every price gets a copy of the scope.
+    if !request.scope.is_empty() {
+        quorate_codec::command::path("scope", &request.scope)?;
+    }
     let renamed: Result<_, _> = request.columns.iter().map(|text| renaming(text)).collect();
     let renamed = renamed.map_err(|problem| Malformed::new("columns", problem))?;
     let reader = PriceReader {

@@ -108,7 +108,7 @@ impl Route {
             && !self.is_public()
             && !matches!(
                 self.operation,
-                Check | CheckAllocation | CheckPlacement | PreparePlan | CreateBackup
+                Check | CheckAllocation | CheckPlacement | PreparePlan | CreateBackup | GetStandingLink
             )
     }
 

@@ -38,7 +38,10 @@ fn runs_out(subject: &Subject, past: &[f64], made: &Forecast, now: LogTime) -> [
         now_ms: now,
         credits: float(subject.credit_balance.number()),
         available: float(limit.saturating_sub(subject.standing.taken()).number()),
-        limit: policy.effective().map_or(f64::INFINITY, |limit| float(limit.number())),
+        limit: policy
+            .effective()
+            .max(subject.long_raise)
+            .map_or(f64::INFINITY, |limit| float(limit.number())),
         rollover: policy.timing().rollover.map_or(0.0, |most| float(most.number())),
     };
     let calendar = policy.timing().calendar();

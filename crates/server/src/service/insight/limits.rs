@@ -67,8 +67,10 @@ impl Proposal {
     /// `None` if something else moves the limit, the limits below need it, or credits pay beyond it.
     pub(super) fn advice(&self, place: &Place<'_>) -> Option<Advice> {
         let resource = self.account.1;
-        let quota =
-            place.scope.quota(resource).filter(|it| it.policy == self.policy && it.schedule().is_empty())?;
+        let quota = place
+            .scope
+            .quota(resource)
+            .filter(|it| it.policy == self.policy && it.schedule().is_empty() && it.raise().is_none())?;
         let said = place.editable(resource, &quota.policy).filter(|said| said.autoscale.is_none())?;
         let Limit::Amount(present) = self.policy.limit else { return None };
         let before = self.policy.effective()?.number();

@@ -33,6 +33,8 @@ pub(super) struct Subject {
     /// Taken in all periods together.
     pub lifetime: Amount,
     pub credit_balance: Amount,
+    /// The amount of a raise that outlasts the current period.
+    pub long_raise: Option<Amount>,
 }
 
 impl Subject {
@@ -45,6 +47,10 @@ impl Subject {
             policy: account.quota.as_ref().map(|quota| quota.policy.clone()),
             standing: state.standing(scope.id, account, now),
             lifetime: account.taken(),
+            long_raise: account.quota.as_ref().and_then(|quota| {
+                let (raise, period) = (quota.raise()?, quota.period_at(now)?);
+                raise.until.is_none_or(|until| until > period.end).then_some(raise.amount)
+            }),
             credit_balance: account.used.total(credits.balance),
         }
     }

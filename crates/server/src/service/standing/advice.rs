@@ -64,12 +64,15 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
     let remedies: Vec<_> = standing.remedies().map(remedy).collect();
     if !remedies.is_empty() {
         text += &format!(" To get more, {}.", remedies.join(", or "));
-    } else if standing.blocked {
+    } else if standing.blocked && standing.open_increase_id == 0 {
         text += if asked.is_some() {
             " Take less, or contact an administrator."
         } else {
             " Contact an administrator."
         };
+    }
+    if standing.open_increase_id > 0 {
+        text += &format!(" The increase {} awaits a decision.", standing.open_increase_id);
     }
     text
 }

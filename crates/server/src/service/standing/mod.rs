@@ -21,11 +21,12 @@ use quorate_ledger::hold::Tags;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::query::Probe;
 use quorate_ledger::value::MAX_AMOUNT;
+use quorate_ledger::value::rules::INCREASES;
 use quorate_ledger::{Amount, LogTime, Malformed, Path, Rejection, Resource, Scope, State};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
 
-use super::access::{READS_HOLD, Sight};
+use super::access::READS_HOLD;
 use super::{Caller, Failure, Service, page, usage};
 
 impl Service {
@@ -45,7 +46,7 @@ impl Service {
                 .map_err(|refusal| Failure::not_found(refusal, state.revision()))?;
             let scope = page::scope(&state, &path)?;
             let mut response = v1::GetStandingResponse {
-                quotas: quotas(&state, &caller.sight, scope, &request, now)?,
+                quotas: quotas(&state, caller, scope, &request, now)?,
                 revision: state.revision(),
                 scope: path.to_string(),
                 time_ms: now,
@@ -68,16 +69,18 @@ fn is_of_past(request: &v1::GetStandingRequest) -> bool {
     matches!(request.read.and_then(|read| read.kind), Some(Kind::AtRevision(_) | Kind::AtTimeMs(_)))
 }
 
-/// By varying the amount, a caller could measure a hidden limit. So it is allowed only where a dry run is.
+/// By varying the amount or the labels, a caller could measure a hidden limit. So they need the right to a dry run.
 fn permit(caller: &Caller, request: &v1::GetStandingRequest, path: &Path) -> Result<(), Rejection> {
     let malformed = |problem: &str| Err(Rejection::Malformed(Malformed::new("amount", problem)));
-    if caller.session.link.is_some() && (is_of_past(request) || !request.amount.is_empty()) {
-        Err(permission_denied("a link reads only the present standing, and checks no amount"))
-    } else if request.amount.is_empty() {
+    let has_amount = !request.amount.is_empty();
+    let is_probe = has_amount || !request.labels.is_empty();
+    if caller.session.link.is_some() && (is_of_past(request) || is_probe) {
+        Err(permission_denied("a link reads only the present standing, and checks no amount or labels"))
+    } else if !is_probe {
         Ok(())
-    } else if request.resource.is_empty() {
+    } else if has_amount && request.resource.is_empty() {
         malformed("needs a resource")
-    } else if is_of_past(request) {
+    } else if has_amount && is_of_past(request) {
         malformed("is checked against the present only")
     } else {
         caller.session.rights.require(Permission::Check, Some(path))
@@ -86,7 +89,7 @@ fn permit(caller: &Caller, request: &v1::GetStandingRequest, path: &Path) -> Res
 
 fn quotas(
     state: &State,
-    sight: &Sight,
+    caller: &Caller,
     scope: &Scope,
     request: &v1::GetStandingRequest,
     now: LogTime,
@@ -103,10 +106,14 @@ fn quotas(
         resources = vec![wanted];
         asked = (!request.amount.is_empty()).then(|| amount(&request.amount, resource)).transpose()?;
     }
+    // The holder of a link asks through its application.
+    let may_ask = INCREASES.holds_at(state.version())
+        && (caller.session.link.is_some()
+            || caller.session.rights.at(scope.path.as_str()).has(Permission::Ask));
     let probe = |resource| Probe { state, now, scope: scope.id, resource, tags, preemptible: false };
     resources
         .into_iter()
-        .map(|resource| quota::standing(probe(resource), sight, asked).map_err(rejected))
+        .map(|resource| quota::standing(probe(resource), &caller.sight, may_ask, asked).map_err(rejected))
         .collect()
 }
 

@@ -1,9 +1,10 @@
 //! The standing for one resource.
 
 use quorate_codec::headroom::Headroom;
+use quorate_codec::increase::encode_raise;
 use quorate_ledger::outcome::Blocking;
 use quorate_ledger::query::Probe;
-use quorate_ledger::{Amount, Limit, Path, Rejection, ResourceKind};
+use quorate_ledger::{Amount, Limit, Path, Quota, Rejection, ResourceKind};
 use quorate_proto::v1::{self, ConstraintKind, Remedy};
 
 use super::advice::{self, Wait};
@@ -15,6 +16,7 @@ use crate::service::usage;
 pub(super) fn standing(
     probe: Probe<'_>,
     sight: &Sight,
+    may_ask: bool,
     asked: Option<Amount>,
 ) -> Result<v1::QuotaStanding, Rejection> {
     let Probe { state, resource, .. } = probe;
@@ -54,6 +56,12 @@ pub(super) fn standing(
         Some(uncountable) if standing.blocked && asked.is_some() => return Err(uncountable),
         _ => {}
     }
+    let own = standing.binding.iter().find_map(|it| own_limit(probe, it));
+    let open = own.or(state.scope(probe.scope).quota(resource)).and_then(Quota::open_increase);
+    standing.open_increase_id = open.map_or(0, |it| it.id);
+    if may_ask && own.is_some() && open.is_none() {
+        standing.push_remedies(Remedy::Ask);
+    }
     standing.advice = advice::of(&standing, asked, wait(probe, sight, amount, &standing.binding), probe.now);
     Ok(standing)
 }
@@ -81,6 +89,7 @@ fn figures(probe: Probe<'_>, sight: &Sight) -> v1::QuotaStanding {
             .map(|it| it.0)
             .collect(),
         guaranteed: guaranteed.filter(|amount| !amount.is_zero()).map(|amount| amount.to_string()),
+        raised: scope.quota(resource).and_then(Quota::approved_increase).and_then(encode_raise),
         credit_balance: credits.map(|meter| text(meter.balance)),
         debt: credits.map(|meter| text(meter.debt + meter.arrears)),
         ..Default::default()
@@ -105,23 +114,23 @@ fn explain(
         (Remedy::Wait, !all.is_empty() && all.iter().all(|blocking| blocking.waiting_can_help)),
         (Remedy::Borrow, can_borrow),
         (Remedy::TopUp, standing.binding.iter().any(|it| it.kind() == ConstraintKind::Balance)),
-        (Remedy::Ask, standing.binding.iter().any(|it| is_own_limit(probe, it))),
     ];
     standing.remedies =
         remedies.into_iter().filter(|(_, helps)| *helps).map(|(remedy, _)| remedy.into()).collect();
 }
 
-/// An account without an allowance is purely prepaid, and has no limit to increase.
-fn is_own_limit(Probe { state, scope, .. }: Probe<'_>, constraint: &v1::Constraint) -> bool {
+/// The quota of a constraint that a raise would lift. An account without an allowance is purely prepaid.
+fn own_limit<'a>(Probe { state, scope, .. }: Probe<'a>, constraint: &v1::Constraint) -> Option<&'a Quota> {
     let scope = state.scope(scope);
     let account =
         scope.accounts().iter().find(|it| state.resource(it.resource).name.as_str() == constraint.resource);
     let quota = account.and_then(|it| it.quota.as_ref()).filter(|_| constraint.scope == scope.path.as_str());
-    match (constraint.kind(), quota.map(|quota| quota.policy.limit)) {
-        (ConstraintKind::Limit, Some(Limit::Amount(_))) => true,
-        (ConstraintKind::Balance, Some(Limit::Amount(allowance))) => !allowance.is_zero(),
+    quota.filter(|quota| match (constraint.kind(), quota.policy.limit) {
+        _ if quota.active_override().is_some() => false,
+        (ConstraintKind::Limit, Limit::Amount(_)) => true,
+        (ConstraintKind::Balance, Limit::Amount(allowance)) => !allowance.is_zero(),
         _ => false,
-    }
+    })
 }
 
 fn wait(

@@ -102,7 +102,10 @@ impl Service {
             first = self.node.export(cut, cut, deadline).await?.end + 1;
         }
         let (report, coverage) = self.replay(overlay, [first, last], MAX_EVENTS, deadline).await?;
-        Ok(coverage.first.filter(|_| coverage.truncated.is_none()).map(|(_, time)| (report, time)))
+        Ok(coverage
+            .first
+            .filter(|_| coverage.truncated.is_none() && report.ungrouped == 0)
+            .map(|(_, time)| (report, time)))
     }
 
     async fn replay(
