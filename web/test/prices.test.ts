@@ -12,7 +12,7 @@ scenario(
   "prices are imported as the command reads them, and found beyond the first page",
   { expected: /status of 400/ },
   async (page, node) => {
-    await node.shell("quorate resource register input_tokens --kind budget");
+    await node.shell("quorate resource register input_tokens --kind budget --unit tokens");
     await page.goto("/#/cost");
     await button(page, "Import prices").click();
     const dialog = page.getByRole("dialog");

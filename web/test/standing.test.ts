@@ -19,6 +19,7 @@ scenario("a consumer in a full pool sees its guarantee, its work and nothing of 
     quorate reserve lab/speech:vcpus=2 --ttl 1h --job mine
     quorate reserve lab/rival:vcpus=7775 --ttl 1h --preemptible --job rival
     quorate reserve lab/speech:vcpus=8 || test $? = 3`);
+  await initAuth(node);
   await node.call("POST", "/allocations", {
     scope: "lab/speech",
     resource: "vcpus",
@@ -26,7 +27,6 @@ scenario("a consumer in a full pool sees its guarantee, its work and nothing of 
     job: "next",
     wait: "1h",
   });
-  await initAuth(node);
   await page.goto("/");
   await signIn(page, await createKey(node, "kim", "consumer", "lab/speech"));
   await sees(card(page, "vcpus"), "Nothing available now", /Guaranteed\s*16/, /wait/i);

@@ -53,7 +53,8 @@ export interface components {
       scope: string;
       name: string;
       /** @enum {string} */
-      kind?: "utilization" | "budget" | "grace" | "denials" | "forecast" | "anomaly" | "balance" | "overdue";
+      kind?:
+        "utilization" | "budget" | "grace" | "denials" | "forecast" | "anomaly" | "balance" | "overdue" | "increase";
       resource: string;
       warning_percent: number;
       critical_percent: number;
@@ -84,7 +85,8 @@ export interface components {
       scope_id: number;
       resource_id: number;
       /** @enum {string} */
-      kind?: "utilization" | "budget" | "grace" | "denials" | "forecast" | "anomaly" | "balance" | "overdue";
+      kind?:
+        "utilization" | "budget" | "grace" | "denials" | "forecast" | "anomaly" | "balance" | "overdue" | "increase";
       /** @enum {string} */
       severity?: "info" | "warning" | "critical";
       message: string;
@@ -125,6 +127,8 @@ export interface components {
       defer_cost: boolean;
       alternative: number;
       ends_at?: string;
+      name: string;
+      hold_ended: boolean;
       notes: string[];
     };
     Alternative: {
@@ -150,6 +154,7 @@ export interface components {
       grants: components["schemas"]["RoleGrant"][];
       created_by: string;
       tenant: string;
+      previous_expires_at?: string;
     };
     ApiKeyResponse: {
       revision: number;
@@ -203,6 +208,30 @@ export interface components {
       would_write_omitted: number;
       notes: string[];
     };
+    ApproveIncreaseRequest: {
+      request_id: string;
+      increase_id: number;
+      amount: string;
+      until?: string;
+      reason: string;
+      resource: string;
+      validate_only: boolean;
+      key: string;
+      until_from_now_ms: number;
+    };
+    AskIncreaseRequest: {
+      request_id: string;
+      scope: string;
+      resource: string;
+      amount: string;
+      reason: string;
+      until?: string;
+      lasting: boolean;
+      until_period_end: boolean;
+      validate_only: boolean;
+      key: string;
+      until_from_now_ms: number;
+    };
     AssignedQuota: {
       resource: string;
       /** @enum {string} */
@@ -225,6 +254,10 @@ export interface components {
       backup_revision: number;
       detail: string;
       unconfirmed: boolean;
+    };
+    AutoApprove: {
+      up_to: string;
+      for_ms: number;
     };
     Autoscale: {
       min: string;
@@ -313,6 +346,10 @@ export interface components {
       close_invoices?: components["schemas"]["CloseInvoicesRequest"];
       update_hold?: components["schemas"]["UpdateHoldRequest"];
       reclaim?: components["schemas"]["ReclaimRequest"];
+      ask_increase?: components["schemas"]["AskIncreaseRequest"];
+      approve_increase?: components["schemas"]["ApproveIncreaseRequest"];
+      deny_increase?: components["schemas"]["DenyIncreaseRequest"];
+      withdraw_increase?: components["schemas"]["WithdrawIncreaseRequest"];
     };
     BatchRequest: {
       request_id: string;
@@ -356,6 +393,7 @@ export interface components {
       credit?: components["schemas"]["CreditChangeResponse"];
       lease?: components["schemas"]["ReportLeaseResponse"];
       invoices?: components["schemas"]["CloseInvoicesResponse"];
+      increase?: components["schemas"]["IncreaseResponse"];
     };
     Billed: {
       customer_id: number;
@@ -622,6 +660,8 @@ export interface components {
       cost: string;
       key: string;
       hold_key: string;
+      hold_name: string;
+      hold_scope: string;
     };
     CommitResponse: {
       revision: number;
@@ -651,6 +691,34 @@ export interface components {
       replayed: boolean;
       would_write: components["schemas"]["Event"][];
       would_write_omitted: number;
+    };
+    Constraint: {
+      /** @enum {string} */
+      kind?: "limit" | "cap" | "rate" | "balance" | "pool" | "lock" | "hidden";
+      scope: string;
+      resource: string;
+      /** @enum {string} */
+      rule?:
+        | "hard_limit"
+        | "burst_limit"
+        | "burst_ended"
+        | "soft_limit"
+        | "period_limit"
+        | "rate"
+        | "booked"
+        | "hidden"
+        | "cap"
+        | "guaranteed"
+        | "lending_limit"
+        | "earmarked"
+        | "label_cap";
+      limit?: string;
+      used?: string;
+      remaining?: string;
+      window: string;
+      selector: string;
+      resets_at?: string;
+      description: string;
     };
     ConsumeRequest: {
       request_id: string;
@@ -929,6 +997,13 @@ export interface components {
     DenialsCounted: {
       counts: components["schemas"]["CountedDenials"][];
     };
+    DenyIncreaseRequest: {
+      request_id: string;
+      increase_id: number;
+      reason: string;
+      validate_only: boolean;
+      key: string;
+    };
     Dequeued: {
       hold_id: number;
       lines: components["schemas"]["EventLine"][];
@@ -1079,6 +1154,7 @@ export interface components {
       statements_issued?: components["schemas"]["InvoicesClosed"];
       notice_withdrawn?: components["schemas"]["NoticeWithdrawn"];
       hold_updated?: components["schemas"]["HoldUpdated"];
+      increase_changed?: components["schemas"]["IncreaseChanged"];
     };
     EventAlternative: {
       lines: components["schemas"]["EventLine"][];
@@ -1244,6 +1320,10 @@ export interface components {
       token_groups: string[];
       warnings: string[];
     };
+    GetIncreaseResponse: {
+      increase?: components["schemas"]["Increase"];
+      revision: number;
+    };
     GetOverviewResponse: {
       scopes: number;
       quotas: number;
@@ -1273,6 +1353,25 @@ export interface components {
     GetScopeResponse: {
       scope?: components["schemas"]["Scope"];
       revision: number;
+    };
+    GetStandingLinkResponse: {
+      token: string;
+      path: string;
+      expires_at?: string;
+    };
+    GetStandingResponse: {
+      quotas: components["schemas"]["QuotaStanding"][];
+      revision: number;
+      scope: string;
+      time?: string;
+      running: components["schemas"]["StandingHold"][];
+      more_running: boolean;
+      waiting: components["schemas"]["StandingHold"][];
+      more_waiting: boolean;
+      denials: components["schemas"]["StandingDenial"][];
+      spend?: components["schemas"]["StandingSpend"];
+      link_expires_at?: string;
+      incomplete: boolean;
     };
     GetStatementResponse: {
       statement?: components["schemas"]["Statement"];
@@ -1361,6 +1460,7 @@ export interface components {
       alternative: number;
       unacknowledged: boolean;
       alternatives: components["schemas"]["HoldAlternative"][];
+      name: string;
       key: string;
     };
     HoldAfter: {
@@ -1434,6 +1534,39 @@ export interface components {
       key_capacity: number;
       warnings: string[];
       key_table_full_in_ms?: number;
+    };
+    Increase: {
+      increase_id: number;
+      scope: string;
+      resource: string;
+      /** @enum {string} */
+      state?: "open" | "approved" | "denied" | "withdrawn" | "lapsed" | "ended";
+      amount: string;
+      until?: string;
+      reason: string;
+      asked_by: string;
+      asked_at?: string;
+      approved?: components["schemas"]["Raise"];
+      decided_by: string;
+      changed_at?: string;
+      outcome: string;
+    };
+    IncreaseChanged: {
+      scope_id: number;
+      resource_id: number;
+      increase?: components["schemas"]["Increase"];
+      version: number;
+      drain: string;
+    };
+    IncreaseResponse: {
+      revision: number;
+      replayed: boolean;
+      would_write: components["schemas"]["Event"][];
+      would_write_omitted: number;
+      increase_id: number;
+      /** @enum {string} */
+      state?: "open" | "approved" | "denied" | "withdrawn" | "lapsed" | "ended";
+      notes: string[];
     };
     InitAuthRequest: {
       request_id: string;
@@ -1574,6 +1707,11 @@ export interface components {
     };
     ListIncidentsResponse: {
       incidents: components["schemas"]["AlertNotice"][];
+      next_page_token: string;
+      revision: number;
+    };
+    ListIncreasesResponse: {
+      increases: components["schemas"]["Increase"][];
       next_page_token: string;
       revision: number;
     };
@@ -1810,6 +1948,11 @@ export interface components {
       /** @enum {string} */
       reason?: "warn" | "shadow" | "forced" | "soft";
     };
+    ParsedPrices: {
+      prices: components["schemas"]["PlannedPrice"][];
+      line_numbers: number[];
+      notes: string[];
+    };
     Part: {
       index: number;
       of: number;
@@ -1912,6 +2055,7 @@ export interface components {
       label_caps: string[];
       max_run_ms?: number;
       half_life_ms?: number;
+      auto_approve?: components["schemas"]["AutoApprove"];
     };
     Posting: {
       scope_id: number;
@@ -2050,6 +2194,7 @@ export interface components {
       run_ms?: number;
       acknowledge_within_ms?: number;
       alternatives: components["schemas"]["EventAlternative"][];
+      name: string;
     };
     Quota: {
       id: string;
@@ -2113,6 +2258,8 @@ export interface components {
       label_cap_windows: components["schemas"]["CapWindow"][];
       max_run_ms?: number;
       half_life_ms?: number;
+      auto_approve?: components["schemas"]["AutoApprove"];
+      raised?: components["schemas"]["Raise"];
       notes: string[];
       obtainable?: string;
       hidden_limit: boolean;
@@ -2217,6 +2364,26 @@ export interface components {
       lasting_limit?: string;
       previous_lasting_limit?: string;
     };
+    QuotaStanding: {
+      resource: string;
+      unit: string;
+      limit?: string;
+      used: string;
+      available?: string;
+      hidden_limit: boolean;
+      blocked: boolean;
+      binding: components["schemas"]["Constraint"][];
+      lifts_at?: string;
+      remedies: ("wait" | "borrow" | "top_up" | "ask")[];
+      advice: string;
+      constraints: components["schemas"]["Constraint"][];
+      guaranteed?: string;
+      borrowable?: string;
+      credit_balance?: string;
+      debt?: string;
+      raised?: components["schemas"]["Raise"];
+      open_increase_id: number;
+    };
     QuotaState: {
       scope: string;
       resource: string;
@@ -2237,6 +2404,7 @@ export interface components {
       credits?: components["schemas"]["CreditBalance"];
       share?: components["schemas"]["Share"];
       label_caps: components["schemas"]["CapWindow"][];
+      raised?: components["schemas"]["Raise"];
       lasting_limit?: string;
     };
     QuotaSummary: {
@@ -2289,6 +2457,11 @@ export interface components {
     QuotaVersion: {
       resource_id: number;
       version: number;
+    };
+    Raise: {
+      increase_id: number;
+      amount: string;
+      until?: string;
     };
     RebuildProjectionResponse: Record<string, never>;
     Receipt: {
@@ -2582,6 +2755,8 @@ export interface components {
       key: string;
       hold_key: string;
       if_unchanged?: components["schemas"]["HoldCondition"];
+      hold_name: string;
+      hold_scope: string;
     };
     ReleaseResponse: {
       revision: number;
@@ -2601,6 +2776,8 @@ export interface components {
       validate_only: boolean;
       key: string;
       hold_key: string;
+      hold_name: string;
+      hold_scope: string;
     };
     RenewResponse: {
       expires_at?: string;
@@ -2640,6 +2817,8 @@ export interface components {
       validate_only: boolean;
       key: string;
       hold_key: string;
+      hold_name: string;
+      hold_scope: string;
     };
     ReportLeaseResponse: {
       revision: number;
@@ -2698,6 +2877,7 @@ export interface components {
       alternatives: components["schemas"]["Alternative"][];
       run_ms?: number;
       acknowledge_within_ms?: number;
+      name: string;
       if_unchanged?: components["schemas"]["HoldCondition"];
     };
     ReserveResponse: {
@@ -2716,6 +2896,7 @@ export interface components {
       ttl_ms: number;
       held_cost: string;
       alternative: number;
+      hold_ended: boolean;
       notes: string[];
       charge_id: number;
     };
@@ -2741,6 +2922,7 @@ export interface components {
       defer_cost: boolean;
       lease: boolean;
       terms?: components["schemas"]["JobTerms"];
+      name: string;
     };
     ResetQuotaRequest: {
       request_id: string;
@@ -2758,6 +2940,8 @@ export interface components {
       key: string;
       hold_key: string;
       if_unchanged?: components["schemas"]["HoldCondition"];
+      hold_name: string;
+      hold_scope: string;
     };
     ResizeResponse: {
       revision: number;
@@ -2846,6 +3030,7 @@ export interface components {
       token_hash: string;
       expires_at?: string;
       validate_only: boolean;
+      overlap?: string;
       key: string;
     };
     RuleApplied: {
@@ -3025,6 +3210,24 @@ export interface components {
     SnapshotEnd: {
       log_time?: string;
     };
+    StandingDenial: {
+      time?: string;
+      lines: components["schemas"]["HoldAmount"][];
+      description: string;
+    };
+    StandingHold: {
+      hold_id: number;
+      lines: components["schemas"]["HoldAmount"][];
+      job: string;
+      created_at?: string;
+      ends_at?: string;
+      preemptible: boolean;
+    };
+    StandingSpend: {
+      start?: string;
+      end?: string;
+      spent: string;
+    };
     StartCostRequest: {
       request_id: string;
       hold_id: number;
@@ -3032,6 +3235,8 @@ export interface components {
       key: string;
       hold_key: string;
       if_unchanged?: components["schemas"]["HoldCondition"];
+      hold_name: string;
+      hold_scope: string;
     };
     StatePart: {
       revision: number;
@@ -3209,6 +3414,8 @@ export interface components {
       acknowledge: boolean;
       key: string;
       hold_key: string;
+      hold_name: string;
+      hold_scope: string;
     };
     UpdateResourceRequest: {
       request_id: string;
@@ -3361,6 +3568,12 @@ export interface components {
       window_ms: number;
       first_revision: number;
     };
+    WithdrawIncreaseRequest: {
+      request_id: string;
+      increase_id: number;
+      validate_only: boolean;
+      key: string;
+    };
   };
   responses: never;
   parameters: never;
@@ -3390,9 +3603,12 @@ export type ApplyPlanRequest = components["schemas"]["ApplyPlanRequest"];
 export type ApplyPlanResponse = components["schemas"]["ApplyPlanResponse"];
 export type ApplyTemplateRequest = components["schemas"]["ApplyTemplateRequest"];
 export type ApplyTemplateResponse = components["schemas"]["ApplyTemplateResponse"];
+export type ApproveIncreaseRequest = components["schemas"]["ApproveIncreaseRequest"];
+export type AskIncreaseRequest = components["schemas"]["AskIncreaseRequest"];
 export type AssignedQuota = components["schemas"]["AssignedQuota"];
 export type AssignmentRule = components["schemas"]["AssignmentRule"];
 export type AuditedOperation = components["schemas"]["AuditedOperation"];
+export type AutoApprove = components["schemas"]["AutoApprove"];
 export type Autoscale = components["schemas"]["Autoscale"];
 export type BackTestError = components["schemas"]["BackTestError"];
 export type Balance = components["schemas"]["Balance"];
@@ -3438,6 +3654,7 @@ export type CommitResponse = components["schemas"]["CommitResponse"];
 export type Committed = components["schemas"]["Committed"];
 export type CompactEventsRequest = components["schemas"]["CompactEventsRequest"];
 export type CompactEventsResponse = components["schemas"]["CompactEventsResponse"];
+export type Constraint = components["schemas"]["Constraint"];
 export type ConsumeRequest = components["schemas"]["ConsumeRequest"];
 export type ConsumeResponse = components["schemas"]["ConsumeResponse"];
 export type Consumed = components["schemas"]["Consumed"];
@@ -3468,6 +3685,7 @@ export type DeleteRuleRequest = components["schemas"]["DeleteRuleRequest"];
 export type DeleteScopeRequest = components["schemas"]["DeleteScopeRequest"];
 export type DenialCount = components["schemas"]["DenialCount"];
 export type DenialsCounted = components["schemas"]["DenialsCounted"];
+export type DenyIncreaseRequest = components["schemas"]["DenyIncreaseRequest"];
 export type Dequeued = components["schemas"]["Dequeued"];
 export type DisableInvoicesRequest = components["schemas"]["DisableInvoicesRequest"];
 export type Drift = components["schemas"]["Drift"];
@@ -3503,11 +3721,14 @@ export type GetForecastResponse = components["schemas"]["GetForecastResponse"];
 export type GetHistoryResponse = components["schemas"]["GetHistoryResponse"];
 export type GetHoldResponse = components["schemas"]["GetHoldResponse"];
 export type GetIdentityResponse = components["schemas"]["GetIdentityResponse"];
+export type GetIncreaseResponse = components["schemas"]["GetIncreaseResponse"];
 export type GetOverviewResponse = components["schemas"]["GetOverviewResponse"];
 export type GetProofResponse = components["schemas"]["GetProofResponse"];
 export type GetQuotaResponse = components["schemas"]["GetQuotaResponse"];
 export type GetRecommendationsResponse = components["schemas"]["GetRecommendationsResponse"];
 export type GetScopeResponse = components["schemas"]["GetScopeResponse"];
+export type GetStandingLinkResponse = components["schemas"]["GetStandingLinkResponse"];
+export type GetStandingResponse = components["schemas"]["GetStandingResponse"];
 export type GetStatementResponse = components["schemas"]["GetStatementResponse"];
 export type GetTemplateResponse = components["schemas"]["GetTemplateResponse"];
 export type GetTimeResponse = components["schemas"]["GetTimeResponse"];
@@ -3529,6 +3750,9 @@ export type HoldUpdated = components["schemas"]["HoldUpdated"];
 export type Holder = components["schemas"]["Holder"];
 export type HolderSum = components["schemas"]["HolderSum"];
 export type IdempotencyStatus = components["schemas"]["IdempotencyStatus"];
+export type Increase = components["schemas"]["Increase"];
+export type IncreaseChanged = components["schemas"]["IncreaseChanged"];
+export type IncreaseResponse = components["schemas"]["IncreaseResponse"];
 export type InitAuthRequest = components["schemas"]["InitAuthRequest"];
 export type InitializeResponse = components["schemas"]["InitializeResponse"];
 export type InvoicesClosed = components["schemas"]["InvoicesClosed"];
@@ -3553,6 +3777,7 @@ export type ListGrantsResponse = components["schemas"]["ListGrantsResponse"];
 export type ListHoldersResponse = components["schemas"]["ListHoldersResponse"];
 export type ListHoldsResponse = components["schemas"]["ListHoldsResponse"];
 export type ListIncidentsResponse = components["schemas"]["ListIncidentsResponse"];
+export type ListIncreasesResponse = components["schemas"]["ListIncreasesResponse"];
 export type ListMembersResponse = components["schemas"]["ListMembersResponse"];
 export type ListPricesResponse = components["schemas"]["ListPricesResponse"];
 export type ListProjectionsResponse = components["schemas"]["ListProjectionsResponse"];
@@ -3581,6 +3806,7 @@ export type Notification = components["schemas"]["Notification"];
 export type OverrideQuotaRequest = components["schemas"]["OverrideQuotaRequest"];
 export type OverrideSwitched = components["schemas"]["OverrideSwitched"];
 export type Overrun = components["schemas"]["Overrun"];
+export type ParsedPrices = components["schemas"]["ParsedPrices"];
 export type Part = components["schemas"]["Part"];
 export type Payment = components["schemas"]["Payment"];
 export type PlacementCandidate = components["schemas"]["PlacementCandidate"];
@@ -3620,12 +3846,14 @@ export type QuotaPage = components["schemas"]["QuotaPage"];
 export type QuotaReset = components["schemas"]["QuotaReset"];
 export type QuotaScheduled = components["schemas"]["QuotaScheduled"];
 export type QuotaSet = components["schemas"]["QuotaSet"];
+export type QuotaStanding = components["schemas"]["QuotaStanding"];
 export type QuotaState = components["schemas"]["QuotaState"];
 export type QuotaSummary = components["schemas"]["QuotaSummary"];
 export type QuotaTransferred = components["schemas"]["QuotaTransferred"];
 export type QuotaUnlocked = components["schemas"]["QuotaUnlocked"];
 export type QuotaUsage = components["schemas"]["QuotaUsage"];
 export type QuotaVersion = components["schemas"]["QuotaVersion"];
+export type Raise = components["schemas"]["Raise"];
 export type RebuildProjectionResponse = components["schemas"]["RebuildProjectionResponse"];
 export type Receipt = components["schemas"]["Receipt"];
 export type ReclaimRequest = components["schemas"]["ReclaimRequest"];
@@ -3729,6 +3957,9 @@ export type SignIn = components["schemas"]["SignIn"];
 export type SilenceAlertRequest = components["schemas"]["SilenceAlertRequest"];
 export type Snapshot = components["schemas"]["Snapshot"];
 export type SnapshotEnd = components["schemas"]["SnapshotEnd"];
+export type StandingDenial = components["schemas"]["StandingDenial"];
+export type StandingHold = components["schemas"]["StandingHold"];
+export type StandingSpend = components["schemas"]["StandingSpend"];
 export type StartCostRequest = components["schemas"]["StartCostRequest"];
 export type StatePart = components["schemas"]["StatePart"];
 export type Statement = components["schemas"]["Statement"];
@@ -3774,5 +4005,6 @@ export type WhatIfCaveat = components["schemas"]["WhatIfCaveat"];
 export type WhatIfDifference = components["schemas"]["WhatIfDifference"];
 export type Window = components["schemas"]["Window"];
 export type WindowId = components["schemas"]["WindowId"];
+export type WithdrawIncreaseRequest = components["schemas"]["WithdrawIncreaseRequest"];
 export type $defs = Record<string, never>;
 export type operations = Record<string, never>;

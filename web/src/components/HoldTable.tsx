@@ -34,6 +34,7 @@ export function HoldTable({
           </td>
           <td class="name">
             {hold.job && <JobLink job={hold.job} />}
+            {hold.name && <div>named {hold.name}</div>}
             <div class="muted">{hold.consumer || hold.actor}</div>
           </td>
           <td class="name">
