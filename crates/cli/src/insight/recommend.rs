@@ -111,13 +111,14 @@ fn json(response: &v1::GetRecommendationsResponse) -> io::Result<String> {
 fn paragraph((number, advice): (usize, &v1::Recommendation)) -> String {
     let mut lines = vec![format!("{number}. {}", one_line(&advice.summary))];
     lines.extend(advice.evidence.iter().map(|fact| format!("- {}", one_line(fact))));
-    for (saving, unit) in
-        [(&advice.saving, advice.resource.as_str()), (&advice.monthly_saving, "cost_usd a month")]
-    {
+    for (saving, verb, unit) in [
+        (&advice.saving, "frees", advice.resource.as_str()),
+        (&advice.monthly_saving, "saves up to", "cost_usd a month"),
+    ] {
         lines.extend(saving.as_ref().filter(|saving| *saving != "0").map(|saving| {
             match saving.strip_prefix('-') {
                 Some(more) => format!("adds up to {more} {unit}"),
-                None => format!("saves up to {saving} {unit}"),
+                None => format!("{verb} {saving} {unit}"),
             }
         }));
     }

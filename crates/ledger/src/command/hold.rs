@@ -128,6 +128,13 @@ impl Reserve {
         Self { flags, ..self }
     }
 
+    /// Asks for no more than a partial grant gave each line.
+    pub(crate) fn cut_to(&mut self, granted: &[Decimal]) {
+        for (line, amount) in Arc::make_mut(&mut self.lines).iter_mut().zip(granted) {
+            line.amount = *amount;
+        }
+    }
+
     /// What is asked for.
     pub fn lines(&self) -> &[Line] {
         &self.lines

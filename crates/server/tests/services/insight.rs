@@ -426,6 +426,19 @@ async fn a_budget_is_not_lowered_under_an_estimate_that_was_held() {
 }
 
 #[tokio::test]
+async fn a_partial_grant_does_not_speak_against_a_larger_tier() {
+    let acme = v1::PlannedScope { path: "acme".into(), template: "free".into(), ..Default::default() };
+    let mut days = Days::new(vec![acme]).await;
+    let mut partial = v1::ReserveRequest { request_id: days.id(), ..instances("acme", 99, None) };
+    partial.set_mode(v1::Mode::Partial);
+    partial.lines[0].minimum = "1".into();
+    days.ledger().reserve(partial).await.expect("a part");
+    days.reserve("acme", 1).await.expect_err("denied");
+    let advice = days.advice("acme").await;
+    assert!(advice.iter().any(|it| it.template == "developer"), "{advice:?}");
+}
+
+#[tokio::test]
 async fn a_release_saves_no_more_than_was_spent() {
     let mut days = Days::new(vec![scope("acme", "instances", policy("10"))]).await;
     days.price("instances", "1").await;

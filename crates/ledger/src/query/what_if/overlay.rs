@@ -17,7 +17,7 @@ use crate::{
 /// The plan of a replay.
 #[derive(Default)]
 pub struct Overlay {
-    /// Refused requests stay refused, so that holds which nobody releases cause no denials.
+    /// Refused requests, and the refused parts of partial ones, stay refused: they would take the room of granted ones.
     pub keeps_refusals: bool,
     templates: BTreeMap<Name, PutTemplate>,
     /// The templates that it refers to, as they are today: for the time before they were made.

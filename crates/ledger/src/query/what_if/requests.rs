@@ -197,7 +197,15 @@ impl Replay {
                     hold_of(event).or_else(|| hold_named(&self.actual, by_key.hold(), event.time).ok())?;
                 return self.translated(&by_key.on(hold), event);
             }
-            Command::Reserve(reserve) => drop_preconditions(reserve),
+            Command::Reserve(reserve) => {
+                drop_preconditions(reserve);
+                if self.overlay.keeps_refusals
+                    && let Body::Reserved(reserved) = event.flat().body
+                    && let Some(granted) = &reserved.granted
+                {
+                    reserve.cut_to(granted);
+                }
+            }
             Command::ReserveShared(shared) => {
                 drop_preconditions(&mut shared.reserve);
                 // Its client would have acknowledged a grant at any other time too.

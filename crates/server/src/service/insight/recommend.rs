@@ -27,7 +27,7 @@ use crate::service::{Caller, Failure, Service};
 pub(super) const WEEK_HOURS: usize = 7 * 24;
 
 /// Advice is tried against so many of the latest events.
-const TRIAL_EVENTS: u64 = 250_000;
+const TRIAL_EVENTS: u64 = 100_000;
 
 /// The use of one account from the start of the evidence until now.
 pub(super) struct Demand<'a> {

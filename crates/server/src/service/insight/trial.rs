@@ -17,7 +17,7 @@ use super::recommend::Advice;
 use crate::service::{Failure, Service};
 
 const MAX_REPLAYS: usize = 8;
-const MAX_DURATION: Duration = Duration::from_secs(10);
+const MAX_DURATION: Duration = Duration::from_secs(30);
 
 /// Of scopes, and of live holds: a replay copies the state twice, and any viewer can ask for advice.
 const MAX_STATE: usize = 200_000;
@@ -56,7 +56,7 @@ fn take_compatible(pending: &mut Vec<Advice>) -> (Vec<Advice>, v1::Plan) {
 fn is_refuted(advice: &v1::Recommendation, report: &Report) -> bool {
     let is_advised = |resource: &str| advice.kind() == Kind::Tier || resource == advice.resource;
     report.groups.iter().any(|((line, _), group)| match &group.rejection {
-        _ if group.counts.denied + group.counts.amounts == 0 => false,
+        _ if group.counts.denied == 0 => false,
         Some(Rejection::Denied(blocking)) => blocking
             .iter()
             .any(|it| it.quota.scope.as_str() == advice.scope && is_advised(it.quota.resource.as_str())),
@@ -86,10 +86,11 @@ impl Service {
                 Err(Failure::Failed(error)) if error.kind != ErrorKind::Fault => None,
                 outcome => outcome?,
             };
-            let Some((report, since)) = outcome else {
+            let Some((report, span)) = outcome else {
                 pending.extend(round);
                 break;
             };
+            let [from, to] = span.map(utc);
             let (refuted, rest): (Vec<_>, Vec<_>) =
                 round.into_iter().partition(|it| is_refuted(&it.0, &report));
             for (mut advice, worth) in rest {
@@ -101,7 +102,7 @@ impl Service {
                 } else {
                     advice
                         .evidence
-                        .push(format!("the plan admits every request granted since {}", utc(since)));
+                        .push(format!("the plan admits every request granted from {from} to {to}"));
                     passed.push((advice, worth));
                 }
             }

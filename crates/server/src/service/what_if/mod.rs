@@ -83,15 +83,15 @@ impl Service {
         Ok(wait_aside(move || response::encode(&report, &Coverage { ignored, ..coverage }, revision)))
     }
 
-    /// Replays the granted requests among the latest events since a time, and gives the time of the first event. `None`
-    /// if the replay did not reach the last one.
+    /// Replays the granted requests among the latest events since a time, as far as the deadline allows. Gives the
+    /// times of the first and the last replayed event, or `None` if there was none.
     pub(super) async fn try_plan(
         &self,
         plan: v1::Plan,
         since: LogTime,
         events: u64,
         deadline: Instant,
-    ) -> Result<Option<(Report, LogTime)>, Failure> {
+    ) -> Result<Option<(Report, [LogTime; 2])>, Failure> {
         let Ok(_turn) = timeout_at(deadline, self.what_if.lock()).await else { return Ok(None) };
         let last = self.node.state().revision();
         let mut overlay = self.overlay_of(Some(plan), last)?;
