@@ -36,6 +36,7 @@ EXAMPLES = (
     "reference/holds",
     "reference/http",
     "reference/idempotency",
+    "reference/increases",
     "reference/insight",
     "reference/live",
     "reference/plans",
@@ -90,7 +91,7 @@ def test_the_examples_print_what_the_page_shows(page: str, node: Nodes, tmp_path
 
 def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Nodes, tmp_path: Path) -> None:
     output = follow("docs/start/tutorial.md", node, tmp_path)
-    (expiry,) = re.findall(r"until (\S+)", output)
+    (expiry,) = re.findall(r"granted: .* until (\S+)", output)
     assert f"short by 8; fits at {expiry}," in output
     assert node.json("quota", "get", "acme/web", "api_calls")["quota"]["counters"]["used"] == "3000"
 
