@@ -127,6 +127,7 @@ async fn the_available_amount_is_the_most_that_is_granted_whatever_binds() {
             .await;
     }
     site.json(&ada, "consume org/ada:api_calls=20").await;
+    assert_eq!(site.quota(&ada, "cost_usd --amount 400").await["remedies"], json!([]));
     let cost = site.quota(&ada, "cost_usd").await;
     let end = number(&cost["binding"][0]["resets_at_ms"]);
     assert_has(

@@ -79,7 +79,7 @@ impl Service {
         let ttl_ms = match request.ttl_ms {
             0 => DEFAULT_TTL_MS,
             1..=MAX_TTL_MS => request.ttl_ms,
-            _ => return Err(Malformed::new("ttl_ms", "is over 24 hours, the longest life of a link").into()),
+            _ => return Err(Malformed::new("ttl_ms", "is too long: a link lasts 24 hours or less").into()),
         };
         let (scope, now) = {
             let (state, now) = self.view_and_time(caller, None).await?;

@@ -65,7 +65,7 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
     if !remedies.is_empty() {
         text += &format!(" To get more, {}.", remedies.join(", or "));
     } else if standing.blocked && standing.open_increase_id == 0 {
-        text += if asked.is_some() {
+        text += if asked.is_some() && standing.available.as_deref() != Some("0") {
             " Take less, or contact an administrator."
         } else {
             " Contact an administrator."

@@ -39,6 +39,7 @@ pub(super) fn standing(
         refusal = probe.check(amount).err();
     }
     refusal.iter_mut().for_each(|refusal| sight.rejection(refusal));
+    let is_futile = matches!(&refusal, Some(Rejection::Denied(all)) if exceeds_pacing(all));
     match refusal {
         Some(Rejection::Denied(mut all)) => {
             // Otherwise the answer would compare a hidden limit with a visible one.
@@ -59,7 +60,7 @@ pub(super) fn standing(
     let own = standing.binding.iter().find_map(|it| own_limit(probe, it));
     let open = own.or(state.scope(probe.scope).quota(resource)).and_then(Quota::open_increase);
     standing.open_increase_id = open.map_or(0, |it| it.id);
-    if may_ask && own.is_some() && open.is_none() {
+    if may_ask && !is_futile && own.is_some() && open.is_none() {
         standing.push_remedies(Remedy::Ask);
     }
     standing.advice = advice::of(&standing, asked, wait(probe, sight, amount, &standing.binding), probe.now);
@@ -113,10 +114,18 @@ fn explain(
     let remedies = [
         (Remedy::Wait, !all.is_empty() && all.iter().all(|blocking| blocking.waiting_can_help)),
         (Remedy::Borrow, can_borrow),
-        (Remedy::TopUp, standing.binding.iter().any(|it| it.kind() == ConstraintKind::Balance)),
+        (
+            Remedy::TopUp,
+            !exceeds_pacing(all) && standing.binding.iter().any(|it| it.kind() == ConstraintKind::Balance),
+        ),
     ];
     standing.remedies =
         remedies.into_iter().filter(|(_, helps)| *helps).map(|(remedy, _)| remedy.into()).collect();
+}
+
+/// Neither credits nor a raise admit a request that is larger than a whole cap or token bucket.
+fn exceeds_pacing(all: &[Blocking]) -> bool {
+    all.iter().any(|blocking| blocking.rule.is_pacing() && !blocking.waiting_can_help)
 }
 
 /// The quota of a constraint that a raise would lift. An account without an allowance is purely prepaid.
