@@ -54,7 +54,7 @@ scenario("a link shows one customer its cap, reads nothing else, and ends with i
     (request) => request.resourceType() === "fetch" && called.add(new URL(request.url()).pathname),
   );
   await customer.goto(address);
-  await sees(card(customer, "cost_usd"), "$0.03 available now", "$290.03 of $300.00 left");
+  await sees(card(customer, "cost_usd"), "$0.03 available now", "the cap of $10.00 per day", "$290.03 of $300.00 left");
   await sees(customer.getByRole("listitem").filter({ hasText: "Binding" }), "cap", "$0.03 of $10.00 left", "resets in");
   await sees(card(customer, "Spend"), "$9.97");
   assert.equal(await customer.locator("a, button").count(), 0);

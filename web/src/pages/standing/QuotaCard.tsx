@@ -4,7 +4,8 @@ import { Figure } from "../../components/Figure";
 import { Badge, Card, Facts } from "../../components/Layout";
 import { Bar } from "../../components/Meter";
 import { In } from "../../components/Time";
-import { unitText } from "../../lib/money";
+import { dayAndTime } from "../../lib/format";
+import { money, unitText } from "../../lib/money";
 
 interface Props {
   quota: QuotaStanding;
@@ -13,9 +14,15 @@ interface Props {
   children: ComponentChildren;
 }
 
+/** The node's sentences, with money as money and times in the reader's zone. */
+const localized = (text: string) =>
+  text
+    .replace(/(?<= )(\d+(?:\.\d+)?) cost_usd(?=[ ,]|\.?$|\. )/g, (_, value: string) => money(value))
+    .replace(/(?<= )\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => dayAndTime(time));
+
 /** The standing for one resource. The node computes every figure and the advice. */
 export function QuotaCard({ quota, unitOf, children }: Props) {
-  const { unit, blocked, lifts_at } = quota;
+  const { unit, blocked } = quota;
   const show = (value: Amount | undefined) => value && <Figure value={value} unit={unit} />;
   const binds = ({ description }: Constraint) => quota.binding.some((bound) => bound.description === description);
   return (
@@ -24,14 +31,7 @@ export function QuotaCard({ quota, unitOf, children }: Props) {
         <p class="headline">
           <Available quota={quota} />
         </p>
-        {quota.advice && <p class="sentence">{quota.advice}</p>}
-        {blocked && lifts_at && (
-          <p>
-            <strong>
-              More is available <In time={lifts_at} />.
-            </strong>
-          </p>
-        )}
+        {quota.advice && <p class="sentence">{localized(quota.advice)}</p>}
         {children}
       </div>
       <ul class="clocks">
@@ -65,7 +65,9 @@ function Available({ quota: { available, unit, blocked, hidden_limit } }: { quot
         <strong>Some</strong> available now, under a limit above your scope
       </>
     ) : (
-      <strong>Unlimited</strong>
+      <>
+        <strong>No limit</strong> of its own
+      </>
     );
   return (
     <>
@@ -84,7 +86,7 @@ function Bound({ bound, unit, binds }: { bound: Constraint; unit: string; binds:
   return (
     <li>
       <p>
-        <span class="sentence">{description}</span>
+        <span class="sentence">{localized(description)}</span>
         {binds && (
           <span>
             <Badge tone="warning">Binding</Badge>

@@ -25,7 +25,7 @@ export function Standing({ standing, hasActivity, offer, children }: Props) {
   return (
     <>
       {quotas.length === 0 && <Empty>No quota applies here.</Empty>}
-      <div class="tiles">
+      <div class="tiles filled">
         {quotas.map((quota) => (
           <QuotaCard key={quota.resource} quota={quota} unitOf={unit}>
             {offer?.(quota)}
@@ -40,7 +40,7 @@ export function Standing({ standing, hasActivity, offer, children }: Props) {
 
 function Activity({ spend, running, more_running, waiting, more_waiting, denials, incomplete }: GetStandingResponse) {
   return (
-    <div class="tiles">
+    <div class="tiles filled">
       {spend && (
         <Card title="Spend">
           <p class="headline padded">
