@@ -36,7 +36,7 @@ export interface Notice {
 
 export type HoldCommit = Omit<
   Plain<MessageInitShape<typeof CommitRequestSchema>>,
-  "holdId" | "holdKey" | "holdScope" | "holdName" | "final" | "validateOnly"
+  "holdId" | "holdKey" | "final" | "validateOnly"
 >;
 export type Hold = GrantedHold | UngrantedHold;
 

@@ -84,7 +84,7 @@ impl Service {
     }
 
     /// Replays the granted requests among the latest events since a time, as far as the deadline allows. Gives the
-    /// times of the first and the last replayed event, or `None` if there was none.
+    /// times of the first and the last replayed event, or `None` if there was none or the report is incomplete.
     pub(super) async fn try_plan(
         &self,
         plan: v1::Plan,
@@ -104,8 +104,8 @@ impl Service {
         let (report, coverage) = self.replay(overlay, [first, last], MAX_EVENTS, deadline).await?;
         Ok(coverage
             .first
-            .filter(|_| coverage.truncated.is_none() && report.ungrouped == 0)
-            .map(|(_, time)| (report, time)))
+            .filter(|_| report.ungrouped == 0)
+            .map(|(_, time)| (report, [time, coverage.last.1])))
     }
 
     async fn replay(
