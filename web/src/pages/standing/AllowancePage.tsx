@@ -44,13 +44,7 @@ function Allowance({ scope }: { scope: string }) {
   const asked = requests.data?.items ?? [];
   const offer = ({ remedies, binding, blocked }: QuotaStanding) => {
     const own = binding.find((bound) => bound.scope === path && ["limit", "balance"].includes(bound.kind ?? ""));
-    if (!mayAsk || !own || !remedies.includes("ask")) return null;
-    const isOpen = asked.some(({ state, resource }) => state === "open" && resource === own.resource);
-    return isOpen ? (
-      <p class="muted">A request for more awaits a decision.</p>
-    ) : (
-      <AskButton primary={blocked} quota={own} />
-    );
+    return own && remedies.includes("ask") && <AskButton primary={blocked} quota={own} />;
   };
   return (
     <Loaded query={query}>
