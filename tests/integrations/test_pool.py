@@ -58,7 +58,7 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
         assert text in output, output
     assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 2, output
     held = [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)]
-    assert held == [("train", "32"), ("asr", "16"), ("next", "8"), ("spare", "16")]
+    assert held == [("train", "32"), ("asr", "16"), ("next", "8")]
     history = node.run("events", "list", "--limit", "1000").stdout
     assert "something" not in history
     for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
 
-use super::output::{fields, table};
+use super::output::{fields, one_line, table, text_or_dash};
 use super::pages::{Extent, Page};
 use super::preview::Preview;
 use super::quota::QuotaName;
@@ -23,7 +23,7 @@ pub enum IncreaseCommand {
     Withdraw(Target),
     /// Show a request
     Get(GetArgs),
-    /// List open requests, raises, and each quota's last closed request
+    /// List open requests, raises, and each quota's last closed requests
     List(ListArgs),
 }
 
@@ -240,18 +240,12 @@ impl ListArgs {
             next_page_token: listing.next_token,
             revision: listing.revision,
         };
-        let headers = ["#increase", "scope", "resource", "state", "limit", "asked by", "reason"];
+        let headers =
+            ["#increase", "scope", "resource", "in use", "state", "new limit", "asked by", "reason"];
         let row = |it: v1::Increase| {
-            let (state, terms) = (state_text(it.state()), terms_text(&it));
-            vec![
-                it.increase_id.to_string(),
-                it.scope,
-                it.resource,
-                state,
-                terms,
-                it.asked_by,
-                one_line(&it.reason),
-            ]
+            let (usage, state, terms, reason) =
+                (use_text(&it), state_text(it.state()), terms_text(&it), last_reason(&it));
+            vec![it.increase_id.to_string(), it.scope, it.resource, usage, state, terms, it.asked_by, reason]
         };
         context.output.show(&response, |response| {
             read.told(&table(&headers, response.increases.iter().cloned().map(row)), response.revision)
@@ -259,11 +253,6 @@ impl ListArgs {
         context.output.note_cut(cut);
         Ok(())
     }
-}
-
-/// A reason's line breaks could pass for further rows.
-fn one_line(reason: &str) -> String {
-    reason.replace('\n', " ")
 }
 
 fn state_text(state: v1::IncreaseState) -> String {
@@ -285,8 +274,15 @@ fn terms_text(increase: &v1::Increase) -> String {
 
 pub(super) fn event_text(increase: &v1::Increase) -> String {
     let (id, state) = (increase.increase_id, state_text(increase.state()));
-    let reason = if increase.outcome.is_empty() { &increase.reason } else { &increase.outcome };
-    format!("increase {id} to {}, {state}: {}", terms_text(increase), one_line(reason))
+    format!("increase {id} to {}, {state}: {}", terms_text(increase), last_reason(increase))
+}
+
+fn last_reason(it: &v1::Increase) -> String {
+    one_line(if it.outcome.is_empty() { &it.reason } else { &it.outcome })
+}
+
+fn use_text(it: &v1::Increase) -> String {
+    format!("{} of {}", it.current_use, text_or_dash(&it.current_limit))
 }
 
 fn details(it: &v1::Increase) -> String {
@@ -294,6 +290,7 @@ fn details(it: &v1::Increase) -> String {
     let mut rows = vec![
         ("increase", it.increase_id.to_string()),
         ("quota", format!("{} {}", it.scope, it.resource)),
+        ("in use", use_text(it)),
         ("state", format!("{} since {}", state_text(it.state()), utc(it.changed_at_ms))),
         ("asked for", limit_text(&it.amount, it.until_ms)),
         ("asked by", format!("{} at {}", it.asked_by, utc(it.asked_at_ms))),

@@ -109,10 +109,8 @@ impl ConsumeArgs {
             validate_only,
             ..Default::default()
         };
-        let priced = message.lines.iter().filter(|_| message.cost.is_empty());
-        context.questions = priced
-            .map(|it| standing::question([&it.scope, &it.resource, &it.amount], &message.labels))
-            .collect();
+        let asked = message.lines.iter().map(|it| [&*it.scope, &*it.resource, &*it.amount]);
+        context.questions = standing::questions(asked, &message.cost, &message.labels);
         let response = context.send(message, Client::consume).await?;
         context.output.show(&response, |response| {
             let over = charged(&response.charged, response.charge_id)

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, v1};
+use quorate_ledger::money::COST;
 use tonic::Code;
 
 use super::output::{one_line, or_dash, table, text_or_dash};
@@ -119,7 +120,12 @@ fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
         ("waiting", &standing.waiting, standing.more_waiting),
     ] {
         let rows = holds.iter().map(|hold| {
-            let lines = lines_text(&hold.lines) + if hold.preemptible { " (preemptible)" } else { "" };
+            let lines = lines_text(&hold.lines)
+                + match (hold.has_notice, hold.preemptible) {
+                    (true, _) => " (on notice)",
+                    (false, true) => " (preemptible)",
+                    (false, false) => "",
+                };
             let until = (hold.ends_at_ms > 0).then(|| utc_and_distance(hold.ends_at_ms, now));
             vec![format!("hold {}", hold.hold_id), lines, text_or_dash(&hold.job), or_dash(until)]
         });
@@ -189,23 +195,32 @@ fn advice(quota: &v1::QuotaStanding) -> String {
     one_line(&quota.advice) + &quota.remedies().filter(|_| quota.blocked).filter_map(how).collect::<String>()
 }
 
-/// The question to ask about a line, should its request be denied.
-pub(super) fn question(
-    [scope, resource, amount]: [&String; 3],
+/// The questions to ask should a request be denied: about its reported cost, and each scope, resource and amount.
+pub(super) fn questions<'a>(
+    lines: impl Iterator<Item = [&'a str; 3]> + Clone,
+    cost: &'a str,
     labels: &BTreeMap<String, String>,
-) -> v1::GetStandingRequest {
-    let [scope, resource, amount] = [scope, resource, amount].map(String::clone);
-    v1::GetStandingRequest { scope, resource, amount, labels: labels.clone(), quotas_only: true, read: None }
+) -> Vec<v1::GetStandingRequest> {
+    let cost = lines.clone().next().filter(|_| !cost.is_empty()).map(|[scope, ..]| [scope, COST, cost]);
+    let question = |line: [&str; 3]| {
+        let [scope, resource, amount] = line.map(str::to_owned);
+        v1::GetStandingRequest {
+            scope,
+            resource,
+            amount,
+            labels: labels.clone(),
+            quotas_only: true,
+            read: None,
+        }
+    };
+    cost.into_iter().chain(lines).map(question).collect()
 }
 
-/// A standing judges a strict, firm request at the listed prices, so other reservations get no advice.
+/// A standing judges a strict, firm request, so other reservations get no advice.
 pub(super) fn questions_of(request: &v1::ReserveRequest) -> Vec<v1::GetStandingRequest> {
-    let is_plain = request.mode() != v1::Mode::Partial
-        && !request.preemptible
-        && request.booking_id == 0
-        && request.cost.is_empty();
+    let is_plain = request.mode() != v1::Mode::Partial && !request.preemptible && request.booking_id == 0;
     let lines = request.lines.iter().filter(|_| is_plain);
-    lines.map(|it| question([&it.scope, &it.resource, &it.amount], &request.labels)).collect()
+    questions(lines.map(|it| [&*it.scope, &*it.resource, &*it.amount]), &request.cost, &request.labels)
 }
 
 /// The advice for each line of a denial that is blocked on its own. A node that cannot answer gives none.

@@ -4,7 +4,7 @@ use quorate_ledger::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseE
 use quorate_ledger::event::IncreaseEvent;
 use quorate_ledger::state::PlacedIncrease;
 use quorate_ledger::tree::{Increase, IncreaseState, Increases, Raise};
-use quorate_ledger::{Body, Command, Malformed, Quota, ResourceId, ScopeId, State};
+use quorate_ledger::{Body, Command, LogTime, Malformed, Quota, ResourceId, ScopeId, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 
@@ -135,8 +135,11 @@ fn decode(message: v1::Increase, resource: ResourceId, decimals: Decimals<'_>) -
     })
 }
 
-pub fn view(state: &State, placed: PlacedIncrease<'_>) -> v1::Increase {
+pub fn view(state: &State, placed: PlacedIncrease<'_>, now: LogTime) -> v1::Increase {
+    let standing = placed.scope.account(placed.resource).map(|it| state.standing(placed.scope.id, it, now));
     v1::Increase {
+        current_limit: standing.and_then(|it| it.limit).map(|limit| limit.to_string()).unwrap_or_default(),
+        current_use: standing.map(|it| it.taken().to_string()).unwrap_or_default(),
         scope: placed.scope.path.to_string(),
         resource: state.resource(placed.resource).name.to_string(),
         ..encode(placed.increase)

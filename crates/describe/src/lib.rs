@@ -233,7 +233,8 @@ fn policy_reason(reason: &Reason) -> String {
                 }
                 _ => String::new(),
             };
-            format!("{}: {}{other}", name(conflict.quota.as_ref()), conflict.problem)
+            let subject = if conflict.problem.starts_with("of ") { "the limit " } else { "" };
+            format!("{}: {subject}{}{other}", name(conflict.quota.as_ref()), conflict.problem)
         }
         Reason::BelowUse(below) => format!(
             "{}, which is {} more than a limit of {}",

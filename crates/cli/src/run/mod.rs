@@ -93,6 +93,9 @@ pub struct RunArgs {
     /// The job that the hold is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     job: String,
+    /// Name the hold within its scope, so that the command cannot run twice at once
+    #[arg(long, value_name = "TEXT", value_parser = super::key::parse)]
+    name: Option<String>,
     /// The consumer that the hold is for, to find it by
     #[arg(long, default_value = "", hide_default_value = true)]
     consumer: String,
@@ -125,6 +128,7 @@ impl RunArgs {
             preemptible: self.preemptible,
             booking_id: self.booking.unwrap_or_default(),
             job: self.job.clone(),
+            name: self.name.clone().unwrap_or_default(),
             consumer: self.consumer.clone(),
             labels: arguments::labels(self.labels.clone()).map_err(Failure::Usage)?,
             ..Default::default()

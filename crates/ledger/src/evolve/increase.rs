@@ -2,7 +2,7 @@
 
 use crate::event::IncreaseEvent;
 use crate::tree::{Increase, IncreaseState};
-use crate::{LogTime, Place, Policy, State};
+use crate::{Amount, LogTime, Place, Policy, ResourceKind, State};
 
 impl State {
     pub(super) fn fold_increase(&mut self, event: &IncreaseEvent, at: LogTime) {
@@ -16,7 +16,7 @@ impl State {
         self.change_quota(scope, resource, at, version, |quota| quota.record_increase(increase.clone()));
     }
 
-    /// The ways in which a raise gives less than its asker may expect.
+    /// The ways in which a raise may surprise its asker or its approver.
     fn caveats(&self, event: &IncreaseEvent) -> Vec<String> {
         let Some(quota) = self.quota_at((event.scope, event.resource)) else { return Vec::new() };
         let obstacles = [
@@ -28,9 +28,12 @@ impl State {
         let obstacles: Vec<_> = obstacles.iter().filter(|(_, binds)| *binds).map(|(name, _)| *name).collect();
         let new = event.increase.approved.unwrap_or(event.increase.asked);
         let longer = quota.raise().filter(|old| old.end() > new.end());
+        let is_prepaid = self.resource(event.resource).kind == ResourceKind::Budget
+            && quota.policy.effective().is_some_and(Amount::is_zero);
         (!obstacles.is_empty())
             .then(|| format!("a raise does not lift {}", obstacles.join(" or ")))
             .into_iter()
+            .chain(is_prepaid.then(|| "the account is prepaid, and no credit pays for a raise".into()))
             .chain(longer.map(|old| format!("approval replaces the longer raise to {}", old.text())))
             .collect()
     }

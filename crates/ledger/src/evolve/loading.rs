@@ -24,7 +24,7 @@ pub struct Loading {
     rest: Rest,
     /// Indexed last, since they follow the paths of scopes.
     pool: Vec<PoolRow>,
-    /// Likewise, billings and bookings.
+    /// After those: billings, bookings, and the names of holds and waiters.
     timed: Vec<Row>,
 }
 
@@ -65,8 +65,8 @@ impl Loading {
         self.last = Some(key);
         let is_waiting = |id| self.pool.binary_search_by_key(&PoolKey::Waiter(id), PoolRow::key).is_ok();
         match row {
+            Row::Billing(..) | Row::Booking(_) | Row::Pool(PoolRow::Name(..)) => self.timed.push(row),
             Row::Pool(row) => self.pool.push(row),
-            Row::Billing(..) | Row::Booking(_) => self.timed.push(row),
             Row::HoldKey(id, _) if self.state.live_hold(id).is_none() && !is_waiting(id) => {
                 return Err(BadRows(format!("hold {id} has a key, and is not live")));
             }

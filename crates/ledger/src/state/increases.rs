@@ -10,7 +10,9 @@ pub const UNKNOWN_INCREASE: &str = "UNKNOWN_INCREASE";
 pub fn unknown_increase(id: IncreaseId) -> Rejection {
     refusal(
         UNKNOWN_INCREASE,
-        format!("there is no increase {id}, or its quota no longer keeps it; see: quorate increase list"),
+        format!(
+            "there is no increase {id} that the caller may read, or its quota no longer keeps it; see: quorate increase list"
+        ),
     )
 }
 

@@ -12,8 +12,8 @@ pub type IncreaseId = u64;
 
 const OPEN_MS: u64 = 14 * DAY_MS;
 
-/// The open request, the approved one, and the last other one.
-pub(crate) const INCREASES_KEPT: usize = 3;
+/// The open request, the approved one, the last whose raise has ended, and the last that got none.
+pub(crate) const INCREASES_KEPT: usize = 4;
 
 /// A limit with its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,7 +63,12 @@ impl IncreaseState {
     }
 
     fn slot(self) -> usize {
-        (self as usize).min(INCREASES_KEPT - 1)
+        match self {
+            Self::Open => 0,
+            Self::Approved => 1,
+            Self::Ended => 2,
+            Self::Denied | Self::Withdrawn | Self::Lapsed => 3,
+        }
     }
 }
 

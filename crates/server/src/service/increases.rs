@@ -16,11 +16,11 @@ impl Service {
         caller: &Caller,
         request: v1::GetIncreaseRequest,
     ) -> Result<v1::GetIncreaseResponse, Failure> {
-        let state = self.view(caller, request.read).await?;
+        let (state, now) = self.view_and_time(caller, request.read).await?;
         let (id, revision) = (request.increase_id, state.revision());
         let placed = state.increase(id).filter(|placed| may_read(caller, *placed));
         let placed = placed.ok_or_else(|| Failure::not_found(unknown_increase(id), revision))?;
-        Ok(v1::GetIncreaseResponse { increase: Some(increase::view(&state, placed)), revision })
+        Ok(v1::GetIncreaseResponse { increase: Some(increase::view(&state, placed, now)), revision })
     }
 
     pub(super) async fn list_increases(
@@ -33,7 +33,7 @@ impl Service {
             "" => 0,
             token => token.parse().map_err(|_| page::strange_token())?,
         };
-        let state = self.view(caller, request.read).await?;
+        let (state, now) = self.view_and_time(caller, request.read).await?;
         let top = within.map(|path| page::scope(&state, &path)).transpose()?;
         let resource = usage::wanted(&state, &request.resource)?;
         let wanted = |&placed: &PlacedIncrease<'_>| {
@@ -42,7 +42,7 @@ impl Service {
                 && resource.is_none_or(|id| id == placed.resource)
                 && [0, increase::encode_state(placed.increase.state)].contains(&request.state)
                 && (!request.inbox || placed.awaits_decision_by(&caller.session.rights));
-            is_wanted.then(|| increase::view(&state, placed))
+            is_wanted.then(|| increase::view(&state, placed, now))
         };
         let token = |placed: &PlacedIncrease<'_>| (placed.increase.id + 1).to_string();
         let (increases, next_page_token) = page::take(state.increases_from(first), size, wanted, token);

@@ -29,7 +29,9 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
     let amount = at_scale(cx, resource, command.amount)?;
     let name = format!("{} {}", command.scope, command.resource);
     let Some(quota) = scope.quota(resource).filter(|quota| quota.policy.effective().is_some()) else {
-        let problem = format!("{name} has no limit of its own to raise; ask at the scope whose limit binds");
+        let problem = format!(
+            "{name} has no limit of its own to raise; `quorate usage view` names the limit that binds"
+        );
         return Err(refusal(NOT_AN_INCREASE, problem));
     };
     let increase = &Increase {
@@ -45,8 +47,10 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
         outcome: Arc::default(),
     };
     if let Some(open) = quota.open_increase() {
-        let problem =
-            format!("{name} has the open increase {}; wait for its decision, or withdraw it", open.id);
+        let problem = format!(
+            "{name} has the open increase {}; wait for its decision, or have its asker withdraw it",
+            open.id
+        );
         return Err(refusal("INCREASE_OPEN", problem));
     }
     check_raises(quota, increase.asked, cx.now)?;

@@ -41,6 +41,7 @@ pub(super) fn add_holds(state: &State, scope: ScopeId, response: &mut v1::GetSta
             created_at_ms: hold.created_at_ms,
             ends_at_ms: ends.into_iter().filter(|time| *time > 0).min().unwrap_or(0),
             preemptible: hold.preemptible,
+            has_notice: hold.notice_ends_at_ms > 0,
         }
     };
     let mut running = state.running_holds(scope).map(|hold| brief(view::live_hold(state, hold), &hold.lines));

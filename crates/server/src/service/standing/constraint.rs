@@ -3,6 +3,7 @@
 use quorate_codec::number;
 use quorate_codec::rejection::encode_rule;
 use quorate_describe::span_text;
+use quorate_ledger::money::COST;
 use quorate_ledger::outcome::{Blocking, QuotaName};
 use quorate_ledger::query::Probe;
 use quorate_ledger::tree::Rule;
@@ -44,7 +45,8 @@ pub(super) fn all_at(probe: Probe<'_>, level: &Scope, resource: ResourceId) -> V
         let limit = ceiling.amount.total(standing.since_top_up().0.units() + room);
         let period = quota.policy.timing().period.zip(standing.period);
         let per = period.map(|(every, _)| format!(" per {every}")).unwrap_or_default();
-        let (kind, text) = if quota.credits_at(now).is_some_and(|meter| meter.is_funded)
+        let is_prepaid = name.as_str() == COST && quota.effective().is_some_and(Amount::is_zero);
+        let (kind, text) = if (is_prepaid || quota.credits_at(now).is_some_and(|meter| meter.is_funded))
             && ceiling.rule != Rule::SoftLimit
         {
             (Kind::Balance, format!("balance of {name}"))
@@ -68,7 +70,10 @@ pub(super) fn all_at(probe: Probe<'_>, level: &Scope, resource: ResourceId) -> V
     }
     for meter in state.label_cap_meters((level.id, resource), now) {
         let (cap, selector) = (meter.of.cap, meter.of.selector.to_string());
-        let Some(reading) = meter.reading(&probe.tags.labels) else { continue };
+        // An overview has no labels, and must still show a spent cap on one model.
+        let is_listed = probe.tags.labels.is_empty() && !meter.of.selector.is_per_value();
+        let reading = if is_listed { Some(meter.tightest().1) } else { meter.reading(&probe.tags.labels) };
+        let Some(reading) = reading else { continue };
         let text = format!("cap of {} {name} per {} for {selector}", cap.amount, cap.every);
         let window = v1::Constraint { selector, ..timing(cap.every.to_string(), meter.current.window.end) };
         add((Kind::Cap, Rule::LabelCap), (cap.amount, reading.room), text, window);
