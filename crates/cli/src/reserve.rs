@@ -128,7 +128,6 @@ impl ReserveArgs {
         }
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {
-            true if response.hold_ended => format!("ended: the hold of this key (replayed) {ENDED}"),
             true if response.outcome() == v1::Outcome::Waiting => would_wait(response),
             true => format!(
                 "it fits, as of revision {}{}{}",

@@ -85,6 +85,7 @@ impl Place {
             ("$LINE", r#"{"scope": "$TEAM", "resource": "memory_gb", "amount": "1"}"#),
             ("$TEAM", "$TENANT/team$NUMBER"),
             ("$OWN_KEY", "hold-$NUMBER"),
+            ("$NAME", "nightly"),
             ("$API_KEY", "key-$NUMBER@$TENANT"),
             ("$RESOURCE", "seats-$NUMBER"),
             ("$ROLE", "role-$NUMBER"),
@@ -121,7 +122,7 @@ impl Place {
             {"set_quota": {"scope": "$TEAM", "resource": "api_calls", "policy": {"limit": "100"}}},
             {"consume": {"lines": [{"scope": "$TEAM", "resource": "api_calls", "amount": "5"}]}}
         ]"#;
-        const EXTRAS: [(&str, &str, &str); 14] = [
+        const EXTRAS: [(&str, &str, &str); 15] = [
             (
                 "$INCREASE",
                 "AskIncrease",
@@ -138,6 +139,7 @@ impl Place {
                 r#"{"lines": [{"scope": "$TEAM", "resource": "storage_gb", "amount": "1"}], "wait_ms": 3600000}"#,
             ),
             ("$HOLD", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000}"#),
+            ("$NAME", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000, "name": "$NAME"}"#),
             ("$OWN_KEY", "Reserve", r#"{"lines": [$LINE], "ttl_ms": 3600000, "key": "$OWN_KEY"}"#),
             (
                 "$BOOKING",

@@ -41,7 +41,7 @@ impl Recorder<'_> {
     /// Ends the raises and requests of the scopes that the events from `first` on gave another parent, and so other
     /// approvers.
     fn end_moved_increases(&mut self, first: usize) {
-        let moved = self.events[first..].iter().filter_map(|event| match event.body.plain() {
+        let moved = self.events[first..].iter().filter_map(|event| match event.flat().body {
             Body::ScopeMoved { scope, from, to, .. } if from.parent() != to.parent() => {
                 Some((self.state.find_scope(*scope)?, self.state.first_hold_after(event.revision)))
             }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{HoldId, Holds};
-use crate::{LogTime, Path, Rejection, ScopeId, Tree, refusal};
+use crate::{LogTime, ScopeId};
 
 pub const HOLD_NAME_TAKEN: &str = "HOLD_NAME_TAKEN";
 pub const UNKNOWN_HOLD_NAME: &str = "UNKNOWN_HOLD_NAME";
@@ -44,19 +44,9 @@ impl Holds {
         self.names.by_hold.get(&id)
     }
 
-    pub(crate) fn hold_with_name(
-        &self,
-        tree: &Tree,
-        path: &Path,
-        text: &str,
-        now: LogTime,
-    ) -> Result<HoldId, Rejection> {
-        let scope = tree.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))?.id;
-        let name = HoldName { scope, text: text.into() };
+    pub(crate) fn with_name(&self, name: HoldName, now: LogTime) -> Option<HoldId> {
         let newest = self.names.by_name.range((name.clone(), 0)..=(name, HoldId::MAX)).next_back();
-        newest.map(|(_, id)| *id).filter(|id| !self.awaits_sweep(*id, now)).ok_or_else(|| {
-            refusal(UNKNOWN_HOLD_NAME, format!("no live hold at {path} has the name \"{text}\""))
-        })
+        newest.map(|(_, id)| *id).filter(|id| !self.awaits_sweep(*id, now))
     }
 
     /// Whether a hold has expired as a whole, and no event says so yet.

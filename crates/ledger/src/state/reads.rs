@@ -156,7 +156,6 @@ delegate! { #[doc(hidden)] impl:
     pub fn hold_count(scope: ScopeId) -> isize = holds;
     pub fn job_terms(id: HoldId) -> JobTerms = holds;
     pub fn hold_name(id: HoldId) -> Option<&HoldName> = holds;
-    pub fn hold_with_name(path: &Path, text: &str, now: LogTime) -> Result<HoldId, Rejection> = holds(tree);
     pub fn awaits_sweep(id: HoldId, now: LogTime) -> bool = holds;
     pub fn hold_flags(id: HoldId) -> HoldFlags = holds;
     pub fn holds_maybe_tagged<'a>(tag: Tag<'_>, from: HoldId)

@@ -3,9 +3,13 @@
 use std::borrow::Cow;
 
 use super::State;
+use crate::hold::{HoldName, UNKNOWN_HOLD_NAME};
 use crate::pool::{Booking, Demand, Loads, Timeline, View, unbooked_timeline};
 use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
-use crate::{Amount, HoldId, HoldLine, LogTime, PackedHold, Place, Quota, ScopeId, legacy, rules};
+use crate::{
+    Amount, HoldId, HoldLine, LogTime, PackedHold, Path, Place, Quota, Rejection, ScopeId, legacy, refusal,
+    rules,
+};
 
 impl Metering {
     /// Without lots, a correction frees only a period in which its hold was made.
@@ -142,6 +146,14 @@ impl State {
     #[doc(hidden)]
     pub fn lines_named(&self, id: HoldId) -> Option<&[HoldLine]> {
         self.live_hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
+    }
+
+    #[doc(hidden)]
+    pub fn hold_with_name(&self, path: &Path, text: &str, now: LogTime) -> Result<HoldId, Rejection> {
+        let scope = self.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))?.id;
+        self.holds.with_name(HoldName { scope, text: text.into() }, now).ok_or_else(|| {
+            refusal(UNKNOWN_HOLD_NAME, format!("no live hold at {path} has the name \"{text}\""))
+        })
     }
 
     /// Built on demand for an account without bookings.

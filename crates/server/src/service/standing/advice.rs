@@ -1,6 +1,7 @@
 //! A standing in words. They name no flag or field, since every interface shows them.
 
 use quorate_describe::{distance, utc};
+use quorate_ledger::money::COST;
 use quorate_ledger::{Amount, LogTime};
 use quorate_proto::v1::{self, Remedy, Rule};
 
@@ -45,7 +46,10 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
         (false, None, None) if standing.hidden_limit => {
             format!("You can take {resource} now, up to a hidden limit.")
         }
-        (false, None, None) => format!("You can take {resource} without a limit."),
+        (false, None, None) if resource == COST => format!("There is no limit on {resource}."),
+        (false, None, None) => {
+            format!("There is no limit on {resource} itself; any cost of it counts against your budget.")
+        }
     };
     let remedy = |remedy| match (remedy, wait, standing.lifts_at_ms) {
         (Remedy::Wait, Wait::Reclaim, _) => {
