@@ -14,7 +14,7 @@ use crate::{arguments, times};
 const MS: &str = "_ms";
 
 /// Fields that are lengths of time, without that end. Others that have it are points in time.
-const SPANS: [&str; 15] = [
+const SPANS: [&str; 16] = [
     "lapse_after",
     "grace",
     "max_burst",
@@ -27,6 +27,7 @@ const SPANS: [&str; 15] = [
     "notice",
     "wait",
     "max_run",
+    "overlap",
     "half_life",
     "run",
     "acknowledge_within",

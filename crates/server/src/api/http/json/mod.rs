@@ -43,7 +43,7 @@ const NUMERIC: [&str; 18] = [
 ];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 21] = [
+const DURATIONS: [&str; 22] = [
     "ttl_ms",
     "grace_ms",
     "burst_ms",
@@ -64,6 +64,7 @@ const DURATIONS: [&str; 21] = [
     "wait_ms",
     "notice_ms",
     "run_ms",
+    "overlap_ms",
     "half_life_ms",
 ];
 
