@@ -1550,6 +1550,8 @@ export interface components {
       decided_by: string;
       changed_at?: string;
       outcome: string;
+      current_limit: string;
+      current_use: string;
     };
     IncreaseChanged: {
       scope_id: number;
@@ -3030,7 +3032,7 @@ export interface components {
       token_hash: string;
       expires_at?: string;
       validate_only: boolean;
-      overlap?: string;
+      overlap_ms: number;
       key: string;
     };
     RuleApplied: {
@@ -3222,6 +3224,7 @@ export interface components {
       created_at?: string;
       ends_at?: string;
       preemptible: boolean;
+      has_notice: boolean;
     };
     StandingSpend: {
       start?: string;

@@ -32,7 +32,7 @@ Closed 4350d4df43cea325
 Requests f74ded88cb008af1
 proofs 1 b8a4a2141d5479e3
 usage 3 9e19ada6489d14c6
-history 4 4f820929e31e6b32
+history 4 3f510700e95fbdde
 holders 3 991209bbf4ed2777
 denials 1 23fa932902edc09d
 costs 1 867e4833aac1b37c
