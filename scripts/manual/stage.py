@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -36,7 +37,10 @@ def as_page(path: Path) -> tuple[str, list[Path]]:
     """The Markdown of a file or a folder, and the targets of its links."""
     title = f"# {path.relative_to(ROOT)}\n\n"
     if path.is_dir():
-        text = title + "".join(f"- [{child.name}]({child})\n" for child in sorted(path.glob("[!._]*")))
+        # Only tracked files, so that no installed package or local secret is published.
+        tracked = subprocess.check_output(["git", "ls-files"], cwd=path, text=True).splitlines()
+        names = sorted({file.split("/")[0] for file in tracked})
+        text = title + "".join(f"- [{name}]({path / name})\n" for name in names if name[0] not in "._")
     elif path.suffix == ".md":
         text = path.read_text()
     else:

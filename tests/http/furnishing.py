@@ -123,11 +123,11 @@ def valid_request(url, tenant, operation):
         lease = call("POST", f"{url}/api/v1/holds", request).json()
         variables |= {"hold_id": lease["hold_id"], "hold_key": request["key"], "hold_name": "lease"}
     if name.endswith("Increase"):
-        call(
-            "POST", f"{url}/api/v1/quotas", {"scope": f"{root}/ml", "resource": "memory_gb", "limit": "32"}, status=201
-        )
+        # Operations share a tenant, and a quota has one open request.
+        asker = {"scope": f"{root}/{name}", "resource": "memory_gb"}
+        call("POST", f"{url}/api/v1/quotas", asker | {"limit": "32"}, status=201)
         if name != "AskIncrease":
-            request = {"scope": f"{root}/ml", "resource": "memory_gb", "amount": "64", "reason": "launch"}
+            request = asker | {"amount": "64", "reason": "launch"}
             variables["increase_id"] = call("POST", f"{url}/api/v1/increases", request).json()["increase_id"]
     grant = {"role": "viewer", "scope": f"{root}/ml"}
     if name in ("RotateApiKey", "RevokeApiKey"):
@@ -144,6 +144,7 @@ def valid_request(url, tenant, operation):
     fields = json.loads(json.dumps(example).replace('"acme', f'"{root}')) | {
         "CreateScope": {"path": f"{root}/new"},
         "Batch": {"commands": [{"create_scope": {"path": f"{root}/new"}}]},
+        "AskIncrease": {"scope": f"{root}/{name}"},
         "CreateQuota": {"scope": f"{root}/new"},
         "RegisterResource": {"resource": {"name": f"{root}-licenses", "unit": "seat", "kind": "capacity"}},
         "ClaimKey": {"key": f"{root}-import"},
