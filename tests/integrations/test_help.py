@@ -25,7 +25,8 @@ def pages(node: Nodes, *verb: str) -> Iterator[str]:
 def test_the_help_shows_the_session_and_no_other_example(node: Nodes) -> None:
     _, *of_verbs = pages(node)
     # A long line would be wrapped, and could not be pasted.
-    assert {line for page in of_verbs for line in re.findall(r"(?m)^ +(quorate .*)", page)} == set(SESSION)
+    without_usage = (re.sub(r"(?s)\nUsage:.*?\n\n", "\n", page) for page in of_verbs)
+    assert {line for page in without_usage for line in re.findall(r"(?m)^ +(quorate .*)", page)} == set(SESSION)
     own, _ = node.run("quota", "set", "-h").stdout.split("\nGlobal options:")
     assert "--soft" in own
     assert "--endpoints" not in own

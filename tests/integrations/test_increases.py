@@ -62,4 +62,6 @@ def test_an_approval_outlives_plans_and_a_failover(tmp_path: Path) -> None:
         assert "the limit was cut" in nodes.run("apply", "-f", table).stdout
         assert "up to 9 for 2 h" in nodes.run("quota", "get", "acme/ml", "memory_gb").stdout
         nodes.run(*user, "reserve", "acme/ml:memory_gb=7", code=3)
-        nodes.run("verify")
+        events = tmp_path / "events.jsonl"
+        events.write_text(nodes.run("events", "export").stdout)
+        nodes.run("verify", events)

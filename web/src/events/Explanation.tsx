@@ -3,7 +3,7 @@ import { Figure } from "../components/Figure";
 import { QuotaLink } from "../components/Links";
 import { In } from "../components/Time";
 import { now, seconds } from "../lib/clock";
-import { duration, roughDuration, words } from "../lib/format";
+import { dateTime, duration, roughDuration, words } from "../lib/format";
 import { figure, unitOf } from "../lib/money";
 import { useStore } from "../lib/store";
 import { reasonOf } from "./kinds";
@@ -129,6 +129,10 @@ function Outlook({ blocking: { rule, fits_at, waiting_can_help }, at }: { blocki
   return <>Room was expected {roughDuration(Math.max(Date.parse(fits_at) - Date.parse(at), 1000), 2)} later.</>;
 }
 
+/** A stored rejection has its times in epoch milliseconds. */
+const withDates = (field: string, problem: string) =>
+  /(start|end|until|from|_at)_ms$/.test(field) ? problem.replace(/\b\d{13}\b/g, (ms) => dateTime(Number(ms))) : problem;
+
 /** A rejection in one line. */
 export function briefly(rejection: Rejection): string {
   const name = (quota: QuotaName | undefined) => `${quota?.scope ?? ""} ${quota?.resource ?? ""}`;
@@ -140,7 +144,7 @@ export function briefly(rejection: Rejection): string {
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
   if (rejection.unbookable)
     return `No room to book at ${rejection.unbookable.conflicts.map(({ quota }) => name(quota)).join(", ")}`;
-  if (malformed) return `${malformed.field}: ${malformed.problem}`;
+  if (malformed) return `${malformed.field}: ${withDates(malformed.field, malformed.problem)}`;
   if (ttl)
     return `A TTL of ${duration(ttl.asked_ms)} is over the ${duration(ttl.maximum_ms)} that ${name(ttl.quota)} allows`;
   if (rejection.unknown_scopes) return `No such scope: ${rejection.unknown_scopes.scopes.join(", ")}`;

@@ -289,7 +289,7 @@ impl<'a> Layout<'a> {
                     auto_approve.push(("up_to", Node::from_text(at, &amount)));
                 }
                 ("auto_approve_for", _) => {
-                    auto_approve.extend((!is_none).then(|| ("for", Node::from_text(at, cell))))
+                    auto_approve.extend((!is_none).then(|| ("for", Node::from_text(at, cell))));
                 }
                 _ if is_none && CLEARABLE.contains(&name) => {
                     row.policy.push((name, Node::from_text(at, "")));
