@@ -233,6 +233,15 @@ impl Process {
         self.memory_kb("RssAnon:").expect("a live process")
     }
 
+    /// Its heap, stacks and statics. Read-only anonymous pages are relocations, which grow with the code.
+    pub fn allocated_kb(&self) -> u64 {
+        let maps = fs::read_to_string(format!("/proc/{}/smaps", self.0.id())).expect("a live process");
+        let values = |key| maps.lines().filter_map(move |line| line.strip_prefix(key));
+        let writable =
+            values("Anonymous:").zip(values("VmFlags:")).filter(|(_, flags)| flags.contains(" wr "));
+        writable.map(|(size, _)| size.trim_end_matches("kB").trim().parse::<u64>().unwrap()).sum()
+    }
+
     /// The most that ever was resident, however short a time.
     pub fn peak_kb(&self) -> u64 {
         self.peak_kb_if_alive().expect("a live process")

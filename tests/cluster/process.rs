@@ -7,7 +7,7 @@ use crate::load::Load;
 
 /// An empty node must be cheap to keep. This bounds what it allocates: the rest is the code of a test build, which is far
 /// larger than the release. scripts/test-install.sh bounds all the memory of that.
-const EMPTY_NODE_KB: u64 = 12_000;
+const EMPTY_NODE_KB: u64 = 7_500;
 
 async fn stops_cleanly_on(signal: &str) {
     let mut cluster = Cluster::of_three().await;
@@ -73,7 +73,7 @@ async fn an_empty_node_needs_little_memory() {
     let cluster = Cluster::of_three().await;
     cluster.converge().await;
     for node in &cluster.nodes {
-        let allocated = node.process().anonymous_kb();
-        assert!(allocated < EMPTY_NODE_KB, "node {} has {allocated} kB of anonymous memory", node.id);
+        let allocated = node.process().allocated_kb();
+        assert!((1..EMPTY_NODE_KB).contains(&allocated), "node {} has allocated {allocated} kB", node.id);
     }
 }
