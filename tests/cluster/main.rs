@@ -24,6 +24,7 @@ mod breaker;
 mod bulk;
 mod channels;
 mod clocks;
+mod coalescing;
 mod command_line;
 mod compliance;
 mod deadlines;

@@ -17,6 +17,7 @@
 mod bearer;
 mod breaker;
 mod cluster_time;
+mod coalesce;
 mod connection;
 mod credentials;
 mod discovery;
@@ -108,6 +109,7 @@ pub struct Client {
     read: Read,
     /// Whether it may fall back on members that it was not given.
     discovers: bool,
+    coalesces: bool,
     /// Whether one try may take all the time of a call.
     is_long_running: bool,
     bearer: Option<bearer::Bearer>,
@@ -126,6 +128,7 @@ struct Inner {
     try_timeout: Duration,
     jitter: Jitter,
     window: Window,
+    coalescer: Arc<coalesce::Coalescer>,
     time: ClusterTime,
     /// The highest cluster version seen.
     cluster_version: AtomicU32,
@@ -193,6 +196,7 @@ impl Client {
             try_timeout,
             jitter,
             window: Window::new(try_timeout),
+            coalescer: Arc::default(),
             time: ClusterTime::default(),
             cluster_version: AtomicU32::new(0),
         });
@@ -200,6 +204,7 @@ impl Client {
             inner,
             read: Read::default(),
             discovers: true,
+            coalesces: true,
             is_long_running: false,
             bearer: None,
             tries: None,

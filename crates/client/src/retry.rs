@@ -11,12 +11,15 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
+use prost::{DecodeError, Message, Name};
+use quorate_proto::unreadable;
 use quorate_proto::v1::rejection::Reason;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, ConnectError, Request, Response, Status};
 use uuid::Uuid;
 
+use super::coalesce::{self, Call};
 use super::error::Details;
 use super::window::Place;
 use super::{Client, ClientError, code_name};
@@ -41,6 +44,13 @@ type Reply = Box<dyn Any + Send>;
 
 /// Sends one try, given a request with its metadata and without its message.
 type Attempt<'a> = dyn Fn(Channel, Request<()>) -> BoxFuture<'static, Result<Reply, Status>> + Sync + 'a;
+
+/// A command whose tries may be coalesced with others.
+struct Coalescible<'a> {
+    method: &'static str,
+    encode: &'a (dyn Fn() -> Vec<u8> + Sync),
+    decode: fn(&[u8]) -> Result<Reply, DecodeError>,
+}
 
 /// What asking twice does, and so what a call that nobody answered means.
 #[derive(Debug, Clone, Copy)]
@@ -81,15 +91,53 @@ impl Client {
         S: Fn(Channel, Request<Q>) -> F + Send + Sync,
         F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
+        self.call_with(repeat, &message, send, None).await
+    }
+
+    /// As [`Client::call`], for a command that has its request id.
+    pub(super) async fn command<Q, A, S, F>(&self, id: Uuid, message: Q, send: S) -> Result<A, ClientError>
+    where
+        Q: Clone + Name,
+        A: Message + Default + 'static,
+        S: Fn(Channel, Request<Q>) -> F + Send + Sync,
+        F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
+    {
+        let encode = || message.encode_to_vec();
+        let coalescible = coalesce::method_of::<Q>().filter(|_| self.coalesces).map(|method| Coalescible {
+            method,
+            encode: &encode,
+            decode: |bytes| Ok(Box::new(A::decode(bytes)?)),
+        });
+        self.call_with(Repeat::Command(id), &message, send, coalescible.as_ref()).await
+    }
+
+    async fn call_with<Q, A, S, F>(
+        &self,
+        repeat: Repeat,
+        message: &Q,
+        send: S,
+        coalescible: Option<&Coalescible<'_>>,
+    ) -> Result<A, ClientError>
+    where
+        Q: Clone + Send + Sync,
+        A: Send + 'static,
+        S: Fn(Channel, Request<Q>) -> F + Send + Sync,
+        F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
+    {
         let attempt = |channel, request: Request<()>| {
             let sent = send(channel, request.map(|()| message.clone()));
             sent.map_ok(|reply| Box::new(reply.into_inner()) as Reply).boxed()
         };
-        Ok(*self.retry(repeat, &attempt).await?.downcast().expect("it is the reply of this RPC"))
+        Ok(*self.retry(repeat, &attempt, coalescible).await?.downcast().expect("it is the reply of this RPC"))
     }
 
     /// Not generic, so that the loop is compiled once and not for each RPC.
-    async fn retry(&self, repeat: Repeat, attempt: &Attempt<'_>) -> Result<Reply, ClientError> {
+    async fn retry(
+        &self,
+        repeat: Repeat,
+        attempt: &Attempt<'_>,
+        coalescible: Option<&Coalescible<'_>>,
+    ) -> Result<Reply, ClientError> {
         let inner = &*self.inner;
         let deadline = Instant::now() + inner.timeout;
         let (mut pauses, mut maybe_sent, mut last) = (Pauses::default(), false, None);
@@ -113,11 +161,10 @@ impl Client {
             };
             let limit =
                 if self.is_long_running || self.read.is_past() { rest } else { rest.min(inner.try_timeout) };
-            let mut request = self.request_without_deadline(());
-            request.set_timeout(limit);
             // The channel keeps the deadline of the request too, but not while it waits for a
             // connection.
-            let answer = tokio::time::timeout(limit, attempt(inner.nodes.channel(node), request)).await;
+            let answer =
+                tokio::time::timeout(limit, Box::pin(self.try_once(node, limit, attempt, coalescible))).await;
             let answer = answer
                 .unwrap_or_else(|_| Err(Status::deadline_exceeded(format!("no answer within {limit:?}"))));
             let halfway = begin + limit / 2;
@@ -178,6 +225,33 @@ impl Client {
             }
             last = Some(said);
         }
+    }
+
+    async fn try_once(
+        &self,
+        node: usize,
+        mut limit: Duration,
+        attempt: &Attempt<'_>,
+        coalescible: Option<&Coalescible<'_>>,
+    ) -> Result<Reply, Status> {
+        let (nodes, coalescer) = (&self.inner.nodes, &self.inner.coalescer);
+        let mut request = self.request_without_deadline(());
+        let counted = coalescible.map(|command| (command, coalescer.enter()));
+        if let Some((command, in_flight)) = &counted
+            && in_flight.is_one_of_many()
+        {
+            let deadline = Instant::now() + limit;
+            let call = Call { method: command.method, request: (command.encode)(), deadline };
+            if let Some(answer) = coalescer.send(nodes, node, request.metadata(), call).await {
+                return (command.decode)(&answer?).map_err(unreadable);
+            }
+            limit = deadline.saturating_duration_since(Instant::now());
+            if limit.is_zero() {
+                return Err(Status::deadline_exceeded("no answer in time"));
+            }
+        }
+        request.set_timeout(limit);
+        attempt(nodes.channel(node), request).await
     }
 
     /// For reads whose work grows with the data, which another try would start over.

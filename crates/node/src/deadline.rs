@@ -24,7 +24,7 @@ pub fn deadline<T>(request: &Request<T>, default: Duration) -> Instant {
 
 /// When somebody must be answered who waits so long from a time on: a little before that, or he would hear of a
 /// time-out instead of what the node has to say.
-pub(super) fn answer_within(from: Instant, timeout: Duration) -> Instant {
+pub fn answer_within(from: Instant, timeout: Duration) -> Instant {
     from + timeout - (timeout / 10).min(MARGIN)
 }
 

@@ -39,6 +39,10 @@ pub use self::codec::unreadable;
 #[doc(hidden)]
 pub use self::tables::SERVICES;
 
+/// The most calls of one `MultiplexRequest`.
+#[doc(hidden)]
+pub const MAX_MULTIPLEXED_CALLS: usize = 256;
+
 /// The public API and the event stream.
 pub mod v1 {
     include_package!("quorate.v1");

@@ -93,7 +93,9 @@ macro_rules! call {
 macro_rules! command {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
         $message.request_id = $request_id.to_string();
-        call!($client, Repeat::Command($request_id), $stub.$method, $message)
+        $client.check_version(&$message).await?;
+        let send = |channel, request| async move { super::$stub(channel).$method(request).await };
+        $client.command($request_id, $message, send).await
     }};
 }
 

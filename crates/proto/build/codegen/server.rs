@@ -161,7 +161,7 @@ pub fn grpc_routes(rpcs: &[Rpc]) -> String {
 
 /// A stream or a batch needs a function with its name in `api::http::rpc`.
 pub fn http_handlers(rpcs: &[Rpc]) -> String {
-    let arms = lines(rpcs.iter().filter(|rpc| rpc.name() != "Submit"), |rpc| {
+    let arms = lines(rpcs.iter().filter(|rpc| !matches!(rpc.name(), "Submit" | "Multiplex")), |rpc| {
         let function = match rpc.kind {
             Kind::Ledger(_) | Kind::Admin => format!("execute::<{}>", rpc.request()),
             Kind::Query => format!("query::<{}>", rpc.request()),

@@ -72,6 +72,10 @@ impl Caller {
         Self { catch_up_timeout: operation.is_long_running().then_some(CATCH_UP), ..self }
     }
 
+    pub(crate) fn with_deadline(&self, deadline: Instant) -> Self {
+        Self { deadline, ..self.clone() }
+    }
+
     pub(crate) fn traced(self, trace: Option<Trace>) -> Self {
         Self { trace, ..self }
     }

@@ -60,7 +60,10 @@ impl Operation {
     /// admitted.
     pub(crate) fn schedule<F: Future + Unpin>(self, call: F) -> Either<F, Aside<F>> {
         let is_short = self.is_sheddable()
-            || matches!(self, Self::CheckAllocation | Self::GetQuota | Self::GetHold | Self::ListMembers);
+            || matches!(
+                self,
+                Self::Multiplex | Self::CheckAllocation | Self::GetQuota | Self::GetHold | Self::ListMembers
+            );
         if is_short { Either::Left(call) } else { Either::Right(Aside(call)) }
     }
 }

@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status, Streaming, codec};
 use tower::service_fn;
 
 use super::body_limit::Bounded;
-use super::size_limit;
+use super::{multiplex, size_limit};
 use crate::api::metadata;
 use crate::service::{
     Caller, Command, DEFAULT_TIMEOUT, EncodedBatch, Failure, Operation, Query, Service, Session,
@@ -89,6 +89,15 @@ impl Adapter {
             }
         };
         Box::pin(async move { Ok(grpc.streaming(service_fn(submit), call).await) })
+    }
+
+    fn multiplex(self, call: Call) -> Answer {
+        let mut grpc = self.grpc(Codec::<v1::MultiplexResponse, v1::MultiplexRequest>::default());
+        let start = service_fn(move |request: Request<v1::MultiplexRequest>| {
+            let service = self.service.clone();
+            async move { Ok(Response::new(multiplex::start(service, actor_of(&request)?, request)?)) }
+        });
+        Box::pin(async move { Ok(grpc.server_streaming(start, call).await) })
     }
 
     fn prepare_plan(self, call: Call) -> Answer {

@@ -5,6 +5,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `dispatch` | from a path to an operation, and from there to the service |
+//! | `multiplex` | many unary calls in one stream |
 //! | `status` | failures as statuses |
 //! | `load_shed` | asks the service for admission once a request has arrived, before it is decoded |
 //! | `body_limit`, `size_limit` | the budget for partly received messages; the size of one message |
@@ -12,6 +13,7 @@
 mod body_limit;
 mod dispatch;
 mod load_shed;
+mod multiplex;
 mod size_limit;
 mod status;
 

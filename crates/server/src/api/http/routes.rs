@@ -151,9 +151,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rpc_but_the_command_stream_has_a_route() {
+    fn every_rpc_but_the_command_streams_has_a_route() {
         let rpcs = POOL.services().flat_map(|service| service.methods().collect::<Vec<_>>());
         let without: Vec<_> = rpcs.filter(|rpc| !ALL.iter().any(|route| route.rpc == *rpc)).collect();
-        assert_eq!(without.iter().map(MethodDescriptor::name).collect::<Vec<_>>(), ["Submit"]);
+        assert_eq!(without.iter().map(MethodDescriptor::name).collect::<Vec<_>>(), ["Submit", "Multiplex"]);
     }
 }

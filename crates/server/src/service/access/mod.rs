@@ -81,6 +81,11 @@ impl Service {
         Ok(tenant.map(|principal| self.gate.limits.open_plan(principal)).transpose()?)
     }
 
+    /// Counts a call that shares its authentication with another against `auth.max_calls_per_second`.
+    pub(crate) fn count_further_call(&self, caller: &Caller) -> Result<(), Failure> {
+        Ok(caller.session.account().map_or(Ok(()), |principal| self.gate.limits.count_call(principal))?)
+    }
+
     /// A refusal at the edge; nothing is recorded.
     fn refused(&self, rejection: Rejection) -> Failure {
         Failure::not_found(rejection, self.node.state().revision())

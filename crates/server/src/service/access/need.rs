@@ -38,7 +38,7 @@ impl Operation {
             ledger_commands!() | Self::Batch | Self::Submit | Self::Check | Self::CheckAllocation => {
                 Need::AnyGrant
             }
-            Self::ShouldRateLimit | Self::CheckPlacement => Need::AnyGrant,
+            Self::Multiplex | Self::ShouldRateLimit | Self::CheckPlacement => Need::AnyGrant,
             Self::PreparePlan => Need::Filtered(&[P::Scopes, P::Quotas, P::Grants, P::Resources]),
 
             Self::GetIdentity | Self::CheckPermission | Self::GetTime => Need::Identity,
