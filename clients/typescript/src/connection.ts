@@ -1,6 +1,7 @@
 // The gRPC channel to one node, and single attempts on it.
 import { type DescMessage, type DescMethod, fromBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { Coalescer } from "./coalesce.js";
 import { FaultError } from "./errors.js";
 import { classify, Failure } from "./failure.js";
 
@@ -27,13 +28,20 @@ const pathOf = (method: DescMethod) => `/${method.parent.typeName}/${method.name
 
 export class Connection {
   readonly #client: grpc.Client;
+  readonly #coalescer?: Coalescer;
 
   constructor(
     readonly address: string,
     credentials: grpc.ChannelCredentials,
     private readonly metadata: () => grpc.Metadata,
+    coalesce: boolean,
   ) {
     this.#client = new grpc.Client(`dns:${address}`, credentials, CHANNEL_OPTIONS);
+    if (!coalesce) return;
+    this.#coalescer = new Coalescer(
+      (method, ...rest) => this.#send(pathOf(method), ...rest),
+      (method, request, metadata, timeoutMs) => this.#open(method, request, metadata, Date.now() + timeoutMs),
+    );
   }
 
   /** Connecting apart from sending tells "never sent" from "may have arrived". */
@@ -50,14 +58,15 @@ export class Connection {
   async unary(method: DescMethod, request: Uint8Array, timeoutMs: number) {
     const metadata = this.#credentials();
     if (metadata instanceof Failure) return metadata;
-    const response = await this.#send(pathOf(method), request, metadata, timeoutMs);
+    const response = await (this.#coalescer?.send(method, request, metadata, timeoutMs) ??
+      this.#send(pathOf(method), request, metadata, timeoutMs));
     return response instanceof Uint8Array ? this.decode(method.output, response) : classify(this.address, response);
   }
 
   stream(method: DescMethod, request: Uint8Array): grpc.ClientReadableStream<Uint8Array> | Failure {
     const metadata = this.#credentials();
     if (metadata instanceof Failure) return metadata;
-    return this.#client.makeServerStreamRequest(pathOf(method), toBuffer, (bytes) => bytes, request, metadata);
+    return this.#open(method, request, metadata, Infinity);
   }
 
   decode<Schema extends DescMessage>(schema: Schema, bytes: Uint8Array) {
@@ -69,6 +78,7 @@ export class Connection {
   }
 
   close(): void {
+    this.#coalescer?.close();
     this.#client.close();
   }
 
@@ -79,6 +89,11 @@ export class Connection {
     } catch (cause) {
       return new Failure("refused", new FaultError("TOKEN_FAILED", "the token function failed", { cause }));
     }
+  }
+
+  #open(method: DescMethod, request: Uint8Array, metadata: grpc.Metadata, deadline: number) {
+    const options = { deadline };
+    return this.#client.makeServerStreamRequest(pathOf(method), toBuffer, (bytes) => bytes, request, metadata, options);
   }
 
   #send(path: string, request: Uint8Array, metadata: grpc.Metadata, timeoutMs: number) {

@@ -17,7 +17,7 @@ export class Nodes {
   #index = 0;
 
   constructor(options: ClientOptions) {
-    const { endpoints, tls, token } = options;
+    const { endpoints, tls, token, coalesce = true } = options;
     this.timeoutMs = positiveInteger("timeoutMs", options.timeoutMs ?? 10_000);
     this.attemptTimeoutMs = positiveInteger("attemptTimeoutMs", options.attemptTimeoutMs ?? 3000);
     if (endpoints.length === 0) throw new TypeError("endpoints is empty");
@@ -30,7 +30,7 @@ export class Nodes {
       : credentials.createInsecure();
     this.#connections = endpoints
       .map(addressOf)
-      .map((address) => new Connection(address, channel, () => metadataOf(options, authorization())));
+      .map((address) => new Connection(address, channel, () => metadataOf(options, authorization()), coalesce));
     // Every hold and watch listens.
     setMaxListeners(0, this.closed);
   }

@@ -17,6 +17,8 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** For one attempt; 3,000 by default. */
   attemptTimeoutMs?: number;
+  /** Whether concurrent calls on holds and spends share RPCs, with the same results; true by default. */
+  coalesce?: boolean;
   breaker?: BreakerOptions;
 }
 

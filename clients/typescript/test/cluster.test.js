@@ -40,6 +40,34 @@ describe("three real nodes", () => {
 
   jobTests(cluster);
 
+  test("coalesced calls end as single calls do", async (t) => {
+    const { client, usage, lines } = await budget(t, "together", "100");
+    const scopes = Array(75).fill(["together", "together", "missing", "a//b"]).flat();
+    const send = ({ ledger }) =>
+      Promise.allSettled(
+        scopes.map((scope, n) => ledger.reserve({ lines: [{ ...lines[0], scope }], key: `together-${n}` })),
+      );
+    await usage();
+    assert.equal((await send(client)).filter(({ reason }) => reason?.reason === "DENIED").length, 50);
+    // Both are replays, so even their revisions are equal.
+    assert.deepEqual(await send(client), await send(cluster.client(t, { coalesce: false })));
+    assert.equal((await usage()).held, "100");
+  });
+
+  test("each coalesced call takes effect once when the leader dies", async (t) => {
+    const { client, usage, lines } = await budget(t, "survivors", "1000000");
+    t.after(() => cluster.command("restart"));
+    let [count, isKilled] = [0, false];
+    const work = async () => {
+      for (; !isKilled; count++) await client.ledger.reserve({ lines });
+    };
+    await Promise.all([
+      cluster.command("kill-leader").finally(() => (isKilled = true)),
+      ...Array.from({ length: 32 }, work),
+    ]);
+    assert.equal((await usage()).held, String(count));
+  });
+
   test("a name is free again where a key is replayed", async (t) => {
     const { client, lines } = await budget(t, "named", "1");
     const reserve = (name, key) => client.ledger.reserve({ lines, name, key });

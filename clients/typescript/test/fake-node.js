@@ -35,7 +35,7 @@ export async function fakeNode(t, script, options = {}) {
   for (const method of services.flatMap((service) => service.methods)) {
     const received = (requests[method.localName] = []);
     const handle = async (call, reply) => {
-      const answers = script[method.localName] ?? [{}];
+      const answers = script[method.localName] ?? [method === Ledger.method.multiplex ? failure("UNIMPLEMENTED") : {}];
       const next = answers[Math.min(received.push(call.request), answers.length) - 1];
       const answer = await (typeof next === "function" ? next(call) : next);
       if (answer instanceof Error) return reply ? reply(answer) : call.emit("error", answer);

@@ -13,6 +13,7 @@ import grpc
 from google.protobuf.message import DecodeError, Message
 
 from . import rpc, v1
+from ._coalesce import METHODS, Coalescer
 from ._errors import Fault, Rejected
 from ._method import Method, Request, Response
 from ._retry import retry
@@ -26,8 +27,11 @@ def uuid7(time_ms: int) -> str:
 
 
 class Caller:
+    _may_coalesce = True
+
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
+        self._coalescer = Coalescer(transport) if self._may_coalesce and transport.coalesces else None
         self._clock_offset_ms = 0
         self._cluster_version = OLDEST
 
@@ -82,11 +86,11 @@ class Caller:
 
     async def _send(self, method: Method[Request, Response], request: Request, attempt_timeout: float) -> Response:
         payload, metadata = request.SerializeToString(), self._transport.metadata()
+        sender = self._coalescer if self._coalescer and method.path in METHODS else self._transport
 
-        async def attempt(address: str, channel: grpc.aio.Channel, timeout: float) -> Response:
-            call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(method.path)
-            answer = await call(payload, timeout=timeout, metadata=self._transport.refreshed(metadata))
+        async def attempt(address: str, _: grpc.aio.Channel, timeout: float) -> Response:
             try:
+                answer = await sender.send(address, method.path, payload, self._transport.refreshed(metadata), timeout)
                 return method.response.FromString(answer)
             except DecodeError as error:
                 raise AttemptError(Kind.FOREIGN, Fault(f"{address}: {error}", "UNREADABLE")) from None
@@ -108,6 +112,9 @@ class UncancellableCaller(Caller):
 
     `asyncio.shield` is not enough: the end of `asyncio.run` cancels every task, including gRPC's own.
     """
+
+    # The task of a group could outlive the event loop.
+    _may_coalesce = False
 
     def detached(self) -> Self:
         return type(self)(self._transport.detached())

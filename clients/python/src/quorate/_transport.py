@@ -44,6 +44,7 @@ class Options(TypedDict, total=False):
     actor: str
     timeout: float
     attempt_timeout: float
+    coalesce: bool
     breaker: CircuitBreaker
 
 
@@ -92,6 +93,7 @@ class Transport:
         self.attempt_timeout = options.get("attempt_timeout", 3)
         if not (self.timeout > 0 and self.attempt_timeout > 0):
             raise ValueError("timeout and attempt_timeout must be positive")
+        self.coalesces = options.get("coalesce", True)
         # The first is the one to ask.
         self.addresses = [address for _, address in parsed]
         self._credentials = _credentials({scheme for scheme, _ in parsed}, options)
@@ -131,7 +133,7 @@ class Transport:
 
     async def connect(self, address: str, timeout: float) -> grpc.aio.Channel:
         """gRPC does not tell whether a failed call was sent, so a harmless one makes the connection."""
-        channel = self._channel(address)
+        channel = self.channel(address)
         if channel.get_state() != grpc.ChannelConnectivity.READY:
             check: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary("/grpc.health.v1.Health/Check")
             try:
@@ -144,9 +146,13 @@ class Transport:
                 if failure.kind == Kind.AMBIGUOUS:
                     raise unavailable(Kind.NOT_TRIED, message) from None
         # Looked up again, since the client may have been closed meanwhile.
-        return self._channel(address)
+        return self.channel(address)
 
-    def _channel(self, address: str) -> grpc.aio.Channel:
+    async def send(self, address: str, path: str, request: bytes, metadata: grpc.aio.Metadata, timeout: float) -> bytes:
+        call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = self.channel(address).unary_unary(path)
+        return await call(request, timeout=timeout, metadata=metadata)
+
+    def channel(self, address: str) -> grpc.aio.Channel:
         if self._is_closed:
             raise AttemptError(Kind.REFUSED, Fault("the client is closed", "CLOSED"))
         if address not in self._channels:
