@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::realistic::events;
 use super::{Directory, done, ended, measured};
 
-fn figure(report: &Value, name: &str) -> f64 {
+pub(super) fn figure(report: &Value, name: &str) -> f64 {
     report["figures"][name].as_f64().unwrap_or_else(|| panic!("no {name} in {report}"))
 }
 

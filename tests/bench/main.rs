@@ -1,6 +1,7 @@
 //! `quorate bench` as people run it: each mode with a handful of calls, on nodes that it starts itself
 //! and of which nothing is left.
 
+mod guide;
 mod lifecycle;
 mod realistic;
 mod script;
@@ -64,12 +65,20 @@ fn ended(words: &str, output: &Output) -> String {
     format!("quorate bench {words}: {}\n{said}{}", output.status, String::from_utf8_lossy(&output.stdout))
 }
 
+fn small_tree(words: &str) -> &'static str {
+    match words.split(' ').next() {
+        Some("gateway") => "--users 20",
+        Some("pool") => "",
+        _ => "--scopes 20",
+    }
+}
+
 /// Measures, and checks that nothing is left. Returns what scripts read.
 fn measured(words: &str) -> Value {
     let directory = Directory::new();
     // So many calls, however long they take.
     let until = if words.contains("--count") { "--duration 10m" } else { "" };
-    let words = format!("{words} {until} --scopes 20 --output json");
+    let words = format!("{words} {until} {} --output json", small_tree(words));
     let output = directory.command(&words).output().expect("it runs");
     assert_eq!(output.status.code(), Some(0), "{}", ended(&words, &output));
     assert_eq!((directory.nodes(), directory.entries()), (0, 0), "{}", ended(&words, &output));

@@ -9,7 +9,7 @@ use quorate::client::v1::event::Body;
 use quorate::client::{Client, ClientOptions};
 use serde_json::Value;
 
-use super::{Directory, PATIENCE, Running, done, ended, measured};
+use super::{Directory, PATIENCE, Running, done, ended, measured, small_tree};
 
 #[derive(Debug, PartialEq, Eq)]
 struct Reservation {
@@ -20,7 +20,7 @@ struct Reservation {
 /// Runs a benchmark, restarts its nodes from the data that they kept, and lists their events.
 pub(super) async fn events(words: &str) -> (Value, Vec<Event>) {
     let directory = Directory::new();
-    let words = format!("{words} --keep --duration 10m --scopes 20 --output json");
+    let words = format!("{words} --keep --duration 10m {} --output json", small_tree(words));
     let output = directory.command(&words).output().expect("it runs");
     assert_eq!(output.status.code(), Some(0), "{}", ended(&words, &output));
     let report: Value = serde_json::from_slice(&output.stdout).expect("one JSON object");

@@ -12,6 +12,7 @@ mod course;
 mod draw;
 mod error;
 mod failover;
+mod guide;
 mod http_suite;
 mod in_process;
 mod lifecycle;
@@ -36,6 +37,7 @@ use quorate_client::{ClientOptions, Credentials, Read};
 
 pub use self::draw::Skew;
 pub use self::error::BenchError;
+pub use self::guide::{GatewayOptions, Guide};
 use self::lifecycle::Cycle;
 pub use self::lifecycle::Lifecycle;
 pub use self::meter::{Interval, Outcomes};
@@ -185,6 +187,10 @@ pub struct Options {
     pub lifecycle: Option<Lifecycle>,
     /// The holds of each client, whose commands replace the reservations of the work.
     pub cycles: Vec<Arc<tokio::sync::Mutex<Cycle>>>,
+    /// Runs the workload of a guide, on a tree of its own.
+    pub guide: Option<Guide>,
+    /// The backup from which spawned nodes are restored.
+    pub backup: Option<PathBuf>,
 }
 
 /// What is asked for over HTTP.
@@ -206,14 +212,21 @@ impl Options {
 
     /// Its lines of the report.
     fn facts(&self, work: &Work) -> impl Iterator<Item = (&'static str, String)> {
-        let workload = work.has_workload().then(|| match self.realistic {
+        let workload = (work.has_workload() && self.guide.is_none()).then(|| match self.realistic {
             true => format!("realistic: a distinct job and 1 to {MAX_AMOUNT} units per reservation"),
             false => "repeated: one unit per reservation".to_owned(),
         });
         let program = self.node_program.as_ref().map(|path| ("node program", path.display().to_string()));
         let protocol = self.http_call.map(|_| ("protocol", "HTTP/1.1, a connection per client".to_owned()));
         let security = self.security.as_ref().map(|_| ("security", "TLS and an API key".to_owned()));
-        workload.map(|words| ("workload", words)).into_iter().chain(program).chain(protocol).chain(security)
+        let backup = self.backup.as_ref().map(|path| ("restored from", path.display().to_string()));
+        workload
+            .map(|words| ("workload", words))
+            .into_iter()
+            .chain(program)
+            .chain(protocol)
+            .chain(security)
+            .chain(backup)
     }
 }
 
@@ -317,7 +330,7 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
             observer.begins("starting nodes", *nodes);
             let program = options.node_program.as_deref();
             let sections = if options.envoy { load::envoy::rule(plan.shape.depth) } else { String::new() };
-            let mut cluster = Cluster::start(
+            let mut cluster = Cluster::configure(
                 *nodes,
                 program,
                 directory.as_deref(),
@@ -325,7 +338,8 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
                 options.http_call.is_some(),
                 &sections,
                 options.security.as_ref(),
-            )
+            )?
+            .start(options.backup.as_deref())
             .await?;
             let report = on_own_nodes(plan, options, &mut cluster, Arc::clone(&observer)).await;
             let left = cluster.stop();
@@ -336,6 +350,13 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
                 Box::pin(lifecycle::footprint::measure(plan, options, wanted, below, observer, &mut report))
                     .await?;
             }
+            if let Some(Guide::Gateway(wanted)) = options.guide
+                && wanted.measures_memory
+            {
+                let (below, observer) = (directory.as_deref(), observer.as_ref());
+                Box::pin(guide::footprint::measure(plan, wanted, program, below, observer, &mut report))
+                    .await?;
+            }
             return Ok(report);
         }
     };
@@ -344,6 +365,9 @@ async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Res
         return Err(BenchError::Plan(problem.to_owned()));
     }
     let site = Site::find(endpoints, None, &plan.client, options.credentials.clone()).await?;
+    if let Some(guide) = options.guide {
+        return Box::pin(guide::run(plan, guide, &site, None, observer.as_ref())).await;
+    }
     let tree = plant(plan, &site, observer.as_ref()).await?;
     let mut report = calls(plan, options, &site, tree, observer).await?;
     let root = report.facts.iter().find(|(name, _)| *name == "tree").map(|(_, words)| words.as_str());
@@ -362,6 +386,9 @@ async fn on_own_nodes(
     }
     let site =
         Site::find(&cluster.endpoints(), Some(cluster), &plan.client, cluster.credentials.clone()).await?;
+    if let Some(guide) = options.guide {
+        return Box::pin(guide::run(plan, guide, &site, Some(cluster), observer.as_ref())).await;
+    }
     let tree = plant(plan, &site, observer.as_ref()).await?;
     match plan.work {
         Work::Unary if options.envoy => {

@@ -142,6 +142,7 @@ pub(super) struct Meter(Mutex<Notes>);
 struct Notes {
     begin: Instant,
     end: Instant,
+    is_draining: bool,
     last: Instant,
     outcomes: Outcomes,
     calls: u64,
@@ -167,6 +168,7 @@ impl Meter {
         Self(Mutex::new(Notes {
             begin,
             end,
+            is_draining: false,
             last: begin,
             outcomes: Outcomes::default(),
             calls: 0,
@@ -174,6 +176,12 @@ impl Meter {
             series: Series::new(begin, interval),
             problem: None,
         }))
+    }
+
+    /// Also counts the calls that are still under way at the end.
+    pub(super) fn draining(self) -> Self {
+        self.notes().is_draining = true;
+        self
     }
 
     /// Takes note of a call that should have begun at `due`. Counts say what ended in the time that is
@@ -189,7 +197,7 @@ impl Meter {
         if due >= notes.begin && due < notes.end {
             notes.latency.saturating_record(latency);
         }
-        if ended >= notes.begin && ended < notes.end {
+        if ended >= notes.begin && (ended < notes.end || notes.is_draining) {
             notes.last = ended;
             notes.calls += 1;
             notes.outcomes.add(outcomes);

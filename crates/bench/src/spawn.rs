@@ -10,18 +10,21 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use std::{fs, thread};
 
-use quorate_client::v1::{NodeStatus, Role};
+use quorate_client::v1::{InitAuthRequest, NodeStatus, Role};
 use quorate_client::{Client, ClientOptions, Credentials, new_request_id};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::Instant;
 
-use super::{BenchError, CLUSTER_NAME, Security};
+use super::{BenchError, CLUSTER_NAME, Security, Usage};
 
 /// How long nodes may take to answer, and to agree on a leader.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// How often they are asked whether they do.
 pub(super) const POLL: Duration = Duration::from_millis(10);
+
+/// A node that takes more CPU time in a second is busy. Heartbeats take a third of this in a quick build.
+const IDLE_CPU: Duration = Duration::from_millis(150);
 
 /// How many lines of the log of a node are shown when it fails.
 const LOG_LINES: usize = 15;
@@ -33,6 +36,9 @@ pub(super) struct Cluster {
     nodes: Vec<Node>,
     directory: Directory,
     pub(super) credentials: Credentials,
+    token_hash: Option<String>,
+    /// Keeps the ports from others until the nodes start.
+    ports: Vec<TcpListener>,
 }
 
 #[derive(Debug)]
@@ -69,8 +75,8 @@ impl Drop for Node {
 }
 
 impl Cluster {
-    /// Starts so many nodes of `program`, or of this one, forms the cluster and waits for its leader.
-    pub(super) async fn start(
+    /// Writes the configurations of so many nodes of `program`, or of this one.
+    pub(super) fn configure(
         count: u64,
         program: Option<&Path>,
         below: Option<&Path>,
@@ -100,7 +106,8 @@ impl Cluster {
             process: None,
         });
         let credentials = security.map(|security| security.credentials.clone()).unwrap_or_default();
-        let mut cluster = Self { nodes: nodes.collect(), directory, credentials };
+        let token_hash = security.map(|security| security.token_hash.clone());
+        let cluster = Self { nodes: nodes.collect(), directory, credentials, token_hash, ports };
         let sections =
             cluster.members() + more_sections + security.map(Security::sections).unwrap_or_default().as_str();
         // They share the machine, as the reference of the settings says.
@@ -112,17 +119,59 @@ impl Cluster {
                 security.install(at, &node.folder)?;
             }
         }
-        drop(ports);
-        for node in &mut cluster.nodes {
-            node.start()?;
-        }
-        for at in 0..cluster.nodes.len() {
-            cluster.wait_until_answering(at).await?;
-        }
-        let client = cluster.client(0)?;
-        client.initialize().await.map_err(BenchError::client("form the cluster"))?;
-        cluster.leader().await?;
         Ok(cluster)
+    }
+
+    /// Starts the nodes, empty or from a backup, forms the cluster and waits for its leader.
+    pub(super) async fn start(mut self, backup: Option<&Path>) -> Result<Self, BenchError> {
+        if let Some(backup) = backup {
+            self.nodes.iter().try_for_each(|node| node.restore(backup))?;
+        }
+        self.ports.clear();
+        self.nodes.iter_mut().try_for_each(Node::start)?;
+        for at in 0..self.size() {
+            self.wait_until_answering(at).await?;
+        }
+        if backup.is_none() {
+            self.client(0)?.initialize().await.map_err(BenchError::client("form the cluster"))?;
+        }
+        let leader = self.leader().await?;
+        // Restored nodes form their cluster without `initialize`, which would have turned authentication on.
+        if let Some(token_hash) = backup.and(self.token_hash.clone()) {
+            let (client, message) =
+                (self.client(leader)?, InitAuthRequest { token_hash, ..Default::default() });
+            Box::pin(client.init_auth(new_request_id(), message))
+                .await
+                .map_err(BenchError::client("close the cluster"))?;
+        }
+        Ok(self)
+    }
+
+    /// Waits for a second in which no node is busy.
+    pub(super) async fn wait_until_idle(&self) -> Result<(), BenchError> {
+        let usage = |at| self.pid_of(at).and_then(Usage::of).unwrap_or_default();
+        let deadline = Instant::now() + PATIENCE * 5;
+        loop {
+            let before: Vec<Usage> = (0..self.size()).map(usage).collect();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            match (0..self.size()).find(|&at| usage(at).since(before[at]).cpu > IDLE_CPU) {
+                None => return Ok(()),
+                Some(at) if Instant::now() >= deadline => {
+                    return Err(self.failed(at, "does not become idle".to_owned()));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+
+    /// The mean size of the state stores: the data directories without the log and the hard links of snapshots.
+    pub(super) fn mean_state_bytes(&self) -> Result<u64, BenchError> {
+        let mut total = 0;
+        for node in &self.nodes {
+            let path = node.folder.join("data/state");
+            total += bytes_below(&path).map_err(BenchError::machine("measure the directory", path))?;
+        }
+        Ok(total / self.size() as u64)
     }
 
     pub(super) fn endpoints(&self) -> Vec<String> {
@@ -322,6 +371,17 @@ impl Node {
         self.folder.join("log")
     }
 
+    fn restore(&self, backup: &Path) -> Result<(), BenchError> {
+        let mut command = Command::new(&self.program);
+        command.args(["backup", "restore", "--config"]).arg(self.config()).arg("--").arg(backup).env_clear();
+        let output = command.output().map_err(BenchError::machine("restore a node with", &self.program))?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let log = String::from_utf8_lossy(&output.stderr).trim_end().to_owned();
+        Err(BenchError::Node { node: self.id, problem: "was not restored".to_owned(), log })
+    }
+
     fn start(&mut self) -> Result<(), BenchError> {
         let path = self.log();
         let log = File::options().create(true).append(true).open(&path);
@@ -359,6 +419,16 @@ impl Node {
         let log = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
         BenchError::Node { node: self.id, problem, log }
     }
+}
+
+fn bytes_below(path: &Path) -> std::io::Result<u64> {
+    let size = |entry: fs::DirEntry| match entry.metadata() {
+        Ok(metadata) if metadata.is_dir() => bytes_below(&entry.path()),
+        // A compaction has just deleted the file.
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),
+        metadata => Ok(metadata?.len()),
+    };
+    fs::read_dir(path)?.map(|entry| size(entry?)).sum()
 }
 
 /// A free port, kept from others until it is given to a node. Below the range from which the system

@@ -190,7 +190,7 @@ fn labels(bytes: usize) -> BTreeMap<String, String> {
 }
 
 /// Sends commands each of which must be carried out, or have been before.
-async fn send(client: &Client, commands: Vec<(String, Command)>) -> Result<(), BenchError> {
+pub(super) async fn send(client: &Client, commands: Vec<(String, Command)>) -> Result<(), BenchError> {
     const ALREADY_EXISTS: i32 = tonic::Code::AlreadyExists as i32;
     if commands.is_empty() {
         return Ok(());

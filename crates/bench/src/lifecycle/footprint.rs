@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_client::Client;
 use tokio::time::Instant;
 
 use super::{Cycle, Lifecycle, fill};
@@ -36,8 +37,9 @@ pub(crate) async fn measure(
     let tree = Arc::new(Tree::new(plan.shape, 0, None));
     let mut nodes = Vec::new();
     for is_control in [false, true] {
-        let mut node =
-            Cluster::start(1, options.node_program.as_deref(), below, false, false, "", None).await?;
+        let mut node = Cluster::configure(1, options.node_program.as_deref(), below, false, false, "", None)?
+            .start(None)
+            .await?;
         let client = node.client_from(0, &plan.client)?;
         tree.plant(&client, observer).await?;
         let draw = Draw::new(plan.skew, tree.leaves());
@@ -46,11 +48,7 @@ pub(crate) async fn measure(
         observer.begins("making holds", lifecycle.holds as u64);
         fill(&client, &mut cycle, if is_control { Cycle::cancel } else { Cycle::commit }, observer, 0)
             .await?;
-        load::projected(&[client], "before").await.map_err(BenchError::Plan)?;
-        node.shut_down(0).await?;
-        node.start_node(0)?;
-        node.wait_until_answering(0).await?;
-        node.wait_until_level().await?;
+        restart(&mut node, client).await?;
         nodes.push(node);
     }
     let [kept, control] = at_rest(&nodes, observer).await?.map(|usage| usage.memory as f64);
@@ -66,8 +64,17 @@ pub(crate) async fn measure(
     Ok(())
 }
 
+/// Restarts a single node once its projections have caught up.
+pub(crate) async fn restart(node: &mut Cluster, client: Client) -> Result<(), BenchError> {
+    load::projected(&[client], "before").await.map_err(BenchError::Plan)?;
+    node.shut_down(0).await?;
+    node.start_node(0)?;
+    node.wait_until_answering(0).await?;
+    node.wait_until_level().await
+}
+
 /// The usage of both nodes once they have been idle for a while. An earlier look would miss the indexes of holds.
-async fn at_rest(nodes: &[Cluster], observer: &dyn Observer) -> Result<[Usage; 2], BenchError> {
+pub(crate) async fn at_rest(nodes: &[Cluster], observer: &dyn Observer) -> Result<[Usage; 2], BenchError> {
     observer.begins("looking at memory", QUIET_SECONDS);
     let deadline = Instant::now() + PATIENCE * 5;
     let (mut seen, mut quiet) = ([Usage::default(); 2], 0);

@@ -95,8 +95,7 @@ pub(super) async fn run(
     };
     let begun = Arc::new(Begun::default());
     let course = Arc::new(Course::new(plan.warm_up, plan.duration, plan.count, plan.rate));
-    let interval = (plan.duration / PARTS).clamp(SHORTEST, Duration::from_secs(10));
-    let meter = Arc::new(Meter::new(course.begin(), course.end(), interval));
+    let meter = Arc::new(Meter::new(course.begin(), course.end(), interval(plan)));
     let watchers = match plan.work {
         // By all nodes, whoever else asks whom.
         Work::Watch { watchers } => {
@@ -170,10 +169,7 @@ pub(super) async fn run(
         Ok(figure) => figures.push(figure),
         Err(note) => notes.push(note),
     }
-    let nodes = after.nodes.into_iter().zip(before.nodes).map(|(after, before)| NodeUse {
-        usage: after.usage.zip(before.usage).map(|(after, before)| after.since(before)),
-        ..after
-    });
+    let taken = after.since(before);
     let (throughput_of, latency_of) = match plan.work {
         Work::Read { .. } => ("reads", "of a call"),
         Work::Lease => ("local spends", "of 1,000 spends"),
@@ -203,11 +199,16 @@ pub(super) async fn run(
         latency: measured.latency,
         figures,
         intervals: measured.intervals,
-        nodes: nodes.collect(),
-        generator: after.generator.since(before.generator),
+        nodes: taken.nodes,
+        generator: taken.generator,
         problem: measured.problem,
         notes,
     })
+}
+
+/// The length of the intervals of a report.
+pub(super) fn interval(plan: &Plan) -> Duration {
+    (plan.duration / PARTS).clamp(SHORTEST, Duration::from_secs(10))
 }
 
 /// Waits until the projections of all nodes show everything, and tells how long that took. No command waits for them: work
@@ -248,20 +249,28 @@ fn over_time(intervals: &[Interval]) -> Vec<Figure> {
 }
 
 /// What everybody has taken at one moment.
-struct Taken {
-    nodes: Vec<NodeUse>,
-    generator: Usage,
+pub(super) struct Taken {
+    pub(super) nodes: Vec<NodeUse>,
+    pub(super) generator: Usage,
 }
 
 impl Taken {
-    fn so_far(site: &Site) -> Self {
+    pub(super) fn since(self, before: Self) -> Self {
+        let nodes = self.nodes.into_iter().zip(before.nodes).map(|(after, before)| NodeUse {
+            usage: after.usage.zip(before.usage).map(|(after, before)| after.since(before)),
+            ..after
+        });
+        Self { nodes: nodes.collect(), generator: self.generator.since(before.generator) }
+    }
+
+    pub(super) fn so_far(site: &Site) -> Self {
         Self { nodes: site.usage(), generator: Usage::of(std::process::id()).unwrap_or_default() }
     }
 }
 
 /// Waits until everybody has done asking; tells how far it is, and what was taken when it began to
 /// count and when it ended.
-async fn follow(
+pub(super) async fn follow(
     plan: &Plan,
     site: &Site,
     course: &Course,

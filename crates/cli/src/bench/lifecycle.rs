@@ -54,11 +54,7 @@ impl LifecycleArgs {
             reads_per_second: self.reads.unwrap_or(if common.count.is_some() { 0 } else { READS_PER_SECOND }),
             measures_memory: self.memory,
         });
-        if let Some(nodes) = common.spawn.filter(|_| self.secure) {
-            let made =
-                security(nodes).map_err(|error| BenchError::Plan(format!("make certificates: {error}")))?;
-            options.security = Some(made);
-        }
+        options.security = common.spawn.filter(|_| self.secure).map(security).transpose()?;
         Ok(())
     }
 
@@ -76,7 +72,11 @@ impl LifecycleArgs {
     }
 }
 
-fn security(count: u64) -> Result<Security, Box<dyn std::error::Error>> {
+pub(super) fn security(nodes: u64) -> Result<Security, BenchError> {
+    issue_credentials(nodes).map_err(|error| BenchError::Plan(format!("make certificates: {error}")))
+}
+
+fn issue_credentials(count: u64) -> Result<Security, Box<dyn std::error::Error>> {
     let ca = authority::new_authority(CLUSTER_NAME, now_ms())?;
     let (hosts, mut nodes) = (["127.0.0.1".to_owned()], Vec::new());
     for node_id in 1..=count {

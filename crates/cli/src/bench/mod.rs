@@ -4,6 +4,7 @@
 //! [`quorate_bench`].
 
 mod arguments;
+mod guide;
 mod lifecycle;
 mod plot;
 mod progress;
@@ -17,7 +18,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use quorate_bench as bench;
 use quorate_bench::{
-    BenchError, HttpCall, Observer, Options, Place, Plan, Report, Shape, Skew, Target, Work,
+    BenchError, Guide, HttpCall, Observer, Options, Place, Plan, Report, Shape, Skew, Target, Work,
 };
 use quorate_client::{ClientOptions, Credentials, Read};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -25,6 +26,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use self::progress::Bar;
 use super::times::timeout;
 use super::{Failure, Global, Output};
+
+const DEPTH: u8 = 3;
 
 const HELP: &str = "\
 With --spawn 3 it starts three nodes of this program on this machine, with the configuration that
@@ -37,6 +40,9 @@ denied, refused or unknown is counted by itself.
 
 Without --realistic every reservation is for one unit and has no job, so commands repeat.
 Use --realistic to see what a scheduler would get.
+
+The modes gateway and pool start their nodes with TLS, and call them with the least role. Their
+--count and --rate are in gateway calls or jobs. They fail on an unexpected answer or a wrong total.
 
 With --protocol http and no mode it measures allocations over HTTP against unary gRPC, and then the
 latency of checks, the overview, the utilization and a scrape, each for --duration.
@@ -59,6 +65,10 @@ pub struct BenchArgs {
 
 #[derive(Debug, Subcommand)]
 enum Mode {
+    /// Calls of an LLM gateway: a priced hold, and the commit of its actual use
+    Gateway(guide::GatewayArgs),
+    /// Jobs of three teams that share a GPU pool: reserved, queued and released
+    Pool(guide::GuideArgs),
     /// One reservation per call, each client waiting for its answer
     Unary,
     /// Many reservations per call
@@ -165,7 +175,7 @@ struct Common {
         value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     scopes: Option<u32>,
     /// Levels of the tree, the root's and that of the leaves included; each has a quota
-    #[arg(long, global = true, value_name = "LEVELS", default_value_t = 3,
+    #[arg(long, global = true, value_name = "LEVELS", default_value_t = DEPTH,
         value_parser = clap::value_parser!(u8).range(1..=16))]
     depth: u8,
     /// How leaves are picked: 'uniform', 'zipf', 'zipf=EXPONENT' or 'hot', which is always the same
@@ -232,8 +242,13 @@ impl BenchArgs {
             credentials,
             ..Options::default()
         };
-        if let Some(Mode::Lifecycle(arguments)) = &self.mode {
-            arguments.configure(&self.common, &mut options)?;
+        match &self.mode {
+            Some(Mode::Lifecycle(arguments)) => arguments.configure(&self.common, &mut options)?,
+            Some(Mode::Gateway(arguments)) => {
+                arguments.shared.configure(arguments.guide(), &self.common, &mut options)?;
+            }
+            Some(Mode::Pool(arguments)) => arguments.configure(Guide::Pool, &self.common, &mut options)?,
+            _ => {}
         }
         if options.http_call.is_some()
             && self.common.spawn.is_none()
@@ -381,6 +396,8 @@ impl BenchArgs {
 impl Mode {
     fn work(&self) -> Work {
         match *self {
+            Self::Gateway(ref arguments) => arguments.shared.work(),
+            Self::Pool(ref arguments) => arguments.work(),
             Self::Unary => Work::Unary,
             Self::Batch { size } => Work::Batch { size: size.into() },
             Self::Stream { window } => Work::Stream { window: window.into() },

@@ -1,0 +1,71 @@
+//! `gateway` and `pool`, which check their own totals and exit with 1 if those are wrong.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use quorate::client::v1::event::Body;
+
+use super::lifecycle::figure;
+use super::realistic::events;
+use super::{Directory, done, ended, measured};
+
+#[tokio::test]
+async fn every_gateway_call_is_a_keyed_and_labelled_hold_and_its_commit() {
+    let (report, events) = events("gateway --size 10 --count 35 --prime 1 --open --spawn 1").await;
+    let (mut keys, mut models, mut open) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for event in events {
+        match event.body {
+            Some(Body::Reserved(hold)) => {
+                keys.insert(event.key);
+                models.insert(hold.labels["model"].clone());
+                open.insert(hold.hold_id);
+            }
+            Some(Body::Committed(hold)) => assert!(open.remove(&hold.hold_id)),
+            _ => {}
+        }
+    }
+    assert_eq!((done(&report), keys.len(), open.len()), (40, 40 + 20, 0), "priming is not counted");
+    assert!(models.len() > 10, "{models:?}");
+    assert!(figure(&report, "stored_per_operation_b") > 16.0, "at least its key was flushed: {report}");
+}
+
+#[test]
+fn single_calls_with_a_reported_cost_run_on_a_restored_and_closed_cluster() {
+    let directory = Directory::new();
+    let backup = directory.0.join("aged");
+    let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/aged-ledger.sh"));
+    script.arg(&backup).args(["1", "10"]).env("QUORATE_BIN", env!("CARGO_BIN_EXE_quorate"));
+    let output = script.output().expect("it runs");
+    assert!(output.status.success(), "{output:?}");
+    let words = "gateway --reported-cost --label-cap --statements --clients 4 --count 30 --spawn 3";
+    let report = measured(&format!("{words} --restore {}", backup.display()));
+    assert_eq!(done(&report), 30);
+    assert_eq!(report["facts"]["security"], "TLS and an API key");
+}
+
+#[test]
+fn single_jobs_wait_for_the_pool_and_those_of_a_batch_are_denied() {
+    let report = measured("pool --count 64 --spawn 1");
+    assert_eq!(done(&report), 64);
+    assert!(figure(&report, "share_of_jobs_that_waited") > 0.0, "{report}");
+
+    let report = measured("pool --size 20 --count 100 --spawn 1");
+    assert!(done(&report) < 100 && report["outcomes"]["denied"] == 100 - done(&report), "{report}");
+    assert!((17.0..=64.0).contains(&figure(&report, "most_gpus_in_use")), "{report}");
+}
+
+#[test]
+fn options_that_a_guide_cannot_honour_are_refused() {
+    for (words, code, problem) in [
+        ("gateway --scopes 5 --spawn 1", 2, "leave --scopes"),
+        ("gateway --to all --spawn 1", 2, "one client"),
+        ("pool --skew hot --spawn 1", 2, "leave --skew"),
+        ("pool --restore missing.backup --spawn 1", 1, "was not restored"),
+    ] {
+        let directory = Directory::new();
+        let output = directory.command(words).output().expect("it runs");
+        let said = ended(words, &output);
+        assert!(output.status.code() == Some(code) && said.contains(problem), "{said}");
+        assert_eq!(directory.entries(), 0);
+    }
+}
