@@ -2,17 +2,19 @@
 # Benchmarks three nodes on this machine and prints a Markdown table; progress goes to standard error. Nothing
 # else should run meanwhile. docs/internals/bench.md has the method.
 #
-#   scripts/bench.sh                    every row, with the peers that are installed: about 40 minutes
-#   scripts/bench.sh --rows headline    the headline table: about 10 minutes, after the builds
+#   scripts/bench.sh                    every row, with the peers that are installed: about an hour
+#   scripts/bench.sh --rows headline    the headline table: about 15 minutes, after the builds
 #   scripts/bench.sh --against COMMIT   this build and that commit's by turns: about 6 minutes, after the builds
 #
-#   --rows ROW,…       headline (batch-8192, batch-1000, labels, stream, unary, latency, read, lifecycle,
-#                      lifecycle-stream, lease), memory, scopes, overload, failover, restart, sustained;
-#                      with --against: batch, stream, unary, read; only when named: labels, lifecycle, keys,
-#                      read-under-load, hold-memory
+#   --rows ROW,…       headline (gateway, gateway-single, pool, batch-8192, batch-1000, labels, stream, unary,
+#                      latency, read, lifecycle, lifecycle-stream, lease), user-memory, users, aged, memory, scopes,
+#                      overload, failover, restart, sustained;
+#                      with --against: batch, stream, unary, read; only when named: gateway (CPU time, bytes and
+#                      throughput), gateway-single, user-memory, pool, labels, lifecycle, keys, read-under-load,
+#                      hold-memory
 #   --against COMMIT   built by scripts/build-commit.sh; or the path of a quorate program
 #   --pairs N          pairs of runs per comparison [3; with --against: 6]
-#   --seconds N        length of a run, except in sustained [headline: 8; other rows: 20; with --against: 4]
+#   --seconds N        length of a run, unless the row fixes it [headline: 8; other rows: 20; with --against: 4]
 #   --repeated         leaves --realistic out of the headline rows (but for lifecycles) and of --against
 #   --program FILE     the program to measure, such as that of scripts/dist.sh [QUORATE_BIN, or else the result
 #                      of cargo build --release]

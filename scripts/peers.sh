@@ -6,6 +6,7 @@
 #
 #   scripts/peers.sh [etcd] [postgres] [redis] [tigerbeetle]     all of them when none is named; of etcd and
 #                                                                TigerBeetle also one KEY alone
+#   scripts/peers.sh [postgres_gateway] [redis_gateway]          the call of `quorate bench gateway`
 #
 #   PEERS_SECONDS   how long each is measured; 8
 #   TIGERBEETLE     its program; tigerbeetle
@@ -90,13 +91,13 @@ etcd_peer() { # [KEY]
     stop_all
 }
 
-postgres_peer() {
-    local bin as=() tps
-    bin=$(find /usr/lib/postgresql -maxdepth 2 -name bin 2>/dev/null | sort -V | tail -n 1) || true
-    if [[ -z $bin || ! -x $bin/initdb ]] || ! command -v pgbench >/dev/null; then
-        say postgres_unary_64 "not installed"
-        return
-    fi
+postgres_bin=$(find /usr/lib/postgresql -maxdepth 2 -name bin 2>/dev/null | sort -V | tail -n 1) || true
+as=()
+
+has_postgres() { [[ -x $postgres_bin/initdb ]] && command -v pgbench >/dev/null; }
+sql() { psql -XqAt -v ON_ERROR_STOP=1 -h "$work" -U postgres "$@"; }
+
+start_postgres() {
     mkdir "$work/pg"
     # It refuses to run as root.
     if ((EUID == 0)); then
@@ -104,18 +105,36 @@ postgres_peer() {
         chmod 755 "$work"
         chown postgres "$work" "$work/pg"
     fi
-    "${as[@]}" "$bin/initdb" -D "$work/pg" -U postgres -A trust >/dev/null
+    "${as[@]}" "$postgres_bin/initdb" -D "$work/pg" -U postgres -A trust >/dev/null
     # Nobody but this script has its socket.
-    "${as[@]}" "$bin/pg_ctl" -D "$work/pg" -l "$work/pg/log" -w start \
-        -o "-c listen_addresses= -k $work -c shared_buffers=1GB -c max_connections=200" >/dev/null 2>&1 ||
+    "${as[@]}" "$postgres_bin/pg_ctl" -D "$work/pg" -l "$work/pg/log" -w start \
+        -o "-c listen_addresses= -k $work -c shared_buffers=1GB -c max_connections=200 -c timezone=UTC" >/dev/null 2>&1 ||
         silent PostgreSQL "$work/pg/log"
-    psql -q -h "$work" -U postgres -f "$HERE/postgres.sql"
-    printf '\\set q random(1000,1999)\nselect reserve(:q,1,true);\n' >"$work/reserve.sql"
-    pgbench -n -M prepared -h "$work" -U postgres -f "$work/reserve.sql" -c 64 -j 1 -T "$SECONDS_EACH" \
+}
+
+stop_postgres() {
+    "${as[@]}" "$postgres_bin/pg_ctl" -D "$work/pg" stop -m fast >/dev/null
+    rm -r "$work/pg"
+}
+
+pgbench_rate() { # OPTION…
+    pgbench -n -M prepared -h "$work" -U postgres "$@" -c 64 -j 1 -T "$SECONDS_EACH" \
         postgres >"$work/pgbench.log" 2>&1 || silent PostgreSQL "$work/pgbench.log"
-    tps=$(sed -n 's/^tps = \([0-9]*\).*/\1/p' "$work/pgbench.log")
+    sed -n 's/^tps = \([0-9]*\).*/\1/p' "$work/pgbench.log"
+}
+
+postgres_peer() {
+    local tps
+    if ! has_postgres; then
+        say postgres_unary_64 "not installed"
+        return
+    fi
+    start_postgres
+    sql -f "$HERE/postgres.sql"
+    printf '\\set q random(1000,1999)\nselect reserve(:q,1,true);\n' >"$work/reserve.sql"
+    tps=$(pgbench_rate -f "$work/reserve.sql")
     say postgres_unary_64 "$tps/s on 1 node"
-    "${as[@]}" "$bin/pg_ctl" -D "$work/pg" stop -m fast >/dev/null
+    stop_postgres
 }
 
 redis_peer() {
@@ -172,13 +191,16 @@ tigerbeetle_unary 1 16 2000 1000
 WORK
 }
 
+# shellcheck source=scripts/peers/gateway.sh
+source "$HERE/gateway.sh"
+
 peers=("$@")
-((${#peers[@]} > 0)) || peers=(etcd postgres redis tigerbeetle)
+((${#peers[@]} > 0)) || peers=(etcd postgres redis tigerbeetle postgres_gateway redis_gateway)
 for peer in "${peers[@]}"; do
     case $peer in
-    etcd | postgres | redis | tigerbeetle) "${peer}_peer" ;;
+    etcd | postgres | redis | tigerbeetle | postgres_gateway | redis_gateway) "${peer}_peer" ;;
     etcd_unary_64 | etcd_unary_1) etcd_peer "$peer" ;;
     tigerbeetle_*) tigerbeetle_peer "$peer" ;;
-    *) die "$peer is not a peer: etcd, postgres, redis or tigerbeetle" ;;
+    *) die "$peer is not a peer: etcd, postgres, redis, tigerbeetle, postgres_gateway or redis_gateway" ;;
     esac
 done

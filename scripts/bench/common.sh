@@ -3,6 +3,12 @@
 
 report="" build=""
 
+# A fixed number of calls, because CPU time and bytes per call depend on how many each user has made.
+gateway_calls=200000
+[[ -z $quick ]] || gateway_calls=10000
+# shellcheck disable=SC2034 # rows.sh and against.sh use it.
+gateway_batches=(gateway --size 500 --count "$gateway_calls" --duration 1h --timeout 2m)
+
 # Fails unless every selected row is known; selects all of them when none is.
 select_rows() { # KNOWN…
     local name

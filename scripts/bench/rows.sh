@@ -1,14 +1,15 @@
 # shellcheck shell=bash disable=SC2154 # scripts/bench.sh sets the options.
 # Sourced by scripts/bench.sh: the rows of its table. Targets of speed are ratios of two figures of one run.
 
-readonly HEADLINE=(batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream lease)
-readonly OTHERS=(memory scopes overload failover restart sustained)
+readonly HEADLINE=(gateway gateway-single pool
+    batch-8192 batch-1000 labels stream unary latency read lifecycle lifecycle-stream lease)
+readonly OTHERS=(user-memory users aged memory scopes overload failover restart sustained)
 
-steady_holds=1000000
+steady_holds=1000000 aged_days=92
 headline_seconds=8 other_seconds=20 peer_seconds=8 kills=50 events=1000000 live_holds=100000 many_scopes=1000000
 if [[ -n $quick ]]; then
     headline_seconds=3 other_seconds=3 peer_seconds=2 kills=3 events=20000 live_holds=2000 many_scopes=20000
-    steady_holds=200000
+    steady_holds=200000 aged_days=2
 fi
 if [[ -n $seconds ]]; then
     headline_seconds=$seconds other_seconds=$seconds peer_seconds=$((seconds < 8 ? seconds : 8))
@@ -86,6 +87,71 @@ throughput_row() { # WORK TARGET KEY…
     local rate
     rate=$(throughput)
     peer_row "$1" "$(whole "$rate")/s" "$rate" least "${@:2}"
+}
+
+guide_figures() {
+    local rate cpu bytes
+    rate=$(throughput) && cpu=$(number node_cpu_per_operation_us) && bytes=$(number stored_per_operation_b) || return
+    echo "$(whole "$rate")/s, p99 $(whole "$(latency_ms p99)") ms; per node $(whole "$cpu") µs and $(whole "$bytes") B each"
+}
+
+guide_row() { # WORK WORDS…
+    local figures
+    measure "${@:2}"
+    figures=$(guide_figures)
+    row "$1" "$figures"
+}
+
+row_gateway() {
+    guide_row "gateway calls in batches of 500" "${gateway_batches[@]}"
+    guide_row "the same with reported cost, a label cap and statements" "${gateway_batches[@]}" \
+        --reported-cost --label-cap --statements
+}
+
+row_gateway_single() {
+    local figures
+    measure_peers redis_gateway postgres_gateway
+    measure gateway --clients 64 --duration "${headline_seconds}s"
+    figures=$(guide_figures)
+    peer_row "single gateway calls, 64 tasks of one client" "$figures" "$(throughput)" least 10 postgres_gateway redis_gateway
+}
+
+row_pool() {
+    guide_row "single jobs that queue for 64 GPUs, 64 tasks" pool --clients 64 --duration "${headline_seconds}s"
+    guide_row "jobs in batches of 500" pool --size 500 --duration "${headline_seconds}s"
+}
+
+row_user_memory() {
+    local bytes
+    measure gateway --count 1 --memory
+    bytes=$(number memory_per_active_user_b)
+    row "memory of a user who has called 20 models, after a restart" "$(whole "$bytes") B"
+}
+
+row_users() {
+    local pair few=0 many=0
+    for ((pair = 0; pair < pairs; pair++)); do
+        measure "${gateway_batches[@]}"
+        few=$(calculate "$few + $(number node_cpu_per_operation_us) / $pairs")
+        measure "${gateway_batches[@]}" --users "$many_scopes"
+        many=$(calculate "$many + $(number node_cpu_per_operation_us) / $pairs")
+    done
+    row "CPU time of a gateway call, $(whole "$many_scopes") users against 10,000" \
+        "$(whole "$many") µs against $(whole "$few") µs" "" "$(rounded "$many / $few")×" "at most 1.5×" \
+        "$(verdict "$many / $few <= 1.5")"
+}
+
+row_aged() {
+    aged_folder=$(mktemp -d)
+    trap 'rm -rf "$aged_folder"' EXIT
+    local backup=$aged_folder/aged.backup ledger="on a ledger of $aged_days days"
+    local timed=(--duration "${headline_seconds}s" --restore "$backup")
+    QUORATE_BIN=$program "$QUORATE_ROOT/scripts/aged-ledger.sh" "$backup" "$aged_days" >&2
+    guide_row "gateway calls in batches of 500, $ledger" "${gateway_batches[@]}" --restore "$backup"
+    guide_row "single gateway calls, $ledger" gateway "${timed[@]}"
+    guide_row "single jobs, $ledger" pool "${timed[@]}"
+    guide_row "jobs in batches of 500, $ledger" pool --size 500 "${timed[@]}"
+    commands=("${commands[@]//"$aged_folder/"/}")
 }
 
 row_batch_8192() {

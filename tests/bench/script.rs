@@ -97,3 +97,18 @@ fn reads_and_memory_of_a_lifecycle_are_judged_and_failed_reads_miss_the_target()
     let table = run("--no-peers --rows lifecycle", writes).table;
     assert!(table.contains("| reads failed | – | – | at most 10× | **missed** |"), "{table}");
 }
+
+#[test]
+fn one_pair_of_gateway_runs_compares_both_cpu_time_and_bytes() {
+    let reports = [(100, 800), (160, 400)]
+        .map(|(cpu, bytes)| {
+            format!(r#"1,"node_cpu_per_operation_us":{cpu},"stored_per_operation_b":{bytes}"#)
+        })
+        .join(" ");
+    let Run { code, table, calls } = run("--against /bin/true --rows gateway --pairs 1", &reports);
+    assert_eq!((code, calls.len()), (Some(3), 2));
+    assert!(table.contains("| 100 µs | 160 µs | 1.600× | 1.60× to 1.60× | **missed** |"), "{table}");
+    assert!(table.contains("| 800 B | 400 B | 0.500× | 0.50× to 0.50× | met |"), "{table}");
+    let table = run("--rows users --pairs 1", &reports).table;
+    assert!(table.contains("| 160 µs against 100 µs | – | 1.600× | at most 1.5× | **missed** |"), "{table}");
+}
