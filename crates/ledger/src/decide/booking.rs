@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use super::admission::booked::{Excess, MOST_NAMED, Outlook};
 use super::admission::charge::{Change, Charge, charges, check_locks};
+use super::admission::forecast::{self, Forecast};
 use super::admission::{Step, firm, heads, old_earmarks};
 use super::lines::{self, check_governed, find_lines_of_kind};
 use super::{Context, Decided, quota_name};
@@ -24,7 +25,7 @@ const EXCEEDED: &str = "BOOKING_EXCEEDED";
 
 pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     let state = cx.state;
-    let windows = command.windows(cx.now).map_err(Rejection::Malformed)?;
+    let mut windows = command.windows(cx.now).map_err(Rejection::Malformed)?;
     let lines = find_lines_of_kind(state, &command.lines, ResourceKind::Capacity)?;
     check_governed(state, lines.iter().map(|line| (line.scope, line.resource)))?;
     let charged =
@@ -47,6 +48,7 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     firm::check_booking(cx, jumps.collect())?;
     firm::check_window_limit(cx, &demand, windows.len())?;
     check_earmarks(cx, &demand, &windows)?;
+    windows[0].start = opening(cx, &demand, windows[0])?;
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });
@@ -123,6 +125,29 @@ fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Resul
     let problem =
         format!("the {name} are earmarked for a waiter; book a later time, or try again after its grant");
     Err(refusal("ROOM_EARMARKED", problem))
+}
+
+/// The start of a window, or the end of the notice of the borrowers in its way: an open booking must have its room.
+fn opening(cx: Context<'_>, demand: &Demand, window: Window) -> Result<LogTime, Rejection> {
+    let state = cx.state;
+    let ready = |line| cx.now.saturating_add(notice(state, line));
+    if !state.has(rules::FAIR_SHARING) || demand.iter().all(|(line, _)| ready(*line) <= window.start) {
+        return Ok(window.start);
+    }
+    let openings = forecast::openings(cx, state.root_of(demand[0].0.0));
+    let loads = Forecast::new(&state.loads(View::Claimed), &openings).with(demand, 1);
+    let is_borrowed = |place| {
+        forecast::is_lent(state, place)
+            && state.enforced_ceiling(place, cx.now).is_some_and(|most| loads.at(place) > most)
+    };
+    let blocked = demand.iter().filter(|(line, _)| state.places_up(*line).any(is_borrowed));
+    let start = blocked.map(|(line, _)| ready(*line)).fold(window.start, LogTime::max);
+    if start < window.end {
+        return Ok(start);
+    }
+    let problem =
+        format!("borrowers have the room until their notice ends at {}; book a later time", time_text(start));
+    Err(refusal("ROOM_BORROWED", problem))
 }
 
 /// The time that a booked line may need to send borrowers away.

@@ -40,7 +40,7 @@ pub(crate) fn notes(state: &State, id: BookingId, windows: &[Window]) -> Vec<Not
     short_notice(cx, booking, windows[0]).into_iter().chain(notes).collect()
 }
 
-/// Warns of a window that opens before the borrowers in its way must leave.
+/// Explains a window that waits for the borrowers in its way.
 fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<Note> {
     let state = cx.state;
     let openings = forecast::openings(cx, state.root_of(booking.lines[0].scope));
@@ -48,12 +48,12 @@ fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<No
     booking.lines.iter().filter(|_| !openings.is_empty()).find_map(|line| {
         let place = (line.scope, line.resource);
         let ready = Some(cx.now.saturating_add(super::booking::notice(state, place)))
-            .filter(|it| *it > window.start)?;
+            .filter(|it| *it >= window.start && *it > cx.now)?;
         state
             .places_up(place)
             .find(|it| state.enforced_ceiling(*it, cx.now).is_some_and(|most| loads.at(*it) > most))?;
         let (name, ready) = (&state.resource(line.resource).name, time_text(ready));
-        let text = format!("borrowers get their notice first, so the {name} may not be free before {ready}");
+        let text = format!("borrowers get their notice first, so the {name} are free from {ready}");
         Some(Note { scope: Some(state.scope(line.scope).path.clone()), text })
     })
 }

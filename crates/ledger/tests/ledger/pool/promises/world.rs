@@ -55,7 +55,7 @@ pub struct World {
     streams: Vec<Stream>,
     tasks: BTreeMap<HoldId, Task>,
     /// Each with its line, and the time from which a draw must pass.
-    bookings: BTreeMap<u64, (String, LogTime)>,
+    bookings: BTreeMap<u64, String>,
     booking_percent: u32,
     trick_percent: u32,
     log: Vec<(LogTime, String, Vec<Event>)>,
@@ -278,16 +278,23 @@ impl World {
             (format!("{scope}@{resource}={}", self.rng.random_range(1..=5)), self.rng.random_range(0..7));
         let end = start + self.rng.random_range(1..7);
         let id = self.send(&format!("book {line} start_in={start}m end_in={end}m"))?;
-        self.bookings.extend(id.map(|id| (id, (line, self.now + self.judge.notice_ms.max(start * STEP_MS)))));
+        let Some(id) = id else { return Ok(()) };
+        let latest = self.now + self.judge.notice_ms.max(start * STEP_MS);
+        ensure!(
+            self.state.booking(id).unwrap().windows[0].start <= latest,
+            "a booking waits one notice at most",
+            id
+        );
+        self.bookings.insert(id, line);
         Ok(())
     }
 
     fn draw(&mut self) -> Checked {
         self.bookings.retain(|id, _| self.state.booking(*id).is_ok_and(|booking| !booking.claimed));
-        for (id, (line, due)) in self.bookings.clone() {
+        for (id, line) in self.bookings.clone() {
             if self.state.booking(id).unwrap().windows[0].start <= self.now && self.chance(70) {
                 let drawn = self.send(&format!("reserve {line} booking={id}"))?;
-                ensure!(drawn.is_some() || self.now < due, "a booking has its room after one notice", id);
+                ensure!(drawn.is_some(), "an open booking has its room", id);
                 self.judge.count("a draw");
             }
         }
