@@ -55,8 +55,18 @@ const GROUPS: [&str; 3] = ["std::{", "crate::{", "quorate_engine::{"];
 const EXCEPTIONS: [&str; 2] = ["quorate_base::planted", "tonic::Code"];
 
 /// Everything that the rules may link to.
-const LEDGER_DEPENDENCIES: [&str; 8] =
-    ["ethnum", "jiff", "quorate-base", "rust_decimal", "sha2", "smallvec", "smol_str", "thiserror"];
+const LEDGER_DEPENDENCIES: [&str; 10] = [
+    "ethnum",
+    "jiff",
+    "postcard",
+    "quorate-base",
+    "rust_decimal",
+    "serde",
+    "sha2",
+    "smallvec",
+    "smol_str",
+    "thiserror",
+];
 
 /// The numbered lines of a source file before its tests, without comments.
 fn code(source: &str) -> impl Iterator<Item = (usize, &str)> {

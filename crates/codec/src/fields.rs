@@ -5,12 +5,11 @@
 //! explicit presence. The input may come from a newer release, so fields that the caller does not read are skipped.
 
 use std::fmt::Display;
-use std::io::Write as _;
 
 use prost::Message;
 use prost::encoding::{WireType, decode_varint, encode_varint, encoded_len_varint};
 use quorate_ledger::Amount;
-use quorate_ledger::value::number_of;
+use quorate_ledger::value::{Digits, number_of};
 use rust_decimal::Decimal;
 
 use super::{Corrupt, number};
@@ -363,7 +362,7 @@ impl Writer<'_> {
         match i64::try_from(amount.units()) {
             // Most of them, and much faster.
             Ok(whole) if amount.scale() == 0 => self.whole(field, whole),
-            _ => self.shown(field, amount),
+            _ => self.encoded(field, Digits::new(amount.units(), amount.scale().into()).as_bytes()),
         }
     }
 
@@ -372,7 +371,7 @@ impl Writer<'_> {
     pub fn decimal(&mut self, field: u32, number: Decimal) {
         match i64::try_from(number.mantissa()) {
             Ok(whole) if number.scale() == 0 => self.whole(field, whole),
-            _ => self.shown(field, number.normalize()),
+            _ => self.encoded(field, Digits::from(number).as_bytes()),
         }
     }
 
@@ -392,11 +391,6 @@ impl Writer<'_> {
             Ok(digit @ 0..10) => self.encoded(field, &[b'0' + digit]),
             _ => self.encoded(field, itoa::Buffer::new().format(number).as_bytes()),
         }
-    }
-
-    #[inline(never)]
-    fn shown(&mut self, field: u32, value: impl Display) {
-        self.message(field, |text| write!(text.0, "{value}").expect("a vector has room"));
     }
 }
 

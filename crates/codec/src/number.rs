@@ -1,6 +1,7 @@
 //! Decimal text. Stricter than the decimal library: digits, at most one point, an optional sign.
 
 use quorate_ledger::Malformed;
+use quorate_ledger::value::Digits;
 use rust_decimal::Decimal;
 
 /// Longer text than any number that can be counted exactly.
@@ -57,11 +58,7 @@ fn parse_any(field: impl Fn() -> String, text: &str) -> Result<Decimal, Malforme
 
 /// Writes a number, without trailing zeros.
 pub fn write(number: Decimal) -> String {
-    match i64::try_from(number.mantissa()) {
-        // Most of them, and much faster.
-        Ok(whole) if number.scale() == 0 => whole.to_string(),
-        _ => number.normalize().to_string(),
-    }
+    Digits::from(number).as_str().to_owned()
 }
 
 /// Writes a change: nothing for no change.

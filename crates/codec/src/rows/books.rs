@@ -1,7 +1,7 @@
 //! The rows of receipts, statements and label caps.
 
 use quorate_ledger::money::{
-    BookKey, BookRow, CapCounter, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, Lot, Lots, Pending,
+    BookKey, BookRow, CapCounter, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, PackedLots, Pending,
     Reversed, Size,
 };
 use quorate_ledger::value::Month;
@@ -49,13 +49,6 @@ fn decode_line(line: Option<&v1::ChargeLine>) -> Result<ChargeLine, Corrupt> {
 }
 
 pub(super) fn encode(row: &BookRow) -> storage::BookRow {
-    let lot = |it: &Lot| stored::Lot {
-        line: Some(encode_line(&it.line)),
-        barred: it.barred,
-        served: it.has_served,
-        unclaimed: encode_size(it.unclaimed),
-        contested: encode_size(it.contested),
-    };
     let claim = |it: &Claim| stored::Claim {
         line: Some(encode_line(&it.line)),
         committed: encode_sum(it.committed),
@@ -73,11 +66,7 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
         BookRow::Chain((), it) => {
             Message::Chain(stored::Chain { number: it.number.to_string(), hash: it.hash.into() })
         }
-        BookRow::Lots(_, it) => Message::Lots(stored::Lots {
-            kept: it.kept.iter().map(lot).collect(),
-            dropped: it.dropped.as_deref().into_iter().map(lot).collect(),
-            needs_receipt: it.needs_receipt,
-        }),
+        BookRow::Lots(_, it) => Message::Lots(it.as_bytes().into()),
         BookRow::Claims(_, it) => Message::Claims(stored::Claims { claims: it.iter().map(claim).collect() }),
         BookRow::Debts(_, it) => Message::Debts(stored::Debts { debts: it.0.iter().map(debt).collect() }),
         BookRow::Reversed(_, it) => {
@@ -114,17 +103,6 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
 }
 
 pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
-    let lot = |it: &stored::Lot| {
-        let (unclaimed, contested) =
-            (decode_size(it.unclaimed.as_ref())?, decode_size(it.contested.as_ref())?);
-        Ok(Lot {
-            line: decode_line(it.line.as_ref())?,
-            barred: it.barred,
-            has_served: it.served,
-            unclaimed,
-            contested,
-        })
-    };
     let claim = |it: &stored::Claim| {
         let (committed, baseline) = (decode_sum(&it.committed)?, decode_size(it.baseline.as_ref())?);
         Ok(Claim { line: decode_line(it.line.as_ref())?, committed, baseline })
@@ -148,11 +126,7 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
         ),
         Message::Lots(it) => BookRow::Lots(
             place,
-            Lots {
-                kept: each(&it.kept, lot)?,
-                dropped: each(&it.dropped, lot)?.pop().map(Box::new),
-                needs_receipt: it.needs_receipt,
-            },
+            PackedLots::parse(place, &it).ok_or_else(|| Corrupt::new(WHAT, "lots are malformed"))?,
         ),
         Message::Claims(it) => BookRow::Claims(row.id, each(&it.claims, claim)?),
         Message::Debts(it) => BookRow::Debts(place, Debts(each(&it.debts, debt)?)),

@@ -170,7 +170,7 @@ fn unnamed(
     for &Found { scope, resource, amount, .. } in ordered {
         let (place, mut left) = ((scope.id, resource), Sum::from(amount));
         for source in sources(state, place, &labels, command.spent_at, lines) {
-            if let Some(lot) = source {
+            if let Some(lot) = &source {
                 let lots = choice.lots(lot.place());
                 if lots.needs_receipt
                     && lots.source(lot).is_some_and(|(lot, is_kept)| !is_kept && !lot.line.size.is_zero())
@@ -215,13 +215,13 @@ fn unnamed(
 }
 
 /// The lots that an unnamed refund may take, in its order. `None` stands for the spends without a receipt.
-fn sources<'a>(
-    state: &'a State,
+fn sources(
+    state: &State,
     place @ (scope, budget): Place,
     labels: &Labels,
     spent_at: Option<LogTime>,
     lines: &[Found<'_>],
-) -> Vec<Option<&'a ChargeLine>> {
+) -> Vec<Option<ChargeLine>> {
     let before_lots = state.lots_of(place).map(|lot| lot.line.times.0.saturating_sub(1)).min().unwrap_or(0);
     let older_until = state.lots_at(place).last().map_or(before_lots, |lot| lot.times.1);
     let distance =
@@ -230,7 +230,7 @@ fn sources<'a>(
     let mut sources: Vec<_> = state
         .lots_of(place)
         .filter(|lot| lot.matches(labels))
-        .map(|lot| Some(&lot.line))
+        .map(|lot| Some(lot.line))
         .chain([None])
         .collect();
     // A refund of `model=a` means the spends of just that label before those with `tier=fast` too.
@@ -299,9 +299,7 @@ impl<'a> Choice<'a> {
     }
 
     fn lots(&mut self, place: Place) -> &mut Lots {
-        self.lots
-            .entry(place)
-            .or_insert_with(|| self.state.money.lots().get(&place).cloned().unwrap_or_default())
+        self.lots.entry(place).or_insert_with(|| self.state.money.unpacked_lots(place))
     }
 
     fn add(&mut self, part: ChargeLine, is_named: bool) -> Size {

@@ -1,5 +1,6 @@
 //! Folding charges and refunds: receipts, lots, and the claims of holds.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
@@ -8,8 +9,8 @@ use super::credit::Funded;
 use super::old_lots::Spends;
 use super::time::Settled;
 use crate::money::{
-    Accounting, Basis, BookKey, BookRow, ChargeLine, Claim, Debt, MAX_LOTS, MAX_REFUNDED, Posting, Receipt,
-    Refunded, Size,
+    Accounting, Basis, BookKey, BookRow, ChargeLine, Claim, Debt, Lot, MAX_LOTS, MAX_REFUNDED, Posting,
+    Receipt, Refunded, Size,
 };
 use crate::outcome::Payer;
 use crate::state::{Row, RowKey};
@@ -80,7 +81,7 @@ impl State {
             self.count_charge(part, is_named.then(|| self.labels_of(event)).as_ref(), -1, now);
             if self.money.lots().contains_key(&part.place()) {
                 self.mark(RowKey::Book(BookKey::Lots(part.place())));
-                self.money.lots_mut(part.place()).debit(part, is_named);
+                self.money.lots_mut(part.place()).change(part.place(), |lots| lots.debit(part, is_named));
             }
             if is_named {
                 self.remember_refund(part, corrected);
@@ -236,7 +237,7 @@ impl State {
             self.add_to_statement(line, receipt.basis);
             self.mark(RowKey::Book(BookKey::Lots(line.place())));
             let mut lots = std::mem::take(self.money.lots_mut(line.place()));
-            lots.add(line.clone(), is_claimed, self.tariff(), line.times.1.min(event.time));
+            lots.add(Lot::new(line.clone(), is_claimed), self.tariff(), line.times.1.min(event.time));
             *self.money.lots_mut(line.place()) = lots;
         }
     }
@@ -247,7 +248,8 @@ impl State {
         let hold = self.live_hold(id).filter(|_| !self.hold_flags(id).lease);
         for held in hold.into_iter().flat_map(|hold| &hold.lines) {
             let place = (held.scope, held.resource);
-            let lot = |line: &ChargeLine| self.money.lots().get(&place)?.source(line).map(|(lot, _)| lot);
+            let lots = LazyCell::new(|| self.money.unpacked_lots(place));
+            let lot = |line: &ChargeLine| lots.source(line).map(|(lot, _)| lot);
             let mut claims: Vec<_> = self.money.claims_of(id, place).cloned().collect();
             let line = receipt.and_then(|receipt| receipt.lines.iter().find(|line| line.place() == place));
             if let Some((line, units)) = line.zip(spends.lines.get(&place)) {

@@ -132,7 +132,8 @@ impl State {
         match row {
             Row::Resource(_, resource) => _ = self.tree.add_resource(resource),
             Row::Scope { .. } => self.tree.load_scope(scope_of(row)?)?,
-            Row::Account(id, account) => {
+            Row::Account(id, mut account) => {
+                account.quota.iter_mut().for_each(|quota| self.tree.terms.intern(&mut quota.policy));
                 self.reindex((id, account.resource), Indexed::default(), Indexed::of(&account));
                 let scope = self.tree.loaded_scope(id)?;
                 // In the order of their resources, because the rows are.

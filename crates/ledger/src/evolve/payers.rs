@@ -16,11 +16,12 @@ impl State {
 
     /// A deleted scope leaves its spends to its parent without receipts. Their refund still refills a prepaid account.
     pub(super) fn keep_refillable(&mut self, scope: ScopeId) {
-        let lots = self.money.lots().range(places_at(scope)).flat_map(|(_, lots)| &lots.kept);
+        let lots =
+            self.money.lots().range(places_at(scope)).flat_map(|(place, lots)| lots.unpack(*place).kept);
         let postings = lots
-            .flat_map(|lot| &lot.line.postings)
+            .flat_map(|lot| lot.line.postings)
             .filter(|it| self.is_within(scope, it.place.0) && self.position(it.place, self.time).period == 0);
-        let payments = postings.flat_map(|it| it.payers.iter().map(|payment| (it.place, payment.clone())));
+        let payments = postings.flat_map(|it| it.payers.into_iter().map(move |payment| (it.place, payment)));
         for (place, (payer, amount)) in payments.collect::<Vec<_>>() {
             if let Payer::Credit(name) = payer
                 && self.money.credit_named(place.0, place.1, &name).is_some_and(|it| it.period == 0)

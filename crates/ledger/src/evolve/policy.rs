@@ -20,11 +20,13 @@ impl State {
                     self.settle_within(*scope, *resource, at);
                 }
                 self.note_ended_increases((*scope, *resource), Some(policy));
+                let mut policy = policy.clone();
+                self.tree.terms.intern(&mut policy);
                 self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     let zero = account.used.clamped(0);
                     account.quota.get_or_insert_with(Quota::inheriting).set_policy(
-                        policy.clone(),
+                        policy,
                         at,
                         zero,
                         cluster_version,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use super::{
-    CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, MonthSums, Reversed,
+    CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, MonthSums,
+    PackedLots, Reversed,
 };
 use crate::value::Month;
 use crate::{HoldId, Place, Revision, ScopeId};
@@ -56,7 +57,7 @@ tables! {
     /// Charges up to this revision cannot be named: they have no receipt, or their refunds are forgotten.
     floor: Floor((), Revision),
     chain: Chain((), ChainHead),
-    lots: Lots(Place, Lots),
+    lots: Lots(Place, PackedLots),
     /// Oldest first.
     claims: Claims(HoldId, Vec<Claim>),
     debts: Debts(Place, Debts),
@@ -82,7 +83,11 @@ impl Money {
         self.claims().get(&hold).into_iter().flatten().filter(move |claim| claim.line.place() == place)
     }
 
-    pub(crate) fn lots_mut(&mut self, place: Place) -> &mut Lots {
+    pub(crate) fn unpacked_lots(&self, place: Place) -> Lots {
+        self.lots().get(&place).map(|lots| lots.unpack(place)).unwrap_or_default()
+    }
+
+    pub(crate) fn lots_mut(&mut self, place: Place) -> &mut PackedLots {
         self.books.lots.entry(place).or_default()
     }
 

@@ -55,19 +55,24 @@ pub struct Reversed {
 }
 
 impl Lot {
+    pub(crate) fn new(line: ChargeLine, is_claimed: bool) -> Self {
+        let unclaimed = if is_claimed { Size::default() } else { line.size };
+        Self { line, barred: 0, has_served: false, unclaimed, contested: Size::default() }
+    }
+
     /// Whether no pricing label contradicts those of a refund.
     pub(crate) fn matches(&self, labels: &Labels) -> bool {
         self.line.labels.iter().all(|(key, value)| labels.get(key).is_none_or(|named| named == value))
     }
 
-    fn merges_with(&self, later: &Self, tariff: Tariff<'_>) -> bool {
+    pub(super) fn merges_with(&self, later: &Self, tariff: Tariff<'_>) -> bool {
         // A lot whose cost was refunded without its quantity would shorten the refund of a new charge.
         let is_paid = |line: &ChargeLine| line.size.cost >= tariff.cost_at(line, line.size.quantity);
         self.line.size.is_zero()
             || self.line.merges_with(&later.line) && is_paid(&self.line) == is_paid(&later.line)
     }
 
-    fn absorb(&mut self, later: Self) {
+    pub(super) fn absorb(&mut self, later: Self) {
         let older = if later.unclaimed == later.line.size { self.unclaimed } else { Size::default() };
         self.unclaimed = later.unclaimed.plus(older);
         self.contested = self.contested.plus(later.contested);
@@ -113,12 +118,8 @@ impl Lots {
         lot.unclaimed = lot.unclaimed.within(lot.line.size);
     }
 
-    pub(crate) fn add(&mut self, line: ChargeLine, is_claimed: bool, tariff: Tariff<'_>, now: LogTime) {
-        let unclaimed = if is_claimed { Size::default() } else { line.size };
-        self.kept.push(Lot { line, barred: 0, has_served: false, unclaimed, contested: Size::default() });
-        if self.merge(self.kept.len() - 1, tariff) || self.kept.len() <= MAX_LOTS {
-            return;
-        }
+    /// Merges two lots that differ only in past windows, or else drops the oldest.
+    pub(super) fn make_room(&mut self, tariff: Tariff<'_>, now: LogTime) {
         for posting in self.kept.iter_mut().flat_map(|lot| &mut lot.line.postings) {
             let quota = tariff.tree.quota_at(posting.place);
             posting.windows.retain(|window| quota.is_some_and(|quota| quota.is_running(*window, now)));

@@ -76,7 +76,8 @@ fn product(units: i128, scale: u8, price: Decimal, decimals: u8, width: Width) -
     if width == Width::Narrow && (units % one).checked_mul(price).is_none() {
         return UNCOUNTABLE;
     }
-    ((I256::new(units) * price + one - 1) / one).min(UNCOUNTABLE.into()).as_i128()
+    // Two factors of 128 bits cannot wrap, and a checked product is far slower.
+    ((I256::new(units).wrapping_mul(price.into()) + one - 1) / one).min(UNCOUNTABLE.into()).as_i128()
 }
 
 /// The prices of a state, as they are or as a command would make them.

@@ -64,7 +64,7 @@ pub struct ChargeLine {
     pub times: (LogTime, LogTime),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
 pub struct Size {
     /// Of a budget other than `cost_usd`. An accrual of cost, or a direct spend of it, has none.
     pub quantity: Sum,

@@ -63,9 +63,10 @@ impl State {
     }
 
     /// The lots with a scope's spend of a budget. Those of every resource have cost.
-    pub(crate) fn lots_of(&self, place: Place) -> impl Iterator<Item = &Lot> {
+    pub(crate) fn lots_of(&self, place: Place) -> impl Iterator<Item = Lot> {
         let range = if self.is_cost(place.1) { places_at(place.0) } else { place..=place };
-        self.money.lots().range(range).flat_map(|(_, lots)| lots.iter())
+        let all = self.money.lots().range(range).map(|(place, lots)| lots.unpack(*place));
+        all.flat_map(|lots| lots.dropped.map(|lot| *lot).into_iter().chain(lots.kept))
     }
 
     /// The units of a scope's own spend that have no lot of cluster version 15.

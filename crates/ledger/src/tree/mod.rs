@@ -8,6 +8,7 @@ mod meter;
 mod pacing;
 mod path_history;
 mod path_index;
+mod policy;
 mod promise;
 mod quota;
 mod resource;
@@ -31,8 +32,8 @@ use rust_decimal::Decimal;
 use crate::{Amount, Name, Revision};
 
 pub use self::{
-    autoscale::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*, path_history::*, quota::*,
-    resource::*, schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*, window::*,
+    autoscale::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*, path_history::*, policy::*,
+    quota::*, resource::*, schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*, window::*,
 };
 pub(crate) use self::{path_index::*, promise::*};
 
@@ -56,6 +57,7 @@ pub(crate) struct Tree {
     promised: BTreeMap<(ScopeId, ResourceId, PeriodLength), i128>,
     /// `None` is the top.
     path_histories: BTreeMap<Option<ScopeId>, PathHistory>,
+    pub(crate) terms: TermsInterner,
 }
 
 impl Tree {

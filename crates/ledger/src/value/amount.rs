@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 
 use rust_decimal::Decimal;
 
-use super::{MAX_TOTAL, MAX_UNITS};
+use super::{Digits, MAX_TOTAL, MAX_UNITS};
 
 /// A non-negative quantity of one resource, at the scale of that resource.
 ///
@@ -193,16 +193,10 @@ pub fn number_of(units: i128, scale: u8) -> Option<Decimal> {
 
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Most of them, and much faster.
-        if self.high == NonZeroU64::MIN {
-            return self.low.fmt(f);
-        }
-        if self.units() <= MAX_UNITS {
+        if f.precision().is_some() && self.high != NonZeroU64::MIN && self.units() <= MAX_UNITS {
             return self.number().fmt(f);
         }
-        let mut text = self.units().to_string();
-        text.insert(text.len() - usize::from(self.scale()), '.');
-        f.pad_integral(true, "", text.trim_end_matches('0').trim_end_matches('.'))
+        f.pad_integral(true, "", Digits::new(self.units(), self.scale().into()).as_str())
     }
 }
 

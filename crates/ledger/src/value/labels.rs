@@ -79,6 +79,11 @@ impl Labels {
         Self((!packed.is_empty()).then(|| Arc::new(packed.into())))
     }
 
+    /// Checks the result of [`Self::from_packed`].
+    pub(crate) fn is_valid(&self) -> bool {
+        Self::from_pairs("labels", &mut self.iter().collect::<Vec<_>>()).is_ok_and(|checked| checked == *self)
+    }
+
     pub(crate) fn packed(&self) -> &str {
         self.0.as_deref().map_or("", |packed| &**packed)
     }

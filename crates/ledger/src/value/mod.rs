@@ -3,6 +3,7 @@
 mod amount;
 mod bounds;
 mod calendar;
+mod digits;
 mod labels;
 mod malformed;
 mod month;
@@ -18,8 +19,8 @@ use std::collections::BTreeMap;
 
 pub(crate) use self::rising::*;
 pub use self::{
-    amount::*, bounds::*, calendar::*, labels::*, malformed::*, month::*, name::*, settings::*, sum::*,
-    text::*,
+    amount::*, bounds::*, calendar::*, digits::*, labels::*, malformed::*, month::*, name::*, settings::*,
+    sum::*, text::*,
 };
 
 /// Inserts or removes an entry, and returns the old value.

@@ -1,12 +1,15 @@
 //! Calendar months.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use super::{Calendar, Every, Window, Zone};
 use crate::LogTime;
 
 /// The month from which calendars count.
 const ANCHOR: i64 = 2001 * 12;
+
+const YEARS: RangeInclusive<u32> = 1969..=9000;
 
 /// Counted from January of the year 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,9 +19,13 @@ impl Month {
     /// Reads a text like `2026-12`.
     pub fn parse(text: &str) -> Result<Self, String> {
         match text.split_once('-').map(|(year, month)| (year.parse::<u32>(), month.parse::<u32>())) {
-            Some((Ok(year @ 1969..=9000), Ok(month @ 1..=12))) => Ok(Self(year * 12 + month - 1)),
+            Some((Ok(year), Ok(month @ 1..=12))) if YEARS.contains(&year) => Ok(Self(year * 12 + month - 1)),
             _ => Err(format!("is {text:?}, not a month like 2026-12")),
         }
+    }
+
+    pub(crate) fn is_valid(self) -> bool {
+        YEARS.contains(&(self.0 / 12))
     }
 
     pub fn at(time: LogTime, zone: Option<&Zone>) -> Self {

@@ -5,12 +5,23 @@ use std::ops::{Add, AddAssign, Neg, Sub, SubAssign};
 
 use ethnum::I256;
 use rust_decimal::Decimal;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Amount, MAX_TOTAL};
+use super::{Amount, Digits, MAX_TOTAL};
 
 const SCALE: u32 = Decimal::MAX_SCALE;
 /// Leaves 256 bits room to add a billion of the largest.
 const MAX_WHOLE_DIGITS: usize = 39;
+
+/// Of ten.
+const POWERS: [i128; SCALE as usize + 1] = {
+    let (mut powers, mut at) = ([1; _], 0);
+    while at < SCALE as usize {
+        at += 1;
+        powers[at] = powers[at - 1] * 10;
+    }
+    powers
+};
 
 /// A signed fixed-point number.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +32,9 @@ impl Sum {
 
     /// The whole units of a resource with so many decimals.
     pub(crate) fn units(self, decimals: u8) -> i128 {
-        (self.0 / 10i128.pow(SCALE - u32::from(decimals))).clamp(I256::ZERO, MAX_TOTAL.into()).as_i128()
+        (self.0 / POWERS[SCALE as usize - usize::from(decimals)])
+            .clamp(I256::ZERO, MAX_TOTAL.into())
+            .as_i128()
     }
 
     /// The difference, and at least zero.
@@ -43,12 +56,25 @@ impl Sum {
     }
 
     pub(crate) fn of(digits: i128, scale: u32) -> Self {
-        Self(I256::new(digits) * 10i128.pow(SCALE - scale))
+        // The product has 221 bits at most, and a checked one is far slower.
+        Self(I256::new(digits).wrapping_mul(POWERS[(SCALE - scale) as usize].into()))
+    }
+
+    /// The arguments of [`Self::of`], with few trailing zeros; `None` beyond 128 bits.
+    fn digits(self) -> Option<(i128, u32)> {
+        let (mut digits, mut scale) = (i128::try_from(self.0).ok()?, SCALE);
+        for zeros in [19, 9] {
+            let power = POWERS[zeros as usize];
+            if digits.trailing_zeros() >= zeros && digits % power == 0 {
+                (digits, scale) = (digits / power, scale - zeros);
+            }
+        }
+        Some((digits, scale))
     }
 
     /// Reads digits with an optional sign and point.
     pub fn parse(text: &str) -> Option<Self> {
-        let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
+        let digits = text.strip_prefix('-').unwrap_or(text);
         let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
         let scale = u32::try_from(fraction.len()).ok().filter(|scale| *scale <= SCALE)?;
         if whole.len() > MAX_WHOLE_DIGITS
@@ -56,8 +82,10 @@ impl Sum {
         {
             return None;
         }
-        let whole = whole.parse::<I256>().ok()? * 10i128.pow(SCALE);
-        Some(Self((whole + Self::of(fraction.parse().ok()?, scale).0) * sign))
+        let whole = whole.parse::<u64>().map(I256::from).or_else(|_| whole.parse()).ok()?;
+        let sum =
+            Self(whole.wrapping_mul(POWERS[SCALE as usize].into())) + Self::of(fraction.parse().ok()?, scale);
+        Some(if digits.len() < text.len() { -sum } else { sum })
     }
 
     pub fn is_zero(self) -> bool {
@@ -130,6 +158,30 @@ impl<T: Into<Self>> std::iter::Sum<T> for Sum {
     }
 }
 
+/// The storage format in packed tables.
+#[derive(Serialize, Deserialize)]
+enum Stored {
+    Digits(i128, u32),
+    Text(String),
+}
+
+impl Serialize for Sum {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let digits = self.digits().map(|(digits, scale)| Stored::Digits(digits, scale));
+        digits.unwrap_or_else(|| Stored::Text(self.to_string())).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Sum {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let sum = match Stored::deserialize(deserializer)? {
+            Stored::Digits(digits, scale) => (scale <= SCALE).then(|| Self::of(digits, scale)),
+            Stored::Text(text) => Self::parse(&text),
+        };
+        sum.ok_or_else(|| serde::de::Error::custom("a sum is no number"))
+    }
+}
+
 impl fmt::Debug for Sum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -138,6 +190,9 @@ impl fmt::Debug for Sum {
 
 impl fmt::Display for Sum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some((digits, scale)) = self.digits() {
+            return f.write_str(Digits::new(digits, scale).as_str());
+        }
         let (sign, digits, one) = (if self.0 < 0 { "-" } else { "" }, self.0.abs(), 10i128.pow(SCALE));
         let text = format!("{sign}{}.{:02$}", digits / one, (digits % one).as_i128(), SCALE as usize);
         f.write_str(text.trim_end_matches('0').trim_end_matches('.'))

@@ -1,0 +1,226 @@
+//! Lots as they are kept, in memory and in rows alike. A gateway's user has dozens, and a spend unpacks only one.
+//!
+//! The structs below are a storage format: postcard writes their fields in order, without tags.
+
+use rust_decimal::Decimal;
+use serde::{Deserialize, Serialize};
+
+use super::{Billed, ChargeLine, Lot, Lots, MAX_LOTS, Posting, Size, Tariff};
+use crate::outcome::Payer;
+use crate::tree::WindowId;
+use crate::value::{Month, Sum};
+use crate::{Labels, LogTime, Place, ResourceId, Revision, ScopeId};
+
+const VALID: &str = "lots are checked when they are loaded";
+
+/// A [`Frame`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PackedLots(Box<[u8]>);
+
+#[derive(Default, Serialize, Deserialize)]
+struct Frame<'a> {
+    #[serde(borrow)]
+    kept: Vec<Entry<'a>>,
+    dropped: Option<Entry<'a>>,
+    needs_receipt: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Entry<'a> {
+    #[serde(serialize_with = "as_bytes")]
+    labels: &'a [u8],
+    /// A [`StoredLot`].
+    #[serde(serialize_with = "as_bytes")]
+    lot: &'a [u8],
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredLot<'a> {
+    size: Size,
+    /// Its digits and scale.
+    unit_price: Option<(i128, u32)>,
+    /// The customer, XOR the lot's scope, and the month.
+    billed: Option<(u32, u32)>,
+    #[serde(borrow)]
+    postings: Vec<StoredPosting<'a>>,
+    /// Of revisions and times: the first, and the distance to the last.
+    spans: [(u64, u64); 2],
+    /// `barred`, `has_served`, `unclaimed` and `contested`, unless they are those of a new, unclaimed lot.
+    refunds: Option<(Revision, bool, Size, Size)>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredPosting<'a> {
+    /// XOR the lot's scope, which is mostly the same.
+    scope: u32,
+    resource: u32,
+    of_cost: bool,
+    is_billed: bool,
+    windows: Vec<(u64, Revision)>,
+    /// A payer of the whole lot has no amount.
+    #[serde(borrow)]
+    payers: Vec<(StoredPayer<'a>, Option<Sum>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum StoredPayer<'a> {
+    Allowance,
+    Credit(&'a str),
+    Debt(Revision),
+}
+
+/// Serde would write a slice byte by byte.
+fn as_bytes<S: serde::Serializer>(bytes: &&[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(bytes)
+}
+
+fn pack(value: &impl Serialize) -> Box<[u8]> {
+    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
+    let mut bytes = vec![0; size.expect("all lengths are known")];
+    postcard::to_slice(value, &mut bytes).expect("its size was measured");
+    bytes.into()
+}
+
+fn pack_lot(Lot { line, barred, has_served, unclaimed, contested }: &Lot) -> Box<[u8]> {
+    let postings = line.postings.iter().map(|it| {
+        let payers = it.payers.iter().map(|(payer, amount)| {
+            let payer = match payer {
+                Payer::Allowance => StoredPayer::Allowance,
+                Payer::Credit(name) => StoredPayer::Credit(name),
+                Payer::Debt(id) => StoredPayer::Debt(*id),
+            };
+            (payer, Some(*amount).filter(|amount| *amount != line.size.of(it.of_cost)))
+        });
+        StoredPosting {
+            scope: it.place.0.0 ^ line.scope.0,
+            resource: it.place.1.0,
+            of_cost: it.of_cost,
+            is_billed: it.is_billed,
+            windows: it.windows.iter().map(|window| (window.cap_ms, window.first_spend)).collect(),
+            payers: payers.collect(),
+        }
+    });
+    let refunds = (*barred, *has_served, *unclaimed, *contested);
+    pack(&StoredLot {
+        size: line.size,
+        unit_price: line.unit_price.map(|it| it.normalize()).map(|it| (it.mantissa(), it.scale())),
+        billed: line.billed.map(|it| (it.customer.0 ^ line.scope.0, it.month.0)),
+        postings: postings.collect(),
+        spans: [line.revisions, line.times].map(|(first, last)| (first, last.wrapping_sub(first))),
+        refunds: (refunds != (0, false, line.size, Size::default())).then_some(refunds),
+    })
+}
+
+fn unpack_lot(bytes: &[u8], (scope, resource): Place, labels: Labels) -> Option<Lot> {
+    let StoredLot { size, unit_price, billed, postings, spans, refunds } =
+        postcard::from_bytes(bytes).ok()?;
+    let postings = postings.into_iter().map(|it| {
+        let payers = it.payers.into_iter().map(|(payer, amount)| {
+            let payer = match payer {
+                StoredPayer::Allowance => Payer::Allowance,
+                StoredPayer::Credit(name) => Payer::Credit(name.into()),
+                StoredPayer::Debt(id) => Payer::Debt(id),
+            };
+            (payer, amount.unwrap_or(size.of(it.of_cost)))
+        });
+        Posting {
+            place: (ScopeId(it.scope ^ scope.0), ResourceId(it.resource)),
+            of_cost: it.of_cost,
+            windows: it
+                .windows
+                .into_iter()
+                .map(|(cap_ms, first_spend)| WindowId { cap_ms, first_spend })
+                .collect(),
+            payers: payers.collect(),
+            is_billed: it.is_billed,
+        }
+    });
+    let [revisions, times] = spans.map(|(first, distance)| (first, first.wrapping_add(distance)));
+    let unit_price = unit_price.map(|(digits, scale)| Decimal::try_from_i128_with_scale(digits, scale));
+    let line = ChargeLine {
+        scope,
+        resource,
+        size,
+        unit_price: unit_price.transpose().ok()?,
+        labels,
+        billed: billed
+            .map(|(customer, month)| Billed { customer: ScopeId(customer ^ scope.0), month: Month(month) }),
+        postings: postings.collect(),
+        revisions,
+        times,
+    };
+    let (barred, has_served, unclaimed, contested) = refunds.unwrap_or((0, false, size, Size::default()));
+    Some(Lot { line, barred, has_served, unclaimed, contested })
+}
+
+fn is_valid(Lot { line, unclaimed, contested, .. }: &Lot) -> bool {
+    let sizes = [line.size, *unclaimed, *contested].into_iter().flat_map(|it| [it.quantity, it.cost]);
+    let paid = line.postings.iter().flat_map(|it| &it.payers).map(|(_, amount)| *amount);
+    sizes.chain(paid).chain(line.unit_price.map(Sum::from)).all(|sum| sum >= Sum::ZERO)
+        && line.billed.is_none_or(|it| it.month.is_valid())
+        && line.labels.is_valid()
+}
+
+impl Default for PackedLots {
+    fn default() -> Self {
+        Self(pack(&Frame::default()))
+    }
+}
+
+impl PackedLots {
+    /// `None` if the bytes of a row are damaged.
+    pub fn parse(place: Place, bytes: &[u8]) -> Option<Self> {
+        Some(Self(bytes.into()))
+            .filter(|it| it.try_unpack(place).is_some_and(|lots| lots.iter().all(is_valid)))
+    }
+
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    fn try_unpack(&self, place: Place) -> Option<Lots> {
+        let Frame { kept, dropped, needs_receipt } = postcard::from_bytes(&self.0).ok()?;
+        let lot =
+            |it: &Entry<'_>| unpack_lot(it.lot, place, Labels::from_packed(str::from_utf8(it.labels).ok()?));
+        let dropped = match dropped {
+            Some(entry) => Some(Box::new(lot(&entry)?)),
+            None => None,
+        };
+        Some(Lots { kept: kept.iter().map(lot).collect::<Option<_>>()?, dropped, needs_receipt })
+    }
+
+    pub(crate) fn unpack(&self, place: Place) -> Lots {
+        self.try_unpack(place).expect(VALID)
+    }
+
+    pub(crate) fn change(&mut self, place: Place, change: impl FnOnce(&mut Lots)) {
+        let mut lots = self.unpack(place);
+        change(&mut lots);
+        let packed: Vec<_> = lots.iter().map(|lot| (&lot.line.labels, pack_lot(lot))).collect();
+        let mut entries =
+            packed.iter().map(|(labels, lot)| Entry { labels: labels.packed().as_bytes(), lot });
+        let dropped = lots.dropped.as_ref().and_then(|_| entries.next());
+        self.0 = pack(&Frame { kept: entries.collect(), dropped, needs_receipt: lots.needs_receipt });
+    }
+
+    /// Merges a charge into the last lot with its labels, or else starts a lot.
+    pub(crate) fn add(&mut self, mut lot: Lot, tariff: Tariff<'_>, now: LogTime) {
+        let (place, labels) = (lot.line.place(), lot.line.labels.clone());
+        let mut frame: Frame<'_> = postcard::from_bytes(&self.0).expect(VALID);
+        if let Some(at) = frame.kept.iter().rposition(|it| it.labels == labels.packed().as_bytes()) {
+            let mut earlier = unpack_lot(frame.kept[at].lot, place, labels.clone()).expect(VALID);
+            if earlier.merges_with(&lot, tariff) {
+                earlier.absorb(lot);
+                lot = earlier;
+                frame.kept.remove(at);
+            }
+        }
+        let lot = &pack_lot(&lot);
+        frame.kept.push(Entry { labels: labels.packed().as_bytes(), lot });
+        let is_overfull = frame.kept.len() > MAX_LOTS;
+        self.0 = pack(&frame);
+        if is_overfull {
+            self.change(place, |lots| lots.make_room(tariff, now));
+        }
+    }
+}
