@@ -310,6 +310,16 @@ impl Writer<'_> {
         self.bytes(field, text.as_bytes());
     }
 
+    /// The entries of a map, ascending by key.
+    pub fn labels<'t>(&mut self, field: u32, labels: impl Iterator<Item = (&'t str, &'t str)>) {
+        for (key, value) in labels {
+            self.message(field, |entry| {
+                entry.text(1, key);
+                entry.text(2, value);
+            });
+        }
+    }
+
     /// A message that is encoded already, or bytes; it is there also when it is empty.
     #[inline(always)]
     pub(super) fn encoded(&mut self, field: u32, message: &[u8]) {

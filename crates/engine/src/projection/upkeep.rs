@@ -21,6 +21,7 @@ pub(super) const STEP: usize = if cfg!(test) { 3 } else { 1_024 };
 pub struct Upkeep {
     pub(super) removed: Revision,
     pub(super) head: Revision,
+    pub(super) now: LogTime,
     /// A whole hour. Earlier sums are kept by the hour.
     pub(super) hours_before: LogTime,
     /// A whole day. Earlier sums are kept by the day.
@@ -52,6 +53,7 @@ impl Upkeep {
         Ok(Self {
             removed,
             head: journal.head(),
+            now,
             hours_before: before(minutes, Period::Hour),
             days_before: before(hours.max(minutes), Period::Day),
             prunes_tree,

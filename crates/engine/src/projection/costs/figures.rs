@@ -3,6 +3,7 @@
 use std::ops::{AddAssign, Neg};
 
 use quorate_codec::Corrupt;
+use quorate_codec::fields::Writer;
 use quorate_ledger::value::Sum;
 use quorate_proto::storage::v1::CostSum;
 
@@ -27,9 +28,14 @@ impl Figures {
     }
 
     /// Cost, quantity and credits.
-    pub(super) fn texts(&self) -> [String; 3] {
+    fn texts(&self) -> [String; 3] {
         let or_empty = |sum: Sum| if sum.is_zero() { String::new() } else { sum.to_string() };
         [self.cost.to_string(), or_empty(self.quantity), or_empty(self.credits_paid)]
+    }
+
+    /// As the fields of a `CostSum`.
+    pub(super) fn write(&self, sum: &mut Writer<'_>) {
+        [5, 7, 8].into_iter().zip(self.texts()).for_each(|(field, text)| sum.text(field, &text));
     }
 
     /// Leaves the scope and the tags of the sum.

@@ -1,7 +1,9 @@
 //! Sums by path, so that a report reads only its subtree.
 //!
-//! The index has the paths as of the move at `UpkeepCursor.revision`. A step backfills the aggregates, or else applies
-//! the next move, or else merges new sums, or else rolls old ones up.
+//! The index has the paths as of the move at `UpkeepCursor.revision`. A step aggregates past quarter hours, or else
+//! applies the next move, or else merges new sums, or else rolls old ones up.
+//!
+//! Aggregates trail the sums by a watermark, so that a busy scope rewrites them once in a quarter hour.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -16,7 +18,7 @@ use super::moves::Moves;
 use super::slot::{Level, Slot};
 use super::{CURSOR, Figures, INDEX, MINUTE, MOVES, SUMS, WHAT, key, number_in};
 use crate::projection::ProjectionError;
-use crate::projection::upkeep::{Page, Upkeep};
+use crate::projection::upkeep::{Page, STEP, Upkeep};
 use crate::projection::views::{ViewBatch, Views};
 
 /// A roll-up reads the whole index, so it waits for this much more to roll up.
@@ -27,30 +29,87 @@ const MOST_BEHIND: u64 = 12 * 60;
 const MOST_AHEAD: u64 = 14 * 60;
 
 /// `end` is 0 for the scope itself, 1 for its children, and 2 for the end of both.
-pub(super) fn prefix(path: &str, end: u8) -> Vec<u8> {
-    let path = path.bytes().map(|byte| if byte == b'/' { 1 } else { byte });
-    [INDEX].into_iter().chain(path).chain([end]).collect()
+fn prefix(path: &str, end: u8) -> Vec<u8> {
+    let mut key = Vec::with_capacity(path.len() + 64);
+    key.push(INDEX);
+    key.extend(path.bytes().map(|byte| if byte == b'/' { 1 } else { byte }));
+    key.push(end);
+    key
 }
 
 pub(super) fn subtree(path: &str) -> Range<Vec<u8>> {
     prefix(path, 0)..prefix(path, 2)
 }
 
-pub(super) fn key_at(path: &str, slot: Slot) -> Vec<u8> {
-    let mut key = prefix(path, 0);
+fn malformed() -> Corrupt {
+    Corrupt::new(WHAT, "an indexed sum is malformed")
+}
+
+/// A key up to the end of its path, its slot, and its tags.
+fn split(key: &[u8]) -> Result<(&[u8], Slot, &[u8]), Corrupt> {
+    let (path, rest) = key.split_at(key.iter().position(|byte| *byte == 0).ok_or_else(malformed)?);
+    Slot::decode(&rest[1..]).map(|(slot, tags)| (path, slot, tags)).ok_or_else(malformed)
+}
+
+fn join(path: &[u8], slot: Slot, tags: &[u8]) -> Vec<u8> {
+    let mut key = Vec::with_capacity(path.len() + 18 + tags.len());
+    key.extend_from_slice(path);
+    key.push(0);
     slot.encode(&mut key);
+    key.extend_from_slice(tags);
     key
 }
 
 /// The slot of a record, and its sum without figures.
 pub(super) fn decode(key: &[u8]) -> Result<(Slot, CostSum), Corrupt> {
+    let (path, slot, tags) = split(key)?;
     let decoded = || {
-        let (path, rest) = key.split_at(key.iter().position(|byte| *byte == 0)?);
-        let (slot, tags) = Slot::decode(&rest[1..])?;
         let scope = str::from_utf8(path.get(1..)?).ok()?.replace('\u{1}', "/");
         Some((slot, CostSum { scope, ..CostSum::decode(tags).ok()? }))
     };
-    decoded().ok_or_else(|| Corrupt::new(WHAT, "an indexed sum is malformed"))
+    decoded().ok_or_else(malformed)
+}
+
+/// Whether the aggregates count the sum of a minute under a key.
+pub(super) fn is_aggregated(aggregates: &CostAggregates, key: &[u8], minute: u64) -> bool {
+    minute < aggregates.watermark || minute < aggregates.next_watermark && key < &aggregates.sweep_key[..]
+}
+
+/// Visits some slots of each scope, and seeks past the others. `wanted` gives the first wanted slot from one on.
+/// Returns the key at which its budget of records ran out, or else an empty one.
+pub(super) fn skip_scan(
+    views: &Views<'_>,
+    keys: &Range<Vec<u8>>,
+    wanted: impl Fn(Slot) -> Option<Slot>,
+    mut budget: usize,
+    mut visit: impl FnMut(&[u8], Figures) -> Result<(), Corrupt>,
+) -> Result<Vec<u8>, ProjectionError> {
+    /// Stepping over so many records costs about as much as a seek.
+    const STEPS: usize = 16;
+    let (mut target, mut seeks, mut rest) = (keys.start.clone(), true, Vec::new());
+    while std::mem::take(&mut seeks) {
+        let mut steps = 0;
+        views.try_scan(&target.clone(), &keys.end, |key, value| {
+            if key < target.as_slice() {
+                steps += 1;
+                seeks = steps == STEPS;
+                return Ok(!seeks);
+            }
+            if budget == 0 {
+                rest = key.to_vec();
+                return Ok(false);
+            }
+            (steps, budget) = (0, budget - 1);
+            let (path, slot, _) = split(key)?;
+            match wanted(slot) {
+                Some(next) if next == slot => visit(key, Figures::decode(value)?)?,
+                Some(next) => target = join(path, next, &[]),
+                None => target = [path, &[1]].concat(),
+            }
+            Ok(true)
+        })?;
+    }
+    Ok(rest)
 }
 
 /// The minutes of the bucket with a minute. No bucket spans the start of a month in any time zone.
@@ -66,6 +125,11 @@ pub(super) fn bucket(cursor: &UpkeepCursor, minute: u64) -> Range<u64> {
     }
     let whole = level.period(minute);
     whole.start.max(everywhere.start)..whole.end.min(everywhere.end)
+}
+
+fn note_minute(aggregates: &mut CostAggregates, minute: u64) {
+    aggregates.first_minute = aggregates.first_minute.min(minute);
+    aggregates.end_minute = aggregates.end_minute.max(minute + 1);
 }
 
 /// One step.
@@ -91,10 +155,11 @@ impl<'a, 'b> Indexer<'a, 'b> {
         let before: UpkeepCursor = views.message(&[CURSOR])?.unwrap_or_default();
         let (added, sketches) = Default::default();
         let mut this = Self { views, batch, cursor: before.clone(), resume, added, sketches, drop_labels };
+        let quarter = Level::Quarter.period(upkeep.now / MINUTE).start;
         if upkeep.aggregates_costs {
-            this.configure_aggregates();
+            this.configure_aggregates(quarter);
         }
-        if !this.backfill()? && !this.apply_move()? && !this.merge_sums()? {
+        if !this.sweep(quarter)? && !this.apply_move()? && !this.merge_sums(quarter)? {
             this.roll_up(upkeep)?;
         }
         let stored = views.get_all(this.added.keys().map(Vec::as_slice))?;
@@ -109,9 +174,13 @@ impl<'a, 'b> Indexer<'a, 'b> {
         Ok(())
     }
 
-    fn configure_aggregates(&mut self) {
-        let empty =
-            || CostAggregates { backfill_key: vec![INDEX], first_minute: u64::MAX, ..Default::default() };
+    fn configure_aggregates(&mut self, quarter: u64) {
+        let empty = || CostAggregates {
+            sweep_key: vec![INDEX],
+            next_watermark: quarter,
+            first_minute: u64::MAX,
+            ..Default::default()
+        };
         let dropped = &mut self.cursor.aggregates.get_or_insert_with(empty).dropped_labels;
         for label in self.drop_labels {
             if !dropped.contains(label) {
@@ -136,8 +205,9 @@ impl<'a, 'b> Indexer<'a, 'b> {
             &self.cursor.aggregates.as_ref()?.dropped_labels
         };
         tags.labels.retain(|label, _| !dropped.contains(label));
-        let mut key = key_at(path, slot);
-        key.extend(CostSum { scope: String::new(), ..tags }.encode_to_vec());
+        let mut key = prefix(path, 0);
+        slot.encode(&mut key);
+        CostSum { scope: String::new(), ..tags }.encode_raw(&mut key);
         Some(key)
     }
 
@@ -154,9 +224,7 @@ impl<'a, 'b> Indexer<'a, 'b> {
         mut tags: CostSum,
         figures: Figures,
     ) -> Result<(), ProjectionError> {
-        let Some(aggregates) = &mut self.cursor.aggregates else { return Ok(()) };
-        aggregates.first_minute = aggregates.first_minute.min(minute);
-        aggregates.end_minute = aggregates.end_minute.max(minute + 1);
+        let Some(aggregates) = &self.cursor.aggregates else { return Ok(()) };
         tags.labels.retain(|label, _| !aggregates.dropped_labels.contains(label));
         for (family, tags) in self.sketches.families(self.views, path, tags)? {
             for &level in &Level::ALL[1..] {
@@ -171,20 +239,48 @@ impl<'a, 'b> Indexer<'a, 'b> {
         Ok(())
     }
 
-    /// Aggregates the sums from before cluster version 15. Nothing else changes the index meanwhile.
-    fn backfill(&mut self) -> Result<bool, ProjectionError> {
-        let Some(aggregates) = self.cursor.aggregates.as_mut().filter(|it| !it.backfill_key.is_empty())
-        else {
-            return Ok(false);
-        };
-        let page = Page::read(self.views, &aggregates.backfill_key, &[INDEX + 1])?;
-        aggregates.backfill_key = page.next;
-        for (key, value) in &page.records {
-            if let (Slot { level: Level::Minute, minute, .. }, sum) = decode(key)? {
-                self.aggregate(&sum.scope.clone(), minute, sum, Figures::decode(value)?)?;
+    /// Aggregates the sums between the watermark and the running quarter hour. Nothing else changes the index meanwhile.
+    fn sweep(&mut self, quarter: u64) -> Result<bool, ProjectionError> {
+        let Some(aggregates) = &mut self.cursor.aggregates else { return Ok(false) };
+        if aggregates.sweep_key.is_empty() {
+            if aggregates.end_minute.min(quarter) <= aggregates.watermark {
+                return Ok(false);
             }
+            (aggregates.sweep_key, aggregates.next_watermark) = (vec![INDEX], quarter);
+        }
+        let (keys, first) = (aggregates.sweep_key.clone()..vec![INDEX + 1], Slot::at(aggregates.watermark));
+        let wanted = |slot: Slot| (slot.level == Level::Minute).then(|| slot.max(first));
+        let mut quarters = BTreeMap::<_, Figures>::new();
+        aggregates.sweep_key = skip_scan(self.views, &keys, wanted, 2 * STEP, |key, figures| {
+            let (path, Slot { minute, .. }, tags) = split(key)?;
+            note_minute(aggregates, minute);
+            if minute < aggregates.next_watermark {
+                *quarters
+                    .entry(join(path, Slot::at(Level::Quarter.period(minute).start), tags))
+                    .or_default() += figures;
+            }
+            Ok(())
+        })?;
+        if aggregates.sweep_key.is_empty() {
+            aggregates.watermark = aggregates.next_watermark;
+        }
+        for (key, figures) in quarters {
+            let (slot, sum) = decode(&key)?;
+            self.aggregate(&sum.scope.clone(), slot.minute, sum, figures)?;
         }
         Ok(true)
+    }
+
+    /// Whether a new sum lies before the watermark, so that no sweep will aggregate it.
+    fn is_late(&mut self, minute: u64, quarter: u64) -> bool {
+        let stored_at = bucket(&self.cursor, minute).start;
+        let Some(aggregates) = &mut self.cursor.aggregates else { return false };
+        if aggregates.end_minute <= aggregates.watermark {
+            // No sum is pending, so it advances without a sweep.
+            aggregates.watermark = aggregates.watermark.max(quarter);
+        }
+        note_minute(aggregates, minute);
+        stored_at < aggregates.watermark
     }
 
     /// Deletes a page of a range. True if that leaves the range empty.
@@ -217,7 +313,7 @@ impl<'a, 'b> Indexer<'a, 'b> {
         Ok(true)
     }
 
-    fn merge_sums(&mut self) -> Result<bool, ProjectionError> {
+    fn merge_sums(&mut self, quarter: u64) -> Result<bool, ProjectionError> {
         let mut moves = Moves::default();
         self.views.try_scan(&[MOVES], &[MOVES + 1], |key, value| moves.add(key, value).map(|()| true))?;
         let (page, is_done) = self.drain(&(vec![SUMS]..vec![SUMS + 1]))?;
@@ -226,7 +322,9 @@ impl<'a, 'b> Indexer<'a, 'b> {
                 let figures = Figures::take(&mut sum)?;
                 if let Some(path) = moves.heir(std::mem::take(&mut sum.scope), number_in(key, 1)?) {
                     let minute = number_in(key, 0)?;
-                    self.aggregate(&path, minute, sum.clone(), figures)?;
+                    if self.is_late(minute, quarter) {
+                        self.aggregate(&path, minute, sum.clone(), figures)?;
+                    }
                     self.add(&path, Slot::at(minute), sum, figures);
                 }
             }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_codec::Corrupt;
-use quorate_ledger::money::COST;
+use quorate_codec::event::stored::Touched;
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
+use super::event::CostEvent;
 use super::{Figures, Labels, WHAT, parent};
 
 /// The share of a payment has so many decimals, or those of its cost.
@@ -30,24 +31,44 @@ fn amount(text: &str) -> Result<Decimal, Corrupt> {
         .map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
 }
 
-fn cost_accounts(event: &v1::Event) -> impl Iterator<Item = &v1::Touched> {
-    event.touched.iter().filter(|touched| touched.resource == COST)
+/// An account of `cost_usd` that an event touched.
+pub(super) struct Account<'a> {
+    scope_id: u32,
+    resource_id: u32,
+    scope: &'a str,
+    used_change: Decimal,
+}
+
+impl<'a> Account<'a> {
+    pub(super) fn of(touched: &Touched<'a>) -> Result<Self, Corrupt> {
+        let scope = str::from_utf8(touched.path).map_err(|error| Corrupt::new(WHAT, error))?;
+        Ok(Self {
+            scope_id: touched.scope,
+            resource_id: touched.resource,
+            scope,
+            used_change: touched.used_change,
+        })
+    }
 }
 
 /// The date and the pricing labels of refunded charges; `None` for the rest of an event.
 type Origin<'a> = Option<(u64, &'a Labels)>;
 
 /// Other events than spends change counters too, but can only pay debt.
-pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<BTreeMap<Origin<'_>, Lines<'_>>, Corrupt> {
-    let mut all = BTreeMap::from([(None, if is_spend { own_costs(event)? } else { Lines::new() })]);
+pub(super) fn of<'a>(
+    event: &'a CostEvent,
+    accounts: &[Account<'a>],
+    is_spend: bool,
+) -> Result<BTreeMap<Origin<'a>, Lines<'a>>, Corrupt> {
+    let mut all = BTreeMap::from([(None, if is_spend { own_costs(event, accounts)? } else { Lines::new() })]);
     let mut payments = BTreeMap::<_, Decimal>::new();
-    let account = |scope| cost_accounts(event).find(|touched| touched.scope_id == scope);
-    for payment in event.itemization.iter().flat_map(|itemization| &itemization.payments) {
+    let account = |scope| accounts.iter().find(|touched| touched.scope_id == scope);
+    for payment in &event.itemization.payments {
         if let Some(quota) = account(payment.scope_id).filter(|it| it.resource_id == payment.resource_id) {
-            payments.insert((None, &quota.scope), amount(&payment.amount)?);
+            payments.insert((None, quota.scope), amount(&payment.amount)?);
         }
     }
-    let refund = event.itemization.as_ref().and_then(|itemization| itemization.refund.as_ref());
+    let refund = event.itemization.refund.as_ref();
     for part in refund.iter().flat_map(|refund| &refund.lines).filter(|part| !part.cost.is_empty()) {
         let (Some(own), origin) = (account(part.scope_id), Some((part.spent_at_ms, &part.labels))) else {
             continue;
@@ -60,10 +81,10 @@ pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<BTreeMap<Origin<'_
             quantity: amount(&part.quantity)?.into(),
             ..Figures::default()
         };
-        *all.entry(None).or_default().entry((&own.scope, stated)).or_default() += figures;
+        *all.entry(None).or_default().entry((own.scope, stated)).or_default() += figures;
         *all.entry(origin)
             .or_default()
-            .entry((&own.scope, if is_named { priced } else { stated }))
+            .entry((own.scope, if is_named { priced } else { stated }))
             .or_default() += -figures;
         for (posting, quota) in
             part.postings.iter().filter(|it| it.of_cost).filter_map(|it| Some((it, account(it.scope_id)?)))
@@ -71,7 +92,7 @@ pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<BTreeMap<Origin<'_
             for refill in posting.payments.iter().filter(|it| it.payer() == v1::Payer::Credit) {
                 for (origin, change) in [(None, amount(&refill.amount)?), (origin, -amount(&refill.amount)?)]
                 {
-                    let sum = payments.entry((origin, &quota.scope)).or_default();
+                    let sum = payments.entry((origin, quota.scope)).or_default();
                     *sum = sum.saturating_add(change);
                 }
             }
@@ -91,7 +112,7 @@ pub(super) fn of(event: &v1::Event, is_spend: bool) -> Result<BTreeMap<Origin<'_
 
 /// The spend of each scope itself is its change, less that of its children. Charges and line items only move parts of it
 /// to other articles, so the lines always add up to the counters.
-fn own_costs(event: &v1::Event) -> Result<Lines<'_>, Corrupt> {
+fn own_costs<'a>(event: &CostEvent, accounts: &[Account<'a>]) -> Result<Lines<'a>, Corrupt> {
     let mut lines = Lines::new();
     let mut shift = |from: Option<_>, to, cost: Decimal, quantity: Decimal| {
         if let Some(from) = from {
@@ -101,18 +122,18 @@ fn own_costs(event: &v1::Event) -> Result<Lines<'_>, Corrupt> {
         figures.cost += cost;
         figures.quantity += quantity;
     };
-    for touched in cost_accounts(event) {
-        let (scope, place) = (touched.scope.as_str(), (touched.scope_id, touched.resource_id));
+    for touched in accounts {
+        let (scope, place) = (touched.scope, (touched.scope_id, touched.resource_id));
         let (direct, priced) = ((scope, Article::Direct), |id, price| (scope, Article::Priced(id, price)));
-        if !touched.used_change.is_empty() {
+        if !touched.used_change.is_zero() {
             let above = parent(scope).map(|parent| (parent, Article::Direct));
-            shift(above, direct, amount(&touched.used_change)?, Decimal::ZERO);
+            shift(above, direct, touched.used_change, Decimal::ZERO);
         }
-        let charges = event.cost.iter().flat_map(|cost| &cost.charges);
+        let charges = event.cost.charges.iter();
         for charge in charges.filter(|charge| (charge.scope_id, charge.budget_id) == place) {
             shift(Some(direct), priced(charge.priced_id, None), amount(&charge.amount)?, Decimal::ZERO);
         }
-        let items = event.itemization.iter().flat_map(|itemization| &itemization.items);
+        let items = event.itemization.items.iter();
         for item in items.filter(|item| (item.scope_id, item.budget_id) == place) {
             let to = priced(item.priced_id, Some(amount(&item.unit_price)?.normalize()));
             shift(Some(priced(item.priced_id, None)), to, amount(&item.cost)?, amount(&item.quantity)?);

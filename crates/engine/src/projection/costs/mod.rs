@@ -15,6 +15,7 @@
 //! on they stay only until `index` has merged them.
 
 mod aggregate;
+mod event;
 mod figures;
 mod index;
 mod lines;
@@ -24,16 +25,18 @@ mod slot;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use indexmap::IndexMap;
 use prost::Message as _;
 use quorate_codec::event::stored::Happened;
-use quorate_codec::{Corrupt, local};
+use quorate_codec::fields::Writer;
+use quorate_codec::{Corrupt, block, local};
 use quorate_ledger::money::COST;
 use quorate_ledger::{HoldId, LogTime, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
-use quorate_proto::v1::event::Body;
 use quorate_store::Space;
 
+use self::event::CostEvent;
 #[doc(hidden)]
 pub use self::figures::Figures;
 use self::lines::Article;
@@ -85,38 +88,21 @@ fn parent(path: &str) -> Option<&str> {
     path.rsplit_once('/').map(|(parent, _)| parent)
 }
 
-/// What is summed together.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Item {
-    scope: String,
-    article: Article,
-    consumer: String,
-    labels: Labels,
-}
-
-impl Item {
-    fn encode(self, figures: &Figures) -> storage::CostSum {
-        let (Self { scope, article, consumer, labels }, [cost, quantity, credits_paid]) =
-            (self, figures.texts());
-        let (priced_id, price) = match article {
-            Article::Priced(resource, price) => (Some(resource), price),
-            Article::Direct | Article::Debt => (None, None),
-        };
-        let unit_price = price.map(|price| price.to_string()).unwrap_or_default();
-        let debt = article == Article::Debt;
-        storage::CostSum {
-            scope,
-            priced_id,
-            consumer,
-            labels,
-            cost,
-            unit_price,
-            quantity,
-            credits_paid,
-            debt,
-            omitted: Vec::new(),
-        }
+/// A `CostSum` without figures, by which sums are told apart.
+fn item(scope: &str, article: Article, consumer: &[u8], labels: &Labels) -> Vec<u8> {
+    let mut item = Vec::with_capacity(64);
+    let mut fields = Writer(&mut item);
+    fields.text(1, scope);
+    if let Article::Priced(resource, _) = article {
+        prost::encoding::uint32::encode(2, &resource, fields.0);
     }
+    fields.text(3, &String::from_utf8_lossy(consumer));
+    fields.labels(4, labels.iter().map(|(key, value)| (key.as_str(), value.as_str())));
+    if let Article::Priced(_, Some(price)) = article {
+        fields.decimal(6, price);
+    }
+    fields.number(9, article == Article::Debt);
+    item
 }
 
 /// The fold.
@@ -125,7 +111,7 @@ pub struct Costs {
     /// By the number of a resource, whether it is `cost_usd`, once an event has told. Numbers are never reused.
     is_cost: Vec<Option<bool>>,
     /// By minute and stretch.
-    sums: BTreeMap<(u64, Revision), BTreeMap<Item, Figures>>,
+    sums: BTreeMap<(u64, Revision), IndexMap<Vec<u8>, Figures>>,
     items: usize,
     stretch: Option<Revision>,
     /// Before the first sum, moves have nothing to take along.
@@ -152,52 +138,47 @@ impl Costs {
         }
     }
 
-    /// Decodes an event in full only if it may concern `cost_usd`.
+    /// Decodes an event only if it concerns `cost_usd`.
     fn fold_spend(
         &mut self,
         event: &Folded<'_>,
         hold: Option<HoldId>,
         consumer: &[u8],
     ) -> Result<(), Corrupt> {
-        let is_other = |resource: u32| self.is_cost.get(resource as usize) == Some(&Some(false));
-        if event.touched.iter().all(|touched| is_other(touched.resource)) {
+        let is_cost = |known: &[Option<bool>], resource: u32| known.get(resource as usize).copied().flatten();
+        if event.touched.iter().any(|touched| is_cost(&self.is_cost, touched.resource).is_none()) {
+            for touched in block::event(event.bytes)?.touched {
+                let resource = touched.resource_id as usize;
+                self.is_cost.resize(self.is_cost.len().max(resource + 1), None);
+                self.is_cost[resource] = Some(touched.resource == COST);
+            }
+        }
+        let is_cost = |resource| is_cost(&self.is_cost, resource) == Some(true);
+        let accounts = event.touched.iter().filter(|touched| is_cost(touched.resource));
+        let accounts: Vec<_> = accounts.map(lines::Account::of).collect::<Result<_, _>>()?;
+        if accounts.is_empty() {
             return Ok(());
         }
-        let message = v1::Event::decode(event.bytes).map_err(|error| Corrupt::new(WHAT, error))?;
-        for touched in &message.touched {
-            let resource = touched.resource_id as usize;
-            self.is_cost.resize(self.is_cost.len().max(resource + 1), None);
-            self.is_cost[resource] = Some(touched.resource == COST);
-        }
-        if let Some(Body::Reserved(reserved)) = &message.body
+        let message = CostEvent::decode(event.bytes).map_err(|error| Corrupt::new(WHAT, error))?;
+        if let Some(reserved) = &message.reserved
             && !reserved.labels.is_empty()
-            && reserved.lines.iter().any(|line| line.resource == COST)
+            && reserved.lines.iter().any(|line| is_cost(line.resource_id))
         {
             self.labels.insert(reserved.hold_id, reserved.labels.clone());
             self.changed_holds.insert(reserved.hold_id);
         }
-        let told = match &message.body {
-            Some(Body::Reserved(body)) => Some(&body.labels),
-            Some(Body::Consumed(body)) => Some(&body.labels),
-            Some(Body::Refunded(body)) => Some(&body.labels),
-            _ => message.cost.as_ref().map(|cost| &cost.labels),
-        };
-        let labels = told.filter(|labels| !labels.is_empty()).or_else(|| self.labels.get(&hold?));
-        let all = lines::of(&message, !matches!(event.happened, Happened::Other))?.into_iter();
+        let told = message.labels();
+        let labels = hold.filter(|_| told.is_empty()).and_then(|hold| self.labels.get(&hold)).unwrap_or(told);
+        let all = lines::of(&message, &accounts, !matches!(event.happened, Happened::Other))?.into_iter();
         for (origin, ((scope, article), figures)) in
             all.flat_map(|(origin, lines)| std::iter::repeat(origin).zip(lines))
         {
-            let minute = origin.map_or_else(|| spent_at(&message), |(date, _)| date) / MINUTE;
-            let pricing = origin
-                .into_iter()
-                .flat_map(|(_, labels)| labels.clone())
-                .filter(|(_, value)| !value.is_empty());
-            let item = Item {
-                scope: scope.to_owned(),
-                article,
-                consumer: String::from_utf8_lossy(consumer).into_owned(),
-                labels: labels.cloned().into_iter().flatten().chain(pricing).collect(),
-            };
+            let minute = origin.map_or_else(|| message.spent_at(event.time), |(date, _)| date) / MINUTE;
+            let with_pricing = origin.map(|(_, pricing)| {
+                let pricing = pricing.clone().into_iter().filter(|(_, value)| !value.is_empty());
+                labels.clone().into_iter().chain(pricing).collect()
+            });
+            let item = item(scope, article, consumer, with_pricing.as_ref().unwrap_or(labels));
             let stretch = *self.stretch.get_or_insert(event.revision);
             let sum = self.sums.entry((minute, stretch)).or_default().entry(item).or_insert_with(|| {
                 self.items += 1;
@@ -207,20 +188,6 @@ impl Costs {
             self.has_sums = true;
         }
         Ok(())
-    }
-}
-
-/// The time at which reports date the cost of an event.
-fn spent_at(event: &v1::Event) -> LogTime {
-    match &event.body {
-        Some(Body::Accrued(accrued)) => accrued.through_ms.saturating_sub(1),
-        Some(Body::Refunded(refund)) if refund.spent_at_ms > 0 => refund.spent_at_ms.min(event.log_time_ms),
-        _ => event
-            .itemization
-            .as_ref()
-            .map(|it| it.spent_at_ms)
-            .filter(|ms| *ms > 0)
-            .unwrap_or(event.log_time_ms),
     }
 }
 
@@ -275,12 +242,18 @@ impl Projection for Costs {
     fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
         (self.items, self.stretch) = (0, None);
         for ((minute, stretch), sums) in std::mem::take(&mut self.sums) {
-            let mut sums = sums.into_iter().map(|(item, figures)| item.encode(&figures)).peekable();
-            let mut page = 0;
-            while sums.peek().is_some() {
-                let record = storage::CostSums { sums: sums.by_ref().take(PAGE).collect() };
-                batch.put_message(&key(SUMS, &[minute, stretch, page]), &record);
-                page += 1;
+            let mut sums: Vec<_> = sums.iter().collect();
+            // The index merges neighbours faster.
+            sums.sort_unstable_by_key(|(item, _)| *item);
+            for (page, sums) in (0..).zip(sums.chunks(PAGE)) {
+                batch.put_fields(&key(SUMS, &[minute, stretch, page]), |record| {
+                    for (item, figures) in sums {
+                        record.message(1, |sum| {
+                            sum.0.extend_from_slice(item);
+                            figures.write(sum);
+                        });
+                    }
+                });
             }
         }
         for (revision, moved) in self.moves.drain(..) {

@@ -187,30 +187,32 @@ impl<'a> Report<'a> {
         ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
 
         let grouped: Vec<_> = by.iter().filter_map(|grouping| grouping.tag()).collect();
-        let Some(plan) = plan(&cursor, &minutes, &grouped, next_cut) else {
-            let wanted = |slot: Slot| {
-                Some(slot.max(Slot::at(minutes.start))).filter(|next| *next < Slot::at(minutes.end))
-            };
-            return skip_scan(&views, &ranges, wanted, |slot, sum, figures| {
-                add(&alone(slot.minute), sum, figures, cursor.revision)
-            });
-        };
+        let (plan, aggregates) = plan(&cursor, &minutes, &grouped, next_cut).unwrap_or_default();
         let mut slots: BTreeSet<_> =
             plan.keys().map(|&(level, minute)| Slot { level, family: BASE, minute }).collect();
-        while !slots.is_empty() {
-            let wanted = std::mem::take(&mut slots);
-            skip_scan(
-                &views,
-                &ranges,
-                |slot| wanted.range(slot..).next().copied(),
-                |slot, sum, figures| {
-                    let Some(family) = family_for(&sum, &grouped) else {
-                        return add(&plan[&(slot.level, slot.minute)], sum, figures, cursor.revision);
-                    };
-                    slots.insert(Slot { family, ..slot });
+        let mut pending = Some(Slot::at(minutes.start.max(aggregates.watermark))..Slot::at(minutes.end));
+        while !slots.is_empty() || pending.is_some() {
+            let (planned, pending) = (std::mem::take(&mut slots), pending.take());
+            let wanted = |slot: Slot| {
+                let pending =
+                    pending.iter().filter_map(|it| Some(slot.max(it.start)).filter(|next| *next < it.end));
+                pending.chain(planned.range(slot..).next().copied()).min()
+            };
+            for keys in &ranges {
+                index::skip_scan(&views, keys, wanted, usize::MAX, |key, figures| {
+                    let (slot, sum) = index::decode(key)?;
+                    if slot.level == Level::Minute && !index::is_aggregated(&aggregates, key, slot.minute) {
+                        if minutes.contains(&slot.minute) {
+                            add(&alone(slot.minute), sum, figures, cursor.revision)?;
+                        }
+                    } else if let Some(family) = family_for(&sum, &grouped) {
+                        slots.insert(Slot { family, ..slot });
+                    } else if let Some(terms) = plan.get(&(slot.level, slot.minute)) {
+                        add(terms, sum, figures, cursor.revision)?;
+                    }
                     Ok(())
-                },
-            )?;
+                })?;
+            }
         }
         Ok(())
     }
@@ -219,17 +221,18 @@ impl<'a> Report<'a> {
 /// The minutes that a sum counts for, and whether it is subtracted there.
 type Term = (Range<u64>, bool);
 
-/// The periods to read, each with its terms; `None` if the aggregates cannot answer.
+/// The periods to read, each with its terms.
+type Plan = BTreeMap<(Level, u64), Vec<Term>>;
+
+/// `None` if the aggregates cannot answer.
 fn plan(
     cursor: &storage::UpkeepCursor,
     minutes: &Range<u64>,
     grouped: &[&str],
     next_cut: &dyn Fn(LogTime) -> LogTime,
-) -> Option<BTreeMap<(Level, u64), Vec<Term>>> {
+) -> Option<(Plan, storage::CostAggregates)> {
     let aggregates = cursor.aggregates.as_ref().filter(|it| {
-        it.backfill_key.is_empty()
-            && it.end_minute > 0
-            && !it.dropped_labels.iter().any(|label| grouped.contains(&label.as_str()))
+        it.end_minute > 0 && !it.dropped_labels.iter().any(|label| grouped.contains(&label.as_str()))
     })?;
     let mut start = minutes.start.max(Level::Month.period(aggregates.first_minute).start);
     let end = minutes.end.min(Level::Month.period(aggregates.end_minute).end);
@@ -243,38 +246,5 @@ fn plan(
         }
         start = segment.end;
     }
-    Some(plan)
-}
-
-/// Visits some slots of each scope, and seeks past the others. `wanted` gives the first wanted slot from one on.
-fn skip_scan(
-    views: &Views<'_>,
-    ranges: &[Range<Vec<u8>>],
-    wanted: impl Fn(Slot) -> Option<Slot>,
-    mut visit: impl FnMut(Slot, storage::CostSum, Figures) -> Result<(), Corrupt>,
-) -> Result<(), ProjectionError> {
-    /// Stepping over so many records costs about as much as a seek.
-    const STEPS: usize = 16;
-    for keys in ranges {
-        let (mut target, mut seeks) = (keys.start.clone(), true);
-        while std::mem::take(&mut seeks) {
-            let mut steps = 0;
-            views.try_scan(&target.clone(), &keys.end, |key, value| {
-                if key < target.as_slice() {
-                    steps += 1;
-                    seeks = steps == STEPS;
-                    return Ok(!seeks);
-                }
-                steps = 0;
-                let (slot, sum) = index::decode(key)?;
-                match wanted(slot) {
-                    Some(next) if next == slot => visit(slot, sum, Figures::decode(value)?)?,
-                    Some(next) => target = index::key_at(&sum.scope, next),
-                    None => target = index::prefix(&sum.scope, 1),
-                }
-                Ok(true)
-            })?;
-        }
-    }
-    Ok(())
+    Some((plan, aggregates.clone()))
 }
