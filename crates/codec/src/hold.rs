@@ -22,12 +22,7 @@ pub(super) fn write_tags<'a>(bytes: &mut Writer<'_>, first_field: u32, tags: imp
     let tags = tags.into();
     bytes.text(first_field, tags.job.unwrap_or_default());
     bytes.text(first_field + 1, tags.consumer.unwrap_or_default());
-    for (key, value) in tags.labels() {
-        bytes.message(first_field + 2, |bytes| {
-            bytes.text(1, key);
-            bytes.text(2, value);
-        });
-    }
+    bytes.labels(first_field + 2, tags.labels());
 }
 
 /// What is attached to a hold; `what` names the message in the error.

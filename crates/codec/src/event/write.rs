@@ -154,6 +154,11 @@ pub(crate) fn write(
     asked.write(bytes);
     write_identity(bytes, signed);
     write_body(bytes, event);
+    write_trailer(bytes, event);
+}
+
+/// The fields after the body.
+pub(super) fn write_trailer(bytes: &mut Writer<'_>, event: &Event) {
     if let Cause::Keyed(cause) = &event.cause {
         bytes.text(KEY, cause.key.as_str());
         bytes.bytes(KEY + 1, &cause.key_fingerprint);
@@ -171,9 +176,14 @@ pub(super) fn write_identity<'a>(bytes: &mut Writer<'_>, parts: impl Iterator<It
     }
 }
 
+/// The body without its wrappers, unless their queue data is encoded in it.
+pub(super) fn unwrapped(body: &Body) -> &Body {
+    if body.itemization().is_some_and(|it| it.scheduled.is_some()) { body } else { body.plain() }
+}
+
 /// The field of an event that says what was decided.
 pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
-    match &event.body {
+    match unwrapped(&event.body) {
         Body::Reserved(reserved) => {
             bytes.message(RESERVED, |bytes| write_reserved(bytes, reserved));
         }
@@ -186,11 +196,11 @@ pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
         Body::Expired { hold, origin, after } => {
             bytes.message(37, |bytes| write_change(bytes, *hold, origin, after.as_ref()));
         }
-        // There are few of them.
-        Body::Consumed(spend) if spend.overruns.is_empty() && spend.labels.is_empty() => {
+        Body::Consumed(spend) if spend.overruns.is_empty() => {
             bytes.message(CONSUMED, |bytes| {
                 write_change(bytes, spend.hold.unwrap_or_default(), &spend.origin, None);
                 write_lines(bytes, 5, &spend.lines);
+                bytes.labels(6, spend.labels.iter());
             });
         }
         _ => encode_body(event).encode(bytes.0),

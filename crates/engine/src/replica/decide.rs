@@ -46,7 +46,9 @@ pub(super) fn decide_observed(
     observe: &mut (dyn FnMut(&[Event]) + Send),
 ) -> Result<Decided, Corrupt> {
     let count = reader.requests();
-    let mut events = AbridgedEntry::new(count, position).with_hold_offset(state.epoch().hold_offset());
+    let mut events = AbridgedEntry::new(count, position)
+        .at_version(state.version())
+        .with_hold_offset(state.epoch().hold_offset());
     // An entry without requests is made because something is due, which may be much.
     let mut applying = aside_if(count == 0, || {
         Applying::begin(state, stamp, count, &mut |due| {

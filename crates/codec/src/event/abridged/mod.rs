@@ -10,7 +10,8 @@
 //!
 //! Numbers are varints. Amounts and deltas are zigzag-encoded units of their resource, and *bytes* are length-prefixed.
 //! A block is the byte 3, its first revision, log time, Raft term and Raft index, and its events. After a restore it
-//! begins with the byte 4 instead, and the offset of hold ids from revisions follows the index.
+//! begins with the byte 4 instead, and the offset of hold ids from revisions follows the index. From cluster version 15
+//! on it begins with the byte 5, always has that offset, and its events have trailers.
 //!
 //! An event is either 0 and its full *bytes*, which clears the block's table of accounts, or these parts:
 //!
@@ -22,6 +23,7 @@
 //! | requests only | *bytes* of the reason; cut offset, or 0; *bytes* of the rest of the command |
 //! | lines of a new hold | count, 0 for other events; then for each its index in the event's accounts, `held`, `used` |
 //! | body | its field of `Event`; for a new hold, without the id and the lines |
+//! | trailer | *bytes* of the fields after the body: idempotency key, cost, booking and receipt |
 //!
 //! A hold that is preemptible or has waited is stored like other events: with 0 lines, and its whole body.
 //!
@@ -41,6 +43,10 @@ pub use write::AbridgedEntry;
 /// The first byte of such a block.
 const ABRIDGED: u8 = 3;
 const WITH_HOLD_OFFSET: u8 = 4;
+const WITH_TRAILERS: u8 = 5;
+
+/// Older releases cannot read trailers, and may receive any block in a snapshot.
+const TRAILERS_SINCE: quorate_ledger::value::version::Version = 15;
 
 /// What an event begins with.
 const IN_FULL: u64 = 0;

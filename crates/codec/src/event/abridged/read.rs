@@ -6,7 +6,7 @@ use quorate_ledger::{LogTime, RequestId, Revision};
 use rust_decimal::Decimal;
 
 use super::write::USUAL;
-use super::{ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, WITH_HOLD_OFFSET};
+use super::{ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, WITH_HOLD_OFFSET, WITH_TRAILERS};
 use crate::Corrupt;
 use crate::event::stored::{Gist, Stored, Touched};
 use crate::event::write::{COMMAND, RESERVED, write_identity};
@@ -27,6 +27,7 @@ pub struct Reader<'a> {
     revision: Revision,
     time: LogTime,
     hold_offset: u64,
+    has_trailers: bool,
     /// The fields that all have alike: log time, term and index.
     common: Vec<u8>,
     request: u128,
@@ -53,7 +54,7 @@ fn corrupt(problem: &str) -> Corrupt {
 impl<'a> Reader<'a> {
     /// At the first event of a block; `None` when that is not abridged.
     pub fn of(block: &'a [u8]) -> Result<Option<Self>, Corrupt> {
-        let Some((&form @ (ABRIDGED | WITH_HOLD_OFFSET), rest)) = block.split_first() else {
+        let Some((&form @ (ABRIDGED..=WITH_TRAILERS), rest)) = block.split_first() else {
             return Ok(None);
         };
         let mut rest = Fields::new(WHAT, rest);
@@ -62,13 +63,14 @@ impl<'a> Reader<'a> {
         for (field, number) in [(2, time), (3, rest.varint()?), (4, rest.varint()?)] {
             Writer(&mut common).number(field, number);
         }
-        let hold_offset = if form == WITH_HOLD_OFFSET { rest.varint()? } else { 0 };
+        let hold_offset = if form >= WITH_HOLD_OFFSET { rest.varint()? } else { 0 };
         let accounts = Vec::with_capacity((block.len() / USUAL).min(USUAL_ACCOUNTS));
         Ok(Some(Self {
             rest,
             revision,
             time,
             hold_offset,
+            has_trailers: form == WITH_TRAILERS,
             common,
             request: 0,
             accounts,
@@ -108,7 +110,11 @@ impl<'a> Reader<'a> {
             self.command(bytes)?;
             write_identity(bytes, signed);
         }
-        Ok(Gist { revision, time: self.time, actor, body: self.body(bytes, revision)? })
+        let body = self.body(bytes, revision)?;
+        if self.has_trailers {
+            bytes.0.extend_from_slice(self.rest.counted()?);
+        }
+        Ok(Gist { revision, time: self.time, actor, body })
     }
 
     /// Returns its actor, as it is signed.
@@ -242,8 +248,11 @@ fn amount(bytes: &mut Writer<'_>, field: u32, units: i64, decimals: u8) -> Decim
 }
 
 #[inline(never)]
-fn with_decimals(bytes: &mut Writer<'_>, field: u32, units: i64, decimals: u8) -> Decimal {
-    let number = Decimal::new(units, decimals.into()).normalize();
+fn with_decimals(bytes: &mut Writer<'_>, field: u32, mut units: i64, mut decimals: u8) -> Decimal {
+    while decimals > 0 && units % 10 == 0 {
+        (units, decimals) = (units / 10, decimals - 1);
+    }
+    let number = Decimal::new(units, decimals.into());
     bytes.decimal(field, number);
     number
 }

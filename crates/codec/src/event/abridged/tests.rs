@@ -62,8 +62,9 @@ fn entry(state: &mut State, commands: Vec<Message>) -> (Vec<u8>, Vec<u8>) {
     let (commands, position) = (batch::commands(&requests), Position { term: 2, index: 300 });
     let ledger::Applied { events, outcomes } = ledger::apply(state, time, &requests);
     assert_eq!(outcomes.iter().find(|outcome| outcome.verdict.is_err()), None);
-    let mut entry =
-        AbridgedEntry::new(requests.len(), position).with_hold_offset(state.epoch().hold_offset());
+    let mut entry = AbridgedEntry::new(requests.len(), position)
+        .at_version(state.version())
+        .with_hold_offset(state.epoch().hold_offset());
     entry.add(&events, &requests, &commands);
     let (abridged, full) =
         (entry.finish().expect("events"), write_entry(&events, &requests, &commands, position));

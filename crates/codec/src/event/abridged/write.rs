@@ -2,10 +2,13 @@
 
 use quorate_ledger::event::Touched;
 use quorate_ledger::tree::Clocks;
+use quorate_ledger::value::version::Version;
 use quorate_ledger::{Amount, Body, Cause, Event, LogTime, Request, Revision};
 use rust_decimal::Decimal;
 
-use super::{ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, WITH_HOLD_OFFSET};
+use super::{
+    ABRIDGED, BY_REQUEST, BY_TIME, Counters, IN_FULL, NEW, TRAILERS_SINCE, WITH_HOLD_OFFSET, WITH_TRAILERS,
+};
 use crate::event::write::{Answered, Unwritten};
 use crate::event::{Position, timed, write};
 use crate::fields::Writer;
@@ -33,6 +36,7 @@ pub struct AbridgedEntry {
 
 /// What a reader knows when it has come here.
 struct Known {
+    has_trailers: bool,
     hold_offset: u64,
     request: u128,
     /// Scope and resource, in the order in which they became known.
@@ -45,8 +49,14 @@ struct Known {
 impl AbridgedEntry {
     /// Of an entry with so many requests.
     pub fn new(requests: usize, position: Position) -> Self {
-        let places = vec![0; (4 * requests).next_power_of_two().max(LEAST_PLACES)];
-        let known = Known { hold_offset: 0, request: 0, accounts: Vec::with_capacity(requests + 2), places };
+        let places = vec![0; (8 * requests).next_power_of_two().max(LEAST_PLACES)];
+        let known = Known {
+            has_trailers: false,
+            hold_offset: 0,
+            request: 0,
+            accounts: Vec::with_capacity(requests + 2),
+            places,
+        };
         Self { position, next: None, known, block: Vec::with_capacity((requests + 2) * USUAL) }
     }
 
@@ -54,6 +64,13 @@ impl AbridgedEntry {
     #[doc(hidden)]
     pub fn with_hold_offset(mut self, offset: u64) -> Self {
         self.known.hold_offset = offset;
+        self
+    }
+
+    /// In the format of a cluster version.
+    #[doc(hidden)]
+    pub fn at_version(mut self, version: Version) -> Self {
+        self.known.has_trailers = version >= TRAILERS_SINCE;
         self
     }
 
@@ -80,8 +97,9 @@ impl AbridgedEntry {
             match next.replace((event.revision + 1, event.time)) {
                 Some(next) => assert_eq!(next, (event.revision, event.time), "it is the next of its entry"),
                 None => {
-                    let offset = Some(known.hold_offset).filter(|offset| *offset > 0);
-                    bytes.0.push(offset.map_or(ABRIDGED, |_| WITH_HOLD_OFFSET));
+                    let offset = Some(known.hold_offset).filter(|offset| *offset > 0 || known.has_trailers);
+                    let form = if known.has_trailers { WITH_TRAILERS } else { WITH_HOLD_OFFSET };
+                    bytes.0.push(offset.map_or(ABRIDGED, |_| form));
                     let numbers = [event.revision, event.time, position.term, position.index];
                     for number in numbers.into_iter().chain(offset) {
                         bytes.varint(number);
@@ -117,7 +135,9 @@ impl Known {
         reason: &str,
         asked: &Unwritten<'_>,
     ) -> Option<()> {
-        if event.part.is_some() || !is_usual(&event.body) || matches!(event.cause, Cause::Keyed(_)) {
+        let has_trailer =
+            || !timed::has_no_annotations(&event.body) || matches!(event.cause, Cause::Keyed(_));
+        if event.part.is_some() || !is_usual(&event.body) || !self.has_trailers && has_trailer() {
             return None;
         }
         self.cause(bytes, &event.cause);
@@ -130,11 +150,15 @@ impl Known {
             bytes.counted(reason.as_bytes());
             write_command(bytes, command, event.touched.last());
         }
-        write_body(bytes, event, self.hold_offset)
+        write_body(bytes, event, self.hold_offset)?;
+        if self.has_trailers {
+            bytes.measured(|bytes| write::write_trailer(bytes, event));
+        }
+        Some(())
     }
 
     fn cause(&mut self, bytes: &mut Writer<'_>, cause: &Cause) {
-        let Cause::Request { id, fingerprint, actor } = cause else {
+        let Some((id, fingerprint, actor)) = cause.request() else {
             return bytes.varint(BY_TIME);
         };
         let id = u128::from_be_bytes(id.to_bytes());
@@ -191,21 +215,21 @@ impl Known {
 /// Whether such events come by the thousand. None of them may change what an account is called: names are told once.
 fn is_usual(body: &Body) -> bool {
     use Body::{Committed, Expired, Rejected, Released, Renewed, Reserved, Resized};
-    timed::has_no_annotations(body)
-        && matches!(
-            body.plain(),
-            Reserved(_)
-                | Committed { .. }
-                | Released { .. }
-                | Expired { .. }
-                | Renewed { .. }
-                | Resized { .. }
-                | Body::Consumed(_)
-                | Body::Queue(_)
-                | Body::CostStarted { .. }
-                | Body::LeaseReported { .. }
-                | Rejected { .. }
-        )
+    matches!(
+        body.plain(),
+        Reserved(_)
+            | Committed { .. }
+            | Released { .. }
+            | Expired { .. }
+            | Renewed { .. }
+            | Resized { .. }
+            | Body::Consumed(_)
+            | Body::Queue(_)
+            | Body::Accrued { .. }
+            | Body::CostStarted { .. }
+            | Body::LeaseReported { .. }
+            | Rejected { .. }
+    )
 }
 
 fn units(amount: Amount) -> Option<i64> {
@@ -232,7 +256,7 @@ fn write_command(bytes: &mut Writer<'_>, command: &[u8], last: Option<&Touched>)
 }
 
 fn write_body(bytes: &mut Writer<'_>, event: &Event, hold_offset: u64) -> Option<()> {
-    let Body::Reserved(reserved) = &event.body else {
+    let Body::Reserved(reserved) = write::unwrapped(&event.body) else {
         bytes.varint(0);
         write::write_body(bytes, event);
         return Some(());
