@@ -99,7 +99,7 @@ pub(crate) fn decode_closed(message: &v1::InvoicesClosed) -> Result<Body, Corrup
     Ok(Body::Invoice(Box::new(InvoiceEvent::Closed { path, statements, next: message.next_cursor })))
 }
 
-pub(crate) fn encode_sums(MonthSums { window, lines, credits }: &MonthSums) -> v1::Statement {
+fn encode_sums(MonthSums { window, lines, credits }: &MonthSums) -> v1::Statement {
     let line = |(article, size): &(Article, Size)| v1::StatementLine {
         resource: or_empty(article.resource.as_ref()),
         labels: encode_labels(&article.labels),
@@ -114,7 +114,7 @@ pub(crate) fn encode_sums(MonthSums { window, lines, credits }: &MonthSums) -> v
     v1::Statement { start_ms: window.start, end_ms: window.end, lines, credits_applied, ..Default::default() }
 }
 
-pub(crate) fn decode_sums(message: &v1::Statement) -> Result<MonthSums, Corrupt> {
+fn decode_sums(message: &v1::Statement) -> Result<MonthSums, Corrupt> {
     let line = |line: &v1::StatementLine| {
         let article = Article {
             adjusts: said(&line.adjusts).map(decode_month).transpose()?,

@@ -110,7 +110,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".quorate.v1.RefundRequest.charge")
         .boxed(".quorate.v1.Itemization.receipt")
         .boxed(".quorate.v1.Itemization.refund")
-        .boxed(".quorate.storage.v1.BookRow.row.month")
         .boxed(".quorate.storage.v1.Verdict.returned")
         .boxed(".quorate.v1.Policy.autoscale")
         .boxed(".quorate.v1.Policy.auto_approve")

@@ -1,10 +1,10 @@
 //! The rows of receipts, statements and label caps.
 
 use quorate_ledger::money::{
-    BookKey, BookRow, CapCounter, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, PackedLots, Pending,
-    Reversed, Size,
+    BookKey, BookRow, CapCounter, ChainHead, ChargeLine, Claim, Customer, Debt, Debts, OpenMonth, PackedLots,
+    Pending, Reversed, Size,
 };
-use quorate_ledger::value::Month;
+use quorate_ledger::value::{Month, Window};
 use quorate_ledger::{ResourceId, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::book_row::{self as stored, Row as Message};
@@ -96,7 +96,12 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
             hourly: encode_sum(it.pending.hourly),
             offset: if it.pending.offset == [0; 32] { Vec::new() } else { it.pending.offset.into() },
         }),
-        BookRow::Month(_, it) => Message::Month(invoice::encode_sums(it).into()),
+        BookRow::Month(_, it) => Message::Month(stored::Month {
+            start_ms: it.window.start,
+            end_ms: it.window.end,
+            credits: encode_sum(it.credits),
+            lines: it.lines().into(),
+        }),
     };
     let (_, id, scope_id, resource_id) = key_parts(row.key());
     storage::BookRow { scope_id, resource_id, id, row: Some(message) }
@@ -158,7 +163,9 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
         }
         Message::Month(it) => {
             let month = charge::decode_month(&Month(row.resource_id).to_string())?;
-            BookRow::Month((scope, month), invoice::decode_sums(&it)?)
+            let window = Window { start: it.start_ms, end: it.end_ms };
+            let sums = OpenMonth::parse(window, charge::decode_signed(&it.credits)?, &it.lines);
+            BookRow::Month((scope, month), sums.ok_or_else(|| Corrupt::new(WHAT, "a month is malformed"))?)
         }
     })
 }

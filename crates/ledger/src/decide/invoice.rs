@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Context, Decided, unchanged};
 use crate::command::{CloseInvoices, EnableInvoices};
 use crate::event::InvoiceEvent;
-use crate::money::{ChainHead, Customer, Enrollment, MonthSums, Statement, unit_hours};
+use crate::money::{ChainHead, Customer, Enrollment, OpenMonth, Statement, unit_hours};
 use crate::value::{Month, Zone, time_text};
 use crate::{Body, Decision, LogTime, Path, Rejection, Scope, ScopeId, State, refusal};
 
@@ -164,8 +164,7 @@ impl State {
             .money
             .months()
             .get(&(id, month))
-            .cloned()
-            .unwrap_or_else(|| MonthSums::new(month.window(zone)));
+            .map_or_else(|| OpenMonth::new(month.window(zone)).sums(), OpenMonth::sums);
         for (article, size) in sums.lines.iter_mut().filter(|(article, _)| article.per_hour) {
             size.quantity = unit_hours(size.cost, article.unit_price);
         }

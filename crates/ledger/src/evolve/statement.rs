@@ -2,7 +2,7 @@
 
 use crate::event::InvoiceEvent;
 use crate::money::{
-    Article, Basis, Billed, BookKey, BookRow, ChargeLine, Customer, MonthSums, Size, Statement,
+    Article, Basis, Billed, BookKey, BookRow, ChargeLine, Customer, OpenMonth, Size, Statement,
 };
 use crate::state::RowKey;
 use crate::tree::{Resource, ResourceKind, places_at};
@@ -70,7 +70,7 @@ impl State {
     }
 
     /// The sums of a month, or if that is closed, those of the current month and the month that they adjust.
-    fn open_month(&mut self, billed: Billed, is_member: bool) -> Option<(&mut MonthSums, Option<Month>)> {
+    fn open_month(&mut self, billed: Billed, is_member: bool) -> Option<(&mut OpenMonth, Option<Month>)> {
         let mut customer = self.money.customer(&self.tree, billed.customer)?;
         customer.has_members |= is_member;
         let (zone, adjusts) =
@@ -79,7 +79,7 @@ impl State {
         self.put_customer(billed.customer, customer);
         self.mark(RowKey::Book(BookKey::Month((billed.customer, month))));
         Some((
-            self.money.month_mut((billed.customer, month), || MonthSums::new(month.window(zone.as_ref()))),
+            self.money.month_mut((billed.customer, month), || OpenMonth::new(month.window(zone.as_ref()))),
             adjusts,
         ))
     }
@@ -98,7 +98,7 @@ impl State {
             per_hour,
             basis,
         };
-        sums.add(article, Size { quantity: signed(line.size.quantity), cost: signed(line.size.cost) });
+        sums.add(&article, Size { quantity: signed(line.size.quantity), cost: signed(line.size.cost) });
         for posting in line.postings.iter().filter(|posting| posting.is_billed) {
             sums.credits += signed(posting.paid_by_credits());
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use super::{
-    CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, MonthSums,
+    CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, OpenMonth,
     PackedLots, Reversed,
 };
 use crate::value::Month;
@@ -64,7 +64,7 @@ tables! {
     reversed: Reversed((Revision, Place), Reversed),
     enrollments: Enrollment(ScopeId, Enrollment),
     customers: Customer(ScopeId, Customer),
-    months: Month((ScopeId, Month), MonthSums),
+    months: Month((ScopeId, Month), OpenMonth),
     /// Of a live or unsettled hold with a reported cost.
     markups: Markup(HoldId, Decimal),
     cap_counters: CapCounter(CounterKey, CapCounter),
@@ -94,8 +94,8 @@ impl Money {
     pub(crate) fn month_mut(
         &mut self,
         key: (ScopeId, Month),
-        new: impl FnOnce() -> MonthSums,
-    ) -> &mut MonthSums {
+        new: impl FnOnce() -> OpenMonth,
+    ) -> &mut OpenMonth {
         self.books.months.entry(key).or_insert_with(new)
     }
 }

@@ -8,7 +8,7 @@ mod debt;
 mod lots;
 mod markup;
 mod old_lots;
-mod packed_lots;
+mod packed;
 mod price;
 mod price_list;
 mod receipt;
@@ -19,8 +19,8 @@ use std::collections::BTreeMap;
 use crate::{HoldId, Place};
 
 pub use self::{
-    billing::*, books::*, cap_counter::*, credit::*, debt::*, lots::*, markup::*, old_lots::*,
-    packed_lots::*, price::*, price_list::*, receipt::*, statement::*,
+    billing::*, books::*, cap_counter::*, credit::*, debt::*, lots::*, markup::*, old_lots::*, packed::*,
+    price::*, price_list::*, receipt::*, statement::*,
 };
 
 #[derive(Debug, Clone, Default)]

@@ -35,7 +35,9 @@ pub struct RecordedCharge {
 }
 
 /// The source of an amount.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, PartialOrd, Ord)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Default, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
 pub enum Basis {
     #[default]
     Measured,

@@ -5,12 +5,9 @@ use std::fmt;
 use rust_decimal::Decimal;
 use sha2::{Digest, Sha256};
 
-use super::{Basis, Money, Size};
+use super::{Basis, Money, OpenMonth, Size};
 use crate::value::{Month, Sum, Window, Zone};
 use crate::{Labels, LogTime, Name, Path, ScopeId, Tree};
-
-/// Further lines of a month are summed as "other".
-const MAX_LINES: usize = 256;
 
 const CENT_DECIMALS: u8 = 2;
 
@@ -97,7 +94,7 @@ pub struct Statement {
 }
 
 impl Article {
-    fn order(&self) -> impl Ord {
+    pub(super) fn order(&self) -> impl Ord {
         (
             self.resource.is_none(),
             self.adjusts,
@@ -111,20 +108,6 @@ impl Article {
 }
 
 impl MonthSums {
-    pub(crate) fn new(window: Window) -> Self {
-        Self { window, lines: Vec::new(), credits: Sum::ZERO }
-    }
-
-    pub(crate) fn add(&mut self, article: Article, size: Size) {
-        match self.lines.binary_search_by(|(other, _)| other.order().cmp(&article.order())) {
-            Ok(at) => self.lines[at].1 = self.lines[at].1.plus(size),
-            Err(at) if self.lines.len() < MAX_LINES || article.resource.is_none() => {
-                self.lines.insert(at, (article, size));
-            }
-            Err(_) => self.add(Article::default(), Size { quantity: Sum::ZERO, ..size }),
-        }
-    }
-
     pub fn cost(&self) -> Sum {
         self.lines.iter().map(|(_, size)| size.cost).sum()
     }
@@ -243,7 +226,7 @@ impl Money {
     pub(crate) fn open_months(
         &self,
         customer: ScopeId,
-    ) -> impl DoubleEndedIterator<Item = (Month, &MonthSums)> {
+    ) -> impl DoubleEndedIterator<Item = (Month, &OpenMonth)> {
         self.months()
             .range((customer, Month(0))..=(customer, Month(u32::MAX)))
             .map(|(key, sums)| (key.1, sums))

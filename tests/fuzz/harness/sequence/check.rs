@@ -76,7 +76,8 @@ impl Follower {
         let commands = batch::commands(requests);
         let bytes = event::write_entry(&applied.events, requests, &commands, position);
         let block: storage::EventBlock = local::message("an event block", &bytes).expect("a block");
-        let mut abridged = event::abridged::AbridgedEntry::new(requests.len(), position).at_version(self.by_events.version());
+        let mut abridged = event::abridged::AbridgedEntry::new(requests.len(), position)
+            .at_version(self.by_events.version());
         abridged.add(&applied.events, requests, &commands);
         if let Some(abridged) = abridged.finish() {
             assert_eq!(in_full(&abridged).expect("a block"), bytes, "abridged events come back as others");

@@ -52,7 +52,8 @@ impl Source {
         let applied = ledger::apply(&mut self.state.lock().unwrap(), time, &requests);
         let Some(first) = applied.events.first() else { return };
         let position = Position { term: 1, index };
-        let mut abridged = event::abridged::AbridgedEntry::new(requests.len(), position).at_version(self.state.lock().unwrap().version());
+        let mut abridged = event::abridged::AbridgedEntry::new(requests.len(), position)
+            .at_version(self.state.lock().unwrap().version());
         abridged.add(&applied.events, &requests, &commands);
         self.abridged.lock().unwrap().insert(first.revision, abridged.finish().expect("events").into());
         let block = event::write_entry(&applied.events, &requests, &commands, position);

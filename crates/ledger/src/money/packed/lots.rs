@@ -1,22 +1,19 @@
-//! Lots as they are kept, in memory and in rows alike. A gateway's user has dozens, and a spend unpacks only one.
-//!
-//! The structs below are a storage format: postcard writes their fields in order, without tags.
+//! The lots of one scope and resource.
 
-use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
-use super::{Billed, ChargeLine, Lot, Lots, MAX_LOTS, Posting, Size, Tariff};
+use super::{Entry, Price, VALID, pack};
+use crate::money::{Billed, ChargeLine, Lot, Lots, MAX_LOTS, Posting, Size, Tariff};
 use crate::outcome::Payer;
 use crate::tree::WindowId;
 use crate::value::{Month, Sum};
 use crate::{Labels, LogTime, Place, ResourceId, Revision, ScopeId};
 
-const VALID: &str = "lots are checked when they are loaded";
-
 /// A [`Frame`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PackedLots(Box<[u8]>);
 
+/// Each entry leads from packed labels to a [`StoredLot`].
 #[derive(Default, Serialize, Deserialize)]
 struct Frame<'a> {
     #[serde(borrow)]
@@ -26,19 +23,9 @@ struct Frame<'a> {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Entry<'a> {
-    #[serde(serialize_with = "as_bytes")]
-    labels: &'a [u8],
-    /// A [`StoredLot`].
-    #[serde(serialize_with = "as_bytes")]
-    lot: &'a [u8],
-}
-
-#[derive(Serialize, Deserialize)]
 struct StoredLot<'a> {
     size: Size,
-    /// Its digits and scale.
-    unit_price: Option<(i128, u32)>,
+    unit_price: Option<Price>,
     /// The customer, XOR the lot's scope, and the month.
     billed: Option<(u32, u32)>,
     #[serde(borrow)]
@@ -69,18 +56,6 @@ enum StoredPayer<'a> {
     Debt(Revision),
 }
 
-/// Serde would write a slice byte by byte.
-fn as_bytes<S: serde::Serializer>(bytes: &&[u8], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_bytes(bytes)
-}
-
-fn pack(value: &impl Serialize) -> Box<[u8]> {
-    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
-    let mut bytes = vec![0; size.expect("all lengths are known")];
-    postcard::to_slice(value, &mut bytes).expect("its size was measured");
-    bytes.into()
-}
-
 fn pack_lot(Lot { line, barred, has_served, unclaimed, contested }: &Lot) -> Box<[u8]> {
     let postings = line.postings.iter().map(|it| {
         let payers = it.payers.iter().map(|(payer, amount)| {
@@ -103,7 +78,7 @@ fn pack_lot(Lot { line, barred, has_served, unclaimed, contested }: &Lot) -> Box
     let refunds = (*barred, *has_served, *unclaimed, *contested);
     pack(&StoredLot {
         size: line.size,
-        unit_price: line.unit_price.map(|it| it.normalize()).map(|it| (it.mantissa(), it.scale())),
+        unit_price: line.unit_price.map(Price),
         billed: line.billed.map(|it| (it.customer.0 ^ line.scope.0, it.month.0)),
         postings: postings.collect(),
         spans: [line.revisions, line.times].map(|(first, last)| (first, last.wrapping_sub(first))),
@@ -136,12 +111,11 @@ fn unpack_lot(bytes: &[u8], (scope, resource): Place, labels: Labels) -> Option<
         }
     });
     let [revisions, times] = spans.map(|(first, distance)| (first, first.wrapping_add(distance)));
-    let unit_price = unit_price.map(|(digits, scale)| Decimal::try_from_i128_with_scale(digits, scale));
     let line = ChargeLine {
         scope,
         resource,
         size,
-        unit_price: unit_price.transpose().ok()?,
+        unit_price: unit_price.map(|it| it.0),
         labels,
         billed: billed
             .map(|(customer, month)| Billed { customer: ScopeId(customer ^ scope.0), month: Month(month) }),
@@ -156,7 +130,7 @@ fn unpack_lot(bytes: &[u8], (scope, resource): Place, labels: Labels) -> Option<
 fn is_valid(Lot { line, unclaimed, contested, .. }: &Lot) -> bool {
     let sizes = [line.size, *unclaimed, *contested].into_iter().flat_map(|it| [it.quantity, it.cost]);
     let paid = line.postings.iter().flat_map(|it| &it.payers).map(|(_, amount)| *amount);
-    sizes.chain(paid).chain(line.unit_price.map(Sum::from)).all(|sum| sum >= Sum::ZERO)
+    sizes.chain(paid).all(|sum| sum >= Sum::ZERO)
         && line.billed.is_none_or(|it| it.month.is_valid())
         && line.labels.is_valid()
 }
@@ -181,7 +155,7 @@ impl PackedLots {
     fn try_unpack(&self, place: Place) -> Option<Lots> {
         let Frame { kept, dropped, needs_receipt } = postcard::from_bytes(&self.0).ok()?;
         let lot =
-            |it: &Entry<'_>| unpack_lot(it.lot, place, Labels::from_packed(str::from_utf8(it.labels).ok()?));
+            |it: &Entry<'_>| unpack_lot(it.value, place, Labels::from_packed(str::from_utf8(it.key).ok()?));
         let dropped = match dropped {
             Some(entry) => Some(Box::new(lot(&entry)?)),
             None => None,
@@ -198,7 +172,7 @@ impl PackedLots {
         change(&mut lots);
         let packed: Vec<_> = lots.iter().map(|lot| (&lot.line.labels, pack_lot(lot))).collect();
         let mut entries =
-            packed.iter().map(|(labels, lot)| Entry { labels: labels.packed().as_bytes(), lot });
+            packed.iter().map(|(labels, lot)| Entry { key: labels.packed().as_bytes(), value: lot });
         let dropped = lots.dropped.as_ref().and_then(|_| entries.next());
         self.0 = pack(&Frame { kept: entries.collect(), dropped, needs_receipt: lots.needs_receipt });
     }
@@ -207,8 +181,8 @@ impl PackedLots {
     pub(crate) fn add(&mut self, mut lot: Lot, tariff: Tariff<'_>, now: LogTime) {
         let (place, labels) = (lot.line.place(), lot.line.labels.clone());
         let mut frame: Frame<'_> = postcard::from_bytes(&self.0).expect(VALID);
-        if let Some(at) = frame.kept.iter().rposition(|it| it.labels == labels.packed().as_bytes()) {
-            let mut earlier = unpack_lot(frame.kept[at].lot, place, labels.clone()).expect(VALID);
+        if let Some(at) = frame.kept.iter().rposition(|it| it.key == labels.packed().as_bytes()) {
+            let mut earlier = unpack_lot(frame.kept[at].value, place, labels.clone()).expect(VALID);
             if earlier.merges_with(&lot, tariff) {
                 earlier.absorb(lot);
                 lot = earlier;
@@ -216,7 +190,7 @@ impl PackedLots {
             }
         }
         let lot = &pack_lot(&lot);
-        frame.kept.push(Entry { labels: labels.packed().as_bytes(), lot });
+        frame.kept.push(Entry { key: labels.packed().as_bytes(), value: lot });
         let is_overfull = frame.kept.len() > MAX_LOTS;
         self.0 = pack(&frame);
         if is_overfull {
