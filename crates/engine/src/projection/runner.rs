@@ -19,7 +19,7 @@ use quorate_ledger::{LogTime, Revision};
 use quorate_store::Batch;
 
 use super::seed::Seed;
-use super::upkeep::Upkeep;
+use super::upkeep::{Horizon, Upkeep};
 use super::usage::Retention;
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Journal, Projection, ProjectionError, Written};
@@ -120,6 +120,8 @@ pub struct Runner {
     unwritten: Option<Batch>,
     /// Those to be made anew.
     asked: BTreeSet<&'static str>,
+    /// Kept between consecutive steps of upkeep, until the next flush. A stale one only prunes less.
+    horizon: Option<Horizon>,
 }
 
 impl Runner {
@@ -138,7 +140,7 @@ impl Runner {
         };
         let slots = projections.into_iter().map(slot).collect();
         let (to_write, unwritten, asked) = (Vec::new(), None, BTreeSet::new());
-        let mut runner = Self { journal, slots, generation: 0, to_write, unwritten, asked };
+        let mut runner = Self { journal, slots, generation: 0, to_write, unwritten, asked, horizon: None };
         runner.load()?;
         Ok(runner)
     }
@@ -283,7 +285,9 @@ impl Runner {
         if !self.to_write.is_empty() || self.generation != self.journal.generation() {
             return Ok(true);
         }
-        let stepped = Upkeep::of(&*self.journal, retention, prunes_tree, version, now).and_then(|upkeep| {
+        let horizon = self.horizon.take().map_or_else(|| Horizon::of(&*self.journal), Ok);
+        let stepped = horizon.and_then(|horizon| {
+            let upkeep = Upkeep::of(horizon, self.journal.head(), retention, prunes_tree, version, now);
             let mut has_more = false;
             for slot in self.slots.iter_mut().filter(|slot| !slot.has_failed && !slot.is_catching_up) {
                 let (about, mut batch) = (slot.projection.about(), Batch::default());
@@ -296,6 +300,7 @@ impl Runner {
                     has_more = true;
                 }
             }
+            self.horizon = has_more.then_some(horizon);
             Ok(has_more)
         });
         // An error may come of reading two generations.
@@ -304,7 +309,7 @@ impl Runner {
 
     fn cancel_work(&mut self) {
         self.to_write.clear();
-        self.unwritten = None;
+        (self.unwritten, self.horizon) = (None, None);
         self.asked.clear();
     }
 
@@ -444,7 +449,7 @@ impl Runner {
         };
         match self.journal.write(self.generation, batch)? {
             Written::Done => {
-                slot.written = slot.folded;
+                (slot.written, self.horizon) = (slot.folded, None);
                 // Not if somebody has asked for it to be made anew meanwhile.
                 if slot.has_all && !self.asked.contains(slot.projection.about().name) {
                     slot.is_catching_up = false;

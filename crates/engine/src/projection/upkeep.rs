@@ -30,14 +30,12 @@ pub struct Upkeep {
     pub(super) aggregates_costs: bool,
 }
 
-impl Upkeep {
-    pub(super) fn of(
-        journal: &dyn Journal,
-        Retention([minutes, hours, _]): Retention,
-        prunes_tree: bool,
-        version: Version,
-        now: LogTime,
-    ) -> Result<Self, ProjectionError> {
+/// The last removed event, and the time of the next. Finding them reads a whole block.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Horizon(Revision, LogTime);
+
+impl Horizon {
+    pub(super) fn of(journal: &dyn Journal) -> Result<Self, ProjectionError> {
         let (removed, mut oldest) = (journal.horizon()?, Ok(0));
         if removed > 0 {
             journal.blocks(removed + 1, &mut |stored| {
@@ -47,18 +45,30 @@ impl Upkeep {
                 false
             })?;
         }
-        let oldest = oldest?;
+        Ok(Self(removed, oldest?))
+    }
+}
+
+impl Upkeep {
+    pub(super) fn of(
+        Horizon(removed, oldest): Horizon,
+        head: Revision,
+        Retention([minutes, hours, _]): Retention,
+        prunes_tree: bool,
+        version: Version,
+        now: LogTime,
+    ) -> Self {
         let before =
             |age, period: Period| oldest.min(now.saturating_sub(age)) / period.length() * period.length();
-        Ok(Self {
+        Self {
             removed,
-            head: journal.head(),
+            head,
             now,
             hours_before: before(minutes, Period::Hour),
             days_before: before(hours.max(minutes), Period::Day),
             prunes_tree,
             aggregates_costs: version >= AGGREGATES_SINCE,
-        })
+        }
     }
 }
 

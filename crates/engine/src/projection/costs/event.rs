@@ -67,6 +67,10 @@ pub(super) struct Itemization {
 }
 
 impl CostEvent {
+    pub(super) fn moves_cost(&self) -> bool {
+        let Itemization { items, payments, refund, .. } = &self.itemization;
+        !(self.cost.charges.is_empty() && items.is_empty() && payments.is_empty() && refund.is_none())
+    }
     pub(super) fn labels(&self) -> &Labels {
         let of_spend = self.consumed.as_ref().or(self.refunded.as_ref()).map(|it| &it.labels);
         self.reserved.as_ref().map(|it| &it.labels).or(of_spend).unwrap_or(&self.cost.labels)

@@ -27,15 +27,11 @@ impl Figures {
         Ok(Self { cost: number(cost)?, quantity: or_zero(quantity)?, credits_paid: or_zero(credits_paid)? })
     }
 
-    /// Cost, quantity and credits.
-    fn texts(&self) -> [String; 3] {
-        let or_empty = |sum: Sum| if sum.is_zero() { String::new() } else { sum.to_string() };
-        [self.cost.to_string(), or_empty(self.quantity), or_empty(self.credits_paid)]
-    }
-
     /// As the fields of a `CostSum`.
     pub(super) fn write(&self, sum: &mut Writer<'_>) {
-        [5, 7, 8].into_iter().zip(self.texts()).for_each(|(field, text)| sum.text(field, &text));
+        sum.sum(5, self.cost);
+        sum.nonzero_sum(7, self.quantity);
+        sum.nonzero_sum(8, self.credits_paid);
     }
 
     /// Leaves the scope and the tags of the sum.
@@ -47,7 +43,16 @@ impl Figures {
 
     /// As a value of the index.
     pub(super) fn encode(&self) -> String {
-        self.texts().join(" ").trim_end().to_owned()
+        let mut text = String::with_capacity(32);
+        self.cost.with_text(|cost| text.push_str(cost));
+        for sum in [self.quantity, self.credits_paid] {
+            text.push(' ');
+            if !sum.is_zero() {
+                sum.with_text(|sum| text.push_str(sum));
+            }
+        }
+        text.truncate(text.trim_end().len());
+        text
     }
 
     pub(super) fn decode(value: &[u8]) -> Result<Self, Corrupt> {

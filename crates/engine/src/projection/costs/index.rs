@@ -9,12 +9,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use prost::Message as _;
-use quorate_codec::{Corrupt, local};
+use quorate_codec::local;
 use quorate_ledger::LogTime;
 use quorate_proto::storage::v1::{CostAggregates, CostSum, CostSums, UpkeepCursor};
 
 use super::aggregate::Sketches;
 use super::moves::Moves;
+use super::record::{self, decode, join, prefix, skip_scan, split, subtree};
 use super::slot::{Level, Slot};
 use super::{CURSOR, Figures, INDEX, MINUTE, MOVES, SUMS, WHAT, key, number_in};
 use crate::projection::ProjectionError;
@@ -28,88 +29,9 @@ const ROLL_UP_MS: LogTime = 6 * 60 * MINUTE;
 const MOST_BEHIND: u64 = 12 * 60;
 const MOST_AHEAD: u64 = 14 * 60;
 
-/// `end` is 0 for the scope itself, 1 for its children, and 2 for the end of both.
-fn prefix(path: &str, end: u8) -> Vec<u8> {
-    let mut key = Vec::with_capacity(path.len() + 64);
-    key.push(INDEX);
-    key.extend(path.bytes().map(|byte| if byte == b'/' { 1 } else { byte }));
-    key.push(end);
-    key
-}
-
-pub(super) fn subtree(path: &str) -> Range<Vec<u8>> {
-    prefix(path, 0)..prefix(path, 2)
-}
-
-fn malformed() -> Corrupt {
-    Corrupt::new(WHAT, "an indexed sum is malformed")
-}
-
-/// A key up to the end of its path, its slot, and its tags.
-fn split(key: &[u8]) -> Result<(&[u8], Slot, &[u8]), Corrupt> {
-    let (path, rest) = key.split_at(key.iter().position(|byte| *byte == 0).ok_or_else(malformed)?);
-    Slot::decode(&rest[1..]).map(|(slot, tags)| (path, slot, tags)).ok_or_else(malformed)
-}
-
-fn join(path: &[u8], slot: Slot, tags: &[u8]) -> Vec<u8> {
-    let mut key = Vec::with_capacity(path.len() + 18 + tags.len());
-    key.extend_from_slice(path);
-    key.push(0);
-    slot.encode(&mut key);
-    key.extend_from_slice(tags);
-    key
-}
-
-/// The slot of a record, and its sum without figures.
-pub(super) fn decode(key: &[u8]) -> Result<(Slot, CostSum), Corrupt> {
-    let (path, slot, tags) = split(key)?;
-    let decoded = || {
-        let scope = str::from_utf8(path.get(1..)?).ok()?.replace('\u{1}', "/");
-        Some((slot, CostSum { scope, ..CostSum::decode(tags).ok()? }))
-    };
-    decoded().ok_or_else(malformed)
-}
-
 /// Whether the aggregates count the sum of a minute under a key.
 pub(super) fn is_aggregated(aggregates: &CostAggregates, key: &[u8], minute: u64) -> bool {
     minute < aggregates.watermark || minute < aggregates.next_watermark && key < &aggregates.sweep_key[..]
-}
-
-/// Visits some slots of each scope, and seeks past the others. `wanted` gives the first wanted slot from one on.
-/// Returns the key at which its budget of records ran out, or else an empty one.
-pub(super) fn skip_scan(
-    views: &Views<'_>,
-    keys: &Range<Vec<u8>>,
-    wanted: impl Fn(Slot) -> Option<Slot>,
-    mut budget: usize,
-    mut visit: impl FnMut(&[u8], Figures) -> Result<(), Corrupt>,
-) -> Result<Vec<u8>, ProjectionError> {
-    /// Stepping over so many records costs about as much as a seek.
-    const STEPS: usize = 16;
-    let (mut target, mut seeks, mut rest) = (keys.start.clone(), true, Vec::new());
-    while std::mem::take(&mut seeks) {
-        let mut steps = 0;
-        views.try_scan(&target.clone(), &keys.end, |key, value| {
-            if key < target.as_slice() {
-                steps += 1;
-                seeks = steps == STEPS;
-                return Ok(!seeks);
-            }
-            if budget == 0 {
-                rest = key.to_vec();
-                return Ok(false);
-            }
-            (steps, budget) = (0, budget - 1);
-            let (path, slot, _) = split(key)?;
-            match wanted(slot) {
-                Some(next) if next == slot => visit(key, Figures::decode(value)?)?,
-                Some(next) => target = join(path, next, &[]),
-                None => target = [path, &[1]].concat(),
-            }
-            Ok(true)
-        })?;
-    }
-    Ok(rest)
 }
 
 /// The minutes of the bucket with a minute. No bucket spans the start of a month in any time zone.
@@ -251,7 +173,7 @@ impl<'a, 'b> Indexer<'a, 'b> {
         let (keys, first) = (aggregates.sweep_key.clone()..vec![INDEX + 1], Slot::at(aggregates.watermark));
         let wanted = |slot: Slot| (slot.level == Level::Minute).then(|| slot.max(first));
         let mut quarters = BTreeMap::<_, Figures>::new();
-        aggregates.sweep_key = skip_scan(self.views, &keys, wanted, 2 * STEP, |key, figures| {
+        aggregates.sweep_key = skip_scan(self.views, &keys, wanted, 2 * STEP, |_, key, figures| {
             let (path, Slot { minute, .. }, tags) = split(key)?;
             note_minute(aggregates, minute);
             if minute < aggregates.next_watermark {
@@ -302,9 +224,11 @@ impl<'a, 'b> Indexer<'a, 'b> {
         let Some((source, revision)) = next.sources(0).zip(next.revisions()).next() else { return Ok(false) };
         let (page, is_done) = self.drain(&subtree(source))?;
         for (key, value) in &page.records {
-            let (slot, sum) = decode(key)?;
-            if let Some(path) = next.heir(sum.scope.clone(), 0) {
-                self.add(&path, slot, sum, Figures::decode(value)?);
+            for (key, figures) in record::sums(key, value)? {
+                let (slot, sum) = decode(&key)?;
+                if let Some(path) = next.heir(sum.scope.clone(), 0) {
+                    self.add(&path, slot, sum, figures);
+                }
             }
         }
         if is_done {
@@ -317,6 +241,7 @@ impl<'a, 'b> Indexer<'a, 'b> {
         let mut moves = Moves::default();
         self.views.try_scan(&[MOVES], &[MOVES + 1], |key, value| moves.add(key, value).map(|()| true))?;
         let (page, is_done) = self.drain(&(vec![SUMS]..vec![SUMS + 1]))?;
+        let mut recent = Vec::new();
         for (key, value) in &page.records {
             for mut sum in local::message::<CostSums>(WHAT, value)?.sums {
                 let figures = Figures::take(&mut sum)?;
@@ -325,14 +250,32 @@ impl<'a, 'b> Indexer<'a, 'b> {
                     if self.is_late(minute, quarter) {
                         self.aggregate(&path, minute, sum.clone(), figures)?;
                     }
-                    self.add(&path, Slot::at(minute), sum, figures);
+                    if self.cursor.aggregates.as_ref().is_some_and(|it| minute >= it.watermark) {
+                        recent.extend(self.rolled_up(&path, Slot::at(minute), sum).zip(Some(figures)));
+                    } else {
+                        self.add(&path, Slot::at(minute), sum, figures);
+                    }
                 }
             }
         }
+        self.append(recent);
         if is_done {
             moves.revisions().for_each(|revision| self.batch.delete(&key(MOVES, &[revision])));
         }
         Ok(!page.records.is_empty())
+    }
+
+    /// Packs the sums of each scope and minute. A lone sum is merged, since it is likely to recur.
+    fn append(&mut self, mut sums: Vec<(Vec<u8>, Figures)>) {
+        let Some(aggregates) = self.cursor.aggregates.as_mut().filter(|_| !sums.is_empty()) else { return };
+        aggregates.merges += 1;
+        sums.sort_by(|one, other| one.0.cmp(&other.0));
+        for group in sums.chunk_by(|one, next| next.0.starts_with(record::head(&one.0))) {
+            match group {
+                [(key, figures)] => *self.added.entry(key.clone()).or_default() += *figures,
+                _ => record::put_pack(self.batch, aggregates.merges, group),
+            }
+        }
     }
 
     fn roll_up(&mut self, upkeep: &Upkeep) -> Result<(), ProjectionError> {
@@ -348,10 +291,18 @@ impl<'a, 'b> Indexer<'a, 'b> {
         }
         let page = Page::read(self.views, &self.cursor.next_key, &[INDEX + 1])?;
         for (key, value) in &page.records {
-            let (slot, sum) = decode(key)?;
-            if self.rolled_up(&sum.scope, slot, sum.clone()).as_ref() != Some(key) {
-                self.batch.delete(key);
-                self.add(&sum.scope.clone(), slot, sum, Figures::decode(value)?);
+            let (_, Slot { level, minute, .. }, _) = split(key)?;
+            if level == Level::Minute && bucket(&self.cursor, minute) == level.period(minute) {
+                continue;
+            }
+            for (position, (alone, figures)) in record::sums(key, value)?.into_iter().enumerate() {
+                let (slot, sum) = decode(&alone)?;
+                if self.rolled_up(&sum.scope, slot, sum.clone()).as_ref() != Some(key) {
+                    if position == 0 {
+                        self.batch.delete(key);
+                    }
+                    self.add(&sum.scope.clone(), slot, sum, figures);
+                }
             }
         }
         self.cursor.next_key = page.next;

@@ -36,7 +36,7 @@ pub(super) struct Account<'a> {
     scope_id: u32,
     resource_id: u32,
     scope: &'a str,
-    used_change: Decimal,
+    pub used_change: Decimal,
 }
 
 impl<'a> Account<'a> {

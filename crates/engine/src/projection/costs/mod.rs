@@ -6,6 +6,7 @@
 //! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
 //! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
 //! | 3; path, with 1 for `/`; 0; a [`Slot`](slot::Slot); `CostSum` without scope and figures | cost, quantity and credits, as text |
+//! | 3; path; 0; a minute's slot; 0; a number, 8 bytes | `CostPack`, from cluster version 15 |
 //! | 4 | `UpkeepCursor` of `index` |
 //! | 5; tree; 0; label | the cardinality sketch of `aggregate` |
 //!
@@ -20,6 +21,7 @@ mod figures;
 mod index;
 mod lines;
 mod moves;
+mod record;
 mod report;
 mod slot;
 
@@ -166,6 +168,9 @@ impl Costs {
         {
             self.labels.insert(reserved.hold_id, reserved.labels.clone());
             self.changed_holds.insert(reserved.hold_id);
+        }
+        if !message.moves_cost() && accounts.iter().all(|account| account.used_change.is_zero()) {
+            return Ok(());
         }
         let told = message.labels();
         let labels = hold.filter(|_| told.is_empty()).and_then(|hold| self.labels.get(&hold)).unwrap_or(told);

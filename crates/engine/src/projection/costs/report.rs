@@ -13,7 +13,7 @@ use rust_decimal::Decimal;
 use super::aggregate::{BASE, CONSUMER, family_for};
 use super::moves::Moves;
 use super::slot::{Level, Slot, cover};
-use super::{ABOUT, CURSOR, Figures, MINUTE, MOVES, SUMS, WHAT, index, key, number_in};
+use super::{ABOUT, CURSOR, Figures, MINUTE, MOVES, SUMS, WHAT, index, key, number_in, record};
 use crate::projection::ProjectionError;
 use crate::projection::views::Views;
 
@@ -182,7 +182,7 @@ impl<'a> Report<'a> {
         })?;
         // A move that the index has not applied yet may lead into the subtree.
         let mut ranges: Vec<_> =
-            moves.sources(cursor.revision).chain([self.scope]).map(index::subtree).collect();
+            moves.sources(cursor.revision).chain([self.scope]).map(record::subtree).collect();
         ranges.sort_by(|one, other| one.start.cmp(&other.start));
         ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
 
@@ -199,8 +199,8 @@ impl<'a> Report<'a> {
                 pending.chain(planned.range(slot..).next().copied()).min()
             };
             for keys in &ranges {
-                index::skip_scan(&views, keys, wanted, usize::MAX, |key, figures| {
-                    let (slot, sum) = index::decode(key)?;
+                record::skip_scan(&views, keys, wanted, usize::MAX, |key, sum, figures| {
+                    let (slot, sum) = record::decode(sum)?;
                     if slot.level == Level::Minute && !index::is_aggregated(&aggregates, key, slot.minute) {
                         if minutes.contains(&slot.minute) {
                             add(&alone(slot.minute), sum, figures, cursor.revision)?;
