@@ -152,9 +152,10 @@ fn begin(request: &Request) -> (Vec<u8>, Range<usize>) {
 
 /// The field of a request with its command. Its digest is the fingerprint.
 fn write_command(bytes: &mut Vec<u8>, command: &Command) {
-    match command {
+    match command.unkeyed() {
         Command::Reserve(reserve) if reserve.job.is_none() => {
-            Writer(bytes).message(ONE, |bytes| command::write_plain_reserve(bytes, reserve));
+            let key = if let Command::Keyed(keyed) = command { keyed.key().as_str() } else { "" };
+            Writer(bytes).message(ONE, |bytes| command::write_plain_reserve(bytes, reserve, key));
         }
         _ => Writer(bytes).fields(&with_command(command::encode_logged(command))),
     }
@@ -313,7 +314,7 @@ impl<'a> Reader<'a> {
 }
 
 /// About so many bytes a request has…
-const USUAL: usize = 192;
+const USUAL: usize = 256;
 
 /// … and most have at least so many.
 const LEAST: usize = 64;

@@ -385,6 +385,18 @@ impl Writer<'_> {
         }
     }
 
+    /// A sum as text.
+    pub fn sum(&mut self, field: u32, sum: Sum) {
+        sum.with_text(|text| self.text(field, text));
+    }
+
+    /// The same, unless it is zero.
+    pub fn nonzero_sum(&mut self, field: u32, sum: Sum) {
+        if !sum.is_zero() {
+            self.sum(field, sum);
+        }
+    }
+
     /// A change as text, unless it is none.
     #[inline(always)]
     pub(super) fn change(&mut self, field: u32, change: Decimal) {

@@ -3,10 +3,10 @@
 use quorate_ledger::command::{ByHoldKey, Keyed};
 pub use quorate_ledger::retry::MAX_KEY_BYTES;
 use quorate_ledger::retry::{Key, KeyHash};
-use quorate_ledger::{Command, Malformed, Path};
+use quorate_ledger::{Command, Fingerprint, Malformed, Path};
 use quorate_proto::v1;
 
-use super::batch::fingerprint_of;
+use super::batch::{fingerprint, fingerprint_of};
 use super::command;
 use super::command::{Logged, Message};
 use super::sha256::sha256;
@@ -82,21 +82,29 @@ impl Keys {
             return Err(Malformed::new("key", "cannot be given to this command"));
         }
         let (key, from_now_ms) = (key("key", &self.key)?, self.from_now_ms);
-        let mut meant = command::encode_logged(&command);
-        if let Logged::One(v1::BatchCommand { command: Some(message), .. }) = &mut meant {
-            // A repeat may have read a later revision.
-            if let Some(condition) = command::condition_mut(message) {
-                *condition = None;
-            }
-            for ((_, time, from_now), ms) in
-                times(message).into_iter().zip(from_now_ms).filter(|(_, ms)| *ms > 0)
-            {
-                (*time, *from_now) = (0, ms);
-            }
-        }
-        let fingerprint = *fingerprint_of(meant).first_chunk().expect("a fingerprint is longer");
+        let fingerprint =
+            *fingerprint_as_meant(&command, from_now_ms).first_chunk().expect("a fingerprint is longer");
         Ok(Command::Keyed(Box::new(Keyed { key, fingerprint, from_now_ms, command })))
     }
+}
+
+/// Without the parts in which a repeat may differ.
+fn fingerprint_as_meant(command: &Command, from_now_ms: [u64; 2]) -> Fingerprint {
+    if matches!(command, Command::Reserve(reserve) if reserve.job.is_none()) {
+        return fingerprint(command);
+    }
+    let mut meant = command::encode_logged(command);
+    if let Logged::One(v1::BatchCommand { command: Some(message), .. }) = &mut meant {
+        // A repeat may have read a later revision.
+        if let Some(condition) = command::condition_mut(message) {
+            *condition = None;
+        }
+        for ((_, time, from_now), ms) in times(message).into_iter().zip(from_now_ms).filter(|(_, ms)| *ms > 0)
+        {
+            (*time, *from_now) = (0, ms);
+        }
+    }
+    fingerprint_of(meant)
 }
 
 /// Each time in a command, with its name and the field that says how far from now it was meant.

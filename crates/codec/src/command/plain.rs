@@ -23,7 +23,7 @@ const WHAT: &str = "a reservation";
 pub(super) const RESERVE: u32 = 16;
 
 /// The fields of the `BatchCommand` with a reservation, canonical.
-pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
+pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve, key: &str) {
     bytes.message(RESERVE, |message| {
         for Line { scope, resource, amount, minimum, if_sequence } in reserve.lines() {
             message.message(2, |message| {
@@ -44,6 +44,7 @@ pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve) {
             message.chosen(5, ttl);
         }
         write_tags(message, 6, reserve.tags.as_deref());
+        message.text(15, key);
         message.number(16, reserve.flags.lasting);
         message.number(17, reserve.flags.defer_cost);
         message.number(18, reserve.flags.lease);
@@ -70,7 +71,7 @@ pub(crate) fn read_plain_reserve(command: &[u8], resource: &mut Option<Name>) ->
 pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) -> Option<Command> {
     let (mut first, mut more) = (None, Vec::new());
     let (mut mode, mut commit, mut ttl_ms) = (Mode::Strict, false, None);
-    let (mut job, mut consumer) = ("", "");
+    let (mut job, mut consumer, mut key) = ("", "", "");
     let mut labels = SmallVec::<[_; 4]>::new();
     let mut fields = Fields::new(WHAT, message);
     while let Some(field) = fields.next().ok()? {
@@ -83,6 +84,7 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
             6 => job = fields.text().ok()?,
             7 => consumer = fields.text().ok()?,
             8 if labels.len() < MAX_LABELS => labels.push(label(fields.bytes().ok()?)?),
+            15 => key = fields.text().ok()?,
             _ => return None,
         }
     }
@@ -95,7 +97,8 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
         only if more.is_empty() => Arc::new([only]),
         first => std::iter::once(first).chain(more).collect(),
     };
-    Reserve::with(lines, mode, commit, ttl_ms, tags).ok().map(Command::Reserve)
+    let reserve = Command::Reserve(Reserve::with(lines, mode, commit, ttl_ms, tags).ok()?);
+    if key.is_empty() { Some(reserve) } else { crate::idempotency::keyed(key, reserve).ok() }
 }
 
 fn label(entry: &[u8]) -> Option<(&str, &str)> {
@@ -189,6 +192,7 @@ mod tests {
                 consumer: "anna".into(),
                 ..Default::default()
             },
+            v1::ReserveRequest { key: "call-1".into(), ..with_labels(1, 3) },
             with_labels(MAX_LABELS, 3),
             // The longest key and value, whose lengths are varints of two bytes.
             with_labels(1, MAX_BYTES),
@@ -209,9 +213,10 @@ mod tests {
     }
 
     fn written(command: &Command) -> Option<Vec<u8>> {
-        let Command::Reserve(reserve) = command else { return None };
+        let Command::Reserve(reserve) = command.unkeyed() else { return None };
+        let key = if let Command::Keyed(keyed) = command { keyed.key().as_str() } else { "" };
         let mut bytes = Vec::new();
-        write_plain_reserve(&mut Writer(&mut bytes), reserve);
+        write_plain_reserve(&mut Writer(&mut bytes), reserve, key);
         Some(bytes)
     }
 

@@ -86,7 +86,7 @@ impl Reader {
 /// Whether a reservation is canonical for certain. Any other is left to the message, which the service normalises.
 #[inline]
 fn is_ascii(command: &Command) -> bool {
-    let Command::Reserve(reserve) = command else { return false };
+    let Command::Reserve(reserve) = command.unkeyed() else { return false };
     let mut tags = reserve.tags.iter().flat_map(|tags| [&tags.job, &tags.consumer]).flatten();
     reserve.lines().iter().all(|line| {
         (line.scope.is_basic() || line.scope.as_str().is_ascii()) && line.resource.as_str().is_ascii()

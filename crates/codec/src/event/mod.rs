@@ -14,6 +14,7 @@
 //! | `filter`, `names` | which events a reader wants; what an event names |
 
 pub mod abridged;
+mod annotations;
 mod entry;
 pub mod filter;
 mod hold;

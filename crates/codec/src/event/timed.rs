@@ -40,7 +40,7 @@ pub(super) fn has_no_annotations(body: &Body) -> bool {
 }
 
 /// The queue data is encoded in `Reserved`.
-fn is_only_scheduled(itemization: &Itemization) -> bool {
+pub(super) fn is_only_scheduled(itemization: &Itemization) -> bool {
     let scheduled = itemization.scheduled.clone();
     scheduled.is_some() && *itemization == Itemization { scheduled, ..Itemization::default() }
 }

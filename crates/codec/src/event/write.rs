@@ -163,9 +163,7 @@ pub(super) fn write_trailer(bytes: &mut Writer<'_>, event: &Event) {
         bytes.text(KEY, cause.key.as_str());
         bytes.bytes(KEY + 1, &cause.key_fingerprint);
     }
-    if let Body::Annotated(_) = event.body {
-        bytes.fields(&super::timed::encode_annotations(&event.body));
-    }
+    super::annotations::write(bytes, &event.body);
 }
 
 /// The parts of a signed actor after the actor itself.

@@ -65,8 +65,11 @@ impl Sum {
         let (mut digits, mut scale) = (i128::try_from(self.0).ok()?, SCALE);
         for zeros in [19, 9] {
             let power = POWERS[zeros as usize];
-            if digits.trailing_zeros() >= zeros && digits % power == 0 {
-                (digits, scale) = (digits / power, scale - zeros);
+            if digits.trailing_zeros() >= zeros
+                && let quotient = digits / power
+                && quotient.wrapping_mul(power) == digits
+            {
+                (digits, scale) = (quotient, scale - zeros);
             }
         }
         Some((digits, scale))
@@ -86,6 +89,16 @@ impl Sum {
         let sum =
             Self(whole.wrapping_mul(POWERS[SCALE as usize].into())) + Self::of(fraction.parse().ok()?, scale);
         Some(if digits.len() < text.len() { -sum } else { sum })
+    }
+
+    /// Lends its text, mostly without an allocation.
+    pub fn with_text<T>(self, read: impl FnOnce(&str) -> T) -> T {
+        if let Some((digits, scale)) = self.digits() {
+            return read(Digits::new(digits, scale).as_str());
+        }
+        let (sign, digits, one) = (if self.0 < 0 { "-" } else { "" }, self.0.abs(), 10i128.pow(SCALE));
+        let text = format!("{sign}{}.{:02$}", digits / one, (digits % one).as_i128(), SCALE as usize);
+        read(text.trim_end_matches('0').trim_end_matches('.'))
     }
 
     pub fn is_zero(self) -> bool {
@@ -190,12 +203,7 @@ impl fmt::Debug for Sum {
 
 impl fmt::Display for Sum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some((digits, scale)) = self.digits() {
-            return f.write_str(Digits::new(digits, scale).as_str());
-        }
-        let (sign, digits, one) = (if self.0 < 0 { "-" } else { "" }, self.0.abs(), 10i128.pow(SCALE));
-        let text = format!("{sign}{}.{:02$}", digits / one, (digits % one).as_i128(), SCALE as usize);
-        f.write_str(text.trim_end_matches('0').trim_end_matches('.'))
+        self.with_text(|text| f.write_str(text))
     }
 }
 

@@ -20,6 +20,10 @@ pub fn unprintable_class(c: char) -> Option<&'static str> {
 
 /// Refuses the first unprintable character; the error reads after the name of a field.
 pub fn check_printable(text: &str) -> Result<(), String> {
+    // Without an early exit, this is vectorized.
+    if text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~')) {
+        return Ok(());
+    }
     match text.chars().find_map(|c| Some((c, unprintable_class(c)?))) {
         Some((c, class)) => {
             Err(format!("has the {class} character {c:?}; only printable characters are allowed"))

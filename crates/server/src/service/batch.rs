@@ -489,7 +489,7 @@ impl Each {
         let mut asking = single::Asking::default();
         let (tag, holders, request) = match sent {
             Sent::Plain { tag, request } => {
-                if let quorate_ledger::Command::Reserve(reserve) = &request.request.command
+                if let quorate_ledger::Command::Reserve(reserve) = request.request.command.unkeyed()
                     && let Some(tags) = &reserve.tags
                 {
                     asking.labels = tags.labels.clone();

@@ -62,7 +62,12 @@ impl Operation {
         let is_short = self.is_sheddable()
             || matches!(
                 self,
-                Self::Multiplex | Self::CheckAllocation | Self::GetQuota | Self::GetHold | Self::ListMembers
+                Self::Multiplex
+                    | Self::Consume
+                    | Self::CheckAllocation
+                    | Self::GetQuota
+                    | Self::GetHold
+                    | Self::ListMembers
             );
         if is_short { Either::Left(call) } else { Either::Right(Aside(call)) }
     }
