@@ -137,6 +137,7 @@ mod increases;
 mod journal;
 mod label_caps;
 mod much;
+mod packed;
 mod parse;
 mod parse_access;
 mod parse_automation;

@@ -1,0 +1,92 @@
+//! The size and the format of a gateway user's lots and open month.
+
+use quorate_ledger::State;
+use quorate_ledger::money::{BookRow, OpenMonth, PackedLots};
+use quorate_ledger::state::Row;
+use quorate_ledger::value::version::NEWEST;
+
+use super::driver::Ledger;
+
+/// Each user has called each model.
+fn gateway(users: usize, models: usize) -> Ledger {
+    let mut ledger = Ledger::at(NEWEST);
+    ledger.grant("quota acme api_calls unlimited");
+    ledger.grant("invoice enable acme each_child");
+    for model in 0..models {
+        ledger.grant(&format!("price api_calls 0.00{model}5 label.model=m{model}"));
+    }
+    for user in 0..users {
+        ledger.grant(&format!("scope acme/{user}"));
+        ledger.grant(&format!("quota acme/{user} cost_usd 300 period=month caps=200/day"));
+        for model in 0..models {
+            ledger.grant(&format!("consume acme/{user}@api_calls=1234 label.model=m{model}"));
+        }
+    }
+    ledger
+}
+
+/// With an allowance, a credit, a debt and a refund.
+fn varied_rows() -> Vec<BookRow> {
+    let mut ledger = gateway(1, 2);
+    for line in [
+        "quota acme/0 cost_usd 3 period=month",
+        "credit acme/0 cost_usd gift 1",
+        "consume acme/0@api_calls=2000 label.model=m1 force",
+        "refund acme/0@api_calls=4 label.model=m0",
+    ] {
+        ledger.grant(line);
+    }
+    ledger.state.rows().filter_map(|row| if let Row::Book(it) = row { Some(*it) } else { None }).collect()
+}
+
+fn packed(row: &BookRow) -> Option<&[u8]> {
+    match row {
+        BookRow::Lots(_, lots) => Some(lots.as_bytes()),
+        BookRow::Month(_, month) => Some(month.lines()),
+        _ => None,
+    }
+}
+
+#[test]
+fn a_user_of_twenty_models_takes_little_memory() {
+    let [few, many] = [10, 60].map(|users| {
+        let ledger = gateway(users, 20);
+        let rows = ledger.state.rows().filter(|row| !matches!(row, Row::Request(..)));
+        let (rows, mut loaded): (Vec<_>, _) = (rows.collect(), None);
+        allocation_counter::measure(|| loaded = State::from_rows(rows.clone()).ok()).bytes_current
+    });
+    assert!((1_000..3_500).contains(&((many - few) / 50)), "{few} and {many} bytes");
+}
+
+#[test]
+fn the_quotas_of_one_tier_share_their_terms() {
+    let state = gateway(2, 0).state;
+    let quotas = state.rows().filter_map(|row| if let Row::Account(_, it) = row { it.quota } else { None });
+    let quotas: Vec<_> = quotas.filter(|quota| quota.policy.has_terms()).collect();
+    assert!(std::ptr::eq(quotas[0].policy.terms(), quotas[1].policy.terms()));
+}
+
+#[test]
+fn the_format_is_stable() {
+    let rows = varied_rows();
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    let lines: Vec<_> = rows.iter().filter_map(packed).map(hex).collect();
+    assert_eq!(lines, std::fs::read_to_string("tests/ledger/packed.hex").unwrap().lines().collect::<Vec<_>>());
+}
+
+#[test]
+fn cut_bytes_are_refused_and_damaged_ones_cause_no_panic() {
+    for row in varied_rows() {
+        let Some(bytes) = packed(&row) else { continue };
+        let parses = |bytes: &[u8]| match &row {
+            BookRow::Lots(place, _) => PackedLots::parse(*place, bytes).is_some(),
+            BookRow::Month(_, it) => OpenMonth::parse(it.window, it.credits, bytes).is_some(),
+            _ => unreachable!(),
+        };
+        assert!(parses(bytes));
+        for at in 0..bytes.len() {
+            assert!(!parses(&bytes[..at]), "cut at {at}");
+            (0..=255).for_each(|byte| _ = parses(&[&bytes[..at], &[byte], &bytes[at + 1..]].concat()));
+        }
+    }
+}
