@@ -171,7 +171,8 @@ impl CreateBookingArgs {
             ..Default::default()
         };
         let response = context.send(message, Client::create_booking).await?;
-        if from.is_some() {
+        // A note tells of a start that borrowers have delayed.
+        if from.is_some() && !response.notes.iter().any(|note| note.starts_with("borrowers")) {
             what = format!("{what} from {}", context.time_text(from, start_ms, response.replayed));
         }
         let until = context.time_text(Some(until), end_ms, response.replayed);

@@ -134,7 +134,7 @@ fn opening(cx: Context<'_>, demand: &Demand, window: Window) -> Result<LogTime, 
     if !state.has(rules::FAIR_SHARING) || demand.iter().all(|(line, _)| ready(*line) <= window.start) {
         return Ok(window.start);
     }
-    let openings = forecast::openings(cx, state.root_of(demand[0].0.0));
+    let openings = forecast::openings_during(cx, state.root_of(demand[0].0.0), window);
     let loads = Forecast::new(&state.loads(View::Claimed), &openings).with(demand, 1);
     let is_borrowed = |place| {
         forecast::is_lent(state, place)

@@ -53,7 +53,8 @@ fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<No
             .places_up(place)
             .find(|it| state.enforced_ceiling(*it, cx.now).is_some_and(|most| loads.at(*it) > most))?;
         let (name, ready) = (&state.resource(line.resource).name, time_text(ready));
-        let text = format!("borrowers get their notice first, so the {name} are free from {ready}");
+        let text =
+            format!("borrowers get their notice first, so the booking has its {name} only from {ready}");
         Some(Note { scope: Some(state.scope(line.scope).path.clone()), text })
     })
 }

@@ -34,7 +34,7 @@ pub struct RecordedCharge {
     pub tags: Arc<Tags>,
 }
 
-/// The source of an amount.
+/// The source of an amount. Packed tables store the position of a variant.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Default, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]

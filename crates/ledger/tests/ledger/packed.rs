@@ -71,7 +71,10 @@ fn the_format_is_stable() {
     let rows = varied_rows();
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     let lines: Vec<_> = rows.iter().filter_map(packed).map(hex).collect();
-    assert_eq!(lines, std::fs::read_to_string("tests/ledger/packed.hex").unwrap().lines().collect::<Vec<_>>());
+    assert_eq!(
+        lines,
+        std::fs::read_to_string("tests/ledger/packed.hex").unwrap().lines().collect::<Vec<_>>()
+    );
 }
 
 #[test]

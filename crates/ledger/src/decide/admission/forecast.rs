@@ -8,6 +8,7 @@ use super::firm;
 use crate::decide::Context;
 use crate::hold::BookingId;
 use crate::pool::{BookedWindow, Demand, Loads, View};
+use crate::value::Window;
 use crate::{HoldId, LogTime, Place, ScopeId, State};
 
 /// Later openings count as part of the last.
@@ -90,6 +91,23 @@ pub(crate) fn openings_for(
     made_before: BookingId,
     notice_ms: u64,
 ) -> Vec<Opening> {
+    openings_in(cx, root, made_before, notice_ms, None)
+}
+
+/// At the start of a new window, and at the openings within it.
+pub(crate) fn openings_during(cx: Context<'_>, root: ScopeId, window: Window) -> Vec<Opening> {
+    let mut openings = openings_in(cx, root, BookingId::MAX, 0, Some(window));
+    openings.iter_mut().for_each(|opening| opening.end_notices(cx.state, root));
+    openings
+}
+
+fn openings_in(
+    cx: Context<'_>,
+    root: ScopeId,
+    made_before: BookingId,
+    notice_ms: u64,
+    during: Option<Window>,
+) -> Vec<Opening> {
     let state = cx.state;
     let (pools, mut due) = (state.bookings.booked_pools(&state.tree, root), Vec::new());
     for &pool in &pools {
@@ -98,7 +116,11 @@ pub(crate) fn openings_for(
         due.extend(close.map(|window| (window, pool)));
     }
     let earlier = due.iter().filter(|(window, _)| window.1 < made_before);
-    let times: BTreeSet<_> = earlier.flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
+    let mut times: BTreeSet<_> = earlier.flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
+    if let Some(Window { start, end }) = during {
+        times.retain(|time| (start..end).contains(time));
+        times.insert(start);
+    }
     let opening = |(number, at): (usize, LogTime)| {
         let open = due.iter().filter(|(it, _)| at < it.2 && (it.0 <= at || number == MAX_OPENINGS));
         let lines = |&(window, pool): &(_, Place)| {

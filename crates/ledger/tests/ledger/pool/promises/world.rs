@@ -54,7 +54,7 @@ pub struct World {
     scopes: Vec<String>,
     streams: Vec<Stream>,
     tasks: BTreeMap<HoldId, Task>,
-    /// Each with its line, and the time from which a draw must pass.
+    /// Each with its line.
     bookings: BTreeMap<u64, String>,
     booking_percent: u32,
     trick_percent: u32,
