@@ -112,7 +112,9 @@ export class Coalescer {
       waiting.clear();
     };
     const fail = (code: Code, message: string) => settleRest((call) => call.settle(statusOf(code, message)));
+    let hasStarted = false;
     stream.on("data", (bytes: Uint8Array) => {
+      hasStarted = true;
       try {
         for (const { tag, code, response, message, details } of fromBinary(MultiplexResponseSchema, bytes).results) {
           waiting.get(tag)?.settle(code ? statusOf(code, message, details) : response);
@@ -124,6 +126,8 @@ export class Coalescer {
     });
     stream.on("error", (status: StatusObject) => {
       if (!REFUSALS.includes(status.code)) return settleRest((call) => call.settle(status));
+      // The outcome of the other calls is unknown.
+      if (hasStarted) return fail(Code.UNAVAILABLE, status.details);
       this.#suspendedUntil = performance.now() + SUSPENSION_MS;
       settleRest((call) => this.#sendAlone(call, metadata));
     });

@@ -160,20 +160,16 @@ impl Coalescer {
         request.set_timeout(deadline.saturating_duration_since(Instant::now()));
         let exchange = async {
             let mut responses = match waiters.unless_abandoned(open(channel, request)).await {
-                // From an older release, a node with a small message limit, or a proxy with a list of methods.
-                Err(status)
-                    if matches!(
-                        status.code(),
-                        Code::Unimplemented | Code::InvalidArgument | Code::PermissionDenied
-                    ) =>
-                {
+                Err(status) if is_refusal(&status) => {
                     self.state().refused_at = Some(Instant::now());
                     waiters.answer_rest(None);
                     return Ok(());
                 }
                 opened => opened?,
             };
-            while let Some(response) = waiters.unless_abandoned(responses.message()).await? {
+            while let Some(response) =
+                waiters.unless_abandoned(responses.message()).await.map_err(|it| interrupted(&it))?
+            {
                 response.results.into_iter().for_each(|result| waiters.answer(result));
             }
             Ok(())
@@ -187,6 +183,16 @@ impl Coalescer {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("nothing panics while it holds the groups")
     }
+}
+
+/// The calls have started, so a refusal by a proxy says nothing of their outcome.
+fn interrupted(status: &Status) -> Status {
+    if is_refusal(status) { Status::unavailable(status.message()) } else { status.clone() }
+}
+
+/// From an older release, a node with a small message limit, or a proxy with a list of methods.
+fn is_refusal(status: &Status) -> bool {
+    matches!(status.code(), Code::Unimplemented | Code::InvalidArgument | Code::PermissionDenied)
 }
 
 async fn gather(first: Member, mut others: mpsc::Receiver<Member>) -> Vec<Member> {

@@ -76,9 +76,11 @@ class _Group:
             timeout_ms = int(min(max((call.deadline - now) * 1000, 1), MAX_TIMEOUT_MS))
             request.calls.add(tag=tag, method=call.method, request=call.request, timeout_ms=timeout_ms)
         timeout = max(call.deadline for call in live.values()) - now
+        has_started = False
         try:
             multiplex: grpc.aio.UnaryStreamMultiCallable[bytes, bytes] = channel.unary_stream(LEDGER + "Multiplex")
             async for response in multiplex(request.SerializeToString(), timeout=timeout, metadata=metadata):
+                has_started = True
                 for result in v1.MultiplexResponse.FromString(response).results:
                     if answered := live.get(result.tag):
                         code = CODES.get(result.code, StatusCode.UNKNOWN)
@@ -87,6 +89,10 @@ class _Group:
                         )
                 self.cancel_if_abandoned()
         except AioRpcError as status:
+            if has_started and status.code() in REFUSALS:
+                # The outcome of the other calls is unknown.
+                self._settle_rest(_status(StatusCode.UNAVAILABLE, status.details() or "", b""))
+                return
             self.is_refused = status.code() in REFUSALS
             self._settle_rest(None if self.is_refused else status)
         except DecodeError as error:
