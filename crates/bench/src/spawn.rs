@@ -147,14 +147,14 @@ impl Cluster {
         Ok(self)
     }
 
-    /// Waits for a second in which no node is busy.
+    /// Waits until no node has been busy for longer than upkeep pauses.
     pub(super) async fn wait_until_idle(&self) -> Result<(), BenchError> {
         let usage = |at| self.pid_of(at).and_then(Usage::of).unwrap_or_default();
         let deadline = Instant::now() + PATIENCE * 5;
         loop {
             let before: Vec<Usage> = (0..self.size()).map(usage).collect();
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            match (0..self.size()).find(|&at| usage(at).since(before[at]).cpu > IDLE_CPU) {
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            match (0..self.size()).find(|&at| usage(at).since(before[at]).cpu > IDLE_CPU * 3) {
                 None => return Ok(()),
                 Some(at) if Instant::now() >= deadline => {
                     return Err(self.failed(at, "does not become idle".to_owned()));

@@ -67,7 +67,7 @@ pub struct BenchArgs {
 enum Mode {
     /// Calls of an LLM gateway: a priced hold, and the commit of its actual use
     Gateway(guide::GatewayArgs),
-    /// Jobs of three teams that share a GPU pool: reserved, queued and released
+    /// Jobs of three teams that share a GPU pool; single jobs queue, and those of a batch may be denied
     Pool(guide::GuideArgs),
     /// One reservation per call, each client waiting for its answer
     Unary,

@@ -98,8 +98,14 @@ fn holds_after_a_restore_are_abridged_as_well() {
 fn keyed_events_are_abridged_only_from_version_15() {
     let mut state = tree();
     let [old, new] = [14, 15].map(|version| {
-        entry(&mut state, vec![Message::UpgradeCluster(v1::UpgradeClusterRequest { version, ..Default::default() })]);
-        let keyed = |number| v1::ReserveRequest { key: format!("{version}-{number}"), ..request(&[("acme/ml/anna", "cents", "1.5")]) };
+        entry(
+            &mut state,
+            vec![Message::UpgradeCluster(v1::UpgradeClusterRequest { version, ..Default::default() })],
+        );
+        let keyed = |number| v1::ReserveRequest {
+            key: format!("{version}-{number}"),
+            ..request(&[("acme/ml/anna", "cents", "1.5")])
+        };
         entry(&mut state, (0..100).map(keyed).map(Message::Reserve).collect()).0
     });
     assert_eq!([old[0], new[0]], [ABRIDGED, WITH_TRAILERS]);

@@ -173,10 +173,14 @@ impl<'a, 'b> Indexer<'a, 'b> {
         let (keys, first) = (aggregates.sweep_key.clone()..vec![INDEX + 1], Slot::at(aggregates.watermark));
         let wanted = |slot: Slot| (slot.level == Level::Minute).then(|| slot.max(first));
         let mut quarters = BTreeMap::<_, Figures>::new();
-        aggregates.sweep_key = skip_scan(self.views, &keys, wanted, 2 * STEP, |_, key, figures| {
+        let mut packs = BTreeMap::<Vec<u8>, Vec<_>>::new();
+        aggregates.sweep_key = skip_scan(self.views, &keys, wanted, 2 * STEP, |stored, key, figures| {
             let (path, Slot { minute, .. }, tags) = split(key)?;
             note_minute(aggregates, minute);
             if minute < aggregates.next_watermark {
+                if stored != key {
+                    packs.entry(stored.to_vec()).or_default().push((key.to_vec(), figures));
+                }
                 *quarters
                     .entry(join(path, Slot::at(Level::Quarter.period(minute).start), tags))
                     .or_default() += figures;
@@ -186,6 +190,7 @@ impl<'a, 'b> Indexer<'a, 'b> {
         if aggregates.sweep_key.is_empty() {
             aggregates.watermark = aggregates.next_watermark;
         }
+        record::compact(self.batch, &Vec::from_iter(packs));
         for (key, figures) in quarters {
             let (slot, sum) = decode(&key)?;
             self.aggregate(&sum.scope.clone(), slot.minute, sum, figures)?;
@@ -273,7 +278,7 @@ impl<'a, 'b> Indexer<'a, 'b> {
         for group in sums.chunk_by(|one, next| next.0.starts_with(record::head(&one.0))) {
             match group {
                 [(key, figures)] => *self.added.entry(key.clone()).or_default() += *figures,
-                _ => record::put_pack(self.batch, aggregates.merges, group),
+                _ => record::put_pack(self.batch, &record::pack_key(&group[0].0, aggregates.merges), group),
             }
         }
     }

@@ -3,6 +3,7 @@
 //! A record has one sum, or is a *pack* of several of one scope and minute. A pack is written without a read, so its
 //! sums may repeat those of other records.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use prost::Message as _;
@@ -73,10 +74,29 @@ pub(super) fn head(key: &[u8]) -> &[u8] {
     &key[..key.len() - split(key).map_or(0, |(.., tags)| tags.len())]
 }
 
-/// Writes sums with one [`head`] under a number that no other pack of it has.
-pub(super) fn put_pack(batch: &mut ViewBatch<'_>, number: u64, sums: &[(Vec<u8>, Figures)]) {
-    let head = head(&sums[0].0);
-    batch.put_fields(&[head, &[PACK], &number.to_be_bytes()].concat(), |pack| {
+/// No other pack with the [`head`] of the sum may have this number.
+pub(super) fn pack_key(sum: &[u8], number: u64) -> Vec<u8> {
+    [head(sum), &[PACK], &number.to_be_bytes()].concat()
+}
+
+/// Its key and its sums.
+type Pack = (Vec<u8>, Vec<(Vec<u8>, Figures)>);
+
+/// Merges the packs of each scope and minute into the first, since a busy scope gets one with every flush.
+pub(super) fn compact(batch: &mut ViewBatch<'_>, ascending: &[Pack]) {
+    for packs in ascending.chunk_by(|one, next| next.0.starts_with(head(&one.0))).filter(|it| it.len() > 1) {
+        let mut merged = BTreeMap::<_, Figures>::new();
+        for (key, figures) in packs.iter().flat_map(|pack| &pack.1) {
+            *merged.entry(key.clone()).or_default() += *figures;
+        }
+        put_pack(batch, &packs[0].0, &Vec::from_iter(merged));
+        packs[1..].iter().for_each(|pack| batch.delete(&pack.0));
+    }
+}
+
+pub(super) fn put_pack(batch: &mut ViewBatch<'_>, key: &[u8], sums: &[(Vec<u8>, Figures)]) {
+    let head = head(key);
+    batch.put_fields(key, |pack| {
         for (key, figures) in sums {
             pack.message(1, |sum| {
                 sum.bytes(1, &key[head.len()..]);

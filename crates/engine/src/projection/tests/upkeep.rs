@@ -250,7 +250,10 @@ fn packs_and_sweeps_change_no_report() {
         let scope = Path::parse("acme").unwrap();
         let report = costs::Report::open(&*source.store, &scope).unwrap();
         for turn in 0..250 {
-            source.now.fetch_add(random.random_range(0..if turn % 40 == 0 { DAY } else { HOUR / 20 }), Ordering::SeqCst);
+            source.now.fetch_add(
+                random.random_range(0..if turn % 40 == 0 { DAY } else { HOUR / 20 }),
+                Ordering::SeqCst,
+            );
             let now = source.now.load(Ordering::SeqCst);
             let models = [(); 3].map(|()| format!("m{}", random.random_range(0..3)));
             let path = [paths[0], "acme/ab"][random.random_range(0..2)];
@@ -261,7 +264,10 @@ fn packs_and_sweeps_change_no_report() {
                 1 | 2 => compact(&source, &mut runner, 3),
                 3 => {
                     let [path, to] = paths.map(String::from);
-                    source.entry(vec![("", Message::MoveScope(v1::MoveScopeRequest { path, to, ..Default::default() }))]);
+                    source.entry(vec![(
+                        "",
+                        Message::MoveScope(v1::MoveScopeRequest { path, to, ..Default::default() }),
+                    )]);
                     paths.reverse();
                 }
                 4..8 => settle(&mut runner, &source),
@@ -270,14 +276,20 @@ fn packs_and_sweeps_change_no_report() {
             run(&mut runner);
             for _ in 0..random.random_range(1..=4) {
                 step(&mut runner, &source);
-                let [from, to] = [(); 2].map(|()| now + 120_000 - (random.random_range(0..2 * DAY) >> random.random_range(0..12)));
+                let [from, to] = [(); 2].map(|()| {
+                    now + 120_000 - (random.random_range(0..2 * DAY) >> random.random_range(0..12))
+                });
                 let (from, to) = (from.min(to), from.max(to));
                 let span = report.rounded(from).unwrap()..report.rounded(to).unwrap();
                 let mut expected = Sums::new();
                 for (_, model) in spends.iter().filter(|(time, _)| span.contains(time)) {
                     *expected.entry(costs::Group::Named(model.clone())).or_default() += Decimal::ONE;
                 }
-                assert_eq!(by_label(&source, "model", (from, to)).unwrap(), expected, "seed {seed}, turn {turn}");
+                assert_eq!(
+                    by_label(&source, "model", (from, to)).unwrap(),
+                    expected,
+                    "seed {seed}, turn {turn}"
+                );
             }
         }
     }
@@ -287,14 +299,18 @@ fn packs_and_sweeps_change_no_report() {
 fn sums_share_a_record_and_are_aggregated_after_their_quarter_hour() {
     let source = with_budget();
     upgrade(&source, 15);
-    source.entry(["a", "b"].map(|model| ("", labelled("acme/a", &[("model", model.into())]))).into());
     let mut runner = runner(&source);
+    for _ in 0..2 {
+        source.entry(["a", "b"].map(|model| ("", labelled("acme/a", &[("model", model.into())]))).into());
+        settle(&mut runner, &source);
+    }
     let records = [0, HOUR / 4].map(|wait| {
         source.now.fetch_add(wait, Ordering::SeqCst);
         settle(&mut runner, &source);
         keys_of(&source, costs::ABOUT).iter().filter(|key| key.starts_with(b"\x03")).count()
     });
-    assert_eq!(records, [1, 1 + 2 * 4]);
+    assert_eq!(records, [2, 1 + 2 * 4]);
+    assert_eq!(total(&source, "acme", (NOW, NOW + 60_000)).unwrap(), 4.into());
 }
 
 #[test]
