@@ -20,7 +20,7 @@ async fn every_gateway_call_is_a_keyed_and_labelled_hold_and_its_commit() {
                 models.insert(hold.labels["model"].clone());
                 open.insert(hold.hold_id);
             }
-            Some(Body::Committed(hold)) => assert!(open.remove(&hold.hold_id)),
+            Some(Body::Consumed(hold)) => assert!(open.remove(&hold.hold_id)),
             _ => {}
         }
     }
