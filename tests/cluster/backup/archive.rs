@@ -197,6 +197,8 @@ async fn events_stay_until_their_segment_is_read_back() {
     fs::remove_file(format!("{folder}/{name}")).expect("removed");
     beyond(ends[1]).await;
     audit(&shell).await;
+    // A segment in flight would create the folder again, and the loss would show as a gap.
+    archived(&cluster).await;
     fs::rename(&folder, file(&shell, "elsewhere")).expect("moved");
     reports(node, "has lost all events").await;
     shell.failure("events export --timeout 2s", 1, &["has lost all events"]).await;
