@@ -43,7 +43,8 @@ const NUMERIC: [&str; 18] = [
 ];
 
 /// The endings of the fields in milliseconds that are no points in time.
-const DURATIONS: [&str; 22] = [
+const DURATIONS: [&str; 23] = [
+    "timeout_ms",
     "ttl_ms",
     "grace_ms",
     "burst_ms",
