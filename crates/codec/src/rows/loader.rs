@@ -6,12 +6,31 @@ use quorate_ledger::{Loading, Resource, ResourceId, Revision, State};
 use crate::counted::Counted;
 use crate::{Corrupt, rows};
 
+/// Decodes records in the order of their keys, and keeps no row.
+#[derive(Default)]
+pub struct Decoder {
+    /// Of the resources, which come before everything that is counted in them.
+    decimals: Vec<u8>,
+}
+
+impl Decoder {
+    /// The rows of the next record.
+    pub fn decode(&mut self, record: &[u8]) -> Result<Vec<Row>, Corrupt> {
+        let rows = rows::decode(record, &|id: ResourceId| self.decimals.get(id.0 as usize).copied())?;
+        for row in &rows {
+            if let Row::Resource(_, Resource { decimals, .. }) = row {
+                self.decimals.push(*decimals);
+            }
+        }
+        Ok(rows)
+    }
+}
+
 /// Stored rows on their way to a state, in the order of their keys.
 pub struct Rows {
     /// What those of accounts may lack.
     counted: Counted,
-    /// Of the resources, which come before everything that is counted in them.
-    decimals: Vec<u8>,
+    decoder: Decoder,
     loading: Loading,
     count: u64,
 }
@@ -19,19 +38,16 @@ pub struct Rows {
 impl Rows {
     /// None yet, and what is counted at accounts apart from theirs.
     pub fn new(counted: Counted) -> Self {
-        Self { counted, decimals: Vec::new(), loading: Loading::default(), count: 0 }
+        Self { counted, decoder: Decoder::default(), loading: Loading::default(), count: 0 }
     }
 
     /// Adds those of a record, and tells how many there were.
     pub fn add(&mut self, record: &[u8]) -> Result<usize, Corrupt> {
         let record = self.counted.complete(record)?;
-        let rows = rows::decode(&record, &|id: ResourceId| self.decimals.get(id.0 as usize).copied())?;
+        let rows = self.decoder.decode(&record)?;
         let added = rows.len();
         self.count += added as u64;
         for row in rows {
-            if let Row::Resource(_, Resource { decimals, .. }) = &row {
-                self.decimals.push(*decimals);
-            }
             self.loading.add(row).map_err(|error| Corrupt::new("the state", error))?;
         }
         Ok(added)

@@ -46,9 +46,9 @@ pub(super) struct Contents {
 
 impl Contents {
     /// `tree` is over the events that were removed.
-    pub(super) fn new(tree: Edge) -> Self {
+    pub(super) fn new(tree: Edge, rows: StoredRows) -> Self {
         Self {
-            rows: StoredRows::default(),
+            rows,
             tree,
             applied: None,
             has_principals: false,

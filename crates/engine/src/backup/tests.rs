@@ -5,10 +5,13 @@ use std::sync::Arc;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;
 use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_codec::{keys, rows};
+use quorate_ledger::State;
+use quorate_ledger::state::RowKey;
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::backup_frame::Frame;
-use quorate_store::Store as _;
 use quorate_store::rocks::RocksStore;
+use quorate_store::{Batch, Space, Store as _};
 
 use super::BackupError;
 use super::frame::{FrameReader, FrameWriter};
@@ -23,10 +26,15 @@ fn signer(seed: u8) -> Arc<NoteSigner> {
 
 /// Of a ledger that has only what is built in.
 async fn backup() -> Vec<u8> {
+    backup_with(Batch::default()).await
+}
+
+async fn backup_with(records: Batch) -> Vec<u8> {
     let folder = tempfile::tempdir().expect("a folder");
     let stores = RocksStore::new(folder.path().to_owned()).open().expect("it opens");
-    let replica = Replica::open(stores.state).expect("an empty ledger");
+    let replica = Replica::open(Arc::clone(&stores.state)).expect("an empty ledger");
     replica.apply_entry(EntryId { term: 1, leader: 1, index: 0 }, EntryBody::Blank).expect("applied");
+    stores.state.write(records).expect("written");
     let source = Source::open(replica.freeze().await.expect("a copy")).expect("it opens");
     let (removed, root) = (Edge::new(0, Vec::new()).expect("an empty tree"), merkle::empty_root());
     let witness = Witness { origin: "quorate/main".to_owned(), signer: signer(1), removed, root };
@@ -67,4 +75,14 @@ async fn new_checksums_do_not_hide_a_change() {
     let views = Frame::Records(storage::BackupRecords { space: "views".to_owned(), records: vec![record] });
     assert!(is_refused(&forged(&whole, |frames| frames.insert(1, views))));
     assert!(verify(&whole[..], &[signer(2).verifier()]).is_err());
+}
+
+#[tokio::test]
+async fn a_signed_backup_with_a_row_that_does_not_decode_is_refused() {
+    let mut records = Batch::default();
+    let first = State::default().rows().next().expect("the ledger's row");
+    records.put(Space::Rows, keys::record(RowKey::Ledger), rows::encode([&first]));
+    // One row of no kind.
+    records.put(Space::Rows, keys::record(RowKey::Transfer(1)), vec![keys::FORMAT, 0x0A, 0]);
+    assert!(is_refused(&backup_with(records).await));
 }

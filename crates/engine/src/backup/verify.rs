@@ -13,6 +13,7 @@ use quorate_store::Space;
 use super::contents::{Contents, SPACES};
 use super::frame::FrameReader;
 use super::{BackupError, frame};
+use crate::replica::digest::StoredRows;
 
 /// What a backup was found to be.
 #[derive(Debug)]
@@ -32,7 +33,8 @@ pub struct Verified {
     pub lineage: u64,
     /// An archive had the events up to here, at least; 0 if none is known.
     pub archived_through: Revision,
-    pub(super) has_auth: bool,
+    /// Whether its cluster was closed.
+    pub has_auth: bool,
     pub(super) applied: storage::Applied,
 }
 
@@ -51,7 +53,7 @@ pub(crate) fn read(
     let Frame::Header(header) = frames.read()? else {
         return Err(BackupError::damaged("it does not begin with its header"));
     };
-    let mut contents = Contents::new(removed_events(&header)?);
+    let mut contents = Contents::new(removed_events(&header)?, StoredRows::checked());
     let (trailer, sealed) = loop {
         let before = frames.checksum();
         match frames.read()? {

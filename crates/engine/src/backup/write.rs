@@ -13,6 +13,7 @@ use quorate_store::{Read, Space, StoreError};
 use super::contents::{Contents, SPACES};
 use super::frame::FrameWriter;
 use super::{BackupError, frame};
+use crate::replica::digest::StoredRows;
 use crate::replica::freeze::Frozen;
 
 /// A frame ends with the record that reaches this size.
@@ -81,7 +82,7 @@ impl Writer {
             edge: witness.removed.nodes().iter().map(|hash| hash.0.to_vec()).collect(),
         };
         frames.write(Frame::Header(header), &mut bytes);
-        let contents = Some(Contents::new(witness.removed.clone()));
+        let contents = Some(Contents::new(witness.removed.clone(), StoredRows::default()));
         Self { source, witness, frames, bytes, contents, next: (0, Vec::new()) }
     }
 

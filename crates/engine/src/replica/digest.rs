@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use quorate_codec::counted::Counted;
 use quorate_codec::digest::{DigestOfRows, StateDigest};
+use quorate_codec::rows::loader::Decoder;
 use quorate_codec::{Corrupt, keys, rows};
 use quorate_ledger::state::Row;
 use quorate_ledger::{LogTime, Revision, State};
@@ -33,15 +34,21 @@ pub(crate) struct StoredRows {
     counted: Counted,
     digest: DigestOfRows,
     ledger: Option<(Revision, LogTime)>,
+    decoder: Option<Decoder>,
 }
 
 impl Default for StoredRows {
     fn default() -> Self {
-        Self { counted: Counted::default(), digest: StateDigest::begin(), ledger: None }
+        Self { counted: Counted::default(), digest: StateDigest::begin(), ledger: None, decoder: None }
     }
 }
 
 impl StoredRows {
+    /// Also refuses a row that does not decode.
+    pub(crate) fn checked() -> Self {
+        Self { decoder: Some(Decoder::default()), ..Self::default() }
+    }
+
     pub(crate) fn add(&mut self, key: &[u8], record: &[u8]) -> Result<(), Corrupt> {
         if key < keys::COUNTED.1 {
             return self.counted.add(record);
@@ -53,7 +60,11 @@ impl StoredRows {
             };
             self.ledger = Some((revision, time));
         }
-        self.digest.add(&self.counted.complete(record)?)
+        let record = self.counted.complete(record)?;
+        if let Some(decoder) = &mut self.decoder {
+            decoder.decode(&record)?;
+        }
+        self.digest.add(&record)
     }
 
     pub(crate) fn finish(self) -> Digested {
