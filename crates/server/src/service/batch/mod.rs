@@ -1,20 +1,20 @@
-//! Many commands at once: batches whose commands are decided each on its own or all together, and
-//! streams of commands.
+//! Batches whose commands are decided each on its own. `atomic` decides them together, and `stream` as they arrive.
+
+mod atomic;
+mod stream;
 
 use std::pin::pin;
 
 use bytes::Bytes;
-use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use prost::Message as _;
 use quorate_base::long_work::Aside;
 use quorate_base::panics::Isolated;
 use quorate_codec::batch::Prepared;
+use quorate_codec::command;
 use quorate_codec::command::sent::{Reader, Sent, independent_commands};
-use quorate_codec::{command, idempotency};
-use quorate_ledger::{Command, Grant, Malformed, Outcome, Rejection};
+use quorate_ledger::{Malformed, Outcome};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
-use tokio::time::Instant;
 
 use super::command::CommandResult;
 use super::lookalike::NameWarnings;
@@ -22,9 +22,7 @@ use super::normalize::amounts;
 use super::normalize::amounts::Units;
 use super::results::Results;
 use super::trace::info_if;
-use super::{
-    Caller, DEFAULT_TIMEOUT, Failure, Service, charged, command as single, identity, response, size,
-};
+use super::{Caller, Failure, Service, charged, command as single, response};
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
 const MAX_REJECTIONS: usize = 2 << 20;
@@ -34,13 +32,6 @@ const REJECTION_BYTES: std::ops::RangeInclusive<usize> = 256..=2_048;
 
 /// Of how many denials of one call the largest holders are named, if they are asked for.
 const MAX_EXPLAINED: usize = 4;
-
-/// How many commands of a stream are decided together.
-const CHUNK: usize = 1_024;
-
-/// How many bytes they take together, about: one that is larger comes alone or last. What a stream
-/// has in this node is bounded by it, as there may be thousands of streams.
-const CHUNK_BYTES: usize = 1 << 20;
 
 /// How many bytes each of so many results may take.
 fn share(results: usize) -> usize {
@@ -228,205 +219,6 @@ impl Service {
         }
         results
     }
-
-    /// Has commands decided together: all of them take effect, or none.
-    async fn run_atomic(
-        &self,
-        caller: &Caller,
-        mut batch: v1::BatchRequest,
-    ) -> Result<v1::BatchResponse, Failure> {
-        self.normalize_batch_text(&mut batch)?;
-        let v1::BatchRequest { request_id, key, mut commands, validate_only, .. } = batch;
-        let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
-        commands
-            .iter()
-            .flat_map(|part| &part.command)
-            .try_for_each(|message| self.check_alert(caller, message))?;
-        if let Err(failure) = self.convert_all(caller, &mut commands).await {
-            return self.none_done(caller, &asked, failure);
-        }
-        let done = if validate_only {
-            self.look_at_all(caller, &request_id, &key, commands).await
-        } else {
-            self.decide_together(caller, &request_id, &key, commands).await
-        };
-        match done {
-            Ok((command, done)) => Ok(all_done(&asked, &command, done)),
-            Err(failure) => self.none_done(caller, &asked, failure),
-        }
-    }
-
-    async fn decide_together(
-        &self,
-        caller: &Caller,
-        id: &str,
-        key: &str,
-        commands: Vec<v1::BatchCommand>,
-    ) -> Result<(Command, CommandResult), Failure> {
-        let id = identity::request_id(id)?;
-        let command = idempotency::keyed(key, command::decode_batch(commands)?)?;
-        let request = single::identified(caller, id, command.clone());
-        self.decide_prepared(caller, request).await.map(|done| (command, done))
-    }
-
-    async fn look_at_all(
-        &self,
-        caller: &Caller,
-        id: &str,
-        key: &str,
-        commands: Vec<v1::BatchCommand>,
-    ) -> Result<(Command, CommandResult), Failure> {
-        let id = if id.is_empty() { None } else { Some(command::request_id(id)?) };
-        let command = idempotency::keyed(key, command::decode_batch(commands)?)?;
-        self.look(caller, id, command.clone()).await.map(|done| (command, done))
-    }
-
-    /// The answer to a batch of which nothing took effect: which command was in the way, or a failure
-    /// when it was none of them.
-    fn none_done(
-        &self,
-        caller: &Caller,
-        asked: &[Asked],
-        failure: Failure,
-    ) -> Result<v1::BatchResponse, Failure> {
-        let (revision, replayed, index, rejection) = match failure {
-            Failure::Rejected { rejection, holders, revision, replayed } => match *rejection {
-                Rejection::PartFailed { index, rejection, .. } => (revision, replayed, index, rejection),
-                other => {
-                    let rejection = Box::new(other);
-                    return Err(Failure::Rejected { rejection, holders, revision, replayed });
-                }
-            },
-            failure => return Err(failure),
-        };
-        let failed = index as usize;
-        let failure = Failure::Rejected { rejection, holders: Vec::new(), revision, replayed };
-        let failure = self.explained(caller, failure, asked[failed].holders, &asked[failed].asking);
-        let result = |(position, asked): (usize, &Asked)| {
-            if position == failed {
-                response::not_done(asked.tag, &failure, share(1))
-            } else {
-                response::not_applied(asked.tag, failed, revision, replayed)
-            }
-        };
-        let results = asked.iter().enumerate().map(result).collect();
-        Ok(v1::BatchResponse { results, revision, replayed, ..Default::default() })
-    }
-
-    /// Executes a stream of encoded `BatchCommand`s, and yields an encoded `BatchResult` for each, in order. Commands
-    /// that arrive while earlier ones are being decided are decided together. `E` is the transport's error.
-    pub(crate) async fn execute_stream<E: From<Failure>, S: Stream<Item = Result<Bytes, E>> + Unpin>(
-        &self,
-        caller: Caller,
-        commands: S,
-    ) -> Result<impl Stream<Item = Result<Bytes, E>> + use<E, S>, Failure> {
-        let mut caller =
-            self.authorize(&caller, super::Operation::Submit.need(), None).await?.unwrap_or(caller);
-        let (service, reading) = (self.clone(), self.clone());
-        let commands = commands.map(|message| {
-            message.map(|message| {
-                let bytes = message.len();
-                (message, bytes)
-            })
-        });
-        let parts = chunks(commands).map(move |messages| {
-            let part = reading.read_part(&mut caller, messages);
-            (Caller { deadline: Instant::now() + DEFAULT_TIMEOUT, ..caller.clone() }, part)
-        });
-        let decide = move |caller: Caller, commands: Vec<Sent>| {
-            let service = service.clone();
-            let mut each = Each::with_capacity(commands.len());
-            commands.into_iter().for_each(|command| each.add(&service, &caller, command, |_| String::new()));
-            async move {
-                service.convert_waiting(&caller, &mut each, |_| String::new()).await;
-                let (decided, warnings) = service.decide_each(&caller, each.requests).await;
-                service.results(&caller, each.asked, decided, warnings)
-            }
-        };
-        Ok(until_open(parts, decide))
-    }
-
-    /// Decodes a part of a stream up to its first error, signed by the caller as of now: its token may have ended, or
-    /// its principal and groups changed, since the stream began.
-    fn read_part<E: From<Failure>>(
-        &self,
-        caller: &mut Caller,
-        messages: Vec<Result<(Bytes, usize), E>>,
-    ) -> Vec<Result<Sent, E>> {
-        match self.renewed(&caller.session) {
-            Ok(Some(session)) => *caller = caller.renewed(session),
-            Ok(None) => {}
-            Err(failure) => return vec![Err(failure.into())],
-        }
-        let mut reader = self.reader(caller);
-        let mut part: Vec<Result<Sent, E>> = Vec::with_capacity(messages.len());
-        for message in messages {
-            part.push(message.and_then(|(bytes, _)| {
-                reader.read(&bytes).map_err(|error| Failure::Undecodable(error).into())
-            }));
-            if part.last().is_some_and(Result::is_err) {
-                break;
-            }
-        }
-        part
-    }
-}
-
-/// The results of parts of a stream, one part after the other. The stream ends after what cannot be
-/// read, and after a command without an outcome: those that come later may depend on it.
-fn until_open<C, T, E: From<Failure>, F>(
-    parts: impl Stream<Item = (C, Vec<Result<T, E>>)>,
-    decide: impl Fn(C, Vec<T>) -> F,
-) -> impl Stream<Item = Result<Bytes, E>>
-where
-    F: Future<Output = Results>,
-{
-    let parts = Some(Box::pin(parts));
-    let results = stream::unfold((parts, decide), |(parts, decide)| async move {
-        let mut parts = parts?;
-        let (caller, part) = parts.next().await?;
-        let mut commands = Vec::with_capacity(part.len());
-        let mut broken = None;
-        for command in part {
-            match command {
-                Ok(command) => commands.push(command),
-                Err(error) => broken = Some(error),
-            }
-        }
-        let results = decide(caller, commands).await;
-        if results.has_open() {
-            broken.get_or_insert_with(|| Failure::Interrupted.into());
-        }
-        let go_on = if broken.is_none() { Some(parts) } else { None };
-        let results = results.each().map(Ok).chain(broken.map(Err));
-        Some((stream::iter(results), (go_on, decide)))
-    });
-    results.flatten()
-}
-
-/// What has come of a stream while nobody looked, in parts that are decided together. Each command comes with
-/// how many bytes it had.
-fn chunks<T, E>(
-    commands: impl Stream<Item = Result<(T, usize), E>> + Unpin,
-) -> impl Stream<Item = Vec<Result<(T, usize), E>>> {
-    stream::unfold(commands, |mut commands| async move {
-        let mut chunk = vec![commands.next().await?];
-        let mut bytes = size(&chunk[0]);
-        // What comes after something unreadable is none of the messages.
-        while chunk.last().is_some_and(Result::is_ok)
-            && chunk.len() < CHUNK
-            && bytes < CHUNK_BYTES
-            && let Some(Some(command)) = commands.next().now_or_never()
-        {
-            bytes += size(&command);
-            chunk.push(command);
-        }
-        Some((chunk, commands))
-    })
-}
-
-fn size<T, E>(command: &Result<(T, usize), E>) -> usize {
-    command.as_ref().map_or(0, |(_, bytes)| *bytes)
 }
 
 type Decided = Result<Outcome, Error>;
@@ -541,37 +333,6 @@ impl Asked {
     }
 }
 
-/// The answer to a batch that took effect, or would.
-fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::BatchResponse {
-    let Command::Batch(commands) = command.unkeyed() else {
-        unreachable!("a batch decodes to a batch");
-    };
-    let CommandResult { grant, revision, replayed, ended_holds, preview, mut name_warnings, .. } = done;
-    let parts = &grant.details().parts;
-    assert_eq!(parts.len(), asked.len(), "every command of a batch is a part");
-    let is_preview = preview.is_some();
-    let result = |(position, (asked, (command, part))): (usize, (&Asked, (&Command, &Grant)))| {
-        // Each part is one event, and the last of them gives the whole its revision. A preview has
-        // one for all, at which it was decided.
-        let later = if is_preview { 0 } else { (parts.len() - 1 - position) as u64 };
-        let mut done = CommandResult::new(part.clone(), revision - later, replayed);
-        if position + 1 == parts.len() {
-            // Rules react to the whole batch, which has no field for their notes.
-            done.grant = done.grant.with_notes([part.notes(), grant.notes()].concat());
-        }
-        done.ended_holds.extend(super::ended::hold_of(part).filter(|id| ended_holds.contains(id)));
-        done.preview = is_preview.then(Box::default);
-        done.name_warnings = name_warnings.take(position);
-        response::done(asked.tag, response::shape(command), done, share(parts.len()))
-    };
-    let each = asked.iter().zip(commands.commands().iter().zip(parts));
-    let mut results: Vec<_> = each.enumerate().map(result).collect();
-    size::fit_results(&mut results);
-    let mut would_write = preview.map(|preview| preview.events).unwrap_or_default();
-    let would_write_omitted = response::cut_events(&mut would_write, size::of_all(&results));
-    v1::BatchResponse { results, revision, replayed, would_write, would_write_omitted }
-}
-
 /// A request from a command of a batch or a stream; `prefix` names it in errors.
 fn request(
     caller: &Caller,
@@ -593,54 +354,4 @@ fn request(
         let (prefix, error) = (prefix(), command::within(field, error));
         Failure::Malformed(if prefix.is_empty() { error } else { command::within(&prefix, error) })
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn command(bytes: usize) -> Result<((), usize), Failure> {
-        Ok(((), bytes))
-    }
-
-    async fn lengths(commands: Vec<Result<((), usize), Failure>>) -> Vec<usize> {
-        chunks(stream::iter(commands)).map(|chunk| chunk.len()).collect().await
-    }
-
-    #[tokio::test]
-    async fn a_stream_is_decided_in_parts_of_bounded_number_and_bytes() {
-        let many = |bytes, count| (0..count).map(|_| command(bytes)).collect::<Vec<_>>();
-        assert_eq!(lengths(many(10, 2_500)).await, [1_024, 1_024, 452]);
-        assert_eq!(lengths(many(CHUNK_BYTES / 2, 5)).await, [2, 2, 1]);
-        assert_eq!(lengths(many(CHUNK_BYTES * 4, 3)).await, [1, 1, 1]);
-        assert!(lengths(Vec::new()).await.is_empty());
-    }
-
-    #[tokio::test]
-    async fn a_part_ends_with_what_cannot_be_read() {
-        let commands = vec![command(10), Err(Failure::Interrupted), command(10)];
-        assert_eq!(lengths(commands).await, [2, 1]);
-    }
-
-    #[tokio::test]
-    async fn a_stream_ends_where_there_is_no_outcome() {
-        let parts =
-            stream::iter([vec![Ok(1), Ok(2)], vec![Ok(3), Ok(4)], vec![Ok(5)]].map(|part| ((), part)));
-        let tried = std::sync::Mutex::new(Vec::new());
-        let decide = |(), tags: Vec<u64>| {
-            tried.lock().expect("not poisoned").extend(tags.clone());
-            let code = |tag| if tag == 4 { tonic::Code::Unavailable } else { tonic::Code::Ok };
-            let result = move |tag| v1::BatchResult { tag, code: code(tag).into(), ..Default::default() };
-            let mut results = Results::with_capacity(tags.len(), 0);
-            tags.into_iter().for_each(|tag| results.add(&result(tag)));
-            async { results }
-        };
-        let results: Vec<Result<_, Failure>> = until_open(parts, decide).collect().await;
-        let told: Vec<_> = results
-            .into_iter()
-            .map(|result| Some(v1::BatchResult::decode(result.ok()?).expect("a result").tag))
-            .collect();
-        assert_eq!(told, [Some(1), Some(2), Some(3), Some(4), None]);
-        assert_eq!(*tried.lock().expect("not poisoned"), [1, 2, 3, 4]);
-    }
 }
