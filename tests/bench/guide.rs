@@ -61,11 +61,22 @@ fn options_that_a_guide_cannot_honour_are_refused() {
         ("gateway --to all --spawn 1", 2, "one client"),
         ("pool --skew hot --spawn 1", 2, "leave --skew"),
         ("pool --restore missing.backup --spawn 1", 1, "was not restored"),
+        ("pool --restore tests/compat/format-14/ledger.backup --spawn 1", 2, "of an open cluster"),
     ] {
         let directory = Directory::new();
         let output = directory.command(words).output().expect("it runs");
         let said = ended(words, &output);
         assert!(output.status.code() == Some(code) && said.contains(problem), "{said}");
         assert_eq!(directory.entries(), 0);
+    }
+}
+
+#[test]
+fn the_help_of_a_guide_omits_the_options_that_it_refuses() {
+    for (mode, listed) in [("unary", [true, true]), ("gateway", [false, true]), ("pool", [false, false])] {
+        let output = Directory::new().command(&format!("{mode} --help")).output().expect("it runs");
+        let help = ended(mode, &output);
+        assert!(output.status.success(), "{help}");
+        assert_eq!(["--scopes <", "--skew <"].map(|option| help.contains(option)), listed, "{help}");
     }
 }

@@ -327,7 +327,8 @@ fn in_any_case(command: clap::Command) -> clap::Command {
 }
 
 fn definition() -> clap::Command {
-    help::lay_out(start::with_flag(key::with_flag(CommandLine::command())))
+    let program = CommandLine::command().mut_subcommands(bench::hide_unused_options);
+    help::lay_out(start::with_flag(key::with_flag(program)))
 }
 
 /// The definition that a command line is read with.

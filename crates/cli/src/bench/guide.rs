@@ -1,9 +1,11 @@
 //! The options of `quorate bench gateway` and `quorate bench pool`.
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, Command};
 use quorate_bench::{GatewayOptions, Guide, Options, Skew, Work};
+use quorate_engine::backup::verify::verify;
 
 use super::lifecycle::security;
 use super::{Common, DEPTH, To};
@@ -91,9 +93,38 @@ impl GuideArgs {
             "this mode has one client, which asks the leader: leave --connections and --to out"
         } else if matches!(guide, Guide::Pool) && common.skew != Skew::Uniform {
             "the teams of the pool ask equally often: leave --skew out"
+        } else if self.restore.as_deref().is_some_and(is_of_closed_cluster) {
+            "this backup has authentication on, and the benchmark has none of its keys: give --restore the backup of an open cluster"
         } else {
             return Ok(());
         };
         Err(Failure::Usage(problem.to_owned()))
     }
+}
+
+/// A missing or damaged backup is reported by the restore.
+fn is_of_closed_cluster(backup: &Path) -> bool {
+    File::open(backup).is_ok_and(|file| verify(file, &[]).is_ok_and(|backup| backup.has_auth))
+}
+
+/// Hides the options of `bench` that these modes refuse or ignore. A mode's own copy replaces a global option.
+pub(crate) fn hide_unused_options(verb: Command) -> Command {
+    const UNUSED: [&str; 9] =
+        ["scopes", "depth", "ttl", "payload", "connections", "to", "protocol", "http_endpoints", "realistic"];
+    if verb.get_name() != "bench" {
+        return verb;
+    }
+    let hidden = |id: &str| {
+        verb.get_arguments()
+            .find(|it| it.get_id().as_str() == id)
+            .expect("an option of bench")
+            .clone()
+            .hide(true)
+    };
+    let (unused, skew) = (UNUSED.map(hidden), hidden("skew"));
+    verb.mut_subcommands(|mode| match mode.get_name() {
+        "gateway" => mode.args(unused.clone()),
+        "pool" => mode.args(unused.clone()).arg(skew.clone()),
+        _ => mode,
+    })
 }

@@ -23,6 +23,7 @@ use quorate_bench::{
 use quorate_client::{ClientOptions, Credentials, Read};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+pub(crate) use self::guide::hide_unused_options;
 use self::progress::Bar;
 use super::times::timeout;
 use super::{Failure, Global, Output};
