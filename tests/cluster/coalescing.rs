@@ -157,3 +157,21 @@ async fn each_call_counts_against_the_rate_of_its_principal() {
     })
     .await;
 }
+
+#[test]
+fn the_server_and_all_clients_multiplex_the_methods_that_the_protocol_names() {
+    let between = |path: &str, start: &str, end: &str| {
+        let text = std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        text.split_once(start).expect(path).1.split_once(end).expect(path).0.to_lowercase()
+    };
+    let quoted = |text: String| text.split('"').skip(1).step_by(2).collect::<Vec<_>>().join(", ");
+    let named = quoted(between("proto/quorate/v1/ledger.proto", "message MultiplexedCall {", "}"));
+    for (path, start, end) in [
+        ("crates/server/src/api/grpc/multiplex.rs", "match call.method", "_ =>"),
+        ("crates/client/src/coalesce.rs", "const METHODS", "];"),
+        ("clients/python/src/quorate/_coalesce.py", "METHODS = {", "}"),
+    ] {
+        assert_eq!(quoted(between(path, start, end)), named, "{path}");
+    }
+    assert_eq!(between("clients/typescript/src/coalesce.ts", "new Set<DescMethod>([", "]"), named);
+}

@@ -4,7 +4,7 @@ use std::sync::Mutex;
 
 use hyper_util::rt::TokioIo;
 use quorate_base::net::Net as _;
-use quorate_client::{Client, Limiter, new_request_id};
+use quorate_client::{Client, ClientError, ClientOptions, Limiter, new_request_id};
 use tokio::time::sleep;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -272,4 +272,40 @@ async fn on_demand_latencies_between_regions() {
         measure("home cluster, remote spend from a lease", || limiter.spend(1)).await;
         limiter.close().await.expect("closed");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn coalesced_calls_take_effect_once_when_their_answers_and_their_leader_are_lost() {
+    let linked = Linked::start(3).await;
+    let leader = linked.form().await;
+    let nodes = [leader, leader % 3 + 1].map(|node| (format!("node{node}"), linked.channel(node)));
+    let options = ClientOptions { timeout: PATIENCE, ..Default::default() };
+    let client = Client::from_channels(nodes.to_vec(), options).expect("a client");
+    for path in ["acme", "acme/ml"] {
+        let scope = v1::CreateScopeRequest { path: path.into(), ..Default::default() };
+        client.create_scope(new_request_id(), scope).await.expect("a scope");
+        let policy = v1::Policy { limit: limit("100"), ..Default::default() };
+        client.set_quota(new_request_id(), set_quota(path, policy)).await.expect("a quota");
+    }
+    let burst = async |amount: &str| {
+        let calls = (0..40).map(|_| client.reserve(new_request_id(), reserve(amount)));
+        futures_util::future::join_all(calls).await
+    };
+    // Such a burst is coalesced: those calls have no headers of their own.
+    assert!(burst("101").await.iter().any(
+        |result| matches!(result, Err(ClientError::Rejected { status, .. }) if status.metadata().is_empty())
+    ));
+
+    linked.change(|wires| wires.round_trip = ROUND_TRIP);
+    let faults = async {
+        // The leader has the calls, and no quorum for them yet.
+        sleep(ROUND_TRIP / 2).await;
+        linked.change(|wires| wires.client_round_trip = PATIENCE * 10);
+        sleep(ROUND_TRIP * 8).await;
+        linked.change(|wires| (wires.client_round_trip, wires.apart) = (Duration::ZERO, vec![leader]));
+    };
+    let (results, ()) = tokio::join!(burst("1"), faults);
+    assert!(results.into_iter().all(|result| result.expect("granted").replayed));
+    let quota = client.get_quota("acme/ml", "instances").await.expect("read").quota.expect("a quota");
+    assert_eq!(quota.counters.expect("counters").held, "40");
 }

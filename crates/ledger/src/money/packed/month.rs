@@ -87,3 +87,22 @@ fn unpack(lines: &[u8]) -> Option<Vec<(Article, Size)>> {
     };
     postcard::from_bytes::<Vec<Entry<'_>>>(lines).ok()?.iter().map(line).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cost_stays_exact_as_it_outgrows_128_bits() {
+        for text in ["10000000000.0000000000000000000000000001", "-10000000000.5"] {
+            let cost = Sum::parse(text).expect("a number");
+            assert!(i128::try_from(cost.0).is_ok() && i128::try_from((cost + cost).0).is_err());
+            let mut month = OpenMonth::new(Window { start: 0, end: 1 });
+            for _ in 0..3 {
+                month.add(&Article::default(), Size { quantity: Sum::ZERO, cost });
+            }
+            let loaded = OpenMonth::parse(month.window, month.credits, month.lines()).expect("valid lines");
+            assert_eq!(loaded.sums().lines[0].1.cost, cost + cost + cost);
+        }
+    }
+}
