@@ -48,7 +48,10 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     firm::check_booking(cx, jumps.collect())?;
     firm::check_window_limit(cx, &demand, windows.len())?;
     check_earmarks(cx, &demand, &windows)?;
-    windows[0].start = opening(cx, &demand, windows[0])?;
+    windows[0].start = opening(cx, View::Claimed, &demand, windows[0]);
+    if windows[0].start >= windows[0].end {
+        return Err(borrowed(windows[0].start));
+    }
     let lines = lines.iter().map(|line| {
         event_line(state, &BookedLine { scope: line.scope.id, resource: line.resource, amount: line.amount })
     });
@@ -128,26 +131,33 @@ fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Resul
 }
 
 /// The start of a window, or the end of the notice of the borrowers in its way: an open booking must have its room.
-fn opening(cx: Context<'_>, demand: &Demand, window: Window) -> Result<LogTime, Rejection> {
+fn opening(cx: Context<'_>, view: View, demand: &Demand, window: Window) -> LogTime {
     let state = cx.state;
     let ready = |line| cx.now.saturating_add(notice(state, line));
     if !state.has(rules::FAIR_SHARING) || demand.iter().all(|(line, _)| ready(*line) <= window.start) {
-        return Ok(window.start);
+        return window.start;
     }
     let openings = forecast::openings_during(cx, state.root_of(demand[0].0.0), window);
-    let loads = Forecast::new(&state.loads(View::Claimed), &openings).with(demand, 1);
+    let loads = Forecast::new(&state.loads(view), &openings).with(demand, 1);
     let is_borrowed = |place| {
         forecast::is_lent(state, place)
             && state.enforced_ceiling(place, cx.now).is_some_and(|most| loads.at(place) > most)
     };
     let blocked = demand.iter().filter(|(line, _)| state.places_up(*line).any(is_borrowed));
-    let start = blocked.map(|(line, _)| ready(*line)).fold(window.start, LogTime::max);
-    if start < window.end {
-        return Ok(start);
-    }
+    blocked.map(|(line, _)| ready(*line)).fold(window.start, LogTime::max)
+}
+
+/// Checks an extension once it is folded. Unlike a new window, it cannot wait for the borrowers in its way.
+pub(crate) fn check_borrowers(cx: Context<'_>, id: BookingId, added: Window) -> Result<(), Rejection> {
+    let places = cx.state.booking(id)?.lines.iter().map(|line| ((line.scope, line.resource), 0)).collect();
+    let ready = opening(cx, View::Current, &places, added);
+    if ready > added.start { Err(borrowed(ready)) } else { Ok(()) }
+}
+
+fn borrowed(until: LogTime) -> Rejection {
     let problem =
-        format!("borrowers have the room until their notice ends at {}; book a later time", time_text(start));
-    Err(refusal("ROOM_BORROWED", problem))
+        format!("borrowers have the room until their notice ends at {}; book a later time", time_text(until));
+    refusal("ROOM_BORROWED", problem)
 }
 
 /// The time that a booked line may need to send borrowers away.

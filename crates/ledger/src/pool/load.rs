@@ -10,8 +10,8 @@ use super::{Pool, count, toggle};
 use crate::tree::{DEFAULT_NOTICE_MS, Sharing};
 use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree};
 use View::{
-    Claimed, Current, Earmarked, Firm, FirmWanted, Kept, Lasting, Lent, Overdue, Preemptible, Projected,
-    Promised, Wanted,
+    Claimed, Current, Earmarked, Firm, FirmLasting, FirmWanted, Kept, Lasting, Lent, Overdue, Preemptible,
+    Projected, Promised, Wanted,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,15 +36,17 @@ pub(crate) enum View {
     Overdue,
     /// The sum of all preemptible holds and claims.
     Lent,
-    /// `Current` with all waiters. This and the next two views need cluster version 15.
+    /// `Current` with all waiters. This and the following views need cluster version 15.
     Wanted,
     /// `Firm` with all firm waiters.
     FirmWanted,
     /// Lasting holds alone, over guarantees.
     Lasting,
+    /// `Lasting` without preemptible holds.
+    FirmLasting,
 }
 
-const VIEWS: [View; 13] = [
+const VIEWS: [View; 14] = [
     Promised,
     Kept,
     Firm,
@@ -58,6 +60,7 @@ const VIEWS: [View; 13] = [
     Wanted,
     FirmWanted,
     Lasting,
+    FirmLasting,
 ];
 
 type Sums = [i128; VIEWS.len()];
@@ -65,7 +68,7 @@ type Sums = [i128; VIEWS.len()];
 impl View {
     fn floor(self, sharing: &Sharing<Amount>) -> i128 {
         match self {
-            Promised | Firm | FirmWanted | Lasting => sharing.guaranteed(),
+            Promised | Firm | FirmWanted | Lasting | FirmLasting => sharing.guaranteed(),
             Kept | Current | Claimed | Projected | Wanted => sharing.kept(),
             Preemptible | Earmarked | Overdue | Lent => 0,
         }

@@ -295,7 +295,13 @@ impl Pool {
         for (place, units) in holds.live_hold(id).into_iter().flat_map(|hold| tree.demand(&hold.lines)) {
             match run {
                 Some(run) => toggle(&mut self.run_ends, (tree.root_of(place.0), run.ends_at, id), is_in),
-                None => self.adjust_load(place, View::Lasting, if is_in { units } else { -units }),
+                None => {
+                    let units = if is_in { units } else { -units };
+                    self.adjust_load(place, View::Lasting, units);
+                    if self.preemptible(id).is_none() {
+                        self.adjust_load(place, View::FirmLasting, units);
+                    }
+                }
             }
         }
     }

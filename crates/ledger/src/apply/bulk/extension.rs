@@ -4,6 +4,7 @@ use super::{Done, Parts};
 use crate::access::Permission;
 use crate::command::ExtendBooking;
 use crate::decide;
+use crate::value::Window;
 
 impl Parts<'_> {
     pub(super) fn extension(&mut self, command: &ExtendBooking) -> Done {
@@ -27,6 +28,7 @@ impl Parts<'_> {
 
             self.fold(decide::settle::renew(self.context(), hold, command.end - self.now)?);
         }
-        Ok(())
+        let added = Window { start: previous_end, end: command.end };
+        decide::booking::check_borrowers(self.context(), command.booking, added)
     }
 }

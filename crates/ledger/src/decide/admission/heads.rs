@@ -73,10 +73,10 @@ pub(crate) fn is_safe(cx: Context<'_>, waiter: &Waiter) -> bool {
     firm::excess(cx, cx.state.loads(View::Lasting), &demand, &places, horizon(cx, waiter)).is_none()
 }
 
-/// Whether lasting holds, and firm holds with later run ends, keep a head from starting before a time.
+/// Whether firm holds that are lasting, or have later run ends, keep a head from starting before a time.
 fn is_blocked_until(state: &State, head: &Waiter, time: LogTime) -> bool {
     let wanted = state.demand(&head.lines);
-    let mut loads = state.loads(if head.is_firm() { View::Lasting } else { View::Kept });
+    let mut loads = state.loads(if head.is_firm() { View::FirmLasting } else { View::Kept });
     let later = state.pool.run_ends(state.root_of(head.home()), time).take(MAX_RUN_ENDS);
     later
         .filter(|(_, id)| state.preemptible(*id).is_none())

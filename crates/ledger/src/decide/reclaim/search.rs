@@ -158,14 +158,14 @@ impl<'a> Search<'a> {
     /// From the most distant to its own scope.
     fn next(&mut self) -> Option<(Victim, ScopeId)> {
         let open: Vec<_> = self.levels.iter().copied().filter(|level| self.is_below_full(*level)).collect();
-        let foreign = open.into_iter().find_map(|level| {
+        let foreign = open.iter().find_map(|&level| {
             let borrower = self.borrower(level).map(|id| Victim { id, cause: NoticeCause::Guarantee });
             Some((
                 borrower.or_else(|| Some(Victim { id: self.guest(level)?, cause: NoticeCause::Guest }))?,
                 level.0,
             ))
         });
-        foreign.or_else(|| {
+        foreign.or_else(|| open.iter().find_map(|level| self.borrower_of_own_side(level.0))).or_else(|| {
             Some((Victim { id: self.outranked()?, cause: NoticeCause::Priority }, self.waiter.home()))
         })
     }
@@ -192,6 +192,14 @@ impl<'a> Search<'a> {
                 let mut side = state.places_up(line).take_while(|place| place.0 != level.0);
                 contested.iter().any(|it| it.1 == line.1) && side.all(|place| candidates.borrowed(place) > 0)
             })
+        })
+    }
+
+    /// A side that borrows one resource cannot reclaim another, so its borrowers go even when the first one fits.
+    fn borrower_of_own_side(&mut self, level: ScopeId) -> Option<(Victim, ScopeId)> {
+        let side: Vec<_> = self.side(self.borrowing_line(level)?, level).collect();
+        side.into_iter().rev().find_map(|inner| {
+            Some((Victim { id: self.borrower(inner)?, cause: NoticeCause::Guarantee }, inner.0))
         })
     }
 

@@ -57,10 +57,11 @@ fn the_promises_hold() {
 }
 
 /// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens; use that
-/// was remembered only beside a guarantee; a renewal that only a later booking denies.
+/// was remembered only beside a guarantee; a renewal that only a later booking denies; a lasting guest; a
+/// sub-team whose parent borrows a second resource.
 #[test]
 fn the_promises_hold_in_rare_runs() {
-    search([152, 447, 636, 8243].into_iter());
+    search([152, 447, 636, 8243, 550_370, 554_630].into_iter());
 }
 
 #[test]

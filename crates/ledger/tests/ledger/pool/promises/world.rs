@@ -50,6 +50,7 @@ pub struct World {
     has_air: bool,
     /// Each entry is also previewed, and decided by a reloaded state.
     is_thorough: bool,
+    extends_bookings: bool,
     resources: usize,
     scopes: Vec<String>,
     streams: Vec<Stream>,
@@ -71,6 +72,7 @@ impl World {
             judge,
             has_air,
             is_thorough: seed % 32 == 1,
+            extends_bookings: seed % 3 == 1,
             resources: rng.random_range(1..=3).min(2),
             scopes: Vec::new(),
             streams: Vec::new(),
@@ -289,6 +291,16 @@ impl World {
         Ok(())
     }
 
+    fn extend(&mut self) -> Checked {
+        let ends: Vec<_> = self.state.bookings_from(0).map(|it| (it.id, it.windows[0].end)).collect();
+        for (id, end) in ends {
+            if self.chance(20) {
+                self.send(&format!("extend_booking {id} end_in={}m", (end - self.now) / STEP_MS + 2))?;
+            }
+        }
+        Ok(())
+    }
+
     fn draw(&mut self) -> Checked {
         self.bookings.retain(|id, _| self.state.booking(*id).is_ok_and(|booking| !booking.claimed));
         for (id, line) in self.bookings.clone() {
@@ -333,6 +345,9 @@ impl World {
         self.work(is_busy)?;
         if is_busy && self.chance(self.booking_percent) {
             self.book()?;
+        }
+        if is_busy && self.extends_bookings {
+            self.extend()?;
         }
         if is_busy && self.chance(self.trick_percent) {
             self.trick()?;
