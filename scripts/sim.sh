@@ -56,6 +56,8 @@ if [[ -n $replay ]]; then seed=$replay trace=$PWD/sim-$replay.trace; fi
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 set_up_quick
+# The sweep inherits from the release profile, which refuses the prebuilt RocksDB.
+if [[ $profile == sweep ]]; then set_up; fi
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 if ! cargo test --profile "$profile" --workspace --test sim --no-run 2>"$log"; then
