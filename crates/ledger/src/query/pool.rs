@@ -85,7 +85,7 @@ impl State {
             NoReclaim::FirmRoom => "it is firm, and would take room that is guaranteed or booked; a preemptible request could borrow that".into(),
             NoReclaim::BehindHead => "it is firm, and an earlier waiter has an earmark; a preemptible request could be its guest".into(),
             NoReclaim::OtherVictims => "holds that have their notice already will leave enough room".into(),
-            NoReclaim::Budgets => "a budget or a rate would not cover it beside the waiters that have reclaimed".into(),
+            NoReclaim::Budgets(_) => "a budget or a rate would not cover it beside the waiters that have reclaimed".into(),
             NoReclaim::Backoff => "its scope was just preempted, and backs off until a job of the pool ends".into(),
             NoReclaim::GainsByPriority => "its priority can replace holds of its scope, but not make the scope borrow more".into(),
             NoReclaim::OwnLimit(it) => format!("its scope is at its own limit of {}, with too little in preemptible holds of a lower priority", name(it)),

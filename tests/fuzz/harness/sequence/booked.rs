@@ -2,9 +2,12 @@
 
 use ethnum::I256;
 use quorate::ledger::calendar::Window;
-use quorate::ledger::{Body, Event, LogTime, ResourceId, ScopeId, State};
+use quorate::ledger::hold::HoldLine;
+use quorate::ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
 
 use super::exact::Exact;
+
+const DEFAULT_NOTICE_MS: u64 = 120_000;
 
 /// A new or extended booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
 pub fn check(state: &State, event: &Event) {
@@ -47,6 +50,14 @@ fn is_open(window: &Window, time: LogTime) -> bool {
     (window.start..window.end).contains(&time)
 }
 
+/// From cluster version 15, a borrower has left once its notice ends. A booking gives it one if it has none yet.
+fn departure(state: &State, hold: HoldId, line: &HoldLine) -> Option<LogTime> {
+    state.preemptible(hold).filter(|_| state.version() >= 15)?;
+    let notices =
+        state.path_up(line.scope).filter_map(|scope| scope.quota(line.resource)?.policy.sharing().notice_ms);
+    state.notice_end(hold).or(state.time().checked_add(notices.min().unwrap_or(DEFAULT_NOTICE_MS)))
+}
+
 /// Looks only at limits that are not going to rise, and leaves out the holds that draw.
 fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime, event: &Event) {
     let quota =
@@ -62,7 +73,9 @@ fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime
     let mut taken = I256::ZERO;
     for hold in state.holds_from(0).filter(|hold| state.booking_of(hold.id).is_none()) {
         for line in hold.lines.iter().filter(|line| is_here(line.scope, line.resource)) {
-            taken += if hold.is_expired(time) { line.used } else { line.live() }.exact();
+            if departure(state, hold.id, line).is_none_or(|end| time < end) {
+                taken += if hold.is_expired(time) { line.used } else { line.live() }.exact();
+            }
         }
     }
     let path = &state.scope(scope).path;

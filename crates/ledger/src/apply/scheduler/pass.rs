@@ -6,7 +6,7 @@ use super::walk::{Stage, Walk};
 use super::{Examined, Run};
 use crate::decide::admission::{firm, forecast};
 use crate::decide::queue;
-use crate::decide::reclaim::{self, DECISION_STEPS, ceilings, entitlement};
+use crate::decide::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
 use crate::event::{QueueChange, WaitEnd};
 use crate::pool::{Demand, Earmark, View, Waiter};
 use crate::{Body, Decision, Event, HoldId, Rejection, ScopeId};
@@ -198,7 +198,13 @@ impl Run<'_> {
     /// A claimant keeps to its alternative, and takes further victims if its room has shrunk.
     fn preempt(&mut self, waiter: &Waiter, steps: &mut usize) -> Examined {
         let mut variants = waiter.variants().filter(|it| it.is_claimant() == waiter.is_claimant());
-        let claim = variants.find_map(|it| Some((reclaim::claim(self.context(), &it, steps).ok()?, it)));
+        let claim = variants.find_map(|it| {
+            let claim = reclaim::claim(self.context(), &it, steps);
+            if let Err(NoReclaim::Budgets(refill)) = claim {
+                self.retry_by(refill);
+            }
+            Some((claim.ok()?, it))
+        });
         let Some((victims, chosen)) = claim else {
             let stays = waiter.is_head() && queue::lacks_only_room(self.context(), waiter);
             return if stays { Examined::Blocked(1) } else { self.drop_earmark(waiter) };

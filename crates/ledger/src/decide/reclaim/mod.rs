@@ -36,7 +36,8 @@ pub(crate) enum NoReclaim {
     FirmRoom,
     BehindHead,
     OtherVictims,
-    Budgets,
+    /// With the next time at which they may suffice.
+    Budgets(Option<LogTime>),
     Backoff,
     GainsByPriority,
     OwnLimit(ResourceId),
@@ -90,7 +91,7 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
             return Err(NoReclaim::OtherVictims);
         }
     }
-    if is_affordable(cx, waiter, &probed.touched, work) { Ok(victims) } else { Err(NoReclaim::Budgets) }
+    check_affordable(cx, waiter, &probed.touched, work).map(|()| victims)
 }
 
 fn beyond_victims(rejection: &Rejection) -> NoReclaim {
@@ -105,8 +106,13 @@ fn beyond_victims(rejection: &Rejection) -> NoReclaim {
     }
 }
 
-/// Whether budgets and rates cover a waiter together with the claimants.
-fn is_affordable(cx: Context<'_>, waiter: &Waiter, touched: &[Touched], work: &mut usize) -> bool {
+/// Budgets and rates must cover a waiter together with the claimants.
+fn check_affordable(
+    cx: Context<'_>,
+    waiter: &Waiter,
+    touched: &[Touched],
+    work: &mut usize,
+) -> Result<(), NoReclaim> {
     let state = cx.state;
     let room = |&Touched { scope, resource, .. }: &Touched| match state.resource(resource).kind {
         ResourceKind::Budget => {
@@ -122,17 +128,33 @@ fn is_affordable(cx: Context<'_>, waiter: &Waiter, touched: &[Touched], work: &m
         ),
     };
     let rooms =
-        touched.iter().filter_map(|it| Some(((it.scope, it.resource), room(it)? - growth(state, it))));
-    let mut rooms: BTreeMap<Place, i128> = rooms.collect();
-    rooms.is_empty()
-        || state.pool.claimants(state.root_of(waiter.home())).all(|claimant| {
-            *work += DECISION_STEPS;
-            queue::probe(cx, claimant, 0).iter().flat_map(|it| &it.touched).all(|it| {
-                let Some(room) = rooms.get_mut(&(it.scope, it.resource)) else { return true };
-                *room -= growth(state, it);
-                *room >= 0
-            })
-        })
+        touched.iter().filter_map(|it| Some(((it.scope, it.resource), (room(it)?, growth(state, it)))));
+    let mut rooms: BTreeMap<Place, (i128, i128)> = rooms.collect();
+    if rooms.is_empty() {
+        return Ok(());
+    }
+    for claimant in state.pool.claimants(state.root_of(waiter.home())) {
+        *work += DECISION_STEPS;
+        for it in queue::probe(cx, claimant, 0).iter().flat_map(|it| &it.touched) {
+            let Some((room, needed)) = rooms.get_mut(&(it.scope, it.resource)) else { continue };
+            *needed += growth(state, it);
+            if needed > room {
+                return Err(NoReclaim::Budgets(next_refill(cx, (it.scope, it.resource), *needed)));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// When a rate has so many units, or a period or a cap resets.
+fn next_refill(cx: Context<'_>, place: Place, units: i128) -> Option<LogTime> {
+    let quota = cx.state.quota_at(place)?;
+    let windows = quota
+        .all_caps_at(cx.now)
+        .map(|(_, cap)| cap.window.end)
+        .chain(quota.period_at(cx.now).map(|period| period.end));
+    let tokens = quota.tokens_at(cx.now).and_then(|tokens| tokens.fits_at(units));
+    windows.chain(tokens).filter(|time| cx.now < *time && *time < LogTime::MAX).min()
 }
 
 fn growth(state: &State, touched: &Touched) -> i128 {
