@@ -9,7 +9,7 @@ use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 
 use crate::command::{name, path, time};
-use crate::event::{Decimals, decode_amount};
+use crate::event::{Decimals, decode_amount, decode_total};
 use crate::{Corrupt, number, required};
 
 const WHAT: &str = "an increase";
@@ -163,7 +163,7 @@ pub(crate) fn decode_event(message: v1::IncreaseChanged, decimals: Decimals<'_>)
         resource,
         increase: decode(*required(message.increase, WHAT, "increase")?, resource, decimals)?,
         version: message.version,
-        drain: given(&message.drain).map(|text| decode_amount(WHAT, text, resource, decimals)).transpose()?,
+        drain: given(&message.drain).map(|text| decode_total(WHAT, text, resource, decimals)).transpose()?,
     })))
 }
 
