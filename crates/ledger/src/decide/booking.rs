@@ -137,12 +137,10 @@ fn opening(cx: Context<'_>, view: View, demand: &Demand, window: Window) -> LogT
     if !state.has(rules::FAIR_SHARING) || demand.iter().all(|(line, _)| ready(*line) <= window.start) {
         return window.start;
     }
-    let openings = forecast::openings_during(cx, state.root_of(demand[0].0.0), window);
+    let openings = forecast::openings_during(cx, demand, window);
     let loads = Forecast::new(&state.loads(view), &openings).with(demand, 1);
-    let is_borrowed = |place| {
-        forecast::is_lent(state, place)
-            && state.enforced_ceiling(place, cx.now).is_some_and(|most| loads.at(place) > most)
-    };
+    let is_borrowed =
+        |place| forecast::is_lent(state, place) && loads.exceeds(place, forecast::ceiling(cx, place));
     let blocked = demand.iter().filter(|(line, _)| state.places_up(*line).any(is_borrowed));
     blocked.map(|(line, _)| ready(*line)).fold(window.start, LogTime::max)
 }
@@ -162,7 +160,7 @@ fn borrowed(until: LogTime) -> Rejection {
 
 /// The time that a booked line may need to send borrowers away.
 pub(super) fn notice(state: &State, line: Place) -> u64 {
-    state.tree.pool_of(line).map_or(0, |pool| state.pool.longest_notice(&state.tree, pool))
+    state.tree.coming_pool_of(line).map_or(0, |pool| state.pool.longest_notice(&state.tree, pool))
 }
 
 fn added_window(booking: &Booking, end: LogTime) -> Result<Window, Malformed> {

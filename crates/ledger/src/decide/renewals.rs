@@ -49,9 +49,7 @@ fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<No
         let place = (line.scope, line.resource);
         let ready = Some(cx.now.saturating_add(super::booking::notice(state, place)))
             .filter(|it| *it >= window.start && *it > cx.now)?;
-        state
-            .places_up(place)
-            .find(|it| state.enforced_ceiling(*it, cx.now).is_some_and(|most| loads.at(*it) > most))?;
+        state.places_up(place).find(|it| loads.exceeds(*it, forecast::ceiling(cx, *it)))?;
         let (name, ready) = (&state.resource(line.resource).name, time_text(ready));
         let text =
             format!("borrowers get their notice first, so the booking has its {name} only from {ready}");

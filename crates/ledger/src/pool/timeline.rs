@@ -283,10 +283,12 @@ impl Bookings {
     pub(crate) fn booked_pools(&self, tree: &Tree, root: ScopeId) -> BTreeSet<Place> {
         let mut pools = BTreeSet::new();
         for (top, timeline) in self.timelines.range(places_at(root)) {
-            match tree.pool_of(*top) {
+            match tree.coming_pool_of(*top) {
                 Some(pool) => pools.extend([pool]),
                 None => {
-                    pools.extend(timeline.scopes.keys().filter_map(|scope| tree.pool_of((*scope, top.1))));
+                    pools.extend(
+                        timeline.scopes.keys().filter_map(|scope| tree.coming_pool_of((*scope, top.1))),
+                    );
                 }
             }
         }

@@ -179,6 +179,12 @@ impl Tree {
         self.places_up(place).filter(|above| self.quota_at(*above).and_then(Quota::assured).is_some()).last()
     }
 
+    /// Also counts a quota that may get its first limit by schedule.
+    pub(crate) fn coming_pool_of(&self, place: Place) -> Option<Place> {
+        let may_limit = |quota: &Quota| quota.assured().is_some() || !quota.schedule().is_empty();
+        self.places_up(place).filter(|above| self.quota_at(*above).is_some_and(may_limit)).last()
+    }
+
     /// The longest notice of the counted resources.
     ///
     /// Each scope within a pool of a resource that the victim holds bounds the notices below it. Otherwise a team could

@@ -3,11 +3,10 @@
 use ethnum::I256;
 use quorate::ledger::calendar::Window;
 use quorate::ledger::hold::HoldLine;
+use quorate::ledger::tree::DEFAULT_NOTICE_MS;
 use quorate::ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
 
 use super::exact::Exact;
-
-const DEFAULT_NOTICE_MS: u64 = 120_000;
 
 /// A new or extended booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
 pub fn check(state: &State, event: &Event) {
@@ -52,10 +51,12 @@ fn is_open(window: &Window, time: LogTime) -> bool {
 
 /// From cluster version 15, a borrower has left once its notice ends. A booking gives it one if it has none yet.
 fn departure(state: &State, hold: HoldId, line: &HoldLine) -> Option<LogTime> {
-    state.preemptible(hold).filter(|_| state.version() >= 15)?;
+    let terms = state.preemptible(hold).filter(|_| state.version() >= 15)?;
     let notices =
         state.path_up(line.scope).filter_map(|scope| scope.quota(line.resource)?.policy.sharing().notice_ms);
-    state.notice_end(hold).or(state.time().checked_add(notices.min().unwrap_or(DEFAULT_NOTICE_MS)))
+    // The end of a running notice does not evict a victim that must confirm its release.
+    let eviction = state.notice_end(hold).filter(|_| !terms.confirm_release);
+    eviction.or(state.time().checked_add(notices.min().unwrap_or(DEFAULT_NOTICE_MS)))
 }
 
 /// Looks only at limits that are not going to rise, and leaves out the holds that draw.

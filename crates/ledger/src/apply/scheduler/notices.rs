@@ -50,7 +50,8 @@ impl Run<'_> {
         let openings = forecast::openings(self.context(), root);
         for opening in openings.chunks(1) {
             let (cx, at, mut steps) = (self.context(), opening[0].at, opening[0].change.len());
-            let ceilings = ceilings(cx, forecast::booked_places(cx.state, opening).into_iter());
+            let mut ceilings = ceilings(cx, forecast::booked_places(cx.state, opening).into_iter());
+            ceilings.extend(&opening[0].cuts);
             for id in reclaim::relieve(cx, ceilings, opening, &mut steps) {
                 let slack = if at > self.now { TICK_SLACK_MS } else { 0 };
                 let until = |until: u64| if until.saturating_sub(slack) <= at { at } else { until };
@@ -74,11 +75,11 @@ impl Run<'_> {
         let mut loads = Forecast::new(&state.loads(View::Claimed), &openings);
         notices.retain(|&(id, Notice { claimant, cause, .. })| {
             let demand = state.demand_of(id);
-            let is_needed =
-                ceilings(cx, state.spread(&demand).into_keys()).into_iter().any(|(place, ceiling)| {
-                    let is_claimed = state.load_at(place, View::Earmarked) > 0 || booked.contains(&place);
-                    loads.at(place) > ceiling && (is_claimed || cause == Some(NoticeCause::Cut))
-                });
+            let is_needed = state.spread(&demand).into_keys().any(|place| {
+                let is_claimed = state.load_at(place, View::Earmarked) > 0 || booked.contains(&place);
+                loads.exceeds(place, forecast::ceiling(cx, place))
+                    && (is_claimed || cause == Some(NoticeCause::Cut))
+            });
             // The end of a victim in the claimant's own team may be the ground of its right to the others.
             let team = |scope| state.pool.team_of(&state.tree, scope);
             let is_ground = cause != Some(NoticeCause::Guest)

@@ -89,6 +89,12 @@ impl<'a> Outlook<'a> {
         windows.iter().all(|it| self.timeline.firm.first_above(it.start, room).is_none_or(|at| at >= it.end))
     }
 
+    /// The coming periods with a lower limit than the present one.
+    pub(super) fn cuts(&self) -> impl Iterator<Item = (Window, i128)> {
+        let present = self.limits[0].1.unwrap_or(i128::MAX);
+        self.limited(Window { start: 0, end: LogTime::MAX }).filter(move |(_, limit)| *limit < present)
+    }
+
     /// The parts of a window that have a limit.
     fn limited(&self, window: Window) -> impl Iterator<Item = (Window, i128)> {
         let ends = self.limits.iter().skip(1).map(|(time, _)| *time).chain([LogTime::MAX]);
@@ -324,12 +330,22 @@ pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let lowered =
         |time| (time, at(&after.limits, time).filter(|new| at(&before, time).is_none_or(|old| *new < old)));
     after.limits = times.into_iter().map(lowered).collect();
-    if after.first_excess(Window { start: cx.now, end: LogTime::MAX }, 0, true).is_none() {
+    // Borrowers keep their room for one notice.
+    let borrowed = after.timeline.load.at(cx.now) - after.load().at(cx.now);
+    let pool = state.tree.coming_pool_of(place).unwrap_or(place);
+    let vacated = cx.now.saturating_add(state.pool.longest_notice(&state.tree, pool));
+    let first_excess = |window: &Window| {
+        let soon = after.first_excess(Window { end: window.end.min(vacated), ..*window }, borrowed, true);
+        soon.map(|it| Excess { holds: it.holds + borrowed, ..it })
+            .or_else(|| after.first_excess(*window, 0, true))
+    };
+    if first_excess(&Window { start: cx.now, end: LogTime::MAX }).is_none() {
         return Ok(decision);
     }
-    let broken = state.bookings.bookings_at(place.0, place.1).filter_map(|booking| {
-        Some((booking.id, booking.windows.iter().find_map(|window| after.first_excess(*window, 0, true))?))
-    });
+    let broken = state
+        .bookings
+        .bookings_at(place.0, place.1)
+        .filter_map(|booking| Some((booking.id, booking.windows.iter().find_map(first_excess)?)));
     if cx.force {
         let broken = broken.take(MOST_BROKEN).map(|(id, _)| id).collect();
         return Ok(Decision { broken, ..decision });

@@ -1,11 +1,13 @@
 //! Loads now, and at each opening of a booking within one notice. From then on, a booking counts against borrowers.
+//! A scheduled cut of a limit during a booking counts as an opening too.
 
 use std::collections::BTreeSet;
 
 use smallvec::SmallVec;
 
+use super::booked::Outlook;
 use super::firm;
-use crate::decide::Context;
+use crate::decide::{Context, booking};
 use crate::hold::BookingId;
 use crate::pool::{BookedWindow, Demand, Loads, View};
 use crate::value::Window;
@@ -17,12 +19,16 @@ const MAX_OPENINGS: usize = 8;
 /// Further holds that end before an opening count as staying.
 const MAX_LEAVING: usize = 1024;
 
+/// The booked places whose limit will be lower than now, with that limit.
+type Cuts = Vec<(Place, i128)>;
+
 pub(crate) struct Opening {
     pub(crate) at: LogTime,
     /// The undrawn lines of the windows that are open then, less the holds that will have left.
     pub(crate) change: Demand,
     /// The preemptible ones among those holds, whose preemption frees nothing more.
     ended: BTreeSet<HoldId>,
+    pub(crate) cuts: Cuts,
 }
 
 impl Opening {
@@ -52,10 +58,16 @@ pub(crate) fn is_lent(state: &State, place: Place) -> bool {
     [View::Lent, View::Earmarked].iter().any(|view| state.load_at(place, *view) > 0)
 }
 
-/// The places at and above the undrawn lines.
+/// The present one; `i128::MAX` without a limit, since a cut may bring one.
+pub(crate) fn ceiling(cx: Context<'_>, place: Place) -> i128 {
+    cx.state.enforced_ceiling(place, cx.now).unwrap_or(i128::MAX)
+}
+
+/// The places at and above the undrawn lines, and those with cuts.
 pub(crate) fn booked_places(state: &State, openings: &[Opening]) -> BTreeSet<Place> {
     let lines = openings.iter().flat_map(|opening| &opening.change).filter(|(_, units)| *units > 0);
-    lines.flat_map(|(place, _)| state.places_up(*place)).collect()
+    let cut = openings.iter().flat_map(|opening| &opening.cuts).map(|(place, _)| *place);
+    lines.flat_map(|(place, _)| state.places_up(*place)).chain(cut).collect()
 }
 
 fn windows(state: &State, pool: Place, from: LogTime) -> impl Iterator<Item = BookedWindow> {
@@ -67,14 +79,49 @@ fn windows(state: &State, pool: Place, from: LogTime) -> impl Iterator<Item = Bo
         .map(|(it, _)| *it)
 }
 
-/// When the next window of a tree comes within one notice.
+/// The scheduled cuts at and above some lines.
+fn cuts_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<(Place, Window, i128)> {
+    let state = cx.state;
+    let may_change = |place: &Place| {
+        state.quota_at(*place).is_some_and(|quota| !quota.schedule().is_empty() || quota.raise().is_some())
+            || state.loans(place.0, place.1).next().is_some()
+    };
+    let lines: BTreeSet<_> = lines.collect();
+    let places: BTreeSet<_> =
+        lines.into_iter().flat_map(|line| state.places_up(line)).filter(may_change).collect();
+    let mut cuts = Vec::new();
+    for (place, outlook) in places.into_iter().filter_map(|it| Some((it, Outlook::of(state, it, cx.now)?))) {
+        cuts.extend(outlook.cuts().map(|(period, limit)| (place, period, limit)));
+    }
+    cuts
+}
+
+/// The undrawn lines of a window in one pool.
+fn lines_in(state: &State, (window, pool): (BookedWindow, Place)) -> impl Iterator<Item = (Place, i128)> {
+    state
+        .bookings
+        .undrawn(window)
+        .filter(move |(line, _)| line.1 == pool.1 && state.is_within(line.0, pool.0))
+}
+
+fn is_booked_at(state: &State, place: Place, time: LogTime) -> bool {
+    state.bookings.timeline(place).is_some_and(|it| it.booked.at(time) > 0)
+}
+
+/// When the next opening of a tree comes within one notice.
 pub(crate) fn next_due(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
     let state = cx.state;
     let pools =
         state.bookings.booked_pools(&state.tree, root).into_iter().filter(|pool| is_lent(state, *pool));
     let times = pools.filter_map(|pool| {
         let notice = state.pool.longest_notice(&state.tree, pool);
-        Some(windows(state, pool, cx.now.checked_add(notice + 1)?).next()?.0 - notice)
+        let beyond = cx.now.checked_add(notice + 1)?;
+        let close = windows(state, pool, 0).take_while(|it| it.0 < beyond);
+        let cuts = cuts_above(cx, close.flat_map(|it| lines_in(state, (it, pool))).map(|it| it.0));
+        let cuts =
+            cuts.iter().filter(|(place, it, _)| it.start >= beyond && is_booked_at(state, *place, it.start));
+        let next = windows(state, pool, beyond).next().map(|it| it.0);
+        Some(cuts.map(|cut| cut.1.start).chain(next).min()? - notice)
     });
     times.min()
 }
@@ -95,8 +142,9 @@ pub(crate) fn openings_for(
 }
 
 /// At the start of a new window, and at the openings within it.
-pub(crate) fn openings_during(cx: Context<'_>, root: ScopeId, window: Window) -> Vec<Opening> {
-    let mut openings = openings_in(cx, root, BookingId::MAX, 0, Some(window));
+pub(crate) fn openings_during(cx: Context<'_>, demand: &Demand, window: Window) -> Vec<Opening> {
+    let root = cx.state.root_of(demand[0].0.0);
+    let mut openings = openings_in(cx, root, BookingId::MAX, 0, Some((window, demand)));
     openings.iter_mut().for_each(|opening| opening.end_notices(cx.state, root));
     openings
 }
@@ -106,31 +154,37 @@ fn openings_in(
     root: ScopeId,
     made_before: BookingId,
     notice_ms: u64,
-    during: Option<Window>,
+    during: Option<(Window, &Demand)>,
 ) -> Vec<Opening> {
     let state = cx.state;
     let (pools, mut due) = (state.bookings.booked_pools(&state.tree, root), Vec::new());
+    let horizon = |place| cx.now.saturating_add(booking::notice(state, place).max(notice_ms));
     for &pool in &pools {
-        let horizon = cx.now.saturating_add(state.pool.longest_notice(&state.tree, pool).max(notice_ms));
+        let horizon = horizon(pool);
         let close = windows(state, pool, 0).take_while(|it| it.0 <= horizon);
         due.extend(close.map(|window| (window, pool)));
     }
     let earlier = due.iter().filter(|(window, _)| window.1 < made_before);
-    let mut times: BTreeSet<_> = earlier.flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
-    if let Some(Window { start, end }) = during {
+    let mut times: BTreeSet<_> =
+        earlier.clone().flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
+    let lines = |due: &(BookedWindow, Place)| lines_in(state, *due);
+    let new = during.iter().flat_map(|it| it.1).map(|it| it.0);
+    let cuts = cuts_above(cx, earlier.flat_map(lines).map(|it| it.0).chain(new));
+    let counts =
+        |place, time| time <= horizon(place) && (during.is_some() || is_booked_at(state, place, time));
+    times.extend(cuts.iter().filter(|(place, it, _)| counts(*place, it.start)).map(|cut| cut.1.start));
+    if let Some((Window { start, end }, _)) = during {
         times.retain(|time| (start..end).contains(time));
         times.insert(start);
     }
     let opening = |(number, at): (usize, LogTime)| {
         let open = due.iter().filter(|(it, _)| at < it.2 && (it.0 <= at || number == MAX_OPENINGS));
-        let lines = |&(window, pool): &(_, Place)| {
-            state
-                .bookings
-                .undrawn(window)
-                .filter(move |(line, _)| line.1 == pool.1 && state.is_within(line.0, pool.0))
-        };
+        let cuts = cuts.iter().filter(|(place, it, _)| {
+            at < it.end && (it.start <= at || number == MAX_OPENINGS) && counts(*place, it.start.max(at))
+        });
+        let cuts = cuts.map(|(place, _, limit)| (*place, *limit)).collect();
         let change = open.clone().filter(|(window, _)| window.1 < made_before).flat_map(lines).collect();
-        let mut opening = Opening { at, change, ended: BTreeSet::new() };
+        let mut opening = Opening { at, change, ended: BTreeSet::new(), cuts };
         if at > cx.now {
             // Later bookings deny renewals too.
             let booked = open.flat_map(lines).collect();
@@ -171,12 +225,13 @@ fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, c
 
 /// The loads of one view at each opening.
 #[derive(Clone)]
-pub(crate) struct Forecast<'a>(SmallVec<[Loads<'a>; 1]>);
+pub(crate) struct Forecast<'a>(SmallVec<[(Loads<'a>, Cuts); 1]>);
 
 impl<'a> Forecast<'a> {
     pub(crate) fn new(loads: &Loads<'a>, openings: &[Opening]) -> Self {
-        let later = openings.iter().map(|opening| loads.clone().with(&opening.change, 1));
-        Self(later.chain(openings.is_empty().then(|| loads.clone())).collect())
+        let later =
+            openings.iter().map(|opening| (loads.clone().with(&opening.change, 1), opening.cuts.clone()));
+        Self(later.chain(openings.is_empty().then(|| (loads.clone(), Cuts::new()))).collect())
     }
 
     pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
@@ -185,13 +240,13 @@ impl<'a> Forecast<'a> {
     }
 
     pub(crate) fn add_all(&mut self, demand: &Demand, sign: i128) {
-        self.0.iter_mut().for_each(|loads| loads.add_all(demand, sign));
+        self.0.iter_mut().for_each(|(loads, _)| loads.add_all(demand, sign));
     }
 
     /// Adds or subtracts a hold or a claimant, at the openings that count it.
     pub(crate) fn add_hold(&mut self, state: &State, openings: &[Opening], id: HoldId, sign: i128) {
         let demand = state.demand_of(id);
-        for (position, loads) in self.0.iter_mut().enumerate() {
+        for (position, (loads, _)) in self.0.iter_mut().enumerate() {
             if openings.get(position).is_none_or(|opening| !opening.ended.contains(&id)) {
                 loads.add_all(&demand, sign);
             }
@@ -200,12 +255,24 @@ impl<'a> Forecast<'a> {
 
     /// The peak.
     pub(crate) fn at(&self, place: Place) -> i128 {
-        self.0.iter().map(|loads| loads.at(place)).max().unwrap_or(0)
+        self.0.iter().map(|(loads, _)| loads.at(place)).max().unwrap_or(0)
+    }
+
+    /// Whether it passes the present ceiling, or the limit after a cut.
+    pub(crate) fn exceeds(&self, place: Place, ceiling: i128) -> bool {
+        self.0.iter().any(|(loads, cuts)| loads.at(place) > lowered(cuts, place, ceiling))
     }
 
     /// The most by which it exceeds both a ceiling and another forecast of the same openings.
     pub(crate) fn excess_over(&self, other: &Self, place: Place, ceiling: i128) -> i128 {
         let both = self.0.iter().zip(&other.0);
-        both.map(|(with, without)| with.at(place) - ceiling.max(without.at(place))).fold(0, i128::max)
+        both.map(|((with, cuts), (without, _))| {
+            with.at(place).saturating_sub(lowered(cuts, place, ceiling).max(without.at(place)))
+        })
+        .fold(0, i128::max)
     }
+}
+
+fn lowered(cuts: &Cuts, place: Place, ceiling: i128) -> i128 {
+    cuts.iter().filter(|cut| cut.0 == place).map(|cut| cut.1).fold(ceiling, i128::min)
 }

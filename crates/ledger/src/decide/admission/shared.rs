@@ -85,11 +85,14 @@ fn behind_claims(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overr
     let with_bookings = booked.clone().with(demand, 1);
     let mut found = Vec::new();
     for (place, asked) in state.spread(demand).into_iter().filter(|(_, asked)| *asked > 0) {
-        let Some(ceiling) = state.enforced_ceiling(place, cx.now) else { continue };
+        let ceiling = forecast::ceiling(cx, place);
+        if ceiling == i128::MAX && openings.is_empty() {
+            continue;
+        }
         let over =
             |rule, shortfall| (shortfall > 0).then(|| overrun(state, place, rule, asked, shortfall, true));
         let is_full = current.at(place) > ceiling;
-        let by_claims = with_claims.at(place) - ceiling.max(claimed.at(place));
+        let by_claims = with_claims.at(place).saturating_sub(ceiling.max(claimed.at(place)));
         found.extend(if is_full {
             lending_limit(state, demand, (place, asked), current.at(place), ceiling)
         } else {
@@ -116,7 +119,7 @@ fn into_openings(cx: Context<'_>, step: &Step<'_>) -> Option<Overrun> {
     let without = Forecast::new(&state.loads(View::Projected), &openings);
     let with = without.clone().with(&demand, 1);
     state.spread(&demand).into_iter().find_map(|(place, asked)| {
-        let shortfall = with.excess_over(&without, place, state.enforced_ceiling(place, cx.now)?);
+        let shortfall = with.excess_over(&without, place, forecast::ceiling(cx, place));
         (shortfall > 0).then(|| overrun(state, place, Rule::Booked, asked, shortfall, true))
     })
 }

@@ -86,7 +86,7 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
         // A claim keeps notices in force, so a borrower gets none.
         let live = Forecast::new(&state.loads(View::Claimed), &openings).with(&demand, 1);
         let is_short =
-            |line| ceilings(cx, state.places_up(line)).iter().any(|(it, most)| live.at(*it) > *most);
+            |line| ceilings(cx, state.places_up(line)).iter().any(|(it, most)| live.exceeds(*it, *most));
         if !entitlement::is_covered(state, waiter, is_short) {
             return Err(NoReclaim::OtherVictims);
         }

@@ -38,7 +38,7 @@ impl<'a> Search<'a> {
         let mut levels: Vec<_> = state.spread(&demand).into_keys().collect();
         levels.sort_by_key(|place| state.path_up(place.0).count());
         let ceilings = ceilings(cx, levels.iter().copied());
-        let over = ceilings.iter().filter(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
+        let over = ceilings.iter().filter(|(place, ceiling)| candidates.loads.exceeds(*place, *ceiling));
         let short: BTreeSet<_> = over.map(|(place, _)| place.1).collect();
         let released = state.pool.history(state.root_of(waiter.home())).map_or(0, |it| it.released);
         let is_backing_off =
@@ -92,7 +92,7 @@ impl<'a> Search<'a> {
     fn full(&self) -> impl Iterator<Item = Place> {
         self.ceilings
             .iter()
-            .filter(|(place, ceiling)| self.candidates.loads.at(*place) > *ceiling)
+            .filter(|(place, ceiling)| self.candidates.loads.exceeds(*place, *ceiling))
             .map(|it| it.0)
     }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::access::{Identity, Permission, SYSTEM};
+use quorate_ledger::event::QueueChange;
 use quorate_ledger::money::CostKey;
+use quorate_ledger::pool::NoticeCause;
 use quorate_ledger::tree::{Planned, Rule};
 use quorate_ledger::{
     Body, Command, Event, LogTime, Rejection, Request, ResourceId, ScopeId, State, command, preview,
@@ -22,6 +24,10 @@ pub struct Journal {
     /// By quota and spender: its part of the current period, or more.
     counted: BTreeMap<(Place, ScopeId), i128>,
     has_forced: bool,
+    /// By root: when its queue has asked for a tick.
+    ticks: BTreeMap<ScopeId, Option<LogTime>>,
+    /// The end of the notices that an outage delayed.
+    recovered_at: LogTime,
 }
 
 pub fn units(state: &State, resource: ResourceId, number: Decimal) -> i128 {
@@ -48,6 +54,7 @@ impl Journal {
     /// Folds an event into the state. The laws hold from version 14 on.
     pub fn follow(&mut self, state: &mut State, event: &Event) {
         self.note_force(event);
+        self.note_outage(state, event);
         if state.version() < 14 {
             // Version 13 lets a change of a quota break a booking. A restore reaches it without an upgrade.
             self.has_forced |= state.version() == 13;
@@ -128,8 +135,27 @@ impl Journal {
         self.has_forced |= event.verdict().is_ok_and(is_told);
     }
 
+    /// Time that jumps over a tick is an outage. The notices that were due then still run in full.
+    fn note_outage(&mut self, state: &State, event: &Event) {
+        match event.body.plain() {
+            Body::QueueScanned(scan) => drop(self.ticks.insert(scan.root, scan.progress.retry_at)),
+            Body::Queue(queue) if event.cause.request().is_none() => {
+                if let QueueChange::Preempted { until, cause: Some(NoticeCause::Booking), .. } = queue.change
+                    && let Some(root) = state.path_up(queue.lines[0].scope).last()
+                    && self.ticks.get(&root.id).copied().flatten().is_some_and(|due| due + 1000 < event.time)
+                {
+                    self.recovered_at = self.recovered_at.max(until);
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// An open booking can be drawn in full, unless a command was forced and told that it breaks one.
     pub fn check_bookings(&self, state: &mut State, now: LogTime) {
+        if now < self.recovered_at {
+            return;
+        }
         let open = state
             .bookings_from(0)
             .filter(|it| !self.has_forced && it.holds.is_empty() && it.windows[0].start <= now);
@@ -153,13 +179,26 @@ impl Journal {
             let Err(rejection) = preview(state, now, &request).outcomes.remove(0).verdict else { continue };
             let is_broken = match &*rejection {
                 Rejection::Denied(all) => {
-                    all.iter().any(|it| it.quota.resource == resource && it.rule != Rule::Rate)
+                    all.iter().filter(|it| it.quota.resource == resource && it.rule != Rule::Rate).any(|it| {
+                        let place = (state.scope_at(&it.quota.scope).unwrap().id, booked.resource);
+                        units(state, place.1, it.shortfall).max(1) > overdue_units(state, place)
+                    })
                 }
                 other => matches!(other, Rejection::UnknownQuotas(_)),
             };
             assert!(!is_broken, "{booking:?} cannot be drawn: {rejection:?}");
         }
     }
+}
+
+/// The work of an overdue victim may still run, so a draw on its room would over-grant. Such a hold needs `force`.
+fn overdue_units(state: &State, (scope, resource): Place) -> i128 {
+    let overdue = state.victims().filter(|id| state.preemptible(*id).unwrap().notice.unwrap().is_overdue);
+    let lines = overdue.flat_map(|id| &state.hold(id).unwrap().lines);
+    lines
+        .filter(|it| it.resource == resource && state.is_within(it.scope, scope))
+        .map(|it| it.live().units())
+        .sum()
 }
 
 /// A scheduled cut is not dropped for another limit, or for the terms of the old one.

@@ -2,6 +2,7 @@
 //! on nothing is capped either. There is no model here, so values need not be tame.
 //!
 //! `QUORATE_EXTREME_COMMANDS` sets how many commands are tried, and `QUORATE_EXTREME_SEED` the first seed.
+//! `QUORATE_EXTREME_TRACE` prints the events.
 
 mod commands;
 mod laws;
@@ -50,6 +51,18 @@ fn no_command_makes_apply_panic() {
     }
 }
 
+#[test]
+fn a_cut_beside_borrowers_leaves_bookings_their_room() {
+    for seed in [551_084, 552_286, 553_456] {
+        run(seed, &mut Coverage::default());
+    }
+}
+
+#[test]
+fn an_increase_that_ends_under_a_wide_total_reads_back() {
+    run(560_810, &mut Coverage::default());
+}
+
 fn run(seed: u64, coverage: &mut Coverage) {
     let (mut run, mut state) = (Run::new(seed), State::default());
     // Some runs also keep a state that is folded from the stored events, as after a restart, and check the laws.
@@ -63,6 +76,11 @@ fn run(seed: u64, coverage: &mut Coverage) {
         }
         let ledger::Applied { outcomes, mut events } = recording::apply(&mut state, run.now, &requests);
         assert_eq!(outcomes.len(), requests.len());
+        if std::env::var_os("QUORATE_EXTREME_TRACE").is_some() {
+            events
+                .iter()
+                .for_each(|event| println!("{} at {}: {:?}", event.revision, event.time, event.body));
+        }
         run.books.follow(&state, &events);
         was_capping |= state.version() == 13;
         assert!(was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");
