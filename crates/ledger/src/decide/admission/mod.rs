@@ -22,6 +22,7 @@ use crate::hold::{HoldFlags, PlannedHold, RunTime, Tags};
 use crate::outcome::Blocking;
 use crate::pool::{Booking, Demand, Jump, Waiter, during};
 use crate::state::Reversal;
+use crate::tree::Rule;
 use crate::value::{Width, Window};
 use crate::{
     HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind, ScopeId, State,
@@ -211,7 +212,9 @@ pub(super) fn admit<'a>(
         if intrusions.is_empty() && !cx.state.bookings.is_empty() {
             intrusions = firm::unlent(cx, firm::jumps_of(cx, step), step.before, false);
         }
-        intrusions.extend(shared::intrusions(Context { force: admission.force, ..cx }, step));
+        // One warning about bookings is enough.
+        let force = admission.force && intrusions.iter().all(|it| it.blocking.rule != Rule::Booked);
+        intrusions.extend(shared::intrusions(Context { force, ..cx }, step));
     }
     let is_blocked = !findings.denied.is_empty() || !findings.uncountable.is_empty();
     if is_blocked || !intrusions.is_empty() && !admission.force {

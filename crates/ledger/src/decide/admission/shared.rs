@@ -98,9 +98,8 @@ fn behind_claims(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overr
         } else {
             over(Rule::Earmarked, by_claims)
         });
-        // A denial names its first cause, but a forced borrower must learn that it delays a booking.
-        let warns =
-            cx.force && !step.is_firm(state) && forecast::booked_places(state, &openings).contains(&place);
+        // A denial names its first cause, but a forced request must learn that it delays a booking.
+        let warns = cx.force && forecast::booked_places(state, &openings).contains(&place);
         if is_lent(&place) && (warns || !is_full && by_claims <= 0) {
             found.extend(over(Rule::Booked, with_bookings.excess_over(&booked, place, ceiling)));
         }

@@ -52,8 +52,8 @@ fn no_command_makes_apply_panic() {
 }
 
 #[test]
-fn a_cut_beside_borrowers_leaves_bookings_their_room() {
-    for seed in [551_084, 552_286, 553_456] {
+fn no_cut_or_forced_hold_beside_borrowers_breaks_a_booking_untold() {
+    for seed in [551_084, 552_286, 553_456, 562_678] {
         run(seed, &mut Coverage::default());
     }
 }
