@@ -160,7 +160,17 @@ fn borrowed(until: LogTime) -> Rejection {
 
 /// The time that a booked line may need to send borrowers away.
 pub(super) fn notice(state: &State, line: Place) -> u64 {
-    state.tree.coming_pool_of(line).map_or(0, |pool| state.pool.longest_notice(&state.tree, pool))
+    let (tree, present) = (&state.tree, state.tree.pool_of(line));
+    // Until a place has a limit, it does not bound the notices of the pools below it.
+    let below = state
+        .bookings
+        .timeline(line)
+        .filter(|_| present.is_none())
+        .into_iter()
+        .flat_map(|it| it.scopes.keys());
+    let pools = below.filter_map(|scope| tree.pool_of((*scope, line.1))).chain(present);
+    let coming = tree.coming_pool_of(line).filter(|it| Some(*it) != present);
+    pools.chain(coming).map(|pool| state.pool.longest_notice(tree, pool)).max().unwrap_or(0)
 }
 
 fn added_window(booking: &Booking, end: LogTime) -> Result<Window, Malformed> {

@@ -76,7 +76,9 @@ impl Run<'_> {
         notices.retain(|&(id, Notice { claimant, cause, .. })| {
             let demand = state.demand_of(id);
             let is_needed = state.spread(&demand).into_keys().any(|place| {
-                let is_claimed = state.load_at(place, View::Earmarked) > 0 || booked.contains(&place);
+                let is_claimed = state.load_at(place, View::Earmarked) > 0
+                    || booked.contains(&place)
+                    || cause == Some(NoticeCause::Booking) && forecast::is_booked_at(state, place, cx.now);
                 loads.exceeds(place, forecast::ceiling(cx, place))
                     && (is_claimed || cause == Some(NoticeCause::Cut))
             });

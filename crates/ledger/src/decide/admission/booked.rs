@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Step;
 use super::explain::{coming_limits, returns};
-use crate::decide::{Context, Decided, quota_name};
+use super::{Step, forecast};
+use crate::decide::{Context, Decided, booking, quota_name};
 use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{Blocking, precondition_failed};
@@ -169,6 +169,18 @@ impl<'a> Outlook<'a> {
         open.take(MOST_NAMED).map(|booking| booking.id).collect()
     }
 
+    /// The units of the borrowers that are in the way of bookings, and the end of a notice that they get now.
+    fn borrowers(&self, Context { state, now, .. }: Context<'_>) -> (i128, LogTime) {
+        let ((scope, resource), lent) = (self.place, self.timeline.load.at(now) - self.load().at(now));
+        let pool = state.tree.coming_pool_of(self.place).unwrap_or(self.place);
+        let end = now
+            .saturating_add(booking::notice(state, pool).max(state.pool.longest_notice(&state.tree, pool)));
+        let Some(excess) = self.first_excess(Window { start: now, end }, lent, true) else { return (0, end) };
+        let evicted = forecast::evicted_by(state, state.root_of(scope), excess.at)
+            .filter(|(line, _)| line.1 == resource && state.is_within(line.0, scope));
+        ((lent - evicted.map(|(_, units)| units).sum::<i128>()).max(0), end)
+    }
+
     fn intrusion(&self, cx: Context<'_>, window: Window, more: i128) -> Option<Overrun> {
         let Excess { limit, booked, holds, .. } = self.first_excess(window, more, true)?;
         let (scope, resource) = self.place;
@@ -330,10 +342,7 @@ pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let lowered =
         |time| (time, at(&after.limits, time).filter(|new| at(&before, time).is_none_or(|old| *new < old)));
     after.limits = times.into_iter().map(lowered).collect();
-    // Borrowers keep their room for one notice.
-    let borrowed = after.timeline.load.at(cx.now) - after.load().at(cx.now);
-    let pool = state.tree.coming_pool_of(place).unwrap_or(place);
-    let vacated = cx.now.saturating_add(state.pool.longest_notice(&state.tree, pool));
+    let (borrowed, vacated) = after.borrowers(cx);
     let first_excess = |window: &Window| {
         let soon = after.first_excess(Window { end: window.end.min(vacated), ..*window }, borrowed, true);
         soon.map(|it| Excess { holds: it.holds + borrowed, ..it })

@@ -43,14 +43,18 @@ impl Opening {
     }
 
     pub(super) fn end_notices(&mut self, state: &State, root: ScopeId) {
-        let ended = state.pool.notices(root).filter(|(id, notice)| {
-            notice.until <= self.at
-                && self.at > state.time()
-                && state.preemptible(*id).is_some_and(|it| !it.confirm_release)
-        });
-        self.change
-            .extend(ended.flat_map(|(id, _)| state.demand_of(id)).map(|(place, units)| (place, -units)));
+        self.change.extend(evicted_by(state, root, self.at).map(|(place, units)| (place, -units)));
     }
+}
+
+/// The lines of the victims that are certain to have left at a later time.
+pub(super) fn evicted_by(state: &State, root: ScopeId, time: LogTime) -> impl Iterator<Item = (Place, i128)> {
+    let ended = state.pool.notices(root).filter(move |(id, notice)| {
+        notice.until <= time
+            && time > state.time()
+            && state.preemptible(*id).is_some_and(|it| !it.confirm_release)
+    });
+    ended.flat_map(|(id, _)| state.demand_of(id))
 }
 
 /// Whether a place has preemptible holds or claimants below it.
@@ -104,7 +108,7 @@ fn lines_in(state: &State, (window, pool): (BookedWindow, Place)) -> impl Iterat
         .filter(move |(line, _)| line.1 == pool.1 && state.is_within(line.0, pool.0))
 }
 
-fn is_booked_at(state: &State, place: Place, time: LogTime) -> bool {
+pub(crate) fn is_booked_at(state: &State, place: Place, time: LogTime) -> bool {
     state.bookings.timeline(place).is_some_and(|it| it.booked.at(time) > 0)
 }
 
@@ -114,7 +118,7 @@ pub(crate) fn next_due(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
     let pools =
         state.bookings.booked_pools(&state.tree, root).into_iter().filter(|pool| is_lent(state, *pool));
     let times = pools.filter_map(|pool| {
-        let notice = state.pool.longest_notice(&state.tree, pool);
+        let notice = booking::notice(state, pool);
         let beyond = cx.now.checked_add(notice + 1)?;
         let close = windows(state, pool, 0).take_while(|it| it.0 < beyond);
         let cuts = cuts_above(cx, close.flat_map(|it| lines_in(state, (it, pool))).map(|it| it.0));

@@ -85,8 +85,7 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     if victims.is_empty() {
         // A claim keeps notices in force, so a borrower gets none.
         let live = Forecast::new(&state.loads(View::Claimed), &openings).with(&demand, 1);
-        let is_short =
-            |line| ceilings(cx, state.places_up(line)).iter().any(|(it, most)| live.exceeds(*it, *most));
+        let is_short = |line| state.places_up(line).any(|it| live.exceeds(it, forecast::ceiling(cx, it)));
         if !entitlement::is_covered(state, waiter, is_short) {
             return Err(NoReclaim::OtherVictims);
         }

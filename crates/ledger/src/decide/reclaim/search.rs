@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::candidates::{Candidates, Filter, Query};
-use super::{NoReclaim, Victim, ceilings, entitlement};
+use super::{NoReclaim, Victim, entitlement};
 use crate::decide::Context;
-use crate::decide::admission::forecast::{Forecast, Opening};
+use crate::decide::admission::forecast::{self, Forecast, Opening};
 use crate::pool::{Demand, NoticeCause, View, Waiter};
 use crate::{HoldId, Place, ResourceId, ScopeId, State};
 
@@ -37,7 +37,7 @@ impl<'a> Search<'a> {
         candidates.taken.insert(waiter.id);
         let mut levels: Vec<_> = state.spread(&demand).into_keys().collect();
         levels.sort_by_key(|place| state.path_up(place.0).count());
-        let ceilings = ceilings(cx, levels.iter().copied());
+        let ceilings: Vec<_> = levels.iter().map(|place| (*place, forecast::ceiling(cx, *place))).collect();
         let over = ceilings.iter().filter(|(place, ceiling)| candidates.loads.exceeds(*place, *ceiling));
         let short: BTreeSet<_> = over.map(|(place, _)| place.1).collect();
         let released = state.pool.history(state.root_of(waiter.home())).map_or(0, |it| it.released);

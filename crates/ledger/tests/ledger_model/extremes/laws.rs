@@ -8,7 +8,7 @@ use quorate_ledger::money::CostKey;
 use quorate_ledger::pool::NoticeCause;
 use quorate_ledger::tree::{Planned, Rule};
 use quorate_ledger::{
-    Body, Command, Event, LogTime, Rejection, Request, ResourceId, ScopeId, State, command, preview,
+    Body, Command, Event, HoldId, LogTime, Rejection, Request, ResourceId, ScopeId, State, command, preview,
 };
 use rust_decimal::Decimal;
 
@@ -26,8 +26,8 @@ pub struct Journal {
     has_forced: bool,
     /// By root: when its queue has asked for a tick.
     ticks: BTreeMap<ScopeId, Option<LogTime>>,
-    /// The end of the notices that an outage delayed.
-    recovered_at: LogTime,
+    /// The victims whose notice an outage delayed, with its end.
+    delayed: BTreeMap<HoldId, LogTime>,
 }
 
 pub fn units(state: &State, resource: ResourceId, number: Decimal) -> i128 {
@@ -144,7 +144,7 @@ impl Journal {
                     && let Some(root) = state.path_up(queue.lines[0].scope).last()
                     && self.ticks.get(&root.id).copied().flatten().is_some_and(|due| due + 1000 < event.time)
                 {
-                    self.recovered_at = self.recovered_at.max(until);
+                    self.delayed.insert(queue.hold, until);
                 }
             }
             _ => {}
@@ -153,9 +153,6 @@ impl Journal {
 
     /// An open booking can be drawn in full, unless a command was forced and told that it breaks one.
     pub fn check_bookings(&self, state: &mut State, now: LogTime) {
-        if now < self.recovered_at {
-            return;
-        }
         let open = state
             .bookings_from(0)
             .filter(|it| !self.has_forced && it.holds.is_empty() && it.windows[0].start <= now);
@@ -181,7 +178,7 @@ impl Journal {
                 Rejection::Denied(all) => {
                     all.iter().filter(|it| it.quota.resource == resource && it.rule != Rule::Rate).any(|it| {
                         let place = (state.scope_at(&it.quota.scope).unwrap().id, booked.resource);
-                        units(state, place.1, it.shortfall).max(1) > overdue_units(state, place)
+                        units(state, place.1, it.shortfall).max(1) > late_units(state, &self.delayed, place)
                     })
                 }
                 other => matches!(other, Rejection::UnknownQuotas(_)),
@@ -191,10 +188,13 @@ impl Journal {
     }
 }
 
-/// The work of an overdue victim may still run, so a draw on its room would over-grant. Such a hold needs `force`.
-fn overdue_units(state: &State, (scope, resource): Place) -> i128 {
-    let overdue = state.victims().filter(|id| state.preemptible(*id).unwrap().notice.unwrap().is_overdue);
-    let lines = overdue.flat_map(|id| &state.hold(id).unwrap().lines);
+/// The work of an overdue or delayed victim may still run, so a draw on its room would over-grant.
+fn late_units(state: &State, delayed: &BTreeMap<HoldId, LogTime>, (scope, resource): Place) -> i128 {
+    let late = state.victims().filter(|id| {
+        let notice = state.preemptible(*id).unwrap().notice.unwrap();
+        notice.is_overdue || delayed.get(id) == Some(&notice.until)
+    });
+    let lines = late.flat_map(|id| &state.hold(id).unwrap().lines);
     lines
         .filter(|it| it.resource == resource && state.is_within(it.scope, scope))
         .map(|it| it.live().units())

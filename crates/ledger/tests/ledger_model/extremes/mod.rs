@@ -53,7 +53,7 @@ fn no_command_makes_apply_panic() {
 
 #[test]
 fn no_cut_or_forced_hold_beside_borrowers_breaks_a_booking_untold() {
-    for seed in [551_084, 552_286, 553_456, 562_678] {
+    for seed in [551_084, 552_286, 553_114, 553_456, 562_678] {
         run(seed, &mut Coverage::default());
     }
 }
