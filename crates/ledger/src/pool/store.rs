@@ -151,8 +151,11 @@ impl Pool {
     /// At least the longest notice of the preemptible holds in a pool. Deeper scopes cannot lengthen that of their team.
     pub(crate) fn longest_notice(&self, tree: &Tree, (scope, resource): Place) -> u64 {
         let of_teams = self.child_notices.range((scope, 0)..=(scope, u64::MAX)).next_back();
-        let lent = self.resources_at(scope).filter(|place| self.load_at(tree, *place, View::Lent) > 0);
-        let set = lent.filter_map(|place| tree.set_notice(place)).chain(of_teams.map(|(key, _)| key.1));
+        // A borrower may hold its other resources outside the pool.
+        let root = tree.path_up(scope).last().map_or(scope, |root| root.id);
+        let lent = self.resources_at(root).filter(|place| self.load_at(tree, *place, View::Lent) > 0);
+        let set =
+            lent.filter_map(|place| tree.set_notice((scope, place.1))).chain(of_teams.map(|(key, _)| key.1));
         set.fold(tree.notice_at(scope, &[resource], &[]), u64::max)
     }
 

@@ -52,8 +52,8 @@ fn no_command_makes_apply_panic() {
 }
 
 #[test]
-fn no_cut_or_forced_hold_beside_borrowers_breaks_a_booking_untold() {
-    for seed in [551_084, 552_286, 553_114, 553_456, 562_678] {
+fn no_borrower_keeps_the_room_of_a_booking_untold() {
+    for seed in [551_084, 552_286, 553_114, 553_456, 562_678, 584_732] {
         run(seed, &mut Coverage::default());
     }
 }
