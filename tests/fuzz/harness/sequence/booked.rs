@@ -3,8 +3,8 @@
 use ethnum::I256;
 use quorate::ledger::calendar::Window;
 use quorate::ledger::hold::HoldLine;
-use quorate::ledger::tree::DEFAULT_NOTICE_MS;
 use quorate::ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
+use quorate_ledger::tree::DEFAULT_NOTICE_MS;
 
 use super::exact::Exact;
 
