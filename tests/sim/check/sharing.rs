@@ -35,6 +35,8 @@ struct Pool {
     deadlines: BTreeMap<u64, u64>,
     /// The ends of those that run.
     notices: BTreeMap<u64, u64>,
+    /// The ends of the notices of overdue victims.
+    overdue: BTreeMap<u64, u64>,
 }
 
 impl Pool {
@@ -57,9 +59,17 @@ impl Pool {
             }
             Some(Body::Preempted(it)) if it.cause() == NoticeCause::RunTime => {
                 require(self.run_end(it.hold_id) <= now + NOTICE_MS, "a run time ends early")?;
-                self.notices.insert(it.hold_id, it.notice_ends_at_ms);
+                if let Some(&end) = self.overdue.get(&it.hold_id) {
+                    require(it.notice_ends_at_ms == end, "an overdue victim gets more time")?;
+                    self.notices.insert(it.hold_id, self.run_end(it.hold_id));
+                } else {
+                    self.notices.insert(it.hold_id, it.notice_ends_at_ms);
+                }
             }
-            Some(Body::NoticeWithdrawn(it)) => drop(self.notices.remove(&it.hold_id)),
+            Some(Body::NoticeWithdrawn(it)) => {
+                self.notices.remove(&it.hold_id);
+                self.overdue.remove(&it.hold_id);
+            }
             Some(Body::Preempted(it)) => {
                 require(
                     self.holds.get(&it.hold_id).is_some_and(|hold| hold.preemptible),
@@ -72,7 +82,8 @@ impl Pool {
                 )?;
             }
             Some(Body::PreemptionOverdue(it)) => {
-                require(is_over(self.notices.remove(&it.hold_id)), "a victim is overdue early")?;
+                let end = self.notices.remove(&it.hold_id).filter(|end| *end <= now);
+                self.overdue.insert(it.hold_id, end.ok_or("a victim is overdue early")?);
             }
             Some(Body::Renewed(it)) => {
                 self.holds.entry(it.hold_id).and_modify(|hold| {
@@ -156,4 +167,22 @@ fn a_second_grant_a_firm_victim_and_a_short_notice_are_found() {
     assert_eq!(reclaim(LIMIT + 1, true, NOTICE_MS, 2), found("the pool is over its limit"));
     assert_eq!(reclaim(5, false, NOTICE_MS, 2), found("a firm hold takes a guarantee"));
     assert_eq!(reclaim(4, false, NOTICE_MS, 2), found("a victim is not preemptible"));
+}
+
+#[test]
+fn the_end_of_a_run_time_gives_an_overdue_victim_no_new_notice() {
+    use quorate::client::v1::{JobTerms, Preempted, PreemptionOverdue};
+    let run = |notice_ends_at_ms, command_at| {
+        let terms = Some(JobTerms { ends_at_ms: 200, ..Default::default() });
+        let holds = [(0, Reserved { terms, ..Default::default() })].into();
+        let mut pool = Pool { holds, notices: [(0, 100)].into(), ..Default::default() };
+        let at = |log_time_ms, body| Event { log_time_ms, body: Some(body), ..Default::default() };
+        let cause = NoticeCause::RunTime.into();
+        pool.step(&at(100, Body::PreemptionOverdue(PreemptionOverdue::default())))?;
+        pool.step(&at(180, Body::Preempted(Preempted { cause, notice_ends_at_ms, ..Default::default() })))?;
+        pool.step(&Event { log_time_ms: command_at, request_id: "a".into(), ..Default::default() })
+    };
+    assert_eq!(run(100, 199), Ok(()));
+    assert_eq!(run(100, 200), Err("a wait or a notice ends late".into()));
+    assert_eq!(run(200, 199), Err("an overdue victim gets more time".into()));
 }
