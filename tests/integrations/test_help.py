@@ -62,4 +62,4 @@ def test_the_lines_to_try_grant_once(node: Nodes, tmp_path: Path) -> None:
 @pytest.mark.full
 @pytest.mark.parametrize("line", BENCHES)
 def test_the_examples_of_bench_run(line: str, node: Nodes, tmp_path: Path) -> None:
-    run_script(f"{line} --duration 1s", node.env, tmp_path)
+    run_script(f"{line} --count 8 --duration 1h --timeout 2m", node.env, tmp_path)
