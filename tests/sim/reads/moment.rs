@@ -1,5 +1,5 @@
-//! Periods, buckets and accruals are shown as of the time of the read, which no event records. So one time must explain
-//! all quotas of an answer, and it must be one that the read may have had.
+//! Periods, buckets, accruals and averages are shown as of the time of the read, which no event records. So one time
+//! must explain all quotas of an answer, and it must be one that the read may have had.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -17,17 +17,20 @@ use crate::faults::WRONG_AT_MOST;
 
 /// The quotas of a state at the time that explains what was shown, if there is one; otherwise at one that does not.
 pub fn expected_quotas(state: &State, reply: &Reply, shown: &[Quota]) -> Vec<Quota> {
-    let timed = shown.iter().filter(|quota| quota.period.is_some() || quota.bucket.is_some());
+    let timed = shown.iter().filter(|it| it.period.is_some() || it.bucket.is_some() || it.share.is_some());
     let timed: Vec<_> = timed
         .filter_map(|quota| {
             let scope = state.scope_at(&Path::parse(&quota.scope).ok()?)?;
-            Some((scope, state.resource_id(&Name::parse(&quota.resource).ok()?)?, progress(quota)))
+            let resource = state.resource_id(&Name::parse(&quota.resource).ok()?)?;
+            let average = state.average_borrowed(scope.id, resource, state.time()).unwrap_or_default();
+            Some((scope, resource, average, progress(quota, average)))
         })
         .collect();
     let now = first(times(reply), |now| {
-        timed.iter().all(|(scope, resource, shown)| {
-            view::quota_at(state, scope, *resource, now)
-                .is_none_or(|quota| progress(&quota).iter().zip(shown).all(|(then, shown)| then >= shown))
+        timed.iter().all(|(scope, resource, average, shown)| {
+            view::quota_at(state, scope, *resource, now).is_none_or(|quota| {
+                progress(&quota, *average).iter().zip(shown).all(|(then, shown)| then >= shown)
+            })
         })
     });
     let scopes = state.trees().flat_map(|root| state.subtree(root.id));
@@ -56,7 +59,7 @@ fn times(reply: &Reply) -> RangeInclusive<u64> {
 }
 
 /// What only grows between two events. All else that depends on the time follows from it.
-fn progress(quota: &Quota) -> [Decimal; 4] {
+fn progress(quota: &Quota, average_at_event: Decimal) -> [Decimal; 5] {
     let number = |text: Option<&String>| text.and_then(|text| text.parse().ok()).unwrap_or_default();
     let bucket = quota.bucket.as_ref();
     [
@@ -64,6 +67,8 @@ fn progress(quota: &Quota) -> [Decimal; 4] {
         number(bucket.map(|bucket| &bucket.tokens)),
         u8::from(bucket.is_some_and(|bucket| bucket.full_at_ms == 0)).into(),
         number(quota.counters.as_ref().and_then(|counters| counters.accruing.as_ref())),
+        // A decayed average moves one way, up or down.
+        (number(quota.share.as_ref().map(|share| &share.average_borrowed)) - average_at_event).abs(),
     ]
 }
 
