@@ -20,14 +20,18 @@ set_up_quick
 cargo build --locked --quiet -p quorate-ledger --example replay
 current=$CARGO_TARGET_DIR/debug/examples/replay
 
+# Empty fields are left out, because those that the release lacks would bury the difference.
+details() { "$@" <"$work/entries" | grep -Ev ': (None|\[\]|\{\}|false|""),$'; }
+
 compare() {
     local line
     "$released" <"$work/entries" >"$work/released"
     "$current" <"$work/entries" >"$work/current"
     line=$(paste "$work/released" "$work/current" | awk -F '\t' '$1 != $2 && !found++ { print NR }')
     [[ -n $line ]] || return 0
-    diff -U 40 <("$released" "$line" <"$work/entries") <("$current" "$line" <"$work/entries") | head -n 200 || true
-    die "ledger $line differs from $RELEASE; if no event is shown above, in its rows or their encoding"
+    diff -U 40 <(details "$released" "$line") <(details "$current" "$line") | head -n 200 || true
+    trap - EXIT
+    die "ledger $line of $work/entries differs from $RELEASE; if no event is shown above, in its rows or their encoding"
 }
 
 generate() { # VERSION
