@@ -229,7 +229,12 @@ impl State {
         let (Ok(grant), [_, _, ..]) = (verdict, events) else { return };
         let mut notes = grant.notes().to_vec();
         for event in events {
-            if event.cause == Cause::Time {
+            if event.cause == Cause::Time
+                && matches!(
+                    event.flat().body,
+                    Body::Increase(_) | Body::QuotaSet { .. } | Body::QuotaDeleted { .. }
+                )
+            {
                 let own = self.notes.iter().filter(|(revision, _)| *revision == event.revision);
                 notes.extend(own.map(|(_, note)| note.clone()).take(MAX_NOTES.saturating_sub(notes.len())));
             }
