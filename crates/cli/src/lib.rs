@@ -336,9 +336,24 @@ fn definition_for(words: &[String]) -> clap::Command {
     key::with_hold_key(in_any_case(definition()), words)
 }
 
-fn read(words: Vec<std::ffi::OsString>) -> Result<CommandLine, clap::Error> {
+/// `start` and `dev` alone. The definitions of the client verbs would stay resident in a node, and take megabytes.
+fn node_definition() -> clap::Command {
+    let program =
+        credentials::CredentialArgs::augment_args(Global::augment_args(clap::Command::new("quorate")));
+    let verbs = [
+        StartArgs::augment_args(clap::Command::new("start")),
+        DevArgs::augment_args(clap::Command::new("dev")),
+    ];
+    in_any_case(start::with_flag(program.subcommands(verbs)))
+}
+
+/// Help and errors always come from the whole definition.
+fn read(words: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    let mut definition = definition_for(&texts);
+    read_with(node_definition(), &words).or_else(|_| read_with(definition_for(&texts), &words))
+}
+
+fn read_with(mut definition: clap::Command, words: &[OsString]) -> Result<CommandLine, clap::Error> {
     let matches = definition.try_get_matches_from_mut(words)?;
     let mut line = CommandLine::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))?;
     line.command = start::with_given(line.command, &matches);
@@ -465,6 +480,16 @@ mod tests {
     fn the_definition_of_the_command_line_has_no_contradictions() {
         definition().debug_assert();
         key::with_hold_key(definition(), &["--hold-key".to_owned()]).debug_assert();
+    }
+
+    #[test]
+    fn the_verbs_of_a_node_read_the_same_without_the_client_verbs() {
+        for line in ["quorate start --http-listen a:1 --data-dir d", "quorate --output JSON dev --demo"] {
+            let words: Vec<_> = line.split(' ').map(Into::into).collect();
+            let [alone, whole] = [node_definition(), definition_for(&[])]
+                .map(|definition| format!("{:?}", read_with(definition, &words).expect("valid")));
+            assert_eq!(alone, whole);
+        }
     }
 
     #[test]
