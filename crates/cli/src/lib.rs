@@ -336,7 +336,7 @@ fn definition_for(words: &[String]) -> clap::Command {
     key::with_hold_key(in_any_case(definition()), words)
 }
 
-/// `start` and `dev` alone. The definitions of the client verbs would stay resident in a node, and take megabytes.
+/// `start` and `dev` alone. The definitions of the client verbs would stay resident in a node.
 fn node_definition() -> clap::Command {
     let program =
         credentials::CredentialArgs::augment_args(Global::augment_args(clap::Command::new("quorate")));
@@ -484,7 +484,7 @@ mod tests {
 
     #[test]
     fn the_verbs_of_a_node_read_the_same_without_the_client_verbs() {
-        for line in ["quorate start --http-listen a:1 --data-dir d", "quorate --output JSON dev --demo"] {
+        for line in ["quorate start --http-listen a:1 --config c", "quorate --output JSON dev --demo"] {
             let words: Vec<_> = line.split(' ').map(Into::into).collect();
             let [alone, whole] = [node_definition(), definition_for(&[])]
                 .map(|definition| format!("{:?}", read_with(definition, &words).expect("valid")));
