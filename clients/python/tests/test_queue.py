@@ -102,6 +102,15 @@ def test_a_failed_coroutine_callback_is_logged(
     assert (caplog.messages, len(node.requests["Release"])) == (["on_notice of hold 7 failed"], 1)
 
 
+def test_a_hold_that_confirms_its_release_is_lost_at_the_end_of_its_run_time(node: ScriptedNode) -> None:
+    # The node never tells of the expiry, as if the client were cut off.
+    hold = {"state": v1.HOLD_STATE_HELD, "notice_ends_at_ms": 1100, "ends_at_ms": 1100}
+    node.answers = ANSWERS | {"GetHold": [v1.GetHoldResponse(hold=hold, revision=9)]}
+    terms = {"ttl": 3600, "wait": 60, "preemptible": True, "confirm_release": True}
+    with pytest.raises(HoldLost, match="its run time ended"), node.client.hold(LINE, **terms) as held:
+        assert held.wait_lost(30)
+
+
 def test_a_waiter_that_is_rejected_says_why(node: ScriptedNode) -> None:
     dequeued = {"cause": v1.WAIT_END_REJECTED, "rejection": {"precondition_failed": {"violations": ["no price"]}}}
     node.answers = ANSWERS | {"Watch": [v1.WatchResponse(events={"events": [{"revision": 8, "dequeued": dequeued}]})]}

@@ -212,11 +212,12 @@ export class GrantedHold implements AsyncDisposable {
         const why = !end ? "it was closed" : end === hold.endsAtMs ? "its run time ended" : "it was preempted";
         if (!end) this.#notice = undefined;
         const endsAt = end ? await this.#announce(hold, onNotice) : Infinity;
-        const deadline = confirmRelease ? Infinity : endsAt;
+        // With confirmRelease, renewals outlast the notice, but not the run time.
+        const deadline = confirmRelease && end ? await hold.runEnd(this.#stopped.signal).catch(() => Infinity) : endsAt;
         await hold.until(() => hold.isClosed || hold.noticeEndsAtMs !== end, this.#stopped.signal, deadline);
         if (hold.isClosed || hold.noticeEndsAtMs === end) throw new Error(why);
         // A renewal during the notice did not outlast it.
-        if (deadline < Infinity && this.#active) {
+        if (end && !confirmRelease && this.#active) {
           this.#expireAt(Math.min(this.#expiresAt, deadline));
           await this.#renew();
         }

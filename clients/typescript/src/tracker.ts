@@ -66,6 +66,12 @@ export class Tracked {
     return Boolean(hold?.endsAtMs) || hold?.state === HoldState.EXPIRED;
   }
 
+  /** By `performance.now`. Infinity without a run time. */
+  async runEnd(signal: AbortSignal): Promise<number> {
+    const { hold } = await this.#read(Query, signal, (query) => query.getHold({ holdId: this.id }));
+    return hold?.endsAtMs ? this.localTime(hold.endsAtMs, signal) : Infinity;
+  }
+
   /** The time by `performance.now`, erring early. The local time of day may be wrong. */
   localTime(logTimeMs: bigint, signal: AbortSignal): Promise<number> {
     return this.#read(Cluster, signal, async (cluster) => {

@@ -43,6 +43,15 @@ test("polling finds a grant and its notice, whose end no renewal outlasts", asyn
   assert.deepEqual([notices, hold.signal.reason.message], [[1100n], "hold 7 is lost: it was preempted"]);
 });
 
+test("a hold that confirms its release is lost at the end of its run time", { timeout: 30_000 }, async (t) => {
+  // The node never tells of the expiry, as if the client were cut off.
+  const getHold = [{ hold: { state: HoldState.HELD, noticeEndsAtMs: 1100n, endsAtMs: 1100n } }];
+  const { client } = await fakeNode(t, { ...script, getHold });
+  const hold = await client.hold({ ttlMs: 3_600_000, waitMs: 60_000, preemptible: true, confirmRelease: true });
+  await once(hold.signal, "abort");
+  assert.equal(hold.signal.reason.message, "hold 7 is lost: its run time ended");
+});
+
 test("polling finds an alternative, and a withdrawn notice does not end the hold", async (t) => {
   const held = (noticeEndsAtMs) => ({ hold: { state: HoldState.HELD, alternative: 1, noticeEndsAtMs } });
   const getHold = [held(3_600_000n), held(0n), held(1001n)];

@@ -295,7 +295,9 @@ class AsyncHold:
         """Raises `TimeoutError` if the notice ends before it is withdrawn or replaced."""
         ends_at = await self._announce(hold)
         if self._request.confirm_release:
-            return await self._await_change(hold)
+            # Its renewals outlast the notice, but not its run time.
+            async with asyncio.timeout_at(await self._tracker.run_end(hold.hold_id)):
+                return await self._await_change(hold)
         async with asyncio.timeout_at(ends_at):
             await self._await_change(hold)
         # A renewal during the notice did not outlast it.

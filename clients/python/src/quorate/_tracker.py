@@ -76,6 +76,14 @@ class Tracker:
             return response.hold.ends_at_ms > 0 or response.hold.state == v1.HOLD_STATE_EXPIRED
         return False
 
+    async def run_end(self, hold_id: int) -> float | None:
+        """In the time of the event loop. None without a run time, or if the caller may not read it."""
+        with suppress(QuorateError):
+            _, response = await self._read(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=hold_id))
+            if response.hold.ends_at_ms:
+                return await self.local_time(response.hold.ends_at_ms)
+        return None
+
     async def local_time(self, log_time_ms: int) -> float:
         """The time of the event loop, erring early. The local time of day may be wrong."""
         sent_at, time = await self._read(rpc.Cluster.GetTime, v1.GetTimeRequest())
