@@ -64,6 +64,7 @@ def test_the_example_becomes_a_pool(node: Nodes) -> None:
     strict, flavors = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
     assert "queues.yaml:43:21: spec.queueingStrategy: StrictFIFO" in strict
     assert H100 in flavors
+    assert "unless gpu_types" in flavors
     found = policies(node)
     assert found["lab:vcpus"] == {"limit": "175.5", "guarantee": "175.5"}
     assert found["lab:memory_gb"]["limit"] == "1099.511627776"

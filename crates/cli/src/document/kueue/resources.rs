@@ -75,8 +75,10 @@ pub(in crate::document) fn resources<'a>(
             }
         }
         if !uncounted.is_empty() {
+            let unless =
+                if name.ends_with("/gpu") { ", unless gpu_types in its --config names them" } else { "" };
             note(&format!(
-                "{} is imported as {}, which requests must name: quorate kube counts no pod there",
+                "{} is imported as {}, which requests must name: quorate kube counts no pod there{unless}",
                 excerpt(name.trim_start_matches("requests.")),
                 uncounted.join(", ")
             ));
