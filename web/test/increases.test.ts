@@ -90,3 +90,16 @@ scenario("a denial offers to ask, and each step of a request has its command", F
     await sees(card(page, "Other requests"), /Approved acme\/ml vcpus to 26 until/);
   }),
 );
+
+scenario("a denial offers to ask only while a request could help", async (page, node) => {
+  await acme(node);
+  await deny(node, "acme/ml", "26", "train-1");
+  await page.goto(quotaPage("acme/ml"));
+  const offer = button(card(page, "Recent denials"), "Ask for more");
+  await offer.click();
+  await fill(page.getByRole("dialog"), { Reason: "a deadline" });
+  await sees(card(page, "Preview"), "This goes to an approver");
+  await confirm(page, "Ask");
+  await gone(offer);
+  await sees(card(page, "Recent denials"), "train-1");
+});

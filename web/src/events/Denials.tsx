@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { Tail } from "../api/event-tail";
-import { check } from "../api/reads";
+import { check, standing } from "../api/reads";
 import type { Blocking, Event, HoldAmount, Rule } from "../api/types";
 import { href } from "../app/router";
 import { may } from "../auth/rights";
@@ -30,6 +30,19 @@ const askable = (blocking: Blocking[]) =>
     .filter(({ rule = "hard_limit", scope }) => RAISABLE.includes(rule) && may("ask", scope))
     .sort((a, b) => b.scope.length - a.scope.length)[0];
 
+/** The standing knows when a raise would not help: on a prepaid account, under an override, or beside an open request. */
+function AskOffer({ limit }: { limit: Blocking }) {
+  const { scope, resource, requested } = limit;
+  const question = { scope, resource, amount: may("check", scope) ? requested : "", quotas_only: true };
+  const { data } = useQuery(question, (signal) => standing(question, signal), { everyMs: 60_000 });
+  if (!data?.quotas.some(({ remedies }) => remedies.includes("ask"))) return null;
+  return (
+    <div class="actions">
+      <AskButton quota={limit} amount={sum(limit.limit, limit.shortfall)} />
+    </div>
+  );
+}
+
 export function Denial({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
   const reservations = reservationsOf(event);
@@ -49,11 +62,7 @@ export function Denial({ event }: { event: Event }) {
         </a>
       </header>
       {rejection && <Explanation rejection={rejection} at={event.log_time} />}
-      {limit && (
-        <div class="actions">
-          <AskButton quota={limit} amount={sum(limit.limit, limit.shortfall)} />
-        </div>
-      )}
+      {limit && <AskOffer limit={limit} />}
     </article>
   );
 }
