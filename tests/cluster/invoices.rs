@@ -234,6 +234,14 @@ async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
     assert_eq!(amounts(&shell, "search").await, json!(["0.0004"]));
     import(&shell, "model_name,model_id,input/1M\nLarge,large,2", "").await;
     assert_eq!(amounts(&shell, "large").await, json!(["0.000002"]));
+    for (resource, unit) in [("tokens_in", "count"), ("cache_reads", "token")] {
+        shell.answer(&format!("resource register {resource} --unit {unit} --kind budget")).await;
+        shell.answer(&format!("quota set o {resource} unlimited")).await;
+        import(&shell, &format!("USD per 1M tokens\nresource,model,price\n{resource},{resource},2"), "")
+            .await;
+        assert_eq!(amounts(&shell, resource).await, json!(["0.000002"]));
+    }
+    assert_eq!(import(&shell, "EUR prices on request\nmodel,input/1M\nlarge,$2", "").await.0, 0);
     for title in ["USD per 1M tokens", "Price list for 1000 Genomes", "Prices for 2020"] {
         assert_eq!(
             import(&shell, &format!("{title}\nresource,model,price\napi_calls,search,0.0004"), "").await.0,
@@ -259,6 +267,12 @@ async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
         ("USD / 100 calls\nresource,model,price\napi_calls,search,0.0004", "line 1 says", "--ignore titles"),
         ("model,Base Input,output\nlarge,$2 / MTok,", "did you mean input?", "--column base_input=input"),
         ("Prices in EUR\nmodel,input/1M\nlarge,2", "is not USD", "--ignore titles"),
+        ("Prices in CAD\nmodel,input/1M\nlarge,$2", "is not USD", "--ignore titles"),
+        ("Prices in EUR\nmodel,input/1M,note\nlarge,2,about $2.20", "is not USD", "--ignore titles"),
+        ("Cost of 1,000 calls\nresource,model,price\napi_calls,search,0.4", "line 1 says", "--per thousand"),
+        ("Price (1K calls)\nresource,model,price\napi_calls,search,0.4", "line 1 says", "--per thousand"),
+        ("Prices as of June 1st, 2099\nmodel,input/1M\nlarge,2", "later date", "--ignore titles"),
+        ("Effective 2099\nmodel,input/1M\nlarge,2", "later date", "--ignore titles"),
         ("Effective June 1, 2099\nmodel,input/1M\nlarge,2", "later date", "--ignore titles"),
     ] {
         shell.failure(&format!("price import -f {}", save(&shell, "list.csv", text)), 2, &[said]).await;

@@ -68,3 +68,14 @@ pub fn is_future(cell: &str) -> Option<bool> {
     let month = || format!("{cell}-01").parse().ok().or_else(|| read(&format!("1 {cell}"), &UNAMBIGUOUS));
     Some(readings.into_iter().flatten().max().or_else(month)? > TimeZone::UTC.to_datetime(now))
 }
+
+/// Only in this century, so that `4096` stays a count.
+pub(crate) fn is_future_year(word: &str) -> bool {
+    word.len() == 4 && word.starts_with("20") && is_future(&format!("{word}-01-01")) == Some(true)
+}
+
+/// `1` for `1st`; any other word stays.
+pub(crate) fn cardinal(word: &str) -> &str {
+    let day = ["st", "nd", "rd", "th"].into_iter().find_map(|suffix| word.strip_suffix(suffix));
+    day.filter(|day| day.parse::<u8>().is_ok()).unwrap_or(word)
+}

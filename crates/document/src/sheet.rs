@@ -4,7 +4,7 @@
 use clap::Args;
 use quorate_base::table::{self, TITLE_ROWS, declared_separator, heading};
 
-use super::cell_date::is_future;
+use super::cell_date::{cardinal, is_future, is_future_year};
 use super::problem::{Position, Problem, excerpt};
 
 const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
@@ -107,14 +107,16 @@ impl<'a> Sheet<'a> {
         self.rows().map_while(Result::ok).take_while(move |_| is_read).filter(is_remark).map(|(at, cells)| {
             let text = cells.join(",").trim_matches(',').to_owned();
             let is_start = has_word(&text, &STARTS);
-            let words: Vec<_> =
-                text.split([' ', ',', '(', ')']).filter(|word| !word.is_empty()).take(100).collect();
+            let words = text.split([' ', ',', '(', ')']).filter(|word| !["", "of"].contains(word));
+            let words: Vec<_> = words.map(cardinal).take(100).collect();
             // Two words are a month, which a title may name in advance.
             let lengths = [1, 2, 3].into_iter().filter(|length| {
                 is_start || *length != 2 && at.line < self.at.line && !text.starts_with('#')
             });
             let mut phrases = lengths.flat_map(|length| words.windows(length)).map(|it| it.join(" "));
-            if phrases.any(|it| is_future(it.trim_end_matches('.')) == Some(true)) {
+            if phrases.any(|it| is_future(it.trim_end_matches('.')) == Some(true))
+                || is_start && words.iter().any(|word| is_future_year(word.trim_end_matches(['.', ':'])))
+            {
                 return Err(refused_remark(
                     at,
                     &text,

@@ -4,18 +4,19 @@ use quorate_proto::v1;
 
 use super::Import;
 use super::columns::{Column, doubt, rank, unit};
-use super::remarks::{DefaultUnit, default_unit, names_other_money, units_in};
+use super::remarks::{DefaultUnit, check_currency, default_unit, names_other_money, units_in};
 use super::unit::{MILLION, Per, cost_decimals, decimal};
 use crate::cell_amount::Notation;
 use crate::labels;
 use crate::limits::PRICES;
 use crate::problem::{Position, Problem, excerpt};
-use crate::sheet::{ColumnArgs, Sheet, check_text, is_blank, is_total};
+use crate::sheet::{ColumnArgs, Sheet, check_text, has_word, is_amount, is_blank, is_total};
 
 const NO_HEADER: &str = "expected a header with resource and price, or with model and a column for each resource, such as input_tokens; name others with --column THEIRS=OURS";
 const NO_UNIT: &str = "the price has no unit: add --per million or --per unit, or a column \"per\"";
 
-struct Table {
+struct Table<'a> {
+    resources: &'a [v1::Resource],
     header: Vec<String>,
     /// The columns that are read, with their positions.
     columns: Vec<(usize, Column)>,
@@ -58,10 +59,14 @@ pub(super) fn read(
             priced.push(*index);
         }
     }
-    let mut notation = Notation::new(sheet.separator);
+    let (mut notation, mut has_dollars) = (Notation::new(sheet.separator), true);
     for (_, cells) in sheet.body().take(PRICES) {
-        priced.iter().filter_map(|index| cells.get(*index)).for_each(|cell| notation.observe(cell));
+        for (heading, cell) in priced.iter().filter_map(|it| Some((&sheet.header[*it], cells.get(*it)?))) {
+            notation.observe(cell);
+            has_dollars &= !is_amount(cell) || cell.contains('$') || heading.contains('$');
+        }
     }
+    check_currency(&sheet, has_dollars)?;
     let (is_per_given, per) =
         (per.is_some(), [default_unit(&sheet, per, false)?, default_unit(&sheet, per, true)?]);
     let mut import = Import { header: sheet.header.clone(), ..Import::default() };
@@ -74,6 +79,7 @@ pub(super) fn read(
         });
     }
     let table = Table {
+        resources,
         is_per_given,
         header: sheet.header.clone(),
         columns,
@@ -111,7 +117,12 @@ fn unit_of(text: &str) -> Result<Per, String> {
     unit(text).ok_or_else(|| format!("\"{}\" is none of unit, thousand, million and hour", excerpt(text)))
 }
 
-impl Table {
+impl Table<'_> {
+    fn counts_tokens(&self, resource: &str) -> bool {
+        let unit = self.resources.iter().find(|known| known.name == resource).map_or("", |known| &known.unit);
+        resource.ends_with("tokens") || [resource, unit].iter().any(|it| has_word(it, &["token", "tokens"]))
+    }
+
     fn add_row(&self, at: Position, cells: &[String], import: &mut Import) -> Result<(), Problem> {
         // A split number pushes even an empty last cell beyond the header.
         let is_digits = |cell: &String| !cell.is_empty() && cell.bytes().all(|byte| byte.is_ascii_digit());
@@ -169,7 +180,7 @@ impl Table {
 
     /// Unless an ignored cell of the row names another.
     fn default_unit(&self, resource: &str, row: &[String]) -> DefaultUnit {
-        let default = self.per[usize::from(resource.ends_with("tokens"))].clone()?;
+        let default = self.per[usize::from(self.counts_tokens(resource))].clone()?;
         let differs = |cell: &String| {
             units_in(cell).iter().any(|(per, is_general)| {
                 (per.is_none() || *per != default)
@@ -213,7 +224,9 @@ impl Table {
             .map_or_else(|| self.default_unit(&price.resource, row), |per| Ok(Some(per)))?
         {
             // Tokens are quoted per million as often as not.
-            None if price.resource.ends_with("tokens") && !amount.is_zero() => return Err(NO_UNIT.to_owned()),
+            None if self.counts_tokens(&price.resource) && !amount.is_zero() => {
+                return Err(NO_UNIT.to_owned());
+            }
             per => per.unwrap_or(Per::Unit),
         };
         if named.any(|other| other != per) {
