@@ -111,10 +111,25 @@ def test_a_hang_up_pays_for_the_streamed_tokens(user: User, route: str, model: s
 @pytest.mark.parametrize(
     ("route", "prompt"), [pytest.param("completions", 3, marks=full), ("messages", ESTIMATED_INPUT)]
 )
-def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, route: str, prompt: int) -> None:
+def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, spool: Path, route: str, prompt: int) -> None:
+    def is_spooled() -> None:
+        assert [json.loads(path.read_text())[1][0] for path in spool.glob("*.charge")] == [[prompt, 3, 0]]
+
     with user.send("stall", route, stream=True) as connection:
         assert any(b"three" in line for line in connection.getresponse())
+    # A restart during the wait for LiteLLM's report must not lose it.
+    eventually(is_spooled)
     user.assert_charged({("large", "input_tokens"): prompt, ("large", "output_tokens"): 3})
+
+
+@full
+def test_the_types_that_are_named_as_unmetered_pass_for_free(user: User, tmp_path: Path) -> None:
+    user.limit("cost_usd", "0")
+    environment = user.cluster.environment | {"QUORATE_LITELLM_UNMETERED": "aembedding,embeddings"}
+    with start_proxy(tmp_path, user.models.url, environment) as user.port:
+        user.ask("empty", "embeddings")
+        user.ask(status=400)
+    assert (user.models.calls, user.spent()) == (1, 0)
 
 
 @full

@@ -93,7 +93,7 @@ class _PROXY_Quorate(CustomLogger):
         if request.has_ended:
             self._expire(attempt, ttl)
         else:
-            request.on_end.append(lambda was_cut: self._expire(attempt, REPORT_WAIT_SECONDS if was_cut else ttl))
+            request.on_end.append(lambda was_cut: self._cut(attempt) if was_cut else self._expire(attempt, ttl))
         return kwargs
 
     async def async_post_call_success_deployment_hook(
@@ -190,7 +190,14 @@ class _PROXY_Quorate(CustomLogger):
         is_job = attempt.deployment and (attempt.call_type == "acreate_batch" or get(response, "status") in RUNNING)
         if is_job and self._take(attempt):
             self._jobs.follow(attempt.job(get(response, "id")))
+            self._meter.unspool(attempt.hold)
         return bool(is_job)
+
+    def _cut(self, attempt: Attempt) -> None:
+        """A shutdown cuts the running requests, and does not wait for their reports."""
+        if self._open.get(id(attempt.log)) is attempt:
+            self._meter.spool(attempt.hold, attempt.unreported())
+            self._expire(attempt, REPORT_WAIT_SECONDS)
 
     def _expire(self, attempt: Attempt, seconds: float) -> None:
         if self._open.get(id(attempt.log)) is attempt:

@@ -97,8 +97,15 @@ class Meter:
 
     def settle(self, hold: Hold, use: Use, is_repeat: bool = False) -> asyncio.Task[None]:
         """In a task of its own, which outlasts a cancelled request and an outage."""
-        self._spool.write(f"{hold.id}.charge", [hold, use])
+        self.spool(hold, use)
         return spawn(self._settle(hold, use, is_repeat))
+
+    def spool(self, hold: Hold, use: Use) -> None:
+        """The next start charges `use`, unless the hold is settled or unspooled before."""
+        self._spool.write(f"{hold.id}.charge", [hold, use])
+
+    def unspool(self, hold: Hold) -> None:
+        self._spool.remove(f"{hold.id}.charge")
 
     async def remaining(self, scope: str, labels: Mapping[str, str]) -> str:
         """The budget that is left for such calls. Empty if it is unlimited or unknown."""
@@ -146,7 +153,7 @@ class Meter:
                 await self._spool.sync(name)
                 is_synced = True
             await asyncio.sleep(RETRY_SECONDS)
-        self._spool.remove(name)
+        self.unspool(hold)
 
     async def _close(self, hold: Hold, use: Use) -> None:
         if use == Use():
