@@ -242,7 +242,8 @@ async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
         assert_eq!(amounts(&shell, resource).await, json!(["0.000002"]));
     }
     assert_eq!(import(&shell, "EUR prices on request\nmodel,input/1M\nlarge,$2", "").await.0, 0);
-    for title in ["USD per 1M tokens", "Price list for 1000 Genomes", "Prices for 2020"] {
+    for title in ["USD per 1M tokens", "Price list for 1000 Genomes", "Prices for 2020", "# from 2048 tokens"]
+    {
         assert_eq!(
             import(&shell, &format!("{title}\nresource,model,price\napi_calls,search,0.0004"), "").await.0,
             0,

@@ -123,6 +123,19 @@ def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, spool: Pat
 
 
 @full
+def test_a_hang_up_is_charged_after_a_restart(user: User, tmp_path: Path) -> None:
+    def is_spooled() -> None:
+        assert list(tmp_path.rglob("*.charge"))
+
+    with start_proxy(tmp_path, user.models.url, user.cluster.environment) as user.port:
+        with user.send("stall", "messages", stream=True) as connection:
+            assert any(b"three" in line for line in connection.getresponse())
+        eventually(is_spooled)
+    with start_proxy(tmp_path, user.models.url, user.cluster.environment):
+        user.assert_charged({("large", "input_tokens"): ESTIMATED_INPUT, ("large", "output_tokens"): 3})
+
+
+@full
 def test_the_types_that_are_named_as_unmetered_pass_for_free(user: User, tmp_path: Path) -> None:
     user.limit("cost_usd", "0")
     environment = user.cluster.environment | {"QUORATE_LITELLM_UNMETERED": "aembedding,embeddings"}

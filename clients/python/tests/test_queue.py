@@ -102,12 +102,13 @@ def test_a_failed_coroutine_callback_is_logged(
     assert (caplog.messages, len(node.requests["Release"])) == (["on_notice of hold 7 failed"], 1)
 
 
-def test_a_hold_that_confirms_its_release_is_lost_at_the_end_of_its_run_time(node: ScriptedNode) -> None:
+@pytest.mark.parametrize(("end", "why"), [(1100, "its run time ended"), (1200, "it was preempted")])
+def test_a_hold_that_confirms_its_release_is_lost_with_its_run_time(node: ScriptedNode, end: int, why: str) -> None:
     # The node never tells of the expiry, as if the client were cut off.
-    hold = {"state": v1.HOLD_STATE_HELD, "notice_ends_at_ms": 1100, "ends_at_ms": 1100}
+    hold = {"state": v1.HOLD_STATE_HELD, "notice_ends_at_ms": 1100, "ends_at_ms": end}
     node.answers = ANSWERS | {"GetHold": [v1.GetHoldResponse(hold=hold, revision=9)]}
     terms = {"ttl": 3600, "wait": 60, "preemptible": True, "confirm_release": True}
-    with pytest.raises(HoldLost, match="its run time ended"), node.client.hold(LINE, **terms) as held:
+    with pytest.raises(HoldLost, match=why), node.client.hold(LINE, **terms) as held:
         assert held.wait_lost(30)
 
 

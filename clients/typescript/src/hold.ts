@@ -213,7 +213,8 @@ export class GrantedHold implements AsyncDisposable {
         if (!end) this.#notice = undefined;
         const endsAt = end ? await this.#announce(hold, onNotice) : Infinity;
         // With confirmRelease, renewals outlast the notice, but not the run time.
-        const deadline = confirmRelease && end ? await hold.runEnd(this.#stopped.signal).catch(() => Infinity) : endsAt;
+        const outlasts = confirmRelease && end && end !== hold.endsAtMs;
+        const deadline = outlasts ? await hold.runEnd(this.#stopped.signal).catch(() => Infinity) : endsAt;
         await hold.until(() => hold.isClosed || hold.noticeEndsAtMs !== end, this.#stopped.signal, deadline);
         if (hold.isClosed || hold.noticeEndsAtMs === end) throw new Error(why);
         // A renewal during the notice did not outlast it.

@@ -45,11 +45,16 @@ test("polling finds a grant and its notice, whose end no renewal outlasts", asyn
 
 test("a hold that confirms its release is lost at the end of its run time", { timeout: 30_000 }, async (t) => {
   // The node never tells of the expiry, as if the client were cut off.
-  const getHold = [{ hold: { state: HoldState.HELD, noticeEndsAtMs: 1100n, endsAtMs: 1100n } }];
-  const { client } = await fakeNode(t, { ...script, getHold });
-  const hold = await client.hold({ ttlMs: 3_600_000, waitMs: 60_000, preemptible: true, confirmRelease: true });
-  await once(hold.signal, "abort");
-  assert.equal(hold.signal.reason.message, "hold 7 is lost: its run time ended");
+  for (const [endsAtMs, why] of [
+    [1100n, "its run time ended"],
+    [1200n, "it was preempted"],
+  ]) {
+    const getHold = [{ hold: { state: HoldState.HELD, noticeEndsAtMs: 1100n, endsAtMs } }];
+    const { client } = await fakeNode(t, { ...script, getHold });
+    const hold = await client.hold({ ttlMs: 3_600_000, waitMs: 60_000, preemptible: true, confirmRelease: true });
+    await once(hold.signal, "abort");
+    assert.equal(hold.signal.reason.message, `hold 7 is lost: ${why}`);
+  }
 });
 
 test("polling finds an alternative, and a withdrawn notice does not end the hold", async (t) => {

@@ -115,7 +115,7 @@ impl<'a> Sheet<'a> {
             });
             let mut phrases = lengths.flat_map(|length| words.windows(length)).map(|it| it.join(" "));
             if phrases.any(|it| is_future(it.trim_end_matches('.')) == Some(true))
-                || is_start && words.iter().any(|word| is_future_year(word.trim_end_matches(['.', ':'])))
+                || starts_in_later_year(&words)
             {
                 return Err(refused_remark(
                     at,
@@ -194,6 +194,15 @@ impl<'a> Sheet<'a> {
         }
         Ok(())
     }
+}
+
+/// `Effective 2099`, but not `from 2048 tokens`.
+fn starts_in_later_year(words: &[&str]) -> bool {
+    words.windows(2).enumerate().any(|(index, pair)| {
+        let may_be_count = pair[0].eq_ignore_ascii_case("from")
+            && words.get(index + 2).is_some_and(|next| !next.starts_with("on"));
+        has_word(pair[0], &STARTS) && !may_be_count && is_future_year(pair[1].trim_end_matches(['.', ':']))
+    })
 }
 
 pub fn refused_remark(at: Position, text: &str, problem: &str) -> Problem {

@@ -296,7 +296,8 @@ class AsyncHold:
         ends_at = await self._announce(hold)
         if self._request.confirm_release:
             # Its renewals outlast the notice, but not its run time.
-            async with asyncio.timeout_at(await self._tracker.run_end(hold.hold_id)):
+            is_run_end = hold.notice_ends_at_ms == hold.ends_at_ms
+            async with asyncio.timeout_at(ends_at if is_run_end else await self._tracker.run_end(hold.hold_id)):
                 return await self._await_change(hold)
         async with asyncio.timeout_at(ends_at):
             await self._await_change(hold)

@@ -10,8 +10,7 @@ const OTHER_MONEY: [&str; 24] = [
     "sek", "nok", "dkk", "pln", "czk", "huf", "krw", "zar", "aed", "cent", "cents",
 ];
 /// These are written with `$` too.
-const OTHER_DOLLARS: [&str; 11] =
-    ["cad", "canadian", "aud", "australian", "nzd", "sgd", "hkd", "twd", "mxn", "brl", "pesos"];
+const OTHER_DOLLARS: [&str; 9] = ["cad", "aud", "nzd", "sgd", "hkd", "twd", "mxn", "brl", "pesos"];
 const PRICED: [&str; 9] =
     ["call", "calls", "request", "requests", "token", "tokens", "units", "images", "searches"];
 

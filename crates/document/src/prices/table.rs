@@ -63,7 +63,7 @@ pub(super) fn read(
     for (_, cells) in sheet.body().take(PRICES) {
         for (heading, cell) in priced.iter().filter_map(|it| Some((&sheet.header[*it], cells.get(*it)?))) {
             notation.observe(cell);
-            has_dollars &= !is_amount(cell) || cell.contains('$') || heading.contains('$');
+            has_dollars &= !is_amount(cell) || cell == "0" || cell.contains('$') || heading.contains('$');
         }
     }
     check_currency(&sheet, has_dollars)?;
@@ -120,7 +120,7 @@ fn unit_of(text: &str) -> Result<Per, String> {
 impl Table<'_> {
     fn counts_tokens(&self, resource: &str) -> bool {
         let unit = self.resources.iter().find(|known| known.name == resource).map_or("", |known| &known.unit);
-        resource.ends_with("tokens") || [resource, unit].iter().any(|it| has_word(it, &["token", "tokens"]))
+        resource.contains("tokens") || has_word(unit, &["token", "tokens"])
     }
 
     fn add_row(&self, at: Position, cells: &[String], import: &mut Import) -> Result<(), Problem> {

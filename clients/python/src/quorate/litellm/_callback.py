@@ -15,14 +15,12 @@ from litellm.proxy.proxy_server import app
 from ._attempt import Attempt, admit
 from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
 from ._jobs import RUNNING, Jobs
-from ._meter import WAIT_SECONDS, Meter, Use
+from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Meter, Use
 from ._refusal import Refusal, check_request
 from ._request import Middleware, Request, current, not_metered
 from ._settings import Settings
 from ._tokens import get
 
-# After a hang-up or an error, LiteLLM has so long to report the use.
-REPORT_WAIT_SECONDS = 10
 # LiteLLM merges a request's parameters into the details of its log, so callers must not know this key.
 LOG_KEY = f"quorate_{secrets.token_hex(16)}"
 # These routes try the loggers with a mock call, which reaches no model.

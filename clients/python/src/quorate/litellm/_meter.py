@@ -15,6 +15,8 @@ from ._tokens import Tokens
 RETRY_SECONDS = 1
 # A response waits so long for the ledger, so that the user's next call finds the unused estimate returned.
 WAIT_SECONDS = 2
+# After a hang-up or an error, LiteLLM has so long to report the use.
+REPORT_WAIT_SECONDS = 10
 
 # The event loop keeps only weak references to tasks.
 _tasks: set[asyncio.Task[None]] = set()
@@ -60,7 +62,17 @@ class Meter:
         self._revision = 0
 
     def resume(self) -> None:
-        self._spool.replay("*.charge", lambda row: spawn(self._settle(Hold(*row[0]), Use.decode(*row[1]), True)))
+        self._spool.replay("*.charge", self._replay)
+
+    def _replay(self, row: Any, has_waited: bool = False) -> None:
+        hold, use = Hold(*row[0]), Use.decode(*row[1])
+        if has_waited or not use.estimated:
+            spawn(self._settle(hold, use, True))
+        else:
+            # Another worker may still replace its estimate with LiteLLM's report.
+            asyncio.get_running_loop().call_later(
+                2 * REPORT_WAIT_SECONDS, self._spool.replay, f"{hold.id}.charge", lambda it: self._replay(it, True)
+            )
 
     async def admit(self, scope: str, labels: Mapping[str, str], estimate: Use, ttl: float, by_token: bool) -> Hold:
         """`by_token` says whether prices of tokens can stand in for the reported cost."""
