@@ -91,7 +91,7 @@ scenario("a denial offers to ask, and each step of a request has its command", F
   }),
 );
 
-scenario("a denial offers to ask only while a request could help", async (page, node) => {
+scenario("a denial offers to ask only while a request could help", {}, async (page, node) => {
   await acme(node);
   await deny(node, "acme/ml", "26", "train-1");
   await page.goto(quotaPage("acme/ml"));
