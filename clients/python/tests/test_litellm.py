@@ -141,7 +141,7 @@ def test_the_types_that_are_named_as_unmetered_pass_for_free(user: User, tmp_pat
     environment = user.cluster.environment | {"QUORATE_LITELLM_UNMETERED": "aembedding,embeddings"}
     with start_proxy(tmp_path, user.models.url, environment) as user.port:
         user.ask("empty", "embeddings")
-        user.ask(status=400)
+        user.ask(status=429)
     assert (user.models.calls, user.spent()) == (1, 0)
 
 
