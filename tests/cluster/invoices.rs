@@ -240,6 +240,8 @@ async fn a_price_list_is_read_or_refused_with_the_flag_that_settles_it() {
         import(&shell, &format!("USD per 1M tokens\nresource,model,price\n{resource},{resource},2"), "")
             .await;
         assert_eq!(amounts(&shell, resource).await, json!(["0.000002"]));
+        import(&shell, &format!("resource,model,price\n{resource},plain_{resource},0.000003"), "").await;
+        assert_eq!(amounts(&shell, &format!("plain_{resource}")).await, json!(["0.000003"]));
     }
     assert_eq!(import(&shell, "EUR prices on request\nmodel,input/1M\nlarge,$2", "").await.0, 0);
     for title in ["USD per 1M tokens", "Price list for 1000 Genomes", "Prices for 2020", "# from 2048 tokens"]

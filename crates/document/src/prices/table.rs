@@ -123,6 +123,11 @@ impl Table<'_> {
         resource.contains("tokens") || has_word(unit, &["token", "tokens"])
     }
 
+    /// Tokens of another name are per unit, as released, unless a title gives the other prices a unit.
+    fn needs_unit(&self, resource: &str) -> bool {
+        resource.ends_with("tokens") || self.counts_tokens(resource) && !matches!(self.per[0], Ok(None))
+    }
+
     fn add_row(&self, at: Position, cells: &[String], import: &mut Import) -> Result<(), Problem> {
         // A split number pushes even an empty last cell beyond the header.
         let is_digits = |cell: &String| !cell.is_empty() && cell.bytes().all(|byte| byte.is_ascii_digit());
@@ -224,7 +229,7 @@ impl Table<'_> {
             .map_or_else(|| self.default_unit(&price.resource, row), |per| Ok(Some(per)))?
         {
             // Tokens are quoted per million as often as not.
-            None if self.counts_tokens(&price.resource) && !amount.is_zero() => {
+            None if self.needs_unit(&price.resource) && !amount.is_zero() => {
                 return Err(NO_UNIT.to_owned());
             }
             per => per.unwrap_or(Per::Unit),
