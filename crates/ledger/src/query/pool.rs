@@ -40,9 +40,10 @@ impl State {
 
     /// Why a blocked waiter has no victims. The text names no scope or amount, since a tenant may read it.
     pub fn why_no_reclaim(&self, waiter: &Waiter, now: LogTime) -> Option<String> {
-        self.obstacle(waiter, now).filter(|_| self.victims_of(waiter.id).next().is_none())?;
+        self.obstacle(waiter, now)?;
         if waiter.is_claimant() {
-            return Some(self.reason_text(NoReclaim::OtherVictims));
+            let has_victims = self.victims_of(waiter.id).next().is_some();
+            return (!has_victims).then(|| self.reason_text(NoReclaim::OtherVictims));
         }
         if !self.has(rules::FAIR_SHARING) {
             let fact = if self.is_entitled(waiter) {

@@ -282,6 +282,7 @@ scripts! {
     rules_autoscaling_and_pruning_respect_guarantees_and_waiters: "pool_automation",
     a_waiter_is_the_payer_of_its_grant: "queue_payer",
     a_limit_stays_above_what_is_booked: "booking_limits",
+    a_booking_counts_borrowers_against_its_own_limit: "booking_borrowers",
     a_scope_moves_only_where_bookings_allow: "booking_moves",
     a_first_time_to_live_is_checked_like_a_longer_one: "renew_unending",
     what_accrues_is_charged_to_its_own_period: "settlement",

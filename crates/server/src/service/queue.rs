@@ -162,7 +162,9 @@ impl Service {
             super::command::explain(&state, &caller.session.rights, failure, 0, now, None, &labels)
                 .rejection()
         });
-        let seen = state.victims_of(id).filter(|victim| sight.sees_hold(&state, *victim));
+        // The notices of a displaced claimant still name it, but make room for others.
+        let seen =
+            state.victims_of(id).filter(|victim| waiter.is_claimant() && sight.sees_hold(&state, *victim));
         let mut victims = seen
             .filter_map(|victim| Some(sight.hold(view::live_hold(&state, state.live_hold(victim)?))))
             .collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Run;
 use crate::decide::admission::forecast::{self, Forecast};
-use crate::decide::reclaim::{self, Victim, ceilings};
+use crate::decide::reclaim::{self, Victim};
 use crate::event::QueueChange;
 use crate::hold::JobTerms;
 use crate::pool::{Notice, NoticeCause, View};
@@ -50,9 +50,7 @@ impl Run<'_> {
         let openings = forecast::openings(self.context(), root);
         for opening in openings.chunks(1) {
             let (cx, at, mut steps) = (self.context(), opening[0].at, opening[0].change.len());
-            let mut ceilings = ceilings(cx, forecast::booked_places(cx.state, opening).into_iter());
-            ceilings.extend(&opening[0].cuts);
-            for id in reclaim::relieve(cx, ceilings, opening, &mut steps) {
+            for id in reclaim::relieve(cx, opening[0].bounds(cx), opening, &mut steps) {
                 let slack = if at > self.now { TICK_SLACK_MS } else { 0 };
                 let until = |until: u64| if until.saturating_sub(slack) <= at { at } else { until };
                 self.record(Victim { id, cause: NoticeCause::Booking }.event(self.context(), 0, until));

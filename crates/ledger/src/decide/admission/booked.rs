@@ -89,16 +89,15 @@ impl<'a> Outlook<'a> {
         windows.iter().all(|it| self.timeline.firm.first_above(it.start, room).is_none_or(|at| at >= it.end))
     }
 
-    /// The coming periods with a lower limit than the present one.
-    pub(super) fn cuts(&self) -> impl Iterator<Item = (Window, i128)> {
-        let present = self.limits[0].1.unwrap_or(i128::MAX);
-        self.limited(Window { start: 0, end: LogTime::MAX }).filter(move |(_, limit)| *limit < present)
+    /// The periods between the changes of the limit, beginning now.
+    pub(super) fn periods(&self) -> impl Iterator<Item = (Window, Option<i128>)> {
+        let ends = self.limits.iter().skip(1).map(|(time, _)| *time).chain([LogTime::MAX]);
+        self.limits.iter().zip(ends).map(|(&(start, limit), end)| (Window { start, end }, limit))
     }
 
     /// The parts of a window that have a limit.
     fn limited(&self, window: Window) -> impl Iterator<Item = (Window, i128)> {
-        let ends = self.limits.iter().skip(1).map(|(time, _)| *time).chain([LogTime::MAX]);
-        self.limits.iter().zip(ends).filter_map(move |(&(start, limit), end)| {
+        self.periods().filter_map(move |(Window { start, end }, limit)| {
             let part = Window { start: start.max(window.start), end: end.min(window.end) };
             Some((part, limit?)).filter(|_| part.start < part.end)
         })

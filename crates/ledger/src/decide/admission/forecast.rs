@@ -1,5 +1,5 @@
 //! Loads now, and at each opening of a booking within one notice. From then on, a booking counts against borrowers.
-//! A scheduled cut of a limit during a booking counts as an opening too.
+//! A scheduled change of a limit during a booking counts as an opening too.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +19,8 @@ const MAX_OPENINGS: usize = 8;
 /// Further holds that end before an opening count as staying.
 const MAX_LEAVING: usize = 1024;
 
-/// The booked places whose limit will be lower than now, with that limit.
-type Cuts = Vec<(Place, i128)>;
+/// The effective limits that replace the present ceilings of booked places.
+type Limits = Vec<(Place, i128)>;
 
 pub(crate) struct Opening {
     pub(crate) at: LogTime,
@@ -28,10 +28,16 @@ pub(crate) struct Opening {
     pub(crate) change: Demand,
     /// The preemptible ones among those holds, whose preemption frees nothing more.
     ended: BTreeSet<HoldId>,
-    pub(crate) cuts: Cuts,
+    pub(crate) limits: Limits,
 }
 
 impl Opening {
+    /// The most that each of its booked places may hold.
+    pub(crate) fn bounds(&self, cx: Context<'_>) -> Vec<(Place, i128)> {
+        let places = booked_places(cx.state, std::slice::from_ref(self)).into_iter();
+        places.map(|place| (place, bound(&self.limits, place, ceiling(cx, place)))).collect()
+    }
+
     fn end_runs(&mut self, state: &State, root: ScopeId) {
         let ends = state.pool.run_ends(root, 0).take_while(|end| end.0 <= self.at).take(MAX_LEAVING);
         let leaves =
@@ -67,11 +73,11 @@ pub(crate) fn ceiling(cx: Context<'_>, place: Place) -> i128 {
     cx.state.enforced_ceiling(place, cx.now).unwrap_or(i128::MAX)
 }
 
-/// The places at and above the undrawn lines, and those with cuts.
+/// The places at and above the undrawn lines, and those whose limit changes.
 pub(crate) fn booked_places(state: &State, openings: &[Opening]) -> BTreeSet<Place> {
     let lines = openings.iter().flat_map(|opening| &opening.change).filter(|(_, units)| *units > 0);
-    let cut = openings.iter().flat_map(|opening| &opening.cuts).map(|(place, _)| *place);
-    lines.flat_map(|(place, _)| state.places_up(*place)).chain(cut).collect()
+    let changed = openings.iter().flat_map(|opening| &opening.limits).map(|(place, _)| *place);
+    lines.flat_map(|(place, _)| state.places_up(*place)).chain(changed).collect()
 }
 
 fn windows(state: &State, pool: Place, from: LogTime) -> impl Iterator<Item = BookedWindow> {
@@ -83,21 +89,25 @@ fn windows(state: &State, pool: Place, from: LogTime) -> impl Iterator<Item = Bo
         .map(|(it, _)| *it)
 }
 
-/// The scheduled cuts at and above some lines.
-fn cuts_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<(Place, Window, i128)> {
+/// The coming limits at and above some lines. A burst may end at any time, so the limit below it counts from now.
+fn limits_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<(Place, Window, i128)> {
     let state = cx.state;
     let may_change = |place: &Place| {
-        state.quota_at(*place).is_some_and(|quota| !quota.schedule().is_empty() || quota.raise().is_some())
-            || state.loans(place.0, place.1).next().is_some()
+        state.quota_at(*place).is_some_and(|quota| {
+            !quota.schedule().is_empty() || quota.raise().is_some() || quota.policy.terms().burst.is_some()
+        }) || state.loans(place.0, place.1).next().is_some()
     };
     let lines: BTreeSet<_> = lines.collect();
     let places: BTreeSet<_> =
         lines.into_iter().flat_map(|line| state.places_up(line)).filter(may_change).collect();
-    let mut cuts = Vec::new();
+    let mut limits = Vec::new();
     for (place, outlook) in places.into_iter().filter_map(|it| Some((it, Outlook::of(state, it, cx.now)?))) {
-        cuts.extend(outlook.cuts().map(|(period, limit)| (place, period, limit)));
+        let periods = outlook.periods().map(|(period, limit)| (place, period, limit.unwrap_or(i128::MAX)));
+        limits.extend(
+            periods.filter(|(_, period, limit)| period.start > cx.now || *limit < ceiling(cx, place)),
+        );
     }
-    cuts
+    limits
 }
 
 /// The undrawn lines of a window in one pool.
@@ -121,11 +131,12 @@ pub(crate) fn next_due(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
         let notice = booking::notice(state, pool);
         let beyond = cx.now.checked_add(notice + 1)?;
         let close = windows(state, pool, 0).take_while(|it| it.0 < beyond);
-        let cuts = cuts_above(cx, close.flat_map(|it| lines_in(state, (it, pool))).map(|it| it.0));
-        let cuts =
-            cuts.iter().filter(|(place, it, _)| it.start >= beyond && is_booked_at(state, *place, it.start));
+        let limits = limits_above(cx, close.flat_map(|it| lines_in(state, (it, pool))).map(|it| it.0));
+        let changes = limits
+            .iter()
+            .filter(|(place, it, _)| it.start >= beyond && is_booked_at(state, *place, it.start));
         let next = windows(state, pool, beyond).next().map(|it| it.0);
-        Some(cuts.map(|cut| cut.1.start).chain(next).min()? - notice)
+        Some(changes.map(|it| it.1.start).chain(next).min()? - notice)
     });
     times.min()
 }
@@ -173,22 +184,23 @@ fn openings_in(
         earlier.clone().flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
     let lines = |due: &(BookedWindow, Place)| lines_in(state, *due);
     let new = during.iter().flat_map(|it| it.1).map(|it| it.0);
-    let cuts = cuts_above(cx, earlier.flat_map(lines).map(|it| it.0).chain(new));
+    let limits = limits_above(cx, earlier.flat_map(lines).map(|it| it.0).chain(new));
     let counts =
         |place, time| time <= horizon(place) && (during.is_some() || is_booked_at(state, place, time));
-    times.extend(cuts.iter().filter(|(place, it, _)| counts(*place, it.start)).map(|cut| cut.1.start));
+    times.extend(limits.iter().filter(|(place, it, _)| counts(*place, it.start)).map(|it| it.1.start));
     if let Some((Window { start, end }, _)) = during {
         times.retain(|time| (start..end).contains(time));
         times.insert(start);
     }
     let opening = |(number, at): (usize, LogTime)| {
         let open = due.iter().filter(|(it, _)| at < it.2 && (it.0 <= at || number == MAX_OPENINGS));
-        let cuts = cuts.iter().filter(|(place, it, _)| {
-            at < it.end && (it.start <= at || number == MAX_OPENINGS) && counts(*place, it.start.max(at))
+        let limits = limits.iter().filter(|(place, it, limit)| {
+            let applies = if number == MAX_OPENINGS { *limit < ceiling(cx, *place) } else { it.start <= at };
+            at < it.end && applies && counts(*place, it.start.max(at))
         });
-        let cuts = cuts.map(|(place, _, limit)| (*place, *limit)).collect();
+        let limits = limits.map(|(place, _, limit)| (*place, *limit)).collect();
         let change = open.clone().filter(|(window, _)| window.1 < made_before).flat_map(lines).collect();
-        let mut opening = Opening { at, change, ended: BTreeSet::new(), cuts };
+        let mut opening = Opening { at, change, ended: BTreeSet::new(), limits };
         if at > cx.now {
             // Later bookings deny renewals too.
             let booked = open.flat_map(lines).collect();
@@ -229,13 +241,13 @@ fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, c
 
 /// The loads of one view at each opening.
 #[derive(Clone)]
-pub(crate) struct Forecast<'a>(SmallVec<[(Loads<'a>, Cuts); 1]>);
+pub(crate) struct Forecast<'a>(SmallVec<[(Loads<'a>, Limits); 1]>);
 
 impl<'a> Forecast<'a> {
     pub(crate) fn new(loads: &Loads<'a>, openings: &[Opening]) -> Self {
         let later =
-            openings.iter().map(|opening| (loads.clone().with(&opening.change, 1), opening.cuts.clone()));
-        Self(later.chain(openings.is_empty().then(|| (loads.clone(), Cuts::new()))).collect())
+            openings.iter().map(|opening| (loads.clone().with(&opening.change, 1), opening.limits.clone()));
+        Self(later.chain(openings.is_empty().then(|| (loads.clone(), Limits::new()))).collect())
     }
 
     pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
@@ -262,21 +274,21 @@ impl<'a> Forecast<'a> {
         self.0.iter().map(|(loads, _)| loads.at(place)).max().unwrap_or(0)
     }
 
-    /// Whether it passes the present ceiling, or the limit after a cut.
+    /// Whether it passes the present ceiling, or the limit that replaces it.
     pub(crate) fn exceeds(&self, place: Place, ceiling: i128) -> bool {
-        self.0.iter().any(|(loads, cuts)| loads.at(place) > lowered(cuts, place, ceiling))
+        self.0.iter().any(|(loads, limits)| loads.at(place) > bound(limits, place, ceiling))
     }
 
     /// The most by which it exceeds both a ceiling and another forecast of the same openings.
     pub(crate) fn excess_over(&self, other: &Self, place: Place, ceiling: i128) -> i128 {
         let both = self.0.iter().zip(&other.0);
-        both.map(|((with, cuts), (without, _))| {
-            with.at(place).saturating_sub(lowered(cuts, place, ceiling).max(without.at(place)))
+        both.map(|((with, limits), (without, _))| {
+            with.at(place).saturating_sub(bound(limits, place, ceiling).max(without.at(place)))
         })
         .fold(0, i128::max)
     }
 }
 
-fn lowered(cuts: &Cuts, place: Place, ceiling: i128) -> i128 {
-    cuts.iter().filter(|cut| cut.0 == place).map(|cut| cut.1).fold(ceiling, i128::min)
+fn bound(limits: &Limits, place: Place, ceiling: i128) -> i128 {
+    limits.iter().filter(|it| it.0 == place).map(|it| it.1).min().unwrap_or(ceiling)
 }

@@ -201,6 +201,7 @@ impl Laws {
         }
         if !self.is_old() {
             let reason = state.why_no_reclaim(row, now).unwrap_or_default();
+            ensure!(!reason.is_empty(), "a waiter that reclaims nothing is told why", id);
             ensure!(!reason.contains("yet to reach"), "a waiter that can preempt does", id);
             return Ok(());
         }
