@@ -134,6 +134,22 @@ def test_a_job_ends_with_its_run_time_wherever_that_comes_from(pool: Nodes, cons
                 assert "preempted" not in said
 
 
+@pytest.mark.parametrize("role", ["consumer", "pool"])
+def test_a_job_learns_of_a_new_run_time_and_of_a_notice_after_a_move(
+    pool: Nodes, role: str, request: pytest.FixtureRequest
+) -> None:
+    user = request.getfixturevalue(role)
+    run(pool, "scope create acme/ml/old")
+    with job(user, "acme/ml/old:h100=8 --for 1h --ttl 1h --preemptible", STUBBORN) as it:
+        assert line(it.stdout).isdigit()
+        run(user, f"hold extend {holds(pool)[0]['hold_id']} --for 2h")
+        # Its next regular renewal is twelve minutes away.
+        eventually(events, pool, "renewed", 2)
+        run(pool, "scope move acme/ml/old acme/ml/new")
+        reserve(pool, f"{WEB}=4 --wait 1h --no-block")
+        assert "is preempted" in line(it.stderr)
+
+
 @pytest.mark.full
 def test_a_firm_job_gets_the_notice_of_its_run_time(pool: Nodes, consumer: Nodes) -> None:
     with job(consumer, f"{H100}=1 --for 25s --notice-signal USR1 --grace 1ms", STUBBORN) as it:

@@ -50,6 +50,14 @@ async fn nothing_of_the_lost_future_is_taken_for_something_of_the_new_epoch() {
         cluster.client(0).find_events(page).await.is_err_and(|error| error.to_string().contains("are lost"))
     );
 
+    // A hold of the new epoch stands for its id. A surviving or a lost one does not.
+    for (hold_id, is_known) in [(holds[1], true), (kept, false), (lost[1], false), (holds[1] + 1_000, false)]
+    {
+        let filter = Some(v1::EventFilter { hold_id, ..Default::default() });
+        let request = v1::WatchRequest { start: Some(Start::FromRevision(7)), filter, ..Default::default() };
+        assert_eq!(cluster.client(0).watch(request).next().await.is_ok(), is_known, "{hold_id}");
+    }
+
     // A watch of the new epoch goes on when its node dies, and everything is there after a restart.
     let request = v1::WatchRequest { start: Some(Start::FromRevision(1)), ..Default::default() };
     let mut watcher = cluster.client(0).watch(request);

@@ -131,7 +131,7 @@ impl Lease {
             ttl_ms: request.ttl_ms(),
             grace: grace.min(ttl / 2),
             is_preemptible: request.preemptible,
-            watch: HoldWatch::new(client, request, grant),
+            watch: HoldWatch::new(client, grant),
             lookahead: Lookahead::new(grant.hold_id, granted_lines(request, grant)),
             renewed_ms: None,
             renew_at: sent_at + ttl / 5,

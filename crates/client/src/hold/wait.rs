@@ -58,7 +58,7 @@ impl Client {
             grant = Some(outcome);
         }
         let (started, wait) = (Instant::now(), Duration::from_millis(request.wait_ms()));
-        let (client, mut watch) = (self.reading(Read::Linearizable), HoldWatch::new(self, request, response));
+        let (client, mut watch) = (self.reading(Read::Linearizable), HoldWatch::new(self, response));
         let mut left_queue: Option<v1::Hold> = None;
         let hold = loop {
             let left = if left_queue.is_some() { POLL } else { wait.saturating_sub(started.elapsed()) };

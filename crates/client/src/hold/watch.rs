@@ -19,14 +19,9 @@ pub(super) struct HoldWatch {
 }
 
 impl HoldWatch {
-    pub(super) fn new(client: &Client, request: &v1::ReserveRequest, response: &v1::ReserveResponse) -> Self {
-        // No kinds: an older release refuses those that it lacks.
-        let filter = v1::EventFilter {
-            // A tenant with several subtrees must name one.
-            scope: request.lines.first().map(|line| line.scope.clone()).unwrap_or_default(),
-            hold_id: response.hold_id,
-            ..Default::default()
-        };
+    pub(super) fn new(client: &Client, response: &v1::ReserveResponse) -> Self {
+        // No kinds: an older release refuses those that it lacks. No scope: it may move, and a renewal names none.
+        let filter = v1::EventFilter { hold_id: response.hold_id, ..Default::default() };
         let watcher = client.watch(v1::WatchRequest {
             start: Some(Start::FromRevision(response.revision)),
             filter: Some(filter),

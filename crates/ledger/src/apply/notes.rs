@@ -103,7 +103,7 @@ impl State {
                 self.note_at(
                     event,
                     it.lines[0].scope,
-                    &format!("has a max-run, so this hold ends at {}", time_text(run.ends_at)),
+                    &format!("is under a max-run, so this hold ends at {}", time_text(run.ends_at)),
                 );
             }
             Body::BookingCreated { id, windows, .. } => self.note_renewals(event, *id, windows),

@@ -72,6 +72,11 @@ impl State {
         if !shared::fits_empty_pool(cx, &demand) {
             return "it can never fit under the present limits".into();
         }
+        let mut brief = waiter.clone();
+        brief.terms.run_ms = Some(1);
+        if reason == NoReclaim::FirmRoom && queue::probe(cx, &brief, 0).is_ok() {
+            return "it is firm, and would run into a booking; with --for it could end before that".into();
+        }
         let mut own = demand.iter().flat_map(|(line, _)| self.bookings.bookings_at(line.0, line.1));
         let open = own
             .find(|it| it.windows[0].start <= cx.now)
@@ -82,17 +87,40 @@ impl State {
     fn reason_text(&self, reason: NoReclaim) -> String {
         let name = |resource| &self.resource(resource).name;
         match reason {
-            NoReclaim::NotRoom => "a lock, a budget, a rate or a policy blocks it, and no victim changes that".into(),
-            NoReclaim::FirmRoom => "it is firm, and would take room that is guaranteed or booked; a preemptible request could borrow that".into(),
-            NoReclaim::BehindHead => "it is firm, and an earlier waiter has an earmark; a preemptible request could be its guest".into(),
+            NoReclaim::NotRoom => {
+                "a lock, a budget, a rate or a policy blocks it, and no victim changes that".into()
+            }
+            NoReclaim::FirmRoom => {
+                "it is firm, and firm holds, bookings and the guarantees of others leave it no room".into()
+            }
+            NoReclaim::BehindHead => {
+                "it is firm, and an earlier waiter has an earmark; a preemptible request could be its guest"
+                    .into()
+            }
             NoReclaim::OtherVictims => "holds that have their notice already will leave enough room".into(),
-            NoReclaim::Budgets(_) => "a budget or a rate would not cover it beside the waiters that have reclaimed".into(),
-            NoReclaim::Backoff => "its scope was just preempted, and backs off until a job of the pool ends".into(),
-            NoReclaim::GainsByPriority => "its priority can replace holds of its scope, but not make the scope borrow more".into(),
-            NoReclaim::OwnLimit(it) => format!("its scope is at its own limit of {}, with too little in preemptible holds of a lower priority", name(it)),
-            NoReclaim::NoGuarantee(it) => format!("it lacks {}, which is not guaranteed to it", name(it)),
-            NoReclaim::OverGuarantee(it) => format!("it would take its team beyond its guarantee of {}", name(it)),
-            NoReclaim::TooFewBorrowers(it) => format!("too little {} is borrowed: the rest is firm, booked or guaranteed", name(it)),
+            NoReclaim::Budgets(_) => {
+                "a budget or a rate would not cover it beside the waiters that have reclaimed".into()
+            }
+            NoReclaim::Backoff => {
+                "its scope was just preempted, and backs off until a job of the pool ends".into()
+            }
+            NoReclaim::GainsByPriority => {
+                "its priority can replace holds of its scope, but not make the scope borrow more".into()
+            }
+            NoReclaim::OwnLimit(it) => format!(
+                "its scope is at its own limit of {}, with too little in preemptible holds of a lower priority",
+                name(it)
+            ),
+            NoReclaim::NoGuarantee(it) => format!(
+                "no guarantee of its own scope covers the {} that it lacks, and priority counts only within one scope",
+                name(it)
+            ),
+            NoReclaim::OverGuarantee(it) => {
+                format!("it would take its team beyond its guarantee of {}", name(it))
+            }
+            NoReclaim::TooFewBorrowers(it) => {
+                format!("too little {} is borrowed: the rest is firm, booked or guaranteed", name(it))
+            }
         }
     }
 

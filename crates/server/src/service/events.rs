@@ -10,7 +10,7 @@ use quorate_base::panics::isolate_stream;
 use quorate_codec::event::filter::Filter;
 use quorate_ledger::access::Permission;
 use quorate_ledger::value::rules::EPOCH_FENCES;
-use quorate_ledger::{Malformed, Revision};
+use quorate_ledger::{HoldId, Malformed, Revision};
 use quorate_node::Node;
 use quorate_node::watch::{Item, Message, NoEvents, Start, Wanted, Watcher};
 use quorate_proto::v1;
@@ -81,15 +81,23 @@ impl Service {
     ) -> Result<Watched, Failure> {
         text::names(&mut request);
         let guard = self.guard_watch(caller, need, &mut request).await?;
+        let hold = request.filter.as_ref().map_or(0, |filter| filter.hold_id);
         let (epoch_id, wanted) = (request.epoch_id, wanted(request)?);
         let start = wanted.start;
         let watcher = self.node.watch_at_least(wanted, guard.oldest_snapshot(), caller.deadline).await;
         // Only now: this node has reached the position, or knows that the cluster has not.
         if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
-            self.check_position(from, epoch_id)?;
+            self.check_position(from, epoch_id.or_else(|| self.epoch_known_by(hold)))?;
         }
         let shown = guard.over(Box::pin(messages(Arc::clone(&self.node), watcher?)));
         Ok(Box::pin(isolate_stream("a watch", shown)))
+    }
+
+    /// A reader that knows a hold of the current epoch has its position from that epoch too.
+    fn epoch_known_by(&self, hold: HoldId) -> Option<u64> {
+        let state = self.node.state();
+        let (epoch, made) = (state.epoch(), state.revision_of_hold(hold)?);
+        (epoch.first..=state.revision()).contains(&made).then_some(epoch.id)
     }
 
     /// Refuses to go on after events that a restore or a recovery has lost.

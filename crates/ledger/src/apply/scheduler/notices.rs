@@ -7,8 +7,8 @@ use crate::decide::admission::forecast::{self, Forecast};
 use crate::decide::reclaim::{self, Victim};
 use crate::event::QueueChange;
 use crate::hold::JobTerms;
-use crate::pool::{Notice, NoticeCause, View};
-use crate::{HoldId, ScopeId};
+use crate::pool::{Notice, NoticeCause, Preemptible, View};
+use crate::{Body, HoldId, ScopeId};
 
 /// A tick comes a little late. That shortens a notice, and does not delay its booking.
 const TICK_SLACK_MS: u64 = 1000;
@@ -57,6 +57,25 @@ impl Run<'_> {
                 self.end_notice_if_due(id);
             }
             self.spend(steps);
+        }
+    }
+
+    /// A claimant whose new priority no longer outranks its victims waits again.
+    pub(super) fn drop_demoted_claims(&mut self, first: usize) {
+        let state = &*self.state;
+        let demoted = self.events[first..].iter().filter_map(|event| {
+            let Body::Queue(it) = &event.body else { return None };
+            let QueueChange::Prioritized(_) = it.change else { return None };
+            let priority = state.waiter(it.hold).filter(|waiter| waiter.is_claimant())?.priority();
+            let mut victims = state.victims_of(it.hold).filter_map(|id| state.preemptible(id));
+            let is_peer = |victim: &Preemptible| {
+                victim.priority >= priority
+                    && victim.notice.and_then(|it| it.cause) == Some(NoticeCause::Priority)
+            };
+            victims.any(is_peer).then_some(it.hold)
+        });
+        for id in demoted.collect::<BTreeSet<_>>() {
+            self.change(id, QueueChange::Earmarked(None));
         }
     }
 

@@ -27,6 +27,7 @@ fn may_invalidate_waiters(event: &Event) -> bool {
 impl Run<'_> {
     /// A new waiter makes no room, so the others need a pass only if it changes something.
     pub(super) fn follow_request(&mut self, first: usize) {
+        self.drop_demoted_claims(first);
         let arrival = match &self.events[first..] {
             _ if self.scheduler.budget == 0 => return,
             [event]

@@ -250,6 +250,15 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Whether a side would keep to its guarantee without the preemptible holds of its other scopes.
+    fn is_held_by_siblings(&self, line: Place, level: ScopeId) -> bool {
+        let preemptible = |place| self.state.load_at(place, View::Preemptible);
+        self.side(line, level).last().is_some_and(|side| {
+            let load = self.before.clone().with(&self.demand, 1).at(side);
+            load - (preemptible(side) - preemptible(line)) <= entitlement::guarantee(self.state, side)
+        })
+    }
+
     fn reason(&self) -> NoReclaim {
         let Some(full @ (level, resource)) = self.full().min_by_key(|it| self.state.path_up(it.0).count())
         else {
@@ -258,6 +267,7 @@ impl<'a> Search<'a> {
         match self.borrowing_line(level) {
             _ if self.is_backing_off && self.has_guests() => NoReclaim::Backoff,
             _ if self.demand.iter().any(|(line, _)| *line == full) => NoReclaim::OwnLimit(resource),
+            Some(line) if self.is_held_by_siblings(line, level) => NoReclaim::NoGuarantee(line.1),
             Some(line) => NoReclaim::OverGuarantee(line.1),
             None if self.state.load_at(full, View::Promised) == 0 => NoReclaim::NoGuarantee(resource),
             None if self.is_backing_off && !self.may_reclaim(level) => NoReclaim::Backoff,

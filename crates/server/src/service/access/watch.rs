@@ -110,8 +110,11 @@ impl Guard {
             if auditor.event(&mut whole) {
                 return Some(whole);
             }
-            let is_shown =
-                changed_hold(event.body.as_ref()?) == Some(hold) && self.caller.sight.event(&mut event);
+            let (sight, body) = (&self.caller.sight, event.body.as_ref()?);
+            // A renewal names no scope.
+            let is_own =
+                matches!(body, Body::Renewed(_)) && sight.sees_hold(&self.service.node.state(), hold);
+            let is_shown = changed_hold(body) == Some(hold) && (is_own || sight.event(&mut event));
             let v1::Event { revision, log_time_ms, body, .. } = event;
             is_shown.then(|| v1::Event { revision, log_time_ms, body, ..Default::default() })
         };
