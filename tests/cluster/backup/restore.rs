@@ -50,12 +50,13 @@ async fn nothing_of_the_lost_future_is_taken_for_something_of_the_new_epoch() {
         cluster.client(0).find_events(page).await.is_err_and(|error| error.to_string().contains("are lost"))
     );
 
-    // A hold of the new epoch stands for its id. A surviving or a lost one does not.
-    for (hold_id, is_known) in [(holds[1], true), (kept, false), (lost[1], false), (holds[1] + 1_000, false)]
-    {
+    // A watch of a new hold from its creation needs no epoch id. Revision 6 made the first one.
+    let cases = [(holds[0], 7, true), (holds[0], 8, false), (kept, 7, false), (lost[1], 7, false)];
+    for (hold_id, from, is_open) in cases {
         let filter = Some(v1::EventFilter { hold_id, ..Default::default() });
-        let request = v1::WatchRequest { start: Some(Start::FromRevision(7)), filter, ..Default::default() };
-        assert_eq!(cluster.client(0).watch(request).next().await.is_ok(), is_known, "{hold_id}");
+        let request =
+            v1::WatchRequest { start: Some(Start::FromRevision(from)), filter, ..Default::default() };
+        assert_eq!(cluster.client(0).watch(request).next().await.is_ok(), is_open, "{hold_id} from {from}");
     }
 
     // A watch of the new epoch goes on when its node dies, and everything is there after a restart.

@@ -74,8 +74,8 @@ impl State {
         }
         let mut brief = waiter.clone();
         brief.terms.run_ms = Some(1);
-        if reason == NoReclaim::FirmRoom && queue::probe(cx, &brief, 0).is_ok() {
-            return "it is firm, and would run into a booking; with --for it could end before that".into();
+        if reason == NoReclaim::FirmRoom && reclaim::claim(cx, &brief, &mut 0).err() != Some(reason) {
+            return "it is firm, and would run into a booking; a short enough --for avoids that".into();
         }
         let mut own = demand.iter().flat_map(|(line, _)| self.bookings.bookings_at(line.0, line.1));
         let open = own

@@ -87,17 +87,17 @@ impl Service {
         let watcher = self.node.watch_at_least(wanted, guard.oldest_snapshot(), caller.deadline).await;
         // Only now: this node has reached the position, or knows that the cluster has not.
         if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
-            self.check_position(from, epoch_id.or_else(|| self.epoch_known_by(hold)))?;
+            self.check_position(from, epoch_id.or_else(|| self.epoch_known_by(hold, from)))?;
         }
         let shown = guard.over(Box::pin(messages(Arc::clone(&self.node), watcher?)));
         Ok(Box::pin(isolate_stream("a watch", shown)))
     }
 
-    /// A reader that knows a hold of the current epoch has its position from that epoch too.
-    fn epoch_known_by(&self, hold: HoldId) -> Option<u64> {
+    /// A watch of a hold of the current epoch from its creation skips nothing, wherever its position comes from.
+    fn epoch_known_by(&self, hold: HoldId, from: Revision) -> Option<u64> {
         let state = self.node.state();
         let (epoch, made) = (state.epoch(), state.revision_of_hold(hold)?);
-        (epoch.first..=state.revision()).contains(&made).then_some(epoch.id)
+        ((epoch.first..=state.revision()).contains(&made) && from <= made + 1).then_some(epoch.id)
     }
 
     /// Refuses to go on after events that a restore or a recovery has lost.

@@ -7,7 +7,7 @@ use crate::decide::admission::forecast::{self, Forecast};
 use crate::decide::reclaim::{self, Victim};
 use crate::event::QueueChange;
 use crate::hold::JobTerms;
-use crate::pool::{Notice, NoticeCause, Preemptible, View};
+use crate::pool::{Notice, NoticeCause, View, Waiter};
 use crate::{Body, HoldId, ScopeId};
 
 /// A tick comes a little late. That shortens a notice, and does not delay its booking.
@@ -62,21 +62,32 @@ impl Run<'_> {
 
     /// A claimant whose new priority no longer outranks its victims waits again.
     pub(super) fn drop_demoted_claims(&mut self, first: usize) {
-        let state = &*self.state;
-        let demoted = self.events[first..].iter().filter_map(|event| {
-            let Body::Queue(it) = &event.body else { return None };
-            let QueueChange::Prioritized(_) = it.change else { return None };
-            let priority = state.waiter(it.hold).filter(|waiter| waiter.is_claimant())?.priority();
-            let mut victims = state.victims_of(it.hold).filter_map(|id| state.preemptible(id));
-            let is_peer = |victim: &Preemptible| {
-                victim.priority >= priority
-                    && victim.notice.and_then(|it| it.cause) == Some(NoticeCause::Priority)
-            };
-            victims.any(is_peer).then_some(it.hold)
+        let prioritized = self.events[first..].iter().filter_map(|event| match &event.body {
+            Body::Queue(it) if matches!(it.change, QueueChange::Prioritized(_)) => Some(it.hold),
+            _ => None,
         });
-        for id in demoted.collect::<BTreeSet<_>>() {
-            self.change(id, QueueChange::Earmarked(None));
+        for id in prioritized.collect::<Vec<_>>() {
+            if self.state.waiter(id).is_some_and(|it| it.is_claimant() && self.is_demoted(it)) {
+                self.change(id, QueueChange::Earmarked(None));
+            }
         }
+    }
+
+    /// The victims of a claimant that it displaced are its own too.
+    fn is_demoted(&self, claimant: &Waiter) -> bool {
+        let state = &*self.state;
+        let is_of_another = |id| id != claimant.id && state.waiter(id).is_some_and(Waiter::is_claimant);
+        state.pool.notices(state.root_of(claimant.home())).any(|(id, notice)| {
+            let priority = state.preemptible(id).map(|it| it.priority);
+            let is_spared = match notice.cause {
+                Some(NoticeCause::Priority) => priority >= Some(claimant.priority()),
+                Some(NoticeCause::Guest) => priority > Some(claimant.priority()),
+                _ => false,
+            };
+            is_spared
+                && !is_of_another(notice.claimant)
+                && state.demand_of(id).iter().any(|(line, _)| line.0 == claimant.home())
+        })
     }
 
     /// The earliest notices stay, so that no claimant has to wait for a later one.

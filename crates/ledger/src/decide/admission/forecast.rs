@@ -102,10 +102,12 @@ fn limits_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<(Pla
         lines.into_iter().flat_map(|line| state.places_up(line)).filter(may_change).collect();
     let mut limits = Vec::new();
     for (place, outlook) in places.into_iter().filter_map(|it| Some((it, Outlook::of(state, it, cx.now)?))) {
-        let periods = outlook.periods().map(|(period, limit)| (place, period, limit.unwrap_or(i128::MAX)));
-        limits.extend(
-            periods.filter(|(_, period, limit)| period.start > cx.now || *limit < ceiling(cx, place)),
-        );
+        let periods = || outlook.periods().map(|(period, limit)| (period, limit.unwrap_or(i128::MAX)));
+        let ceiling = ceiling(cx, place);
+        // A soft limit whose grace has ended outlasts a rise.
+        let most = if periods().next().is_some_and(|it| ceiling < it.1) { ceiling } else { i128::MAX };
+        let changed = periods().filter(|(period, limit)| period.start > cx.now || *limit < ceiling);
+        limits.extend(changed.map(|(period, limit)| (place, period, limit.min(most))));
     }
     limits
 }
@@ -274,9 +276,17 @@ impl<'a> Forecast<'a> {
         self.0.iter().map(|(loads, _)| loads.at(place)).max().unwrap_or(0)
     }
 
-    /// Whether it passes the present ceiling, or the limit that replaces it.
+    /// The least room under the present ceiling, or under the limit that replaces it.
+    pub(crate) fn room(&self, place: Place, ceiling: i128) -> i128 {
+        let rooms = self
+            .0
+            .iter()
+            .map(|(loads, limits)| bound(limits, place, ceiling).saturating_sub(loads.at(place)));
+        rooms.min().unwrap_or(ceiling)
+    }
+
     pub(crate) fn exceeds(&self, place: Place, ceiling: i128) -> bool {
-        self.0.iter().any(|(loads, limits)| loads.at(place) > bound(limits, place, ceiling))
+        self.room(place, ceiling) < 0
     }
 
     /// The most by which it exceeds both a ceiling and another forecast of the same openings.

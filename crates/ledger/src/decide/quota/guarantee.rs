@@ -209,11 +209,12 @@ pub(crate) fn hoarded(cx: Context<'_>, body: &Body) -> Option<Place> {
         let pool = (state.scope(team.0).parent?, team.1);
         let growth = Some(current.change(pool).max(projected.change(pool))).filter(|growth| *growth > 0)?;
         let openings = forecast::openings(cx, state.root_of(pool.0));
-        let load = Forecast::new(&state.loads(View::Claimed), &openings).at(pool) + growth;
+        let ceiling = state.enforced_ceiling(pool, cx.now)?;
+        let room = Forecast::new(&state.loads(View::Claimed), &openings).room(pool, ceiling);
         let is_promised = state.load_at(pool, View::Earmarked) > 0
             || forecast::booked_places(state, &openings).contains(&pool);
         let borrows = current.change(team) > 0 && current.at(team) > state.sharing_at(team).guaranteed();
-        (load > state.enforced_ceiling(pool, cx.now)? && (borrows || is_promised)).then_some(pool)
+        (growth > room && (borrows || is_promised)).then_some(pool)
     });
     hoarded.last()
 }

@@ -267,7 +267,10 @@ impl<'a> Search<'a> {
         match self.borrowing_line(level) {
             _ if self.is_backing_off && self.has_guests() => NoReclaim::Backoff,
             _ if self.demand.iter().any(|(line, _)| *line == full) => NoReclaim::OwnLimit(resource),
-            Some(line) if self.is_held_by_siblings(line, level) => NoReclaim::NoGuarantee(line.1),
+            Some(line) if self.is_held_by_siblings(line, level) => {
+                let mut lines = self.contested(level, &self.short).into_iter();
+                NoReclaim::NoGuarantee(lines.find(|it| !self.is_within_guarantee(*it)).unwrap_or(line).1)
+            }
             Some(line) => NoReclaim::OverGuarantee(line.1),
             None if self.state.load_at(full, View::Promised) == 0 => NoReclaim::NoGuarantee(resource),
             None if self.is_backing_off && !self.may_reclaim(level) => NoReclaim::Backoff,

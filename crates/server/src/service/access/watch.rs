@@ -112,8 +112,12 @@ impl Guard {
             }
             let (sight, body) = (&self.caller.sight, event.body.as_ref()?);
             // A renewal names no scope.
-            let is_own =
-                matches!(body, Body::Renewed(_)) && sight.sees_hold(&self.service.node.state(), hold);
+            let is_own = matches!(body, Body::Renewed(_))
+                && sight
+                    .as_of(event.revision)
+                    .as_ref()
+                    .unwrap_or(sight)
+                    .sees_hold(&self.service.node.state(), hold);
             let is_shown = changed_hold(body) == Some(hold) && (is_own || sight.event(&mut event));
             let v1::Event { revision, log_time_ms, body, .. } = event;
             is_shown.then(|| v1::Event { revision, log_time_ms, body, ..Default::default() })
