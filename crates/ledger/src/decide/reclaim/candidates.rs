@@ -83,13 +83,19 @@ impl<'a> Candidates<'a> {
 
     pub(super) fn count(&mut self, id: HoldId, sign: i128) {
         self.loads.add_hold(self.state, self.openings, id, sign);
+        for (line, units) in self.state.demand_of(id) {
+            *self.freed.entry(line).or_default() -= sign * units;
+        }
     }
 
     pub(super) fn take(&mut self, id: HoldId) {
-        let demand = self.state.demand_of(id);
         self.count(id, -1);
-        demand.into_iter().for_each(|(place, units)| *self.freed.entry(place).or_default() += units);
         self.taken.insert(id);
+    }
+
+    /// The units of the victims at a place itself, without its subtree.
+    pub(super) fn freed(&self, line: Place) -> i128 {
+        self.freed.get(&line).copied().unwrap_or(0)
     }
 
     pub(super) fn borrowed(&self, place: Place) -> i128 {
@@ -100,7 +106,7 @@ impl<'a> Candidates<'a> {
     fn borrower(&self, (scope, resource): Place, lane: ScopeId, filter: Filter) -> Option<Borrower> {
         let (state, place) = (self.state, (lane, resource));
         let (borrowed, weight) = match lane == scope {
-            true => (state.pool.own_use(&state.tree, place) - self.freed.get(&place).unwrap_or(&0), 1000),
+            true => (state.pool.own_use(&state.tree, place) - self.freed(place), 1000),
             false => {
                 (Some(self.borrowed(place)).filter(|it| *it > 0)?, state.sharing_at(place).weight_per_mille())
             }

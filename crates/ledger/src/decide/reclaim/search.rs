@@ -106,8 +106,14 @@ impl<'a> Search<'a> {
 
     /// A scope that borrowed more by priority would be reclaimed from, in a loop.
     fn gains_by_priority(&self, line: Place) -> bool {
+        // Beside children with guarantees, a parent's own holds always borrow.
+        let grows_beside_children = || {
+            let asked: i128 = self.demand.iter().filter(|it| it.0 == line).map(|it| it.1).sum();
+            self.state.load_at(line, View::Promised) > 0 && asked > self.candidates.freed(line)
+        };
         self.tested.contains(&line.1)
-            && self.candidates.loads.at(line) > self.before.at(line).max(self.state.tree.guarantee_at(line))
+            && (self.candidates.loads.at(line) > self.before.at(line).max(self.state.tree.guarantee_at(line))
+                || self.is_backing_off && grows_beside_children())
             && self.tested.iter().any(|resource| self.state.is_shared((line.0, *resource)))
             && self.victims.iter().rev().any(|it| it.0.cause == NoticeCause::Priority)
     }

@@ -375,8 +375,8 @@ fn the_laws_of_version_14_hold_in_random_trees() {
 #[test]
 fn the_laws_hold_in_rare_trees() {
     search(14, [9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927, 743_278_840].into_iter());
-    // A rate that refills for a second claim.
-    search(15, [601_414].into_iter());
+    // A rate that refills for a second claim; three claimants that displace each other in turn.
+    search(15, [601_414, 709_156].into_iter());
 }
 
 #[test]
