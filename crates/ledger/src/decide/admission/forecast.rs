@@ -11,7 +11,7 @@ use crate::decide::{Context, booking};
 use crate::hold::BookingId;
 use crate::pool::{BookedWindow, Demand, Loads, View};
 use crate::value::Window;
-use crate::{HoldId, LogTime, Place, ScopeId, State};
+use crate::{HoldId, HoldLine, LogTime, Place, ScopeId, State};
 
 /// Later openings count as part of the last.
 const MAX_OPENINGS: usize = 8;
@@ -214,13 +214,25 @@ fn openings_in(
     (1..=MAX_OPENINGS).zip(times).map(opening).collect()
 }
 
-/// A firm hold leaves if its run time ends. One that only expires counts as renewed, as far as it could be.
+/// Whether a hold was made after the notices of an opening were due.
+pub(super) fn is_late(state: &State, lines: &[HoldLine], created_at: LogTime, opening: LogTime) -> bool {
+    let notices = lines.iter().map(|line| booking::notice(state, (line.scope, line.resource)));
+    created_at.saturating_add(notices.max().unwrap_or(0)) > opening
+}
+
+/// A firm hold leaves if its run time ends, or if it is a late draw. Another one that expires counts as renewed, as far
+/// as it could be.
 fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, change, .. }: &mut Opening) {
     let ends = state.bookings.timeline(pool).into_iter().flat_map(|it| it.ends.range(..=(*at, u64::MAX)));
+    let is_renewable = |id| {
+        let draw = state.booking_of(id).and(state.live_hold(id));
+        state.job_terms(id).run.is_none_or(|run| run.ends_at > *at)
+            && draw.is_none_or(|hold| !is_late(state, &hold.lines, hold.created_at, *at))
+    };
     let mut ending: Vec<_> = ends
         .take(MAX_LEAVING)
         .filter(|(_, id)| state.booking_of(*id).is_none_or(|booking| booking.windows[0].end <= *at))
-        .map(|&(_, id)| (state.job_terms(id).run.is_none_or(|run| run.ends_at > *at), id))
+        .map(|&(_, id)| (is_renewable(id), id))
         .collect();
     ending.sort_unstable();
     let mut firm = state.loads(View::Firm).with(booked, 1);

@@ -104,6 +104,14 @@ impl<'a> Step<'a> {
         self.before.filter(ends_later).filter(|_| self.booking.is_none_or(|it| end > it.windows[0].end))
     }
 
+    /// The time that a firm draw adds after its window.
+    fn overstay(&self, state: &State) -> Option<std::ops::Range<LogTime>> {
+        let window = self.booking.filter(|_| self.is_firm(state))?.windows[0];
+        let end = |hold: PlannedHold<'_>| hold.end.map_or(LogTime::MAX, NonZeroU64::get);
+        let from = self.before.map_or(0, |hold| end(state.planned(hold))).max(window.end);
+        Some(from..end(self.planned(state))).filter(|added| !added.is_empty())
+    }
+
     /// The growth of a forced draw beyond its booking.
     fn overdraft(&self, state: &State) -> Demand {
         let Some(booking) = self.booking.filter(|_| state.has(rules::FAIR_SHARING)) else {

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use super::charge::Change;
-use super::forecast::{self, Forecast};
+use super::forecast::{self, Forecast, Opening};
 use super::{Step, booked, firm, heads, old_earmarks};
 use crate::decide::quota::transfer::most;
 use crate::decide::{Context, quota_name};
@@ -107,17 +107,26 @@ fn behind_claims(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overr
     found
 }
 
-/// An opening that has counted on the end of a run time has no notice left to make further room.
+/// An opening that has counted on the end of a run time, or of a late draw, has no notice left to make further room.
 fn into_openings(cx: Context<'_>, step: &Step<'_>) -> Option<Overrun> {
-    let (state, hold) = (cx.state, step.extended(cx.state)?);
-    let (demand, added) =
-        (state.demand(&hold.lines), state.job_terms(hold.id).run?.ends_at..step.new_run?.ends_at);
-    let mut openings = forecast::openings(cx, state.root_of(demand.first()?.0.0));
-    openings.retain(|opening| added.contains(&opening.at));
+    let state = cx.state;
+    let run =
+        step.extended(state).and_then(|it| Some(state.job_terms(it.id).run?.ends_at..step.new_run?.ends_at));
+    let overstay = step.overstay(state);
+    run.as_ref().or(overstay.as_ref())?;
+    let demand = state.demand(step.after);
+    let (line, drawn_at) = (demand.first()?.0, step.before.map_or(cx.now, |hold| hold.created_at));
+    let mut openings = forecast::openings(cx, state.root_of(line.0));
+    openings.retain(|&Opening { at, .. }| {
+        run.as_ref().is_some_and(|it| it.contains(&at))
+            || overstay.as_ref().is_some_and(|it| it.contains(&at))
+                && forecast::is_late(state, step.after, drawn_at, at)
+    });
     openings.first()?;
     let without = Forecast::new(&state.loads(View::Projected), &openings);
     let with = without.clone().with(&demand, 1);
-    state.spread(&demand).into_iter().find_map(|(place, asked)| {
+    let mut lent = state.spread(&demand).into_iter().filter(|(place, _)| forecast::is_lent(state, *place));
+    lent.find_map(|(place, asked)| {
         let shortfall = with.excess_over(&without, place, forecast::ceiling(cx, place));
         (shortfall > 0).then(|| overrun(state, place, Rule::Booked, asked, shortfall, true))
     })

@@ -58,10 +58,10 @@ fn the_promises_hold() {
 
 /// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens; use that
 /// was remembered only beside a guarantee; a renewal that only a later booking denies; a lasting guest; a
-/// sub-team whose parent borrows a second resource.
+/// sub-team whose parent borrows a second resource; a draw just before another booking opens.
 #[test]
 fn the_promises_hold_in_rare_runs() {
-    search([152, 447, 636, 8243, 550_370, 554_630].into_iter());
+    search([152, 447, 636, 8243, 550_370, 554_630, 703_930].into_iter());
 }
 
 #[test]
