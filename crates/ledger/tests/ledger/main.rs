@@ -375,37 +375,49 @@ scripts! {
     actual_use_caps_credits_and_prices_by_label_need_version_14: "credits_need_14",
 }
 
-/// Released decisions stay as they are. A script hides its upgrade if its rules are also those of version 13.
+/// A script hides its upgrade to 14 if its rules are also those of version 13.
 #[test]
-fn the_scripts_of_version_14_keep_their_outcomes_except_for_recorded_changes() -> std::io::Result<()> {
-    let newest = quorate_ledger::value::version::NEWEST;
-    let (mut ran, mut changed) = (0, Vec::new());
+fn the_scripts_with_a_hidden_upgrade_have_the_same_outcomes_at_version_13() -> std::io::Result<()> {
+    let mut ran = 0;
     for name in SCRIPTS {
         let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
         let older = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
-        let newer = script
-            .replace("upgrade 14", &format!("upgrade {newest}"))
-            .replace("cluster version 12 → 14", &format!("cluster version 12 → {newest}"));
         if older != script {
             assert_eq!(goldenscript::generate(&mut Script::default(), &older)?, older, "{name}");
             ran += 1;
         }
-        if newer != script {
-            let output = goldenscript::generate(&mut Script::default(), &newer)?;
-            let blocks = output.split("\n\n").zip(newer.split("\n\n")).filter(|(new, old)| new != old);
-            changed.extend(blocks.map(|(new, _)| format!("## {name}\n{}\n", new.trim_end())));
-        }
     }
     assert!(ran > 0);
-    // Version 15 changes refunds and the scheduler.
-    let (path, changed) = ("tests/ledger/changed_since_14.txt", changed.join("\n"));
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        std::fs::write(path, &changed)?;
+    Ok(())
+}
+
+#[test]
+fn released_scripts_keep_their_outcomes_at_the_newest_version_except_for_recorded_changes()
+-> std::io::Result<()> {
+    let newest = quorate_ledger::value::version::NEWEST;
+    for version in 14..newest {
+        let mut changed = Vec::new();
+        for name in SCRIPTS {
+            let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
+            let newer = script.replace(&format!("upgrade {version}"), &format!("upgrade {newest}")).replace(
+                &format!("cluster version 12 → {version}"),
+                &format!("cluster version 12 → {newest}"),
+            );
+            if newer != script {
+                let output = goldenscript::generate(&mut Script::default(), &newer)?;
+                let blocks = output.split("\n\n").zip(newer.split("\n\n")).filter(|(new, old)| new != old);
+                changed.extend(blocks.map(|(new, _)| format!("## {name}\n{}\n", new.trim_end())));
+            }
+        }
+        let (path, changed) = (format!("tests/ledger/changed_since_{version}.txt"), changed.join("\n"));
+        if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+            std::fs::write(&path, &changed)?;
+        }
+        assert!(
+            changed == std::fs::read_to_string(&path)?,
+            "run with UPDATE_GOLDENFILES=1 and read the diff of {path}"
+        );
     }
-    assert!(
-        changed == std::fs::read_to_string(path)?,
-        "run with UPDATE_GOLDENFILES=1 and read the diff of {path}"
-    );
     Ok(())
 }
 

@@ -5,6 +5,7 @@ use prost::Message as _;
 use quorate_codec::{batch, block, command, event, keys, local, rows, verdict};
 use quorate_ledger::outcome::Verdict;
 use quorate_ledger::state::Row;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Command, Event, Request, ResourceId, Stamp, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
@@ -36,7 +37,7 @@ pub fn check_block(requests: &[Request], events: &[Event]) -> Result<(), TestCas
     let commands = batch::commands(requests);
     let position = event::Position { term: 1, index: 2 };
     let stored = event::write_entry(events, requests, &commands, position);
-    for version in [14, 15] {
+    for version in 14..=NEWEST {
         let mut in_parts = event::abridged::AbridgedEntry::new(requests.len(), position).at_version(version);
         let of_one_request = |_: &Event, next: &Event| next.part.is_some_and(|part| part.index > 0);
         events.chunk_by(of_one_request).for_each(|part| in_parts.add(part, requests, &commands));

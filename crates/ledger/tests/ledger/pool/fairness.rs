@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_ledger::value::version::NEWEST;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
@@ -10,7 +11,7 @@ use crate::driver::MINUTE_MS;
 
 /// The part that `b`, of weight 3, gets of all that it and `a` use. Each keeps jobs of each of its sizes waiting.
 fn part_of_b(sizes: [&[u64]; 2], terms: &str) -> f64 {
-    let (mut ledger, mut rng) = (pool(15, 20, &["", "weight=3"]), SmallRng::seed_from_u64(1));
+    let (mut ledger, mut rng) = (pool(NEWEST, 20, &["", "weight=3"]), SmallRng::seed_from_u64(1));
     ledger.grant("patch acme gpu half_life=4h notice=0s");
     let (mut jobs, mut used) = (BTreeMap::<u64, (usize, u64)>::new(), [0u64; 2]);
     for _ in 0..600 {

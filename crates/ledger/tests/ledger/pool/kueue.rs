@@ -1,5 +1,7 @@
 //! The room, victims and shares of `kueue/cases.json`.
 
+use quorate_ledger::value::version::NEWEST;
+
 use rust_decimal::Decimal;
 use serde_json::Value;
 
@@ -15,7 +17,7 @@ fn cases(kind: &str, count: usize) -> Vec<(Value, Ledger)> {
     let cases = file["cases"].as_array().unwrap().iter().filter(|case| case["kind"] == kind);
     assert_eq!(cases.clone().count(), count);
     cases
-        .flat_map(|case| [14, 15].map(|version| (case.clone(), tree(version, &case["as_quorate"]))))
+        .flat_map(|case| [14, NEWEST].map(|version| (case.clone(), tree(version, &case["as_quorate"]))))
         .collect()
 }
 

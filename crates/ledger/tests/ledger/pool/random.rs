@@ -3,6 +3,7 @@
 //! `QUORATE_POOL_SEED` sets the first seed, and `QUORATE_POOL_TREES` the number of trees.
 
 use quorate_ledger::tree::Rule;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{HoldId, State};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -309,8 +310,8 @@ impl Random {
         self.plant()?;
         self.churn()?;
         if !self.is_new() && crate::recording::version().is_none() && self.chance(10) {
-            self.trial.step("preview upgrade 15")?;
-            self.trial.step("upgrade 15")?;
+            self.trial.step(&format!("preview upgrade {NEWEST}"))?;
+            self.trial.step(&format!("upgrade {NEWEST}"))?;
             self.churn()?;
         }
         self.settle()?;
@@ -361,7 +362,7 @@ fn check_trees(version: u32, usual: u64) {
 
 #[test]
 fn the_laws_hold_in_random_trees() {
-    check_trees(15, 1_000);
+    check_trees(NEWEST, 1_000);
 }
 
 #[test]
@@ -376,11 +377,11 @@ fn the_laws_of_version_14_hold_in_random_trees() {
 fn the_laws_hold_in_rare_trees() {
     search(14, [9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927, 743_278_840].into_iter());
     // A rate that refills for a second claim; three claimants that displace each other in turn.
-    search(15, [601_414, 709_156].into_iter());
+    search(NEWEST, [601_414, 709_156].into_iter());
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn the_laws_hold_in_100_000_random_trees() {
-    check_trees(15, 100_000);
+    check_trees(NEWEST, 100_000);
 }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{HoldId, LogTime};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -101,9 +102,9 @@ fn replay(mut ledger: Ledger, mut arrivals: VecDeque<Job>) -> Vec<Job> {
     done
 }
 
-/// At versions 14 and 15: of all jobs and of the large ones, in minutes.
+/// At version 14 and the newest: of all jobs and of the large ones, in minutes.
 fn mean_waits(jobs: &[Job]) -> [[f64; 2]; 2] {
-    [14, 15].map(|version| {
+    [14, NEWEST].map(|version| {
         let done = replay(pool(version), jobs.iter().cloned().collect());
         let means = [0, LARGE].map(|least| {
             let waits: Vec<_> =

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{HoldId, State};
 
 use super::{Ledger, ledger, scope_id};
@@ -80,7 +81,7 @@ fn at_version_14_constant_changes_do_not_restart_the_cursor() {
 
 #[test]
 fn equal_requests_count_once_in_the_lookahead() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         let mut ledger = pool(version, 2, &[]);
         let holds = ledger.repeat(2, "reserve acme@gpu=1");
         ledger.repeat(600, "reserve acme@gpu=2 wait=1d");
@@ -92,7 +93,7 @@ fn equal_requests_count_once_in_the_lookahead() {
 
 #[test]
 fn a_long_queue_drains_in_order_over_several_entries() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         let mut ledger = pool(version, 9000, &[]);
         let hold = ledger.grant("reserve acme@gpu=9000");
         let waiters = ledger.repeat(9001, "reserve acme@gpu=1 wait=1d");
@@ -105,7 +106,7 @@ fn a_long_queue_drains_in_order_over_several_entries() {
 
 #[test]
 fn a_reclaim_of_more_victims_than_one_search_finds_goes_on() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         for notice in ["notice=0s", "notice=2m"] {
             let mut ledger = pool(version, 1200, &["guarantee=1100", notice]);
             let holds = ledger.repeat(1200, "reserve acme/b@gpu=1 preemptible");
@@ -122,7 +123,7 @@ fn a_reclaim_of_more_victims_than_one_search_finds_goes_on() {
 
 #[test]
 fn no_such_reclaim_starts_if_forced_holds_have_the_room() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         let mut ledger = pool(version, 1200, &["guarantee=1100", ""]);
         ledger.repeat(1099, "reserve acme/b@gpu=1 preemptible");
         ledger.grant("reserve acme/b@gpu=101 force");
@@ -134,7 +135,7 @@ fn no_such_reclaim_starts_if_forced_holds_have_the_room() {
 
 #[test]
 fn more_borrowing_scopes_than_one_search_visits_shield_nothing() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         let mut ledger = pool(version, 4100, &["guarantee=1"]);
         for number in 0..4100 {
             ledger.grant(&format!("scope acme/t{number}"));
@@ -160,7 +161,7 @@ fn at_version_14_each_of_many_claimants_is_granted_when_its_own_victim_ends() {
 
 #[test]
 fn a_large_request_does_not_starve() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         for (team, wait) in [("a", "wait=1d"), ("b", "wait=1d"), ("a", ""), ("b", "")] {
             let mut ledger = pool(version, 8, &["", ""]);
             let small = format!("reserve acme/{team}@gpu=1 {wait}");
@@ -181,7 +182,7 @@ fn a_large_request_does_not_starve() {
 
 #[test]
 fn borrowing_converges_to_the_weights() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         let mut ledger = pool(version, 72, &["guarantee=8", "guarantee=4 weight=2", "weight=3"]);
         let teams = ["acme/a", "acme/b", "acme/c"];
         for team in teams {
@@ -202,7 +203,7 @@ fn borrowing_converges_to_the_weights() {
 
 #[test]
 fn the_booked_windows_of_a_pool_are_bounded() {
-    for version in [14, 15] {
+    for version in [14, NEWEST] {
         let mut ledger = pool(version, 200, &["guarantee=100"]);
         ledger.repeat(64, "book acme/a@gpu=1 end_in=1h repeat=daily count=256");
         let outcomes = ledger.decide(vec![ledger.command("book acme/a@gpu=1 end_in=1h")]);

@@ -1,12 +1,14 @@
 //! The work of one entry, counted in allocations.
 
+use quorate_ledger::value::version::NEWEST;
+
 use super::Ledger;
 use super::scale::pool;
 use crate::driver::MINUTE_MS;
 
 /// A full pool with ten daily bookings, and waiters that all differ.
 fn busy(waiters: usize, days: usize, terms: &str) -> Ledger {
-    let mut ledger = pool(15, 32, &["guarantee=16", "guarantee=8"]);
+    let mut ledger = pool(NEWEST, 32, &["guarantee=16", "guarantee=8"]);
     ledger.grant("settings backfill_window=0s");
     for hour in 1..=10 {
         let (team, end) = (["a", "b"][hour % 2], hour + 1);
@@ -54,7 +56,7 @@ fn an_arrival_does_not_examine_the_other_waiters() {
 
 #[test]
 fn the_backlog_of_one_team_hides_no_other_and_a_cursor_reaches_its_end() {
-    let mut ledger = pool(15, 4000, &["", "", ""]);
+    let mut ledger = pool(NEWEST, 4000, &["", "", ""]);
     ledger.grant("reserve acme/b@gpu=3998");
     let hold = ledger.grant("reserve acme/c@gpu=2");
     for amount in 3..2103 {
@@ -69,7 +71,7 @@ fn the_backlog_of_one_team_hides_no_other_and_a_cursor_reaches_its_end() {
 
 #[test]
 fn a_guarantee_is_reclaimed_from_more_holds_than_one_search_takes() {
-    let mut ledger = pool(15, 5000, &["guarantee=4500", ""]);
+    let mut ledger = pool(NEWEST, 5000, &["guarantee=4500", ""]);
     ledger.repeat(5000, "reserve acme/b@gpu=1 preemptible");
     let claimant = ledger.grant("reserve acme/a@gpu=4500 wait=1d");
     ledger.rest();

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::tree::Rule;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
@@ -117,7 +118,7 @@ struct Gateway {
 impl Gateway {
     fn new(now: LogTime) -> Self {
         let mut ledger = Ledger { state: State::default(), now, actor: "".into(), books: Default::default() };
-        ledger.grant("upgrade 15 new");
+        ledger.grant(&format!("upgrade {NEWEST} new"));
         ledger.grant("scope acme");
         for (kind, resource) in TOKENS.into_iter().enumerate() {
             ledger.grant(&format!("resource {resource} unit=token decimals=0 kind=budget"));

@@ -6,6 +6,8 @@ mod judge;
 mod view;
 mod world;
 
+use quorate_ledger::value::version::NEWEST;
+
 use self::world::World;
 use super::laws::Tally;
 use super::{Checked, ledger};
@@ -30,7 +32,7 @@ fn run(world: &mut World, twin: Option<World>) -> Checked {
 }
 
 fn search(seeds: impl Iterator<Item = u64>) -> Tally {
-    let (empty, mut tally) = (ledger(15, 0).state, Tally::new());
+    let (empty, mut tally) = (ledger(NEWEST, 0).state, Tally::new());
     for seed in seeds {
         let twin = seed.is_multiple_of(TWIN_EVERY).then(|| World::new(&empty, seed, true));
         let mut world = World::new(&empty, seed, false);
