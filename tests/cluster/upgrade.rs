@@ -110,6 +110,26 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn calls_that_arrive_before_a_cluster_is_formed_meet_its_version_on_every_node() {
+    let cluster = Cluster::start(Settings::default()).await;
+    let history = History::default();
+    let early = cluster.nodes.iter().map(async |node| {
+        let client = node.client();
+        let (time, _) = tokio::join!(
+            client.get_time(v1::GetTimeRequest {}),
+            history.granted(&client, create_scope(&format!("early-{}", node.id))),
+        );
+        assert_eq!(time.expect("the time").cluster_version, NEWEST);
+    });
+    for node in &cluster.nodes {
+        node.told().await;
+    }
+    tokio::join!(futures_util::future::join_all(early), cluster.nodes[0].form());
+    let first = all_events(&cluster.client(0)).await.remove(0);
+    assert!(matches!(first.body, Some(v1::event::Body::ClusterUpgraded(_))), "{first:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_resource_is_gone_from_every_listing_and_its_name_is_free() {
     let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
     let shell = Shell::new(&cluster);

@@ -97,6 +97,7 @@ pub use self::error::{Error, ErrorKind};
 use self::membership::Membership;
 pub(crate) use self::membership::SecurityReport;
 pub use self::membership::empty_disk_check;
+pub use self::membership::formation::Formation;
 use self::membership::status::ClusterStatus;
 use self::proofs::{Claim, Proof, Prover};
 use self::read::ReadPath;
@@ -167,6 +168,7 @@ pub struct Node {
     prover: Arc<Prover>,
     backups: Arc<Backups>,
     membership: Membership,
+    formation: Formation,
     usage_retention: usage::Retention,
     proposer: Proposer,
     _background: Background,
@@ -240,6 +242,7 @@ impl Node {
             verifier_key.clone(),
         );
         let membership = Membership::new(&context, status, &tree);
+        let formation = Formation::new(context.clone(), reads.clone());
 
         let proposer = Proposer { context: context.clone(), clock: clock.clone(), writes: writes.clone() };
         let background = Background {
@@ -315,6 +318,7 @@ impl Node {
             prover,
             backups,
             membership,
+            formation,
             usage_retention: keeping.usage,
             proposer,
             _background: background,
@@ -701,6 +705,11 @@ impl Node {
     /// This node alone.
     pub async fn own_status(&self, digest: bool) -> v1::NodeStatus {
         self.membership.status.own(digest).await
+    }
+
+    #[doc(hidden)]
+    pub fn formation(&self) -> &Formation {
+        &self.formation
     }
 
     /// Forms the cluster from the configured members.

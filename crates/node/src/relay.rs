@@ -45,8 +45,9 @@ impl relay_server::Relay for RelayService {
         &self,
         request: Request<peer::ReadIndexRequest>,
     ) -> Result<Response<peer::ReadIndexReply>, Status> {
-        let ReadPoint { index, time, .. } =
-            self.0.reads.read_index_relayed(deadline(&request, DEFAULT_TIMEOUT)).await?;
+        let deadline = deadline(&request, DEFAULT_TIMEOUT);
+        self.0.formation.pass_barrier(deadline).await?;
+        let ReadPoint { index, time, .. } = self.0.reads.read_index_relayed(deadline).await?;
         Ok(Response::new(peer::ReadIndexReply { index, time_ms: time.log, ahead_ms: time.log - time.day }))
     }
 

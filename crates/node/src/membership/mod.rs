@@ -5,6 +5,7 @@
 //! | `status` | the status of each member |
 //! | `idempotency` | what it says about request ids and keys |
 //! | `changes` | forming the cluster; adding, promoting and removing nodes |
+//! | `formation` | holds calls back until a new cluster has its version |
 //! | `addresses/` | members that move, and why members cannot be reached |
 //! | `leadership` | leadership transfer |
 //! | `empty_disk_check` | stops a member that starts with an empty data directory |
@@ -12,6 +13,7 @@
 pub(super) mod addresses;
 pub(super) mod changes;
 pub mod empty_disk_check;
+pub(super) mod formation;
 mod idempotency;
 pub(super) mod leadership;
 pub(super) mod status;

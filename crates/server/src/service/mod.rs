@@ -162,6 +162,7 @@ impl Service {
         command: C,
     ) -> Result<C::Response, Failure> {
         let begun = Instant::now();
+        self.until_formed(C::OPERATION, caller).await?;
         let authorized = self.authorize(caller, C::OPERATION.need(), None).await?;
         let result = command.execute(self, authorized.as_ref().unwrap_or(caller)).await;
         self.metrics.note_call(C::OPERATION, begun.elapsed());
@@ -171,6 +172,7 @@ impl Service {
     /// Answers a request that has no side effects.
     pub(crate) async fn query<Q: Query>(&self, caller: &Caller, query: Q) -> Result<Q::Response, Failure> {
         let begun = Instant::now();
+        self.until_formed(Q::OPERATION, caller).await?;
         let result = if const { Q::OPERATION.is_pooled() } {
             let (service, reader) = (self.clone(), caller.clone().reading(Q::OPERATION));
             self.pooled(caller, Q::OPERATION, Box::pin(async move { service.isolated(&reader, query).await }))

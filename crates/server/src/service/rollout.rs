@@ -67,6 +67,7 @@ impl Service {
         requests: S,
         max_message_bytes: usize,
     ) -> Result<impl Stream<Item = Response> + use<E, S>, E> {
+        self.until_formed(super::Operation::PreparePlan, caller).await?;
         let authorized = self.authorize(caller, super::Operation::PreparePlan.need(), None).await?;
         let slot = self.open_plan(authorized.as_ref().unwrap_or(caller))?;
         let Ok(Ok(permit)) = timeout_at(caller.deadline, Arc::clone(&self.plans.calls).acquire_owned()).await

@@ -6,9 +6,10 @@ use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use quorate_ledger::{Command, Malformed, RequestId, Revision};
 use quorate_node::{Error, ErrorKind, Times};
 use quorate_proto::v1;
+use tokio::time::Instant;
 
 use super::command::{identified, result};
-use super::{Caller, Failure, Service};
+use super::{Caller, Command as _, DEFAULT_TIMEOUT, Failure, Operation, Service};
 
 /// How often an upgrade is proposed while the floor of request ids moves under it. After the first, it seldom moves.
 const ROUNDS: u8 = 3;
@@ -18,7 +19,37 @@ impl Service {
         self.node.state().version()
     }
 
+    /// A new cluster serves its ledger only once it has its version. The calls that form or inspect it do not wait.
+    pub(super) async fn until_formed(&self, operation: Operation, caller: &Caller) -> Result<(), Failure> {
+        use Operation::{GetIdentity, Initialize, ListMembers, ListProjections, MoveNode, Status};
+        let formation = self.node.formation();
+        if formation.is_complete()
+            || matches!(
+                operation,
+                Initialize | Status | ListMembers | ListProjections | MoveNode | GetIdentity
+            )
+        {
+            return Ok(());
+        }
+        let formed = Box::pin(formation.until_complete(caller.deadline)).await.map_err(Failure::from);
+        if operation.only_reads() { formed } else { formed.map_err(Failure::before_command) }
+    }
+
     pub(super) async fn initialize(
+        &self,
+        caller: &Caller,
+        request: v1::InitializeRequest,
+    ) -> Result<v1::InitializeResponse, Failure> {
+        // Detached, since a caller that hangs up would leave the cluster at the oldest version.
+        let deadline = caller.deadline.max(Instant::now() + DEFAULT_TIMEOUT);
+        let (service, caller) = (self.clone(), Caller { deadline, ..caller.clone() });
+        let forming = tokio::spawn(async move { Box::pin(service.form(&caller, request)).await });
+        forming
+            .await
+            .map_err(|error| Error::new(ErrorKind::Unavailable, format!("form the cluster: {error}")))?
+    }
+
+    async fn form(
         &self,
         caller: &Caller,
         request: v1::InitializeRequest,
@@ -30,6 +61,7 @@ impl Service {
         if let Some(version) = wanted {
             check_members(&nodes, version)?;
         }
+        let _forming = self.node.formation().begin().await;
         let members = self.node.initialize().await?;
         // Asked again: a member may have started in between.
         let nodes = self.node.status(false).await.nodes;
@@ -52,7 +84,7 @@ impl Service {
         }
         if let Some(hash) = self.gate.first_token.filter(|_| version > OLDEST) {
             let init = v1::InitAuthRequest { token_hash: encode_hash(&hash), ..Default::default() };
-            Box::pin(self.execute(&self.without_doubt(caller)?, init)).await.map_err(|failure| {
+            Box::pin(init.execute(self, &self.without_doubt(caller)?)).await.map_err(|failure| {
                 let cause = failure.detail(usize::MAX).message;
                 Error::new(
                     ErrorKind::Unavailable,

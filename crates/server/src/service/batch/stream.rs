@@ -24,6 +24,7 @@ impl Service {
         caller: Caller,
         commands: S,
     ) -> Result<impl Stream<Item = Result<Bytes, E>> + use<E, S>, Failure> {
+        self.until_formed(Operation::Submit, &caller).await?;
         let mut caller = self.authorize(&caller, Operation::Submit.need(), None).await?.unwrap_or(caller);
         let (service, reading) = (self.clone(), self.clone());
         let commands = commands.map(|message| {

@@ -117,6 +117,7 @@ impl Service {
         caller: &Caller,
         request: &RateLimitRequest,
     ) -> Result<Decision, Failure> {
+        self.until_formed(Operation::ShouldRateLimit, caller).await?;
         let authorized = self.authorize(caller, Operation::ShouldRateLimit.need(), None).await?;
         let caller = authorized.as_ref().unwrap_or(caller);
         let count = request.descriptors.len();
