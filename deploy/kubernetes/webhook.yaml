@@ -30,3 +30,28 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [pods, pods/resize, persistentvolumeclaims, services]
         scope: Namespaced
+  # Only warns the author of a workload of devices that no quota counts. Fill it in as the first, with its own path.
+  - name: owner.quota.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 10
+    clientConfig:
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /warn
+      caBundle: ""
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+    rules:
+      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources:
+          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
+        scope: Namespaced

@@ -172,8 +172,10 @@ class Kube:
         config = yaml.safe_load((MANIFESTS / "webhook.yaml").read_text())
         bundle = base64.b64encode(self.server.authority.path.read_bytes()).decode()
         for webhook in config["webhooks"]:
-            webhook["clientConfig"] = {"url": f"https://{self.address}/validate", "caBundle": bundle}
-            webhook["rules"] += [rule_for(kind, apiVersions=["*"], operations=["CREATE"]) for kind in self.counted]
+            path = webhook["clientConfig"]["service"]["path"]
+            webhook["clientConfig"] = {"url": f"https://{self.address}{path}", "caBundle": bundle}
+        rules = config["webhooks"][0]["rules"]
+        rules += [rule_for(kind, apiVersions=["*"], operations=["CREATE"]) for kind in self.counted]
         return config
 
     def called(self) -> None:

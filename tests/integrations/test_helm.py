@@ -65,7 +65,7 @@ def start_webhook(release: Release) -> Pod:
 def routed(server: ApiServer, collection: str, webhook: Pod) -> Iterator[None]:
     """Stands in for the Service. It is put back, since Helm cannot merge it with a URL."""
     path = f"{collection}/quorate-kube.ledger"
-    (entry,) = server.call("GET", path).json()["webhooks"]
+    entry, *_ = server.call("GET", path).json()["webhooks"]
     service = entry["clientConfig"]["service"]
 
     def point(**client: object) -> None:

@@ -63,7 +63,7 @@ impl Kube {
         let decided =
             tokio::time::timeout(patience, Box::pin(self.admit(&client, &request, start + patience / 2)))
                 .await;
-        let (outcome, mut response) = match decided.unwrap_or(Err(Error::Later("no answer in time"))) {
+        let (outcome, response) = match decided.unwrap_or(Err(Error::Later("no answer in time"))) {
             Ok(answer) => answer,
             Err(error) => {
                 // A call that was never tried waited for the client's own concurrency limit.
@@ -81,8 +81,19 @@ impl Kube {
         };
         self.metrics.admissions.with_label_values(&[outcome]).inc();
         self.metrics.admission_seconds.observe(start.elapsed().as_secs_f64());
-        response["uid"] = request.uid.into();
-        json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
+        reviewed(request.uid, response)
+    }
+
+    /// Admits any workload, with the warnings that its pods will get: those go to its controller, not to its author.
+    pub(super) async fn warn(
+        &self,
+        Review { request }: Review,
+        patience: Duration,
+    ) -> serde_json::Result<Value> {
+        let workload = serde_json::from_str(request.object.as_deref().map_or("null", RawValue::get))?;
+        let namespace = request.namespace.unwrap_or_default();
+        let warnings = self.template_warnings(&namespace, &workload, Instant::now() + patience).await;
+        Ok(reviewed(request.uid, json!({ "allowed": true, "warnings": warnings })))
     }
 
     async fn admit(&self, client: &Client, request: &Request, waits_until: Instant) -> Result<Answer, Error> {
@@ -122,7 +133,11 @@ impl Kube {
                 demand.booking_id = gangs::booking(&new.metadata.annotations).map_err(Error::Invalid)?;
             }
         }
-        Ok(allow(self.reserve_for(client, demand).await?, warnings))
+        let counted = self.reserve_for(client, demand).await?;
+        if old.is_none() {
+            warnings.extend(self.device_warnings(&new.metadata.namespace, &kind, &new, waits_until).await);
+        }
+        Ok(allow(counted, warnings))
     }
 
     /// `None` if the object takes nothing more, or its namespace has no scope.
@@ -185,6 +200,11 @@ impl Kube {
             }
         }
     }
+}
+
+pub(super) fn reviewed(uid: String, mut response: Value) -> Value {
+    response["uid"] = uid.into();
+    json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
 }
 
 /// `counted` has the ledger's warnings if room was taken.

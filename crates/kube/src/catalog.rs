@@ -105,6 +105,10 @@ impl Catalog {
         Ok(amounts)
     }
 
+    pub(super) fn resource_for(&self, name: &str) -> Option<String> {
+        self.known().resources.resource_for(name)
+    }
+
     pub(super) fn is_capacity(&self, resource: &str) -> bool {
         self.known().resources.capacities.contains_key(resource)
     }

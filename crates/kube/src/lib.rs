@@ -8,7 +8,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `kind`, `object`, `usage` | the kinds of objects; the fields that are read of one; what it takes |
-//! | `resources`, `catalog` | usage as lines of a reservation |
+//! | `resources`, `catalog`, `uncounted` | usage as lines of a reservation; devices that no quota counts |
 //! | `kubeconfig`, `transport`, `api` | credentials; their renewal and `Retry-After`; reads from the API server |
 //! | `raw`, `informer`, `cache`, `queue` | the watcher of kube-rs; the objects that it has shown; the work queue |
 //! | `holds` | calls to the ledger |
@@ -55,6 +55,7 @@ mod standby;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod uncounted;
 mod usage;
 mod webhook;
 
@@ -109,6 +110,7 @@ pub struct Kube {
     ready_timeout_ms: u64,
     standbys: standby::Standbys,
     catalog: Catalog,
+    warning_log: uncounted::WarningLog,
     metrics: Metrics,
     /// The uid of the namespace `kube-system`.
     cluster_uid: OnceLock<String>,
@@ -153,6 +155,7 @@ impl Kube {
             gpu_types,
             ready_timeout_ms: queue.ready_timeout_ms,
             standbys: standby::Standbys::default(),
+            warning_log: uncounted::WarningLog::default(),
             settings,
             kinds,
             client,

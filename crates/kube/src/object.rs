@@ -72,6 +72,17 @@ pub(super) struct Object {
     pub items: Option<Vec<Object>>,
 }
 
+/// A JSON value and all values within it.
+pub(super) fn nested(value: &serde_json::Value) -> impl Iterator<Item = &serde_json::Value> {
+    let mut stack = vec![value];
+    std::iter::from_fn(move || {
+        let value = stack.pop()?;
+        stack.extend(value.as_object().into_iter().flat_map(|fields| fields.values()));
+        stack.extend(value.as_array().into_iter().flatten());
+        Some(value)
+    })
+}
+
 impl Object {
     pub(super) fn parse(kind: &Kind, json: &[u8]) -> serde_json::Result<Self> {
         #[derive(Deserialize)]

@@ -46,6 +46,12 @@ impl Resources {
         }
     }
 
+    /// The resource whose quota counts a name, registered or not. `None` if the configuration exempts the name.
+    pub(super) fn resource_for(&self, name: &str) -> Option<String> {
+        let resource = self.overrides.get(name).or_else(|| Some(&self.find(name)?.name));
+        Some(resource.map_or(name, String::as_str).to_owned()).filter(|resource| !resource.is_empty())
+    }
+
     /// The usage of one object, in the names and units of the ledger.
     pub(super) fn convert(&self, usage: &Amounts) -> Result<Amounts, String> {
         let scoped = self.scoped.iter().filter_map(|(name, (plain, requirements))| {

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::member::{GANG, JOB_NAME, JOB_UID};
 use super::terms::owner_warnings;
 use super::{Flavor, Gangs, jobs, pods};
+use crate::admission::reviewed;
 use crate::object::{Kind, Object, Texts};
 use crate::usage::{Usage, growth, scopes};
 use crate::{Error, Kube};
@@ -56,7 +57,7 @@ pub(crate) async fn mutate(kube: &Kube, body: &[u8]) -> Result<Value, serde_json
         }
         _ => Ok(Mutation::default()),
     };
-    let mut response = match mutation.map(|(patch, mut more)| {
+    let response = match mutation.map(|(patch, mut more)| {
         more.append(&mut found);
         (patch, more)
     }) {
@@ -71,8 +72,7 @@ pub(crate) async fn mutate(kube: &Kube, body: &[u8]) -> Result<Value, serde_json
             refusal(503, "ServiceUnavailable", &format!("the queue could not be checked: {error}"))
         }
     };
-    response["uid"] = uid.into();
-    Ok(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response }))
+    Ok(reviewed(uid, response))
 }
 
 /// The outcome for the metrics and the response, if the pod is refused.

@@ -8,11 +8,11 @@ use serde_json::Value;
 
 use super::Flavor;
 use crate::Kube;
-use crate::object::{Kind, Metadata, Object, Texts};
+use crate::object::{Kind, Metadata, Object, Texts, nested};
 use crate::usage::Usage;
 
 /// The label that opts in, and the name of the scheduling gate.
-pub(super) const QUEUE: &str = "quorate.io/queue";
+pub(crate) const QUEUE: &str = "quorate.io/queue";
 /// The label of a workload that the queue suspended, as opposed to its owner.
 pub(super) const SUSPENDED: &str = "quorate.io/suspended";
 pub(super) const STATUS: &str = "quorate.io/status";
@@ -106,17 +106,7 @@ fn misplaced(Metadata { labels, annotations, .. }: &Metadata) -> Vec<String> {
 /// The labels and annotations that have no effect on a workload of any kind, or in its templates.
 pub(super) fn owner_warnings(kube: &Kube, owner: &Value) -> Vec<String> {
     let metadata = |object: &Value| Metadata::deserialize(&object["metadata"]).unwrap_or_default();
-    let (mut found, mut nested) = (Vec::new(), vec![owner]);
-    while let Some(value) = nested.pop() {
-        found.append(&mut misplaced(&metadata(value)));
-        nested.extend(
-            value
-                .as_object()
-                .into_iter()
-                .flat_map(|it| it.values())
-                .chain(value.as_array().into_iter().flatten()),
-        );
-    }
+    let mut found: Vec<_> = nested(owner).flat_map(|value| misplaced(&metadata(value))).collect();
     let (Metadata { labels, annotations, .. }, spec) = (metadata(owner), owner["spec"].to_string());
     let is_queued_job = owner["kind"] == "Job" && kube.jobs.is_some() && labels.contains_key(QUEUE);
     let names = [QUEUE, PRIORITY, PREEMPTIBLE, BOOKING, GPU_TYPES]

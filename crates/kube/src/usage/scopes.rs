@@ -12,7 +12,7 @@ use rust_decimal::Decimal;
 use super::Amounts;
 use crate::object::{Kind, Object, Spec, Texts};
 
-pub(super) const MARK: char = '@';
+pub(crate) const MARK: char = '@';
 const NODE: &str = "@Node/";
 
 pub(crate) fn markers(kind: &Kind, object: &Object) -> Amounts {

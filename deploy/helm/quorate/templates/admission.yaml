@@ -49,4 +49,14 @@ webhooks:
         resources: [{{ splitList "." . | first | quote }}]
         scope: Namespaced
       {{- end }}
+  # Only warns the author of a workload of devices that no quota counts.
+  {{- include "quorate.webhook" (list $ "owner.quota.quorate.io" "/warn") | replace "Policy: Fail" "Policy: Ignore" }}
+    sideEffects: None
+    rules:
+      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources:
+          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
+        scope: Namespaced
 {{- end }}

@@ -1,0 +1,87 @@
+"""The warning of a device that no quota counts."""
+
+import re
+
+from harness import ROOT
+from kube_setup import refusal, set_quotas
+from queued_jobs import becomes, gpu_pod
+
+CLAIMS = "resourceclaims.resource.k8s.io"
+
+
+def warnings(namespace, body):
+    response = namespace.try_create(body, "?dryRun=All")
+    assert response.ok, response.text
+    return response.headers.get("Warning", "")
+
+
+def pod_with(device, **spec):
+    pod = gpu_pod(1)
+    pod["spec"]["containers"][0]["resources"]["limits"] = {device: "1"}
+    pod["spec"] |= spec
+    return pod
+
+
+def cron_job(pod):
+    spec = {"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": pod["spec"]}}}}
+    return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "nightly"}, "spec": spec}
+
+
+def register(node, *resources):
+    for resource in resources:
+        node.run("resource", "register", resource, "--unit", "gpu", "--kind", "capacity")
+
+
+def test_the_user_and_the_log_are_warned_and_the_advice_enforces_the_limit(kube, node, tmp_path):
+    register(node, "gpus")
+    set_quotas(node, "pool", gpus=64)
+    set_quotas(node, "pool/vision")
+    node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
+    node.run("auth", "role", "put", "kube", "check,reserve,settle,force,view")
+    token = node.json("auth", "key", "create", "kube", "--role", "kube", "--scope", "pool/vision")["token"]
+    kube.enforce("--token", token)
+    vision = kube.namespace("pool/vision")
+
+    warning = re.search(r"Warning: (.*)", (ROOT / "docs/integrations/kubernetes-counting.md").read_text())[1]
+    for body in (gpu_pod(1000), cron_job(gpu_pod(1000))):
+        becomes(lambda body=body: warning in warnings(vision, body), True)
+    assert kube.log.read_text().count(warning) == 1
+    assert "on the resource requests.amd.com/gpu," in warnings(vision, pod_with("amd.com/gpu"))
+    claiming = pod_with("cpu", resourceClaims=[{"name": "a", "resourceClaimTemplateName": "a"}])
+    assert f"--count {CLAIMS}" in warnings(vision, claiming)
+
+    advice = re.search(r"resources\..*'RESOURCE'", warning)[0].replace("RESOURCE", "gpus")
+    config = tmp_path / "kube.toml"
+    config.write_text(f"{advice}\nresources.'requests.amd.com/gpu' = ''\nresources.'count/{CLAIMS}' = ''")
+    kube.kill()
+    kube.log.unlink()
+    kube.start("--token", token, "--config", config)
+    assert "no room for 1000 gpus" in refusal(vision.try_create(gpu_pod(1000)))
+    for body in (gpu_pod(1), cron_job(gpu_pod(1)), pod_with("amd.com/gpu"), claiming):
+        assert warnings(vision, body) == ""
+
+
+def test_only_a_device_that_escapes_every_quota_of_a_tree_is_warned_of(kube, node, tmp_path):
+    register(node, "h100_gpus", "limits.amd.com/gpu")
+    set_quotas(node, "empty")
+    set_quotas(node, "pool")
+    set_quotas(node, "pool/vision", h100_gpus=8, **{"limits.amd.com/gpu": 8})
+    set_quotas(node, "pool/speech")
+    (tmp_path / "kube.toml").write_text("gpu_types.h100_gpus.model = 'H'")
+    kube.count(CLAIMS)
+    kube.enforce("--config", tmp_path / "kube.toml")
+    vision, speech = kube.namespace("pool/vision"), kube.namespace("pool/speech")
+    h100, other = (pod_with("nvidia.com/gpu", nodeSelector={"model": model}) for model in "HA")
+
+    for namespace in (vision, kube.namespace("empty"), kube.namespace(None)):
+        for body in (h100, cron_job(h100), pod_with("amd.com/gpu", nodeSelector={"model": "M"}), gpu_pod(0)):
+            assert warnings(namespace, body) == ""
+    assert "no quota of" not in kube.log.read_text()
+
+    assert "no quota of pool/speech" in warnings(speech, h100)
+    assert "no quota of pool/vision" in warnings(vision, other)
+    devices = {"devices": {"requests": [{"name": "a", "exactly": {"deviceClassName": "fpga"}}]}}
+    claim = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": {"name": "a"}, "spec": devices}
+    assert "counts fpga.deviceclass" in warnings(vision, claim)
+    node.run("quota", "set", "pool", "concurrent_gpus", "unlimited")
+    becomes(lambda: warnings(speech, h100), "")
