@@ -10,7 +10,7 @@ set -euo pipefail
 # shellcheck source=scripts/steps.sh
 source "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
 
-readonly RELEASED=(57ea054 f3a006c fb89f828)
+readonly RELEASED=(57ea054 f3a006c fb89f828 dcd926d6)
 
 # These do not depend on real time, so they can take the core that the other suites leave idle.
 readonly DETERMINISTIC=" ledger ledger_model sim "

@@ -8,7 +8,7 @@ use tokio::process::Command;
 use tokio::runtime::Runtime;
 
 use crate::nodes::{Nodes, quorate, text, unpack, with_nodes};
-use crate::{FORMAT_12, FORMAT_13, FORMAT_14, RELEASES, Release};
+use crate::{FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15, RELEASES, Release};
 
 /// 40 days: holds accrue meanwhile, and a monthly period turns.
 const OUTAGE_MS: u64 = 40 * 24 * 3_600_000;
@@ -103,26 +103,40 @@ fn data_of_format_14_gives_the_recorded_answers_before_and_after_the_upgrade() {
     gives_the_recorded_answers(&FORMAT_14, 1_380, digest);
 }
 
+#[test]
+fn data_of_format_15_gives_the_recorded_answers_before_and_after_the_upgrade() {
+    // Its backup and its archive left events after the checkpoint. The release reports this digest for that revision.
+    let digest = "1963f2b7ae87361e00c0ec58b4df404e47753556f51c8365246c69b475b1940c";
+    gives_the_recorded_answers(&FORMAT_15, 1_489, digest);
+}
+
 #[tokio::test]
-async fn the_released_archive_verifies() {
-    let folder = unpack(&FORMAT_14.file("cluster.tar.gz"));
-    let (archive, checkpoint) = (folder.path().join("archive"), FORMAT_14.file("checkpoint.txt"));
-    let report = quorate(&["verify", text(&archive), "--checkpoint", text(&checkpoint)]).await;
-    assert!(report.contains("1380"), "{report}");
+async fn the_released_archives_verify() {
+    for (release, last) in [(FORMAT_14, "1380"), (FORMAT_15, "1489")] {
+        let folder = unpack(&release.file("cluster.tar.gz"));
+        let (archive, checkpoint) = (folder.path().join("archive"), release.file("checkpoint.txt"));
+        let report = quorate(&["verify", text(&archive), "--checkpoint", text(&checkpoint)]).await;
+        assert!(report.contains(last), "{report}");
+    }
 }
 
 #[test]
-fn the_released_archive_goes_on_and_rolls_the_released_backup_forward() {
-    let folder = unpack(&FORMAT_14.file("cluster.tar.gz"));
+fn a_released_archive_goes_on_and_rolls_the_released_backup_forward() {
+    archive_goes_on(&FORMAT_14);
+    archive_goes_on(&FORMAT_15);
+}
+
+fn archive_goes_on(release: &Release) {
+    let folder = unpack(&release.file("cluster.tar.gz"));
     let [archive, config, empty] = ["archive", "node1.toml", "empty"].map(|name| folder.path().join(name));
-    with_nodes(folder.path(), FORMAT_14.stopped_ms, async |nodes| {
-        nodes.upgrade_from(FORMAT_14.format).await;
+    with_nodes(folder.path(), release.stopped_ms, async |nodes| {
+        nodes.upgrade_from(release.format).await;
         let revision = nodes.command("scope create later", 0).await["revision"].as_u64();
         let is_archived = async {
             while nodes.ask(0, &["verify", text(&archive)]).await[0]["to_revision"].as_u64() < revision {}
         };
         tokio::time::timeout(std::time::Duration::from_secs(60), is_archived).await.expect("it is archived");
-        let backup = FORMAT_14.file("ledger.backup");
+        let backup = release.file("ledger.backup");
         let places = ["--events", text(&archive), "--config", text(&config), "--data-dir", text(&empty)];
         let restored = nodes.ask(0, &[&["backup", "restore", text(&backup)], &places[..]].concat()).await;
         assert!(restored[0]["revision"].as_u64() >= revision && restored[0]["lineage"] == 0, "{restored:?}");
@@ -130,9 +144,20 @@ fn the_released_archive_goes_on_and_rolls_the_released_backup_forward() {
 }
 
 #[test]
+fn a_released_charge_is_replayed_under_its_key_after_the_upgrade() {
+    let folder = unpack(&FORMAT_15.file("cluster.tar.gz"));
+    with_nodes(folder.path(), FORMAT_15.stopped_ms + OUTAGE_MS, async |nodes| {
+        nodes.upgrade_from(FORMAT_15.format).await;
+        let again = nodes.command("consume shop/b:api_calls=1 --cost 0.5 --estimated --key once", 0).await;
+        assert_extends(&again, &json!({"revision": 1471, "replayed": true}), "the retry");
+    });
+}
+
+#[test]
 fn a_released_api_key_and_idempotency_key_work_before_and_after_the_upgrade() {
     keys_work(&FORMAT_13, 1348);
     keys_work(&FORMAT_14, 1327);
+    keys_work(&FORMAT_15, 1405);
 }
 
 fn keys_work(release: &Release, hold_id: u64) {
@@ -157,6 +182,7 @@ fn keys_work(release: &Release, hold_id: u64) {
 fn a_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
     backup_restores(&FORMAT_13, 1350);
     backup_restores(&FORMAT_14, 1329);
+    backup_restores(&FORMAT_15, 1408);
 }
 
 fn backup_restores(release: &Release, accruing_hold: u64) {

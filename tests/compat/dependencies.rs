@@ -4,13 +4,14 @@ use std::fs;
 
 use semver::{Version, VersionReq};
 
-use crate::FORMAT_14;
+use crate::{FORMAT_14, FORMAT_15};
 
 #[test]
 fn each_dependency_in_the_public_api_still_admits_its_released_version() {
     let manifest: toml::Table = include_str!("../../Cargo.toml").parse().expect("TOML");
-    let released = fs::read_to_string(FORMAT_14.file("dependencies.txt")).expect("the released versions");
-    for line in released.lines() {
+    let released = [FORMAT_14, FORMAT_15]
+        .map(|release| fs::read_to_string(release.file("dependencies.txt")).expect("the released versions"));
+    for line in released.concat().lines() {
         let (name, version) = line.split_once(' ').expect("a name and a version");
         let entry = &manifest["workspace"]["dependencies"][name];
         let required = entry.get("version").unwrap_or(entry).as_str().expect("a requirement");

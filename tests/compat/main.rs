@@ -1,7 +1,9 @@
-//! Everything that the released commits 57ea054 (format 12), f3a006c (13) and fb89f828 (14) stored and promised still
-//! holds. `client/` is a program written against the first, each `api_…` uses the whole Rust API of its commit, and
-//! `tests/cluster/upgrade.rs` runs their nodes beside ours.
+//! Everything that the released commits 57ea054 (format 12), f3a006c (13), fb89f828 (14) and dcd926d6 (15) stored and
+//! promised still holds. `client/` is a program written against the first, each `api_…` uses the whole Rust API of its
+//! commit, and `tests/cluster/upgrade.rs` runs their nodes beside ours.
 
+#[rustfmt::skip]
+mod api_dcd926d6;
 #[rustfmt::skip]
 mod api_f3a006c;
 #[rustfmt::skip]
@@ -57,7 +59,14 @@ const FORMAT_14: Release = Release {
     verifier_key: "quorate/released/1+dafed47c+AXM7nLH8e+JMUpVwqGTWg/Lh26Io3NiUQ8iavUpB3vVB",
 };
 
-const RELEASES: [Release; 3] = [FORMAT_12, FORMAT_13, FORMAT_14];
+const FORMAT_15: Release = Release {
+    format: 15,
+    revision: 1_487,
+    stopped_ms: 1_798_990_180_000,
+    verifier_key: "quorate/released/1+83035249+AQtyFlyYnZZ+UdAAo8Lp/FcsmGSb0rPmpa3rqT7qJL8v",
+};
+
+const RELEASES: [Release; 4] = [FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15];
 
 impl Release {
     fn descriptors(&self) -> Vec<u8> {

@@ -31,6 +31,7 @@ PAGES = {
     "/assets/licenses.txt": "text/plain",
     "/metrics": "text/plain",
     "/openapi.json": "application/json",
+    "/standing": "text/html",
     "/swagger-ui": "text/html",
     "/swagger-ui/": "text/html",
     "/swagger-ui/swagger-ui.css": "text/css",
