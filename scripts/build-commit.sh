@@ -20,7 +20,7 @@ if [[ ${1:-} == --dev ]]; then
     shift
 elif [[ ${1:-} == --replay ]]; then
     name=dev built=debug/examples/replay tables='dev[a-z.-]*' set_up=set_up_quick dropped='^#'
-    targets=(-p quorate-ledger --example replay) sources=(crates/ledger/examples/replay/*)
+    targets=(--workspace --example replay) sources=(crates/ledger/examples/replay/*)
     shift
 fi
 (($# == 1)) || die "usage: scripts/build-commit.sh [--dev | --replay] COMMIT"

@@ -41,7 +41,7 @@ impl Ledger {
             Request { actor: self.actor.clone(), ..request(id, "", self.books.attach(command)) }
         };
         let requests: Vec<_> = commands.into_iter().zip(0..).map(request).collect();
-        let applied = apply(&mut self.state, self.now, &requests);
+        let applied = crate::recording::apply(&mut self.state, self.now, &requests);
         self.books.follow(&self.state, &applied.events);
         applied.outcomes
     }

@@ -309,7 +309,7 @@ impl Random {
     fn run(&mut self) -> Checked {
         self.plant()?;
         self.churn()?;
-        if !self.is_new() && crate::recording::version().is_none() && self.chance(10) {
+        if !self.is_new() && self.chance(10) {
             self.trial.step(&format!("preview upgrade {NEWEST}"))?;
             self.trial.step(&format!("upgrade {NEWEST}"))?;
             self.churn()?;
@@ -320,8 +320,10 @@ impl Random {
 }
 
 fn search(version: u32, seeds: impl Iterator<Item = u64>) -> Tally {
-    let (empty, mut tally) = (ledger(version, 0).state, Tally::new());
+    let mut tally = Tally::new();
     for seed in seeds {
+        // Not shared, so that the recording of each tree starts with its own ledger.
+        let empty = ledger(version, 0).state;
         let mut random = Random::new(&empty, seed);
         let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| random.run()));
         let checked =
@@ -347,7 +349,7 @@ fn check_trees(version: u32, usual: u64) {
         let threads: [_; THREADS] = std::array::from_fn(|thread| {
             let bound = |thread: usize| first + trees * thread as u64 / THREADS as u64;
             let seeds = bound(thread)..bound(thread + 1);
-            let named = std::thread::Builder::new().name(format!("pool::random::{}", seeds.start));
+            let named = std::thread::Builder::new().name(format!("pool::random::{version}::{}", seeds.start));
             named.spawn_scoped(scope, move || search(version, seeds)).unwrap()
         });
         threads.map(|thread| thread.join().unwrap())

@@ -107,10 +107,7 @@ impl Trial {
         let is_compared = self.is_thorough && !self.named.is_empty();
         let others =
             is_compared.then(|| [State::from_rows(self.state.rows()).unwrap(), self.laws.state.clone()]);
-        let applied = match self.state.version() {
-            14 => crate::recording::apply(&mut self.state, self.now, requests),
-            _ => apply(&mut self.state, self.now, requests),
-        };
+        let applied = crate::recording::apply(&mut self.state, self.now, requests);
         ensure!(applied.events.len() < MAX_EVENTS, "an entry comes to rest", applied.events.len());
         for mut other in others.into_iter().flatten() {
             let theirs = apply(&mut other, self.now, requests);

@@ -15,9 +15,12 @@ use super::{Checked, ledger};
 /// Every so many runs are repeated with a resource that is never contended.
 const TWIN_EVERY: u64 = 4;
 
-fn run(world: &mut World, twin: Option<World>) -> Checked {
+fn run(world: &mut World, seed: u64) -> Checked {
     world.run()?;
-    let Some(mut twin) = twin else { return Ok(()) };
+    if !seed.is_multiple_of(TWIN_EVERY) {
+        return Ok(());
+    }
+    let mut twin = World::new(&ledger(NEWEST, 0).state, seed, true);
     twin.run()?;
     if world.judge.trace != twin.judge.trace {
         println!("{}", world.rewind_to_difference(&mut twin));
@@ -32,11 +35,10 @@ fn run(world: &mut World, twin: Option<World>) -> Checked {
 }
 
 fn search(seeds: impl Iterator<Item = u64>) -> Tally {
-    let (empty, mut tally) = (ledger(NEWEST, 0).state, Tally::new());
+    let mut tally = Tally::new();
     for seed in seeds {
-        let twin = seed.is_multiple_of(TWIN_EVERY).then(|| World::new(&empty, seed, true));
-        let mut world = World::new(&empty, seed, false);
-        if let Err(failure) = run(&mut world, twin) {
+        let mut world = World::new(&ledger(NEWEST, 0).state, seed, false);
+        if let Err(failure) = run(&mut world, seed) {
             panic!("{}\nQUORATE_POOL_SEED={seed} breaks: {failure}", world.report());
         }
         world.judge.tally.iter().for_each(|(situation, count)| *tally.entry(situation).or_default() += count);

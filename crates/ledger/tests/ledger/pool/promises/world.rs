@@ -104,7 +104,7 @@ impl World {
             .iter()
             .filter(|_| self.is_thorough)
             .for_each(|it| drop(preview(&mut self.state, self.now, it)));
-        let applied = apply(&mut self.state, self.now, requests);
+        let applied = crate::recording::apply(&mut self.state, self.now, requests);
         self.log.push((self.now, line.into(), applied.events.clone()));
         ensure!(applied.events.len() < 500, "an entry comes to rest", line);
         let is_same = reloaded.is_none_or(|mut other| apply(&mut other, self.now, requests) == applied);
