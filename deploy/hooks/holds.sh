@@ -6,7 +6,7 @@ die() {
     exit 1
 }
 
-# configure DEFAULT-FILE DEFAULT-RESOURCES
+# configure DEFAULT-FILE DEFAULT-RESOURCES [HINT-FOR-OTHER-RESOURCES]
 configure() {
     local file=${QUORATE_HOOK_CONFIG:-$1} resource
     [[ -r $file ]] || die "cannot read $file"
@@ -20,7 +20,7 @@ configure() {
     SCOPE=${SCOPE%/}
     [[ $FAIL == open || $FAIL == closed ]] || die "$file: FAIL is \"$FAIL\": write open or closed"
     for resource in $RESOURCES; do
-        [[ " $2 " == *" $resource "* ]] || die "$file: RESOURCES has \"$resource\": choose from $2"
+        [[ " $2 " == *" $resource "* ]] || die "$file: RESOURCES has \"$resource\": choose from $2${3:-}"
     done
 }
 

@@ -4,10 +4,10 @@ import re
 from collections import Counter
 from math import ceil
 
-from cluster import NodeType, count_bytes, count_gpus, expand, number
+from cluster import OTHER_GRES, SHARES, NodeType, count_bytes, count_gpus, count_other_gres, expand, number
 from squeue import GRES_FIELDS, Job
 
-# Amounts by node, cpu, mem (in bytes), gpu and gpu:TYPE. `|` takes the greater of each.
+# Amounts by node, cpu, mem (in bytes), gpu, gpu:TYPE and gres/NAME. `|` takes the greater of each.
 Size = Counter[str]
 
 
@@ -35,15 +35,15 @@ def reported_size(job: Job) -> Size:
 
 def allocated(job: Job) -> Size:
     size = reported_size(job)
-    if not any(node.gpus for node in job.cluster.node_types):
+    if not any(node.gpus or node.other_gres for node in job.cluster.node_types):
         return size
     # GPUs are among the TRES only if AccountingStorageTRES names them.
     found = job.details("JOB_GRES")
     if len(found) == 1:
-        return size | gpu_size(count_gpus(found[0]))
+        return size | gpu_size(count_gpus(found[0])) | count_other_gres(found[0])
     # The job's name or comment imitates the field, so none can be trusted.
     for node in job.node_types:
-        size |= gpu_size(times(node.gpus, size["node"]))
+        size |= times(gpu_size(node.gpus) | node.other_gres, size["node"])
     return size
 
 
@@ -87,17 +87,22 @@ class Estimate:
         return any(count >= self.nodes for count in suitable.values())
 
     def fits_on(self, node: NodeType) -> bool:
+        if any(self.other_gres_on(other, 1, 1).keys() - node.other_gres.keys() for other in self.job.node_types):
+            return False
         return not self.size_on(node, self.nodes) - self.capacity(node, self.nodes)
 
     def capacity(self, node: NodeType, nodes: int) -> Size:
-        return times(Counter(node=1, cpu=node.cpus, mem=node.memory_bytes) | gpu_size(node.gpus), nodes)
+        return times(Counter(node=1, cpu=node.cpus, mem=node.memory_bytes) | gpu_size(node.gpus) | node.other_gres, nodes)
 
     def size_on(self, node: NodeType, nodes: int) -> Size:
         tasks = max(number(self.fields["NumTasks"]), nodes * (number(self.fields["NTPerNode"]) or 1))
-        size = self.gpus_on(node, nodes, tasks)
+        size = self.gpus_on(node, nodes, tasks) | self.other_gres_on(node, nodes, tasks)
         size["cpu"] = self.cpus_on(node, nodes, max(tasks, size["gpu"] * self.tasks_per_gpu), size["gpu"])
         if self.job.is_exclusive or node.is_exclusive:
             size |= gpu_size(times(node.gpus, nodes))
+            # A job with whole GPUs gets no shares of them.
+            for name in node.other_gres.keys() - {OTHER_GRES + share for share in SHARES}:
+                size[name] = nodes * node.other_gres[name]
             size["cpu"] = nodes * node.cpus
         return size | Counter(node=nodes, mem=self.memory_on(node, nodes, size))
 
@@ -112,6 +117,13 @@ class Estimate:
         for kind in filter(None, node.gpus):
             size[f"gpu:{kind}"] += min(max(untyped, 0), nodes * node.gpus[kind])
         return size
+
+    def other_gres_on(self, node: NodeType, nodes: int, tasks: int) -> Size:
+        size: Size = Counter()
+        for field, factor in zip(GRES_FIELDS, (1, nodes, nodes * node.sockets, tasks)):
+            size |= times(count_other_gres(self.fields[field]), factor)
+        # These fields also list CPUs and licences.
+        return size & times(node.other_gres, nodes)
 
     def cpus_on(self, node: NodeType, nodes: int, tasks: int, gpus: int) -> int:
         per_task = number(self.fields["cpus-per-task"]) or 1

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 from collections import Counter
+from collections.abc import Iterator
 from decimal import Decimal
 from functools import lru_cache
 from math import ceil, inf
@@ -11,6 +12,9 @@ from math import ceil, inf
 # The releases whose output formats were checked against their source.
 RELEASES = ["22.05", "23.02", "23.11", "24.05", "24.11", "25.05", "25.11", "26.05"]
 NODE_FORMAT = "%R %c %X %Y %m %G %f %N"
+# This prefix keeps a generic resource (GRES) other than gpu apart from amounts such as mem.
+OTHER_GRES = "gres/"
+SHARES = ("mps", "shard")
 
 
 class SlurmError(Exception):
@@ -37,15 +41,24 @@ def number(text: str) -> int:
     return int(text) if text.isdecimal() else 0
 
 
-def count_gpus(gres: str) -> Counter[str]:
-    """Sums a list such as gres:gpu:2,gres/gpu:a100=1 or gpu:a100:4(S:0-1) by type. "" is no type."""
-    gpus: Counter[str] = Counter()
+def read_gres(gres: str) -> Iterator[tuple[str, str, int]]:
+    """The names, types and counts of a list such as gres:gpu:2,gres/gpu:a100=1 or gpu:a100:4(S:0-1),disk:2G."""
     for entry in re.sub(r"\(.*?\)|gres[:/]|:no_consume", "", gres).split(","):
         name, *parts = re.split("[:=]", entry)
-        if name == "gpu":
-            count = int(parts.pop()) if parts and parts[-1].isdecimal() else 1
-            gpus[":".join(parts)] += count
-    return +gpus
+        # A GPU's type may look like a count with a suffix, as in gpu:80g.
+        if parts and (count := re.fullmatch(r"(\d+)()" if name == "gpu" else r"(\d+)([KMGTP]?)", parts[-1].upper())):
+            yield name, ":".join(parts[:-1]), int(count[1]) * 1024 ** " KMGTP".index(count[2])
+        elif name:
+            yield name, ":".join(parts), 1
+
+
+def count_gpus(gres: str) -> Counter[str]:
+    """By type. "" is no type."""
+    return sum((Counter({kind: count}) for name, kind, count in read_gres(gres) if name == "gpu"), Counter())
+
+
+def count_other_gres(gres: str) -> Counter[str]:
+    return sum((Counter({OTHER_GRES + name: count}) for name, _, count in read_gres(gres) if name != "gpu"), Counter())
 
 
 def count_bytes(memory: str) -> int:
@@ -67,6 +80,7 @@ class NodeType:
         self.partition, cpus, sockets, cores, memory, gres, features, *hosts = line.split()
         self.features, self.hostlist = set(features.split(",")), "".join(hosts)
         self.cpus, self.gpus, self.memory_bytes = int(cpus), count_gpus(gres), count_bytes(memory)
+        self.other_gres = count_other_gres(gres)
         self.sockets, self.settings = int(sockets), settings
         consumables = {name.removesuffix("_MEMORY") for name in self.setting("SelectTypeParameters").split(",")}
         parts = self.sockets * (1 if "CR_SOCKET" in consumables else int(cores))

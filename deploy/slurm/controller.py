@@ -16,6 +16,7 @@ from math import inf
 
 import grant
 import prolog
+import uncounted
 from allocation import Unsizable
 from cluster import RELEASES, Cluster, SlurmError
 from demand import Gang, allocated_lines, alternatives, is_free, is_preemptible, time_limit
@@ -25,6 +26,7 @@ from ledger import (
     Outage,
     Rejection,
     covers,
+    has_quotas,
     held_lines,
     is_reclaimed,
     is_waiting,
@@ -68,12 +70,14 @@ class Controller:
             yield
         except (LedgerError, SlurmError) as error:
             self.has_failed = True
-            log.error("%s: %s", name, error)
+            if not uncounted.explain_missing_quotas(name, error):
+                log.error("%s: %s", name, error)
 
     def reconcile(self) -> None:
         self.passes += 1
         if self.passes % RETRY_PASSES == 0:
             rejections.clear()
+            has_quotas.cache_clear()
         read_max_run.cache_clear()
         holds = list_holds(self.prefix)
         gangs: dict[str, Gang] = defaultdict(list)
@@ -125,13 +129,20 @@ class Controller:
         if lines and [held_lines(hold) for hold in holds] != [lines]:
             # The prolog may have changed them since the start of this pass.
             holds = list_holds(name, f"--job={name}")[name]
-        self.release(grant.settle(name, gang, holds, force=True))
+        uncounted.warn(gang)
+        try:
+            self.release(grant.settle(name, gang, holds, force=True))
+        except Rejection as error:
+            if text := uncounted.explain_missing_quotas(name, error):
+                gang[0].add_comments([f"quorate: {text}"])
+            raise
 
     def admit(self, gang: Gang, holds: list[Hold]) -> bool:
         """Lets Slurm schedule a pending job exactly if it has its grant. Returns whether it has yet to ask for one."""
         is_eligible, is_held = all(job.is_eligible for job in gang), all(job.is_held for job in gang)
         if is_eligible and is_free(gang):
             self.release_jobs(gang)
+            uncounted.warn([job for job in gang if job.is_held])
             self.release(holds)
             return False
         if is_held and not holds:
@@ -158,15 +169,17 @@ class Controller:
             gang[0].set_gpu_type(gpu_type)
         for job in gang:
             job.release()
+        uncounted.warn([job for job in gang if job.is_held], gpu_type)
 
     def enqueue(self, name: str, gang: Gang) -> bool:
         try:
             hold = grant.request(name, gang)
         except Unsizable as error:
+            uncounted.log_once(name, f"cannot size the job: {error}")
             gang[0].hold(f"cannot size the job: {error}")
             return False
         except Rejection as error:
-            gang[0].hold(str(error))
+            gang[0].hold(uncounted.explain_missing_quotas(name, error) or str(error))
             return False
         log.info("%s: reserved hold %s", name, hold["hold_id"])
         self.admit(gang, [hold])
@@ -217,6 +230,7 @@ def main() -> bool:
         log.warning("Slurm %s may be miscounted: the supported releases are %s", cluster.release, ", ".join(RELEASES))
     if not prolog.is_installed(cluster):
         log.warning("no PrologSlurmctld names Quorate's prolog.sh, so an allocation above its estimate can exceed a limit")
+    uncounted.warn_of_absent_devices(cluster)
     while True:
         controller.run_pass()
         if arguments.once:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from decimal import Decimal
 
 from allocation import Estimate, Size, Unsizable, allocated, gpu_size
-from cluster import count_gpus
+from cluster import OTHER_GRES, SHARES, count_gpus, count_other_gres, read_gres
 from ledger import Lines
 from squeue import GRES_FIELDS, PLACEMENT, Job
 
@@ -17,8 +17,11 @@ Gang = list[Job]
 MAX_ALTERNATIVES = 8
 STANDARD = {"node": "instances", "cpu": "vcpus", "gpu": "concurrent_gpus", "mem": "memory_gb"}
 GPU_TYPES = dict(pair.split("=") for pair in os.environ["GPU_TYPES"].split())
+GRES = dict(pair.split("=") for pair in os.environ["GRES"].split())
+IGNORE_GRES = os.environ["IGNORE_GRES"].split()
 RESOURCES = {name: resource for name, resource in STANDARD.items() if resource in os.environ["RESOURCES"].split()}
 RESOURCES |= {f"gpu:{kind}": resource for kind, resource in GPU_TYPES.items()}
+RESOURCES |= {name if name == "gpu" else OTHER_GRES + name: resource for name, resource in GRES.items()}
 
 
 def as_lines(gang: Gang, sizes: list[Size]) -> Lines:
@@ -45,10 +48,15 @@ def alternatives(gang: Gang) -> dict[str, Lines]:
     return {"": lines}
 
 
+def requested_gres(gang: Gang) -> str:
+    return ",".join(job.fields[name] for job in gang for name in GRES_FIELDS)
+
+
 def estimated(job: Job) -> Size:
-    has_shares = any(re.search(r"(^|,|gres[:/])(mps|shard)\b", job.fields[name]) for name in GRES_FIELDS)
-    if has_shares and os.environ["GPU_SHARES"] == "hold" and (GPU_TYPES or "gpu" in RESOURCES):
-        raise Unsizable("shards and MPS are not whole GPUs")
+    for name, _, _ in read_gres(requested_gres([job])):
+        if name in SHARES and name not in (*GRES, *IGNORE_GRES) and (GPU_TYPES or "gpu" in RESOURCES):
+            remedy = f"In slurm.env, put {name}=RESOURCE in GRES, or {name} in IGNORE_GRES"
+            raise Unsizable(f"shards and MPS are not whole GPUs. {remedy}")
     refused: Size = Counter({name: int(amount) for name, amount in re.findall(r"(\S+)=(\d+)", job.note)})
     return Estimate(job).size() | refused
 
@@ -74,8 +82,8 @@ def gpu_choices(job: Job) -> dict[str, Size]:
 def is_free(gang: Gang) -> bool:
     """A pending job needs none of the counted resources."""
     # An estimate calls scontrol, which is too slow for every job beyond QUEUE_DEPTH.
-    gpus = count_gpus(",".join(job.fields[name] for job in gang for name in GRES_FIELDS))
-    if RESOURCES.keys() & {"node", "cpu", "mem", *+gpu_size(gpus)}:
+    gres = requested_gres(gang)
+    if RESOURCES.keys() & {"node", "cpu", "mem", *+gpu_size(count_gpus(gres)), *count_other_gres(gres)}:
         return False
     with suppress(Unsizable):
         return not any(alternatives(gang).values())

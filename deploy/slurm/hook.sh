@@ -19,10 +19,13 @@ prolog_slurmd | epilog_slurmd)
     ;;
 esac
 
-# shellcheck source=deploy/hooks/holds.sh
-source "$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../hooks/holds.sh"
+here=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+# shellcheck source=deploy/slurm/settings.sh
+source "$here/settings.sh"
+# shellcheck source=deploy/slurm/uncounted.sh
+source "$here/uncounted.sh"
 LOG=""
-configure /etc/quorate/slurm.env "instances vcpus concurrent_gpus"
+configure_slurm "instances vcpus concurrent_gpus"
 
 job=slurm/$SLURM_CLUSTER_NAME/$SLURM_JOB_ID
 # Slurm 22.05 says this for a job without an account.
@@ -48,6 +51,7 @@ case $context in
 prolog_slurmctld)
     cpus=$(total_cpus)
     allocate strict "$job" "$SLURM_JOB_USER" "$scope" "instances=$SLURM_JOB_NUM_NODES" "vcpus=$cpus"
+    warn_of_requested_devices
     ;;
 epilog_slurmctld)
     # A failure is only logged, and a success is not.
@@ -56,7 +60,10 @@ epilog_slurmctld)
     ;;
 prolog_slurmd)
     IFS=, read -ra gpus <<<"$SLURM_JOB_GPUS"
-    allocate force "$job/$SLURMD_NODENAME" "$SLURM_JOB_USER" "$scope" "concurrent_gpus=${#gpus[@]}"
+    # A rejection ends the hook.
+    trap 'warn_of_gpus "$scope" || true; exit 0' EXIT
+    RESOURCES=$gpu_resource
+    allocate force "$job/$SLURMD_NODENAME" "$SLURM_JOB_USER" "$scope" "$gpu_resource=${#gpus[@]}"
     ;;
 epilog_slurmd) release "$job/$SLURMD_NODENAME" ;;
 esac

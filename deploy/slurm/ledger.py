@@ -69,6 +69,13 @@ def list_holds(prefix: str, *filters: str) -> dict[str, list[Hold]]:
     return holds
 
 
+@cache
+def has_quotas() -> bool:
+    """The list has the quotas at and below SCOPE, and the standing those above it."""
+    reads = ("quota", "list", "--limit=1"), ("usage", "view")
+    return any(ledger(*read, "--", os.environ["SCOPE"])["quotas"] for read in reads)
+
+
 def get_hold(hold_id: int) -> Hold:
     return dict(ledger("hold", "get", hold_id)["hold"])
 

@@ -10,6 +10,7 @@ from math import inf
 from pathlib import Path
 
 import grant
+import uncounted
 from cluster import Cluster, SlurmError
 from demand import allocated_lines, note_refusal
 from ledger import LedgerError, Outage, Rejection, list_holds
@@ -41,8 +42,9 @@ def check(job_id: str) -> bool:
         if "hold_closed" in error.details:
             raise
         for job in gang:
-            note_refusal(job, str(error))
+            note_refusal(job, uncounted.explain_missing_quotas(name, error) or str(error))
         return False
+    uncounted.warn(gang)
     return True
 
 

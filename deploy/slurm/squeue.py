@@ -159,6 +159,11 @@ class Job:
         start = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(begin_time)) if begin_time > time.time() else "now"
         self.set(f"AdminComment=quorate: {comment}", f"StartTime={start}", *values)
 
+    def add_comments(self, texts: list[str]) -> None:
+        comment = self.fields["admin_comment"]
+        if new := [text for text in texts if text not in comment]:
+            self.set(f"AdminComment={'; '.join(filter(None, [comment, *new]))}")
+
     def set(self, *values: str) -> None:
         run("scontrol", "update", f"JobId={self.id}", *values)
 

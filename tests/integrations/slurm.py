@@ -13,12 +13,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from guide import blocks
+from guide import blocks, run_guide
 from harness import ROOT, TOOLS, eventually, running
 from nodes import Nodes, execute, start_nodes
 
 # Another release can be tested from a directory with the same layout.
 PACKAGES = Path(os.environ.get("QUORATE_TEST_SLURM", TOOLS.parent / "slurm"))
+PAGE = "docs/integrations/slurm.md"
 CLONE_NEWNET = 0x40000000
 CONFIG = """
 ClusterName=hpc
@@ -78,6 +79,22 @@ class Controller:
     def run(self, flag: str = "--once", code: int | None = 0) -> str:
         return execute([*self.command, flag], self.node.env, code=code).stderr
 
+    def follow_page(self) -> None:
+        """Closes the ledger, and takes the plan, the role and the settings of the manual."""
+        node, checkout = self.node, self.node.directory / "checkout"
+        node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
+        checkout.mkdir()
+        (checkout / "examples").symlink_to(ROOT / "examples")
+        run_guide(PAGE, node.env, checkout, "set-up")
+        environment = self.config.read_text().partition("SCOPE=")[0]
+        self.config.write_text(environment + (checkout / "slurm.env").read_text())
+
+    def limit(self, **limits: int) -> None:
+        """Registers resources, with quotas at the root."""
+        for name, limit in limits.items():
+            self.node.run("apply", "-f-", stdin=f"resources: [{{name: {name}, unit: gpu, kind: capacity}}]")
+            self.node.run("quota", "set", "acme", name, str(limit))
+
     def count_everything(self) -> None:
         self.set(RESOURCES="instances vcpus memory_gb concurrent_gpus")
         for resource in "instances", "memory_gb", "concurrent_gpus":
@@ -85,9 +102,7 @@ class Controller:
 
     def count_types(self, **limits: int) -> None:
         self.set(GPU_TYPES=" ".join(f"{kind}={kind}" for kind in limits))
-        for kind, limit in limits.items():
-            self.node.run("apply", "-f-", stdin=f"resources: [{{name: {kind}, unit: gpu, kind: capacity}}]")
-            self.node.run("quota", "set", "acme", kind, str(limit))
+        self.limit(**limits)
 
     def holds(self, resource: str = "vcpus") -> dict[str, str]:
         """By job id: the amount, or "waiting"."""
@@ -143,7 +158,7 @@ class Slurm:
 
     def start(self, config: str | None = None) -> None:
         """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
-        config = blocks("docs/integrations/slurm.md", "slurm.conf")[0] if config is None else config
+        config = blocks(PAGE, "slurm.conf")[0] if config is None else config
         config = config.replace("/usr/local/lib/quorate/slurm", str(self.home))
         (self.home / "slurm.conf").write_text(self.base.format(home=self.home, plugins=self.plugins) + config)
         self.slurmctld = self.daemon("slurmctld", "slurmctld", "-D")
@@ -152,6 +167,10 @@ class Slurm:
     def stop(self) -> None:
         self.slurmctld.terminate()
         self.slurmctld.wait()
+
+    def use_hooks(self) -> None:
+        self.stop()
+        self.start(f"PrologSlurmctld={self.home}/hook.sh\nEpilogSlurmctld={self.home}/hook.sh\n")
 
     @contextmanager
     def paused_prolog(self) -> Iterator[None]:

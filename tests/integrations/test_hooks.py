@@ -226,3 +226,19 @@ def test_a_job_without_an_account_is_charged_to_the_configured_scope(host: Host)
     host.set(SCOPE="acme/ml")
     host.slurm("prolog_slurmctld", SLURM_JOB_ACCOUNT="(null)")
     assert list(host.holds()) == ["slurm/hpc/1"]
+
+
+def test_a_node_warns_of_gpus_that_no_quota_counts(host: Host) -> None:
+    def start() -> str:
+        return host.slurm("prolog_slurmd", SLURMD_NODENAME="n1", SLURM_JOB_GPUS="0,3")
+
+    host.set(RESOURCES="vcpus")
+    assert "no quota counts gpu: RESOURCES omits concurrent_gpus" in start()
+    host.set(GRES="gpu=gpus")
+    assert "no quota counts gpu: gpus is not registered" in start()
+    host.node.run("resource", "register", "gpus", "--unit=gpu", "--kind=capacity")
+    host.node.run("quota", "set", "acme", "gpus", "2")
+    assert (start(), host.holds()) == ("", {"slurm/hpc/1/n1": {"gpus": "2"}})
+    host.node.run("scope", "create", "bare")
+    host.set(GRES="", SCOPE="bare")
+    assert start() == ""

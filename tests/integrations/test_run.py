@@ -38,8 +38,8 @@ def fill(nodes: Nodes) -> str:
 
 def test_the_commands_of_the_guide_work(node: Nodes, tmp_path: Path) -> None:
     output = run_guide("docs/integrations/jobs.md", node.env, tmp_path)
-    assert all(text in output for text in ("job train-7", "my turn", "lab:vcpus=32"))
-    assert (spent(node, "lab"), holds(node)) == ("120", [])
+    assert all(text in output for text in ("job train-7", "my turn", "pool/vision:vcpus=32"))
+    assert (spent(node, "pool/vision"), holds(node)) == ("120", [])
 
 
 def test_streams_and_exit_codes_pass_through_and_our_failures_have_their_own(acme: Nodes) -> None:

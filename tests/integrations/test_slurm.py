@@ -18,18 +18,12 @@ def slurm(tmp_path: Path) -> Iterator[Slurm]:
         yield started
 
 
-def use_hooks(slurm: Slurm) -> None:
-    hook = slurm.home / "hook.sh"
-    slurm.stop()
-    slurm.start(f"PrologSlurmctld={hook}\nEpilogSlurmctld={hook}\n")
-
-
 def has_holds(slurm: Slurm, holds: dict[str, str]) -> None:
     assert slurm.controller.holds() == holds
 
 
 def test_the_hooks_refuse_a_job_only_after_it_has_preempted_another(slurm: Slurm) -> None:
-    use_hooks(slurm)
+    slurm.use_hooks()
     slurm.submit("-Aweb -c8")
     eventually(has_holds, slurm, {"1": "8"})
     slurm.shows("1", "State", "RUNNING")
@@ -39,7 +33,7 @@ def test_the_hooks_refuse_a_job_only_after_it_has_preempted_another(slurm: Slurm
 
 
 def test_the_controller_takes_over_from_the_hooks_and_releases_what_an_epilog_leaked(slurm: Slurm) -> None:
-    use_hooks(slurm)
+    slurm.use_hooks()
     for flags in "-c1", "-c2", "-c4 --hold":
         slurm.submit(flags)
     eventually(has_holds, slurm, {"1": "1", "2": "2"})

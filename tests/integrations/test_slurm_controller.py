@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from guide import blocks
 from harness import ROOT, eventually, running
 from nodes import Nodes, start_nodes
-from slurm import Controller
+from slurm import PAGE, Controller
 
 PROLOG = ROOT / "deploy/slurm/prolog.sh"
 SQUEUE = """
@@ -29,7 +30,8 @@ esac
 """
 SINFO = """#!/bin/sh
 echo 'batch 2 1 2 8000 gpu:a100:2 (null) n1
-batch 2 1 2 8000 gpu:h100:2 (null) n2
+batch 2 1 2 8000 gpu:h100:2,fpga:1 (null) n2
+devices 2 1 2 8000 gpu:2,shard:8,fpga:big:2(S:0),disk:4K (null) n3
 mixed 2 1 2 8000 (null) (null) small
 mixed 8 1 8 8000 (null) (null) large
 empty 0 0 0 0 (null) (null) '
@@ -286,7 +288,7 @@ def test_only_an_outage_fails_open_and_its_jobs_are_counted_afterwards(stubs: St
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("name", ["INTERVAL", "QUEUE_DEPTH", "RESOURCES", "FAIL", "GPU_TYPES", "GPU_SHARES"])
+@pytest.mark.parametrize("name", ["INTERVAL", "QUEUE_DEPTH", "RESOURCES", "FAIL", "GPU_TYPES", "GPU_SHARES", "GRES"])
 def test_a_bad_setting_is_named(stubs: Stubs, name: str) -> None:
     stubs.controller.set(**{name: "0"})
     assert re.search(f'{name} (is|has) "0"', stubs.controller.run(code=1))
@@ -297,3 +299,95 @@ def test_a_grant_does_not_follow_a_job_to_another_account(stubs: Stubs) -> None:
     assert stubs.released(job("1", 6, Account="web")) == ["1"]
     assert stubs.released(job("1", 6)) == []
     assert stubs.controller.holds() == {}
+
+
+def asking(job_id: str, gres: str, **fields: str) -> dict[str, str]:
+    return job(
+        job_id, 1, **{"Partition": "devices", "tres-per-node": f"gres:{gres}", "details": f"JOB_GRES={gres}"} | fields
+    )
+
+
+def test_the_page_puts_jobs_under_the_plan_of_the_pool(stubs: Stubs) -> None:
+    stubs.controller.follow_page()
+    small, large = asking("1", "gpu:2", Account="vision"), asking("2", "gpu:2", Account="vision", MaxNodes="40")
+    assert stubs.released(small, large) == ["1"]
+    assert "WARNING" not in stubs.log
+    assert "AdminComment" not in stubs.prolog(small)
+    assert stubs.controller.holds("concurrent_gpus") == {"1": "2"}
+
+
+def test_gpus_under_another_name_are_reported_once_and_can_be_mapped(stubs: Stubs) -> None:
+    stubs.controller.limit(gpus=3)
+    stubs.controller.set(RESOURCES="vcpus concurrent_gpus")
+    jobs = asking("1", "gpu:2", State="RUNNING"), asking("2", "gpu:2")
+    text = blocks(PAGE, "uncounted")[0].strip().replace("pool/vision", "acme/ml")
+    assert stubs.commands(*jobs, code=1).count(text) == 2
+    assert stubs.log == f"WARNING slurm/hpc/1: {text}\n"
+    stubs.controller.set(GRES="gpu=gpus")
+    assert "no quota" not in stubs.commands(*jobs) + stubs.log
+    assert stubs.controller.holds("gpus") == {"1": "2", "2": "waiting"}
+
+
+def test_a_job_with_an_unmapped_device_runs_with_a_warning(stubs: Stubs) -> None:
+    assert stubs.released(asking("1", "gpu:1"), asking("2", "gpu:1"), asking("3", "fpga:1")) == ["1", "2", "3"]
+    assert re.findall(r"no quota counts (\S+):", stubs.log) == ["gpu", "fpga"]
+    note = comment(stubs.prolog(asking("1", "gpu:1", admin_comment="of the site")))
+    assert re.match("of the site; .*concurrent_gpus.*gpu=RESOURCE in GRES", note)
+    assert "update" not in stubs.commands(asking("1", "gpu:1", State="RUNNING", admin_comment=note))
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("settings", "gres", "warned"),
+    [
+        ("IGNORE_GRES=nic,gpu", "gpu:h100:1", []),
+        ("IGNORE_GRES=gpu:h100", "gpu:h100:1", []),
+        ("IGNORE_GRES=gpu:a100", "gpu:h100:1", ["gpu"]),
+        ("GPU_TYPES=a100=other", "gpu:a100:1", []),
+        ("GPU_TYPES=a100=other", "gpu:h100:1", ["gpu:h100"]),
+        ("GPU_TYPES=a100=other", "gpu:1", ["gpu"]),
+        ("GPU_TYPES=a100=other GRES=gpu=gpus", "gpu:h100:1", []),
+        ("GPU_TYPES=a100=other IGNORE_GRES=gpu:h100", "gpu:h100:1", []),
+        ("", "shard:1", ["shard"]),
+        ("GRES=gpu=gpus GPU_SHARES=ignore", "shard:1", []),
+        ("GRES=gpu=gpus,shard=other", "shard:1", []),
+        ("GRES=disk=other", "disk:2K", []),
+        ("RESOURCES=", "fpga:1", ["fpga"]),
+        ("RESOURCES= SCOPE=acme/bare", "fpga:1", ["fpga"]),
+        ("RESOURCES= SCOPE=bare", "fpga:1", []),
+    ],
+)
+def test_a_warning_is_given_only_when_due(
+    stubs: Stubs, node: Nodes, settings: str, gres: str, warned: list[str]
+) -> None:
+    for scope in "bare", "acme/bare":
+        node.run("scope", "create", scope)
+    stubs.controller.limit(gpus=2, other=2048)
+    stubs.controller.set(**dict(pair.split("=", 1) for pair in settings.split()))
+    asked = asking("1", gres, Partition="batch" if "100" in gres else "devices")
+    assert stubs.released(asked) == ["1"]
+    for output in stubs.log, stubs.prolog(asked):
+        assert re.findall(r"no quota counts (\S+):", output) == warned
+
+
+@pytest.mark.full
+def test_a_job_gets_a_gpu_type_whose_nodes_have_its_other_devices(stubs: Stubs) -> None:
+    stubs.controller.count_types(a100=1, h100=1)
+    assert "ExcNodeList=n1\n" in stubs.commands(asking("1", "gpu:1,gres:fpga:1", Partition="batch"))
+
+
+@pytest.mark.full
+def test_a_mapping_that_cannot_work_is_named(stubs: Stubs) -> None:
+    stubs.controller.set(GPU_TYPES="A100=a h100=h", GRES="gpu=gpus fgpa=f disk=d")
+    assert "gpus is not registered" in comment(stubs.commands(asking("1", "gpu:1")))
+    assert re.findall(r"maps (\w+)", stubs.log) == ["A100", "fgpa"]
+    good = stubs.controller.config.read_text()
+    for bad, message in {
+        "RESOURCES=gpus": 'GRES="gpu=gpus"',
+        "GRES=fpga=vcpus": "counts vcpus already",
+        "GRES=gpu=a": "counts a already",
+        "GRES=gpu=x,gpu=y": "twice",
+        "IGNORE_GRES=nic=1": "write NAME",
+    }.items():
+        stubs.controller.config.write_text(good + bad)
+        assert message in stubs.controller.run(code=1)
