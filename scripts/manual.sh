@@ -3,7 +3,7 @@
 #
 #   scripts/manual.sh serve              serves the site at http://localhost:8000/; run it again after an edit
 #   scripts/manual.sh build              builds the site in the target directory, for any web server
-#   scripts/manual.sh generate PROGRAM   writes the references of the verbs and of the error reasons
+#   scripts/manual.sh generate PROGRAM   writes the references of the verbs, the HTTP routes and the error reasons
 #   scripts/manual.sh check PROGRAM      fails if those are out of date, or if the site builds with a warning
 set -euo pipefail
 # shellcheck source=scripts/env.sh
@@ -44,6 +44,7 @@ build:1) build ;;
 generate:2 | check:2)
     [[ -f $2 && -x $2 ]] || die "$2 is not a program"
     page "$1" docs/reference/verbs.md verbs.py "$(realpath "$2")"
+    page "$1" docs/reference/routes.md routes.py "$(realpath "$2")"
     page "$1" docs/reference/errors.md reasons.py
     if [[ $1 == check ]]; then build; fi
     ;;
