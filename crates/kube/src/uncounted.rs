@@ -141,9 +141,7 @@ impl Kube {
         match Box::pin(self.client.list_quotas(root, 1, "")).await {
             Ok(page) => Ok(!page.quotas.is_empty() || !page.next_page_token.is_empty()),
             // A role on a subtree cannot see the quotas above it.
-            Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::PermissionDenied => {
-                Ok(true)
-            }
+            Err(ClientError::Rejected { .. }) => Ok(true),
             Err(error) => Err(error.into()),
         }
     }
