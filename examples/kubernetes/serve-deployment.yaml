@@ -18,4 +18,5 @@ spec:
           image: busybox
           command: [sleep, infinity]
           resources:
-            limits: {nvidia.com/gpu: 2}
+            requests: {cpu: 32}
+            limits: {nvidia.com/gpu: 8}

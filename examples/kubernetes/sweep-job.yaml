@@ -8,8 +8,8 @@ metadata:
   annotations:
     quorate.io/preemptible: "true"
 spec:
-  parallelism: 4
-  completions: 4
+  parallelism: 6
+  completions: 6
   template:
     spec:
       restartPolicy: Never
@@ -18,5 +18,5 @@ spec:
           image: busybox
           command: [sleep, "3600"]
           resources:
-            limits:
-              nvidia.com/gpu: 2
+            requests: {cpu: 32}
+            limits: {nvidia.com/gpu: 8}

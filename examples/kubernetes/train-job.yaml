@@ -1,4 +1,4 @@
-# Waits for 4 GPUs, and is never preempted. See docs/integrations/kubernetes-jobs.md.
+# Waits for 16 GPUs, and is never preempted. See docs/integrations/kubernetes-jobs.md.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -18,5 +18,5 @@ spec:
           image: busybox
           command: [sleep, "3600"]
           resources:
-            limits:
-              nvidia.com/gpu: 2
+            requests: {cpu: 32}
+            limits: {nvidia.com/gpu: 8}

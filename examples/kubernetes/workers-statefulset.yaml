@@ -1,10 +1,10 @@
-# A group: its four pods start together, and may borrow.
+# A group: its seven pods start together, and may borrow.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: workers
 spec:
-  replicas: 4
+  replicas: 7
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: workers}
@@ -14,7 +14,7 @@ spec:
         app: workers
         quorate.io/queue: "true"
         quorate.io/group: workers
-        quorate.io/group-size: "4"
+        quorate.io/group-size: "7"
       annotations:
         quorate.io/preemptible: "true"
     spec:
@@ -25,4 +25,5 @@ spec:
           image: busybox
           command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
           resources:
-            limits: {nvidia.com/gpu: 2}
+            requests: {cpu: 32}
+            limits: {nvidia.com/gpu: 8}

@@ -28,10 +28,11 @@ def blocks(page: str, marker: str = "tested") -> list[str]:
 
 
 def run_script(script: str, env: Mapping[str, str], cwd: Path) -> str:
-    """Returns standard output and error together. `deploy` is linked into `cwd`; background jobs are killed."""
+    """Returns stdout and stderr together. Links `deploy` and `examples` into `cwd`; kills background jobs."""
     script = re.sub(r"(?m)(?<=\S) +# .*exit code (\d+).*$", r" && expect_code 0 \1 || expect_code $? \1", script)
-    if not (cwd / "deploy").exists():
-        (cwd / "deploy").symlink_to(ROOT / "deploy")
+    for folder in ("deploy", "examples"):
+        if not (cwd / folder).exists():
+            (cwd / folder).symlink_to(ROOT / folder)
     log = cwd / "guide.log"
     with log.open("w") as output:
         command = ["bash", "-c", PRELUDE + script]

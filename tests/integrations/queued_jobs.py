@@ -6,14 +6,22 @@ from collections.abc import Callable
 import requests
 import yaml
 from control_plane import ControlPlane
-from guide import run_guide
+from guide import run_guide, run_script
 from harness import eventually
-from kube_setup import MANIFESTS, Kube, Namespace, Object, events, settles
+from kube_setup import MANIFESTS, SET_UP_GUIDE, Kube, Namespace, Object, events, settles
 from nodes import Nodes
 
 GUIDE = "docs/integrations/kubernetes-jobs.md"
 GPUS = "concurrent_gpus"
 LIMIT = 8
+SMALL_POOL = f"""
+quorate scope create pool
+quorate quota set pool {GPUS} {LIMIT} --notice 5m
+for team in vision speech; do
+  quorate scope create pool/$team
+  quorate quota set pool/$team {GPUS} inherit --guarantee {LIMIT // 2}
+done
+"""
 QUEUE = "quorate.io/queue"
 SUSPENDED = "quorate.io/suspended"
 MUTATING = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
@@ -87,7 +95,9 @@ class Pool:
     def __init__(self, nodes: Nodes) -> None:
         self.nodes = nodes
         nodes.env["QUORATE_TOKEN"] = nodes.json("auth", "init")["token"]
-        self.token = re.findall(r"qrt_\w+", run_guide(GUIDE, nodes.env, nodes.directory, "pool"))[0]
+        run_script(SMALL_POOL, nodes.env, nodes.directory)
+        run_guide(SET_UP_GUIDE, nodes.env, nodes.directory, "key")
+        self.token = (nodes.directory / "kube.token").read_text().strip()
         self.flags = [f"--token={self.token}", "--queue-jobs=quorate", "--admission-ttl=10s"]
 
     def connect(self, kube: Kube) -> None:

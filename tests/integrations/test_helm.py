@@ -9,11 +9,10 @@ import pytest
 from apiserver import ApiServer
 from containers import Network, Pod
 from control_plane import ControlPlane
-from guide import blocks, run_guide
+from guide import blocks, run_guide, run_script
 from harness import TOOLS, eventually
 from kube_setup import MANIFESTS, SCOPE, WEBHOOKS, Namespace, refusal
-from queued_jobs import GUIDE as JOBS_GUIDE
-from queued_jobs import MUTATING, QUEUE, becomes, gang, gpu_pod
+from queued_jobs import MUTATING, QUEUE, SMALL_POOL, becomes, gang, gpu_pod
 from test_deploy import CHART, GUIDE, IMAGE, SERVICE, WEBHOOK, Release, create_pod
 from test_uninstall import Workloads
 
@@ -45,7 +44,7 @@ def prepare(tmp_path: Path, helm: str) -> Iterator[Prepare]:
 
 
 def team_namespace(release: Release) -> Namespace:
-    run_guide(JOBS_GUIDE, release.env, release.directory, "pool")
+    run_script(SMALL_POOL, release.env, release.directory)
     namespace, stack = Namespace(release.server, {"annotations": {SCOPE: "pool/vision"}}), release.kubelet.network.stack
     stack.callback(release.server.call, "DELETE", namespace.path)
     stack.callback(namespace.map_to, None)

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import yaml
 from cryptography import x509
-from guide import run_script
+from guide import run_guide, run_script
 from harness import PATIENCE, ROOT, eventually, running
-from kube_setup import MANIFESTS, Kube, events, holds, pod, refusal, set_quotas, settles
+from kube_setup import MANIFESTS, SET_UP_GUIDE, Kube, events, holds, pod, refusal, set_quotas, settles
 from nodes import Nodes
 
 
 def guide_block(containing: str) -> str:
-    found = re.findall(r"(?ms)^```\w+\n(.*?)^```", (ROOT / "docs/integrations/kubernetes.md").read_text())
+    found = re.findall(r"(?ms)^```\w+\n(.*?)^```", (ROOT / SET_UP_GUIDE).read_text())
     return next(block for block in found if containing in block)
 
 
@@ -55,12 +55,14 @@ def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: No
 
 
 def test_the_commands_of_the_guide_work(kube: Kube, node: Nodes, tmp_path: Path) -> None:
+    node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
     env = kube.server.env | node.env
     shutil.copytree(MANIFESTS, tmp_path / "deploy/kubernetes")
     (tmp_path / "deploy/kubernetes/webhook.yaml").write_text(yaml.safe_dump(kube.webhook()))
     for name, file in {"tls.crt": kube.certificate, "tls.key": kube.key, "kubeconfig": kube.kubeconfig}.items():
         shutil.copy(file, tmp_path / name)
-    run_script(guide_block("quorate quota set"), env, tmp_path)
+    kube.set_up_gpu_pool()
+    run_guide(SET_UP_GUIDE, env, tmp_path, "key")
 
     start, replaced = re.subn(r"--listen \S+", f"--listen {kube.address}", guide_block("quorate kube"))
     assert replaced == 1
@@ -70,10 +72,10 @@ def test_the_commands_of_the_guide_work(kube: Kube, node: Nodes, tmp_path: Path)
     run_script(guide_block("kubectl apply"), env, tmp_path)
     eventually(kube.called)
 
-    kube.stack.callback(kube.server.kubectl, "annotate", "namespace", "ml", "quorate.io/scope-")
-    assert "pods/ml/example-" in run_script(guide_block("kubectl annotate"), env, tmp_path)
-    denial = kube.server.kubectl("create", "-n", "ml", "-f", MANIFESTS / "example-pod.yaml", code=1).stderr
-    assert "denied the request: acme/ml has no room for 3 vcpus" in denial
+    output = run_guide(SET_UP_GUIDE, env, tmp_path)
+    assert "pods/vision/example-" in output
+    assert "denied the request: pool has no room for 1000 concurrent_gpus" in output
+    assert [event["principal"] for event in events(node, "--kind", "reserved")] == ["kube"]
     kube.process.terminate()
     assert kube.process.wait(PATIENCE) == 0
 
@@ -82,7 +84,7 @@ def test_the_role_and_the_configuration_of_the_guide_work(kube: Kube, node: Node
     set_quotas(node, "acme", instances=2, concurrent_gpus=8, bandwidth_mbps=1)
     set_quotas(node, "other", instances=77)
     node.env["QUORATE_TOKEN"] = re.findall(r"qrt_\w+", node.run("auth", "init").stdout)[0]
-    run_script(guide_block("auth role put"), node.env, tmp_path)
+    run_script(guide_block("auth role put").splitlines()[0], node.env, tmp_path)
     created = node.run("auth", "key", "create", "kube", "--role", "kube", "--scope", "acme").stdout
     (tmp_path / "kube.toml").write_text(guide_block("[resources]"))
     namespace = kube.namespace()

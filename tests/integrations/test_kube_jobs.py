@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from control_plane import ControlPlane
 from guide import blocks, run_guide
-from harness import ROOT, eventually
+from harness import eventually
 from kube_setup import WEBHOOKS, Kube, Namespace, Object, events, manifest, prepare_kube, refusal, settles
 from kubelet import path_of
 from nodes import Nodes
@@ -66,9 +66,7 @@ def uids(job: Job) -> set[str]:
 
 def test_the_guide_works(pool: Pool, live_kube: Kube, node: Nodes, tmp_path: Path) -> None:
     server, env = live_kube.server, live_kube.server.env | node.env
-    (tmp_path / "examples").symlink_to(ROOT / "examples")
-    live_kube.stack.callback(server.kubectl, "delete", "namespace", "vision", "speech", "--wait=false")
-    live_kube.stack.callback(server.kubectl, "annotate", "namespace", "vision", "speech", "quorate.io/scope-")
+    live_kube.set_up_gpu_pool()
     run_guide(GUIDE, env, tmp_path)
 
     def explains() -> None:
@@ -81,9 +79,11 @@ def test_the_guide_works(pool: Pool, live_kube: Kube, node: Nodes, tmp_path: Pat
         ("kube-jobs/eu", "jobs.batch/speech/train", "HOLD_STATE_COMMITTED"),
         ("kube-jobs/eu", "jobs.batch/vision/sweep", "HOLD_STATE_WAITING"),
     ]
-    assert (pool.peak(), pool.forced()) == (LIMIT, [])
+    assert (pool.peak(), pool.forced()) == (48, [])
     actions = {"queue": 3, "resume": 2, "suspend": 1, "release": 1, "force": 0}
     assert {action: live_kube.metric(f'jobs_total{{action="{action}"}}') for action in actions} == actions
+    run_guide(GUIDE, env, tmp_path, "clean-up")
+    becomes(pool.holds, [])
 
 
 def test_no_edit_by_a_tenant_passes_the_limit(pool: Pool, vision: Namespace) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 from guide import blocks, run_guide
-from harness import ROOT, eventually
+from harness import eventually
 from kube_setup import manifest, prepare_kube, refusal, settles
 from queued_jobs import GPUS, LEASES, LIMIT, QUEUE, Job, Pool, becomes, gang, gpu_pod, pod_spec, records
 from queued_pods import deployment, queued, running, runs, waits
@@ -36,17 +36,17 @@ def plain_job(pods, gpus, metadata, **spec):
 
 def test_the_guide_works(pool, live_kube, node, tmp_path):
     server = live_kube.server
-    (tmp_path / "examples").symlink_to(ROOT / "examples")
-    live_kube.stack.callback(server.kubectl, "delete", "namespace", "training", "serving", "--wait=false")
-    live_kube.stack.callback(server.kubectl, "annotate", "namespace", "training", "serving", "quorate.io/scope-")
+    live_kube.set_up_gpu_pool()
     run_guide(GUIDE, server.env | node.env, tmp_path)
 
     def explains():
-        described = server.kubectl("describe", "-n", "training", "pods").stdout
-        assert [described.count(line) >= 4 for line in blocks(GUIDE, "status")[0].splitlines()] == [True, True]
+        described = server.kubectl("describe", "-n", "vision", "pods").stdout
+        assert [described.count(line) >= 7 for line in blocks(GUIDE, "status")[0].splitlines()] == [True, True]
 
     eventually(explains)
-    assert (pool.peak(), pool.forced()) == (LIMIT, [])
+    assert (pool.peak(), pool.forced()) == (64, [])
+    run_guide(GUIDE, server.env | node.env, tmp_path, "clean-up")
+    becomes(pool.holds, [])
 
 
 def test_a_group_starts_whole_at_its_stored_size_and_only_by_a_grant(pool, vision, node):

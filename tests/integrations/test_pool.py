@@ -10,11 +10,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 from guide import run_guide, run_next_month
 from harness import PROGRAM, ROOT, eventually
 from jobs import TIMEOUT, events, holds, line
 from nodes import Nodes, start_nodes
 
+PLAN = ROOT / "examples/gpu-pool/plan.yaml"
 TABLE = ROOT / "examples/gpu-pool.csv"
 GPUS = "concurrent_gpus"
 
@@ -46,30 +48,33 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
     node = closed("")
     output = run_guide("docs/guides/gpu-pool.md", node.env, tmp_path)
     assert output.count("a preemptible request would fit") == 1, output
-    assert re.findall(r"would displace hold \d+: (\S+),", output) == ["pool/vision:gpus=16"], output
+    assert re.findall(r"would displace hold \d+: (\S+),", output) == ["pool/vision:concurrent_gpus=16"], output
     assert re.findall(r"(?m)^(?:share|position|standing|victim) +(.*)", output) == [
         "guaranteed 32, borrowed 24, idle 0",
         "1",
         "firm, entitled, claimant",
-        "1",
-        "firm",
     ], output
     for text in ("preempted with notice until", "reached its deadline", "serving has its 16", "the launch is on"):
         assert text in output, output
     assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 2, output
     held = [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)]
-    assert held == [("train", "32"), ("asr", "16"), ("next", "8")]
+    assert held == [("train", "32"), ("asr", "16")]
     history = node.run("events", "list", "--limit", "1000").stdout
     assert "something" not in history
     for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):
         assert text in history, history
 
-    run_next_month("docs/guides/gpu-pool.md", node, tmp_path)
-    assert [hold.get("name") or hold["key"] for hold in holds(node)] == ["train", "nightly", "tune"]
+    output = run_next_month("docs/guides/gpu-pool.md", node, tmp_path)
+    assert "alternative 1: pool/speech:a100_gpus=8 pool/speech:concurrent_gpus=8" in output, output
+    assert re.search(r"estimated by \S+ \(in (3 h 5|4 h)", output), output
+    assert holds(node) == []
+    assert yaml.safe_load((tmp_path / "plan.yaml").read_text()) == yaml.safe_load(PLAN.read_text())
+    for file in (PLAN, TABLE):
+        node.run("diff", "-f", file)
 
 
 def test_shares_survive_an_export_and_show_in_a_diff(node: Nodes) -> None:
-    node.run("apply", "-f", TABLE)
+    node.run("apply", "-f", "-", stdin=TABLE.read_text().replace(",2,", ",1.5,").replace("16,,,", "16,,,0s"))
     assert [sharing(node, team) for team in ("vision", "speech", "serving")] == [
         ["32", "", "1.5", None],
         ["16", "", "", 0],
@@ -172,6 +177,7 @@ def test_a_hopeless_denial_and_an_unknown_key_give_the_right_advice(node: Nodes)
 
 def test_a_victim_that_must_confirm_is_shown_as_overdue(node: Nodes) -> None:
     node.run("apply", "-f", TABLE)
+    node.run("quota", "set", "pool/speech", GPUS, "--patch", "--notice", "0s")
     victim = node.json("reserve", f"pool/speech:{GPUS}=56", "--preemptible", "--confirm-release")["hold_id"]
     with blocked(node) as (process, waiter):
         assert (
