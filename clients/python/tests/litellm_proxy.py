@@ -6,7 +6,7 @@ import re
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TypeVar
 
@@ -17,13 +17,14 @@ Result = TypeVar("Result")
 # In seconds. The first start compiles LiteLLM's modules.
 PATIENCE, START_PATIENCE = 60, 600
 VENV = Path(os.environ["LITELLM_VENV"])
-GUIDE = Path(__file__).parents[3] / "docs/integrations/litellm.md"
+ROOT = Path(__file__).parents[3]
 BUNDLED = ("MODEL_COST_MAP", "ANTHROPIC_BETA_HEADERS", "AUTOROUTER_PRESETS", "BLOG_POSTS", "POLICY_TEMPLATES")
 # No telemetry, and no downloads.
 ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {
     "LITELLM_TELEMETRY_DISABLED": "true",
     "HF_HUB_OFFLINE": "1",
     "AWS_EC2_METADATA_DISABLED": "true",
+    "PATH": f"{VENV / 'bin'}:{os.environ['PATH']}",
     # The proxy's own grpcio and protobuf come first.
     "PYTHONPATH": f"{next(VENV.glob('lib/*/site-packages'))}:{Path(quorate.__file__).parents[1]}",
 }
@@ -51,6 +52,7 @@ async def authenticate(request, api_key):
     logs = {"logging": [{"callback_name": "none", "callback_vars": {}}]} if request.url.path == "/key/health" else {}
     return UserAPIKeyAuth(api_key=api_key, user_id=name, key_alias=name, user_role=role, metadata=logs)
 """
+AUTH_SETTINGS = f"general_settings: {{custom_auth: keys.authenticate, master_key: sk-{os.urandom(24).hex()}}}"
 MODELS = {
     "large": "openai/large",
     "small": "openai/small",
@@ -97,32 +99,38 @@ def eventually(check: Callable[[], Result], seconds: float = PATIENCE) -> Result
 
 
 def configuration(provider: str) -> str:
-    """The lines of the guide, and the models. `small` has two deployments, since a single one is never cooled down."""
+    """`small` has two deployments, since a single one is never cooled down."""
     deployments = []
     for number, (name, model) in enumerate([*MODELS.items(), ("small", MODELS["small"])]):
         base = f"{provider}/v1" if model.startswith(("openai", "mistral")) else provider
         parameters = {"model": model, "api_base": base, "api_key": f"key-{number}", **PARAMETERS.get(name, {})}
         info = {"base_model": "azure/gpt-4o-mini"} if name == "azure" else {}
+        info["id"] = f"id-{name}" if number < len(MODELS) else "second"
         deployments.append({"model_name": name, "litellm_params": parameters, "model_info": info})
     fallbacks = [{"large-or-small": ["small"]}, {"small-or-large": ["large"]}, {"gpt-4o-or-mini": ["gpt-4o-mini"]}]
     search = {"search_provider": "tavily", "api_base": provider, "api_key": "key"}
+    cache = {"type": "local", "mode": "default_off"}
     sections = {
         "model_list": deployments,
         "search_tools": [{"search_tool_name": "tavily", "litellm_params": search}],
-        "router_settings": {"num_retries": 0, "fallbacks": fallbacks},
-        "general_settings": {"custom_auth": "keys.authenticate", "master_key": f"sk-{os.urandom(24).hex()}"},
+        "router_settings": {"num_retries": 0, "fallbacks": fallbacks, "model_group_alias": {"alias": "anthropic"}},
+        "litellm_settings": {"callbacks": ["quorate.litellm.callback"], "cache": True, "cache_params": cache},
     }
-    guide = re.findall(r"(?s)```yaml\n(.*?)```", GUIDE.read_text())[0]
-    cache = "  cache: true\n  cache_params: {type: local, mode: default_off}\n"
-    return guide + cache + "".join(f"{name}: {json.dumps(section)}\n" for name, section in sections.items())
+    return "".join(f"{name}: {json.dumps(section)}\n" for name, section in sections.items())
+
+
+def start_proxy(
+    directory: Path, provider: str, environment: Mapping[str, str], auth: str = AUTH_SETTINGS
+) -> AbstractContextManager[int]:
+    (directory / "keys.py").write_text(AUTH)
+    (directory / "config.yaml").write_text(configuration(provider) + auth)
+    command = ["litellm", "--config", str(directory / "config.yaml"), "--host", "127.0.0.1", "--port", "0"]
+    return run_proxy(command, directory, provider, environment)
 
 
 @contextmanager
-def start_proxy(directory: Path, provider: str, environment: Mapping[str, str]) -> Iterator[int]:
+def run_proxy(command: list[str], directory: Path, provider: str, environment: Mapping[str, str]) -> Iterator[int]:
     """Yields its port. Its output is in `directory`/proxy.log."""
-    (directory / "keys.py").write_text(AUTH)
-    (directory / "config.yaml").write_text(configuration(provider))
-    command = [VENV / "bin/litellm", "--config", directory / "config.yaml", "--host", "127.0.0.1", "--port", "0"]
     env, log = {**ENVIRONMENT, **environment, "HOME": str(directory)}, directory / "proxy.log"
     # For calls that name no deployment.
     env |= {f"{name}_API_BASE": f"{provider}/v1" for name in ("OPENAI", "GEMINI", "ANTHROPIC")}

@@ -51,7 +51,7 @@ class User:
     def markup(self, percent: str = "0%") -> None:
         self.admin.call(rpc.Quotas.SetPrice, v1.SetPriceRequest(scope=self.scope, resource="cost_usd", amount=percent))
 
-    def request(self, method: str, path: str, body: Any = None, status: int = 200) -> str:
+    def request(self, method: str, path: str, body: Any = None, status: int = 200, **headers: str) -> str:
         """A body with bytes goes as a form."""
         kind = "application/json"
         if any(isinstance(value, bytes) for value in (body or {}).values()):
@@ -60,7 +60,8 @@ class User:
         elif body:
             body = json.dumps(body)
         with closing(HTTPConnection("127.0.0.1", self.port, timeout=3 * PATIENCE)) as connection:
-            connection.request(method, path, body, {"authorization": f"Bearer sk-{self.name}", "content-type": kind})
+            headers = {"authorization": f"Bearer sk-{self.name}", "content-type": kind, **headers}
+            connection.request(method, path, body, headers)
             return read(connection.getresponse(), status)
 
     def held(self, resource: str = "cost_usd") -> Decimal:
@@ -147,12 +148,17 @@ def spool(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="session")
-def proxy(cluster: Any, models: ModelServer, spool: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+def proxy_directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("litellm")
+
+
+@pytest.fixture(scope="session")
+def proxy(cluster: Any, models: ModelServer, spool: Path, proxy_directory: Path) -> Iterator[int]:
     cluster.execute("quota llm cost_usd 100000")
     environment = cluster.environment | {"QUORATE_TOKEN": cluster.execute("gateway llm")["token"]}
     environment |= {"QUORATE_LITELLM_LABELS": "key,customer,session", "QUORATE_LITELLM_FALLBACK": "true"}
     environment["QUORATE_LITELLM_SPOOL"] = str(spool)
-    with start_proxy(tmp_path_factory.mktemp("litellm"), models.url, environment) as port:
+    with start_proxy(proxy_directory, models.url, environment) as port:
         yield port
 
 

@@ -168,7 +168,7 @@ BATCH = {"endpoint": "/v1/chat/completions", "completion_window": "24h", "input_
 RUNNING = BATCH | {"id": "batch_1", "object": "batch", "created_at": 1, "status": "in_progress"}
 
 
-def start_batch(user: User, model: str = "gpt-4o", status: int = 200, group: str = "gpt-4o") -> str:
+def start_batch(user: User, model: str = "gpt-4o", status: int = 200, group: str = "gpt-4o", **fields: Any) -> str:
     body = {"model": model, "messages": [{"role": "user", "content": "mode plain"}], "max_tokens": 100}
     lines = ({"custom_id": name, "method": "POST", "url": BATCH["endpoint"], "body": body} for name in "ab")
     content = "\n".join(map(json.dumps, lines)).encode()
@@ -176,7 +176,7 @@ def start_batch(user: User, model: str = "gpt-4o", status: int = 200, group: str
     file["status"] = "processed"
     user.models.answers = {"/files": file, "/in/content": content, "/batches": RUNNING, "/batch_1": RUNNING}
     upload = json.loads(user.request("POST", "/v1/files", {"purpose": "batch", "model": group, "file": content}))
-    return user.request("POST", "/v1/batches", BATCH | {"input_file_id": upload["id"]}, status)
+    return user.request("POST", "/v1/batches", BATCH | {"input_file_id": upload["id"], **fields}, status)
 
 
 def finish_batch(user: User) -> None:
@@ -196,6 +196,13 @@ def test_a_batch_is_held_in_full_and_charged_unfetched(user: User) -> None:
     assert_costs_as_logged(user)
     user.limit("cost_usd", "0")
     start_batch(user, status=429)
+
+
+@pytest.mark.parametrize(("name", "group"), [("gpt-4o", "gpt-4o"), ("openai/gpt-4.1", "openai/any")])
+def test_a_batch_counts_for_its_group_whatever_it_claims(user: User, name: str, group: str) -> None:
+    user.limit("input_tokens", "1000", label_caps=[f"0/month,model_group={group}"])
+    for claim in ({}, {"model_info": {"id": "id-free"}}):
+        assert f"model_group={group} is 0" in start_batch(user, name.removeprefix("openai/"), 403, name, **claim)
 
 
 def test_a_batch_runs_on_a_wildcard_deployment(user: User) -> None:

@@ -10,6 +10,7 @@ from fastapi import HTTPException
 from .. import Denied, QuorateError
 from ._batch import estimate_batch
 from ._call_types import BY_TOKEN
+from ._deployments import deployment_id, model_group
 from ._estimate import Estimate
 from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
 from ._meter import Hold, Meter, Use
@@ -93,13 +94,17 @@ async def _admit(
     meter: Meter, settings: Settings, request: Request, call: dict[str, Any], call_type: str, model: Model
 ) -> Attempt:
     check_request(call)
-    estimate, labels = Estimate(call, call_type, model, settings.output_tokens), dict(request.labels)
+    estimate = Estimate(call, call_type, model, settings.output_tokens)
     is_batch = call_type == "acreate_batch"
     is_background = call_type in BY_TOKEN and (call.get("background") or get(call, "extra_body", "background"))
     if is_background and call_type != "aresponses":
         raise ValueError("background calls can be metered only on /v1/responses")
     deployment = find_deployment(call) if is_batch or is_background else None
     ttl = JOB_SECONDS if deployment else settings.ttl
+    request.labels.pop("model_group", None)
+    if group := model_group(deployment[0] if deployment else deployment_id(call), model.label):
+        request.labels["model_group"] = group
+    labels = dict(request.labels)
     while True:
         if deployment and is_batch:
             held = await estimate_batch(call, parameters(deployment), settings.output_tokens)

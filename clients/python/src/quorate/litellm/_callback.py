@@ -14,6 +14,7 @@ from litellm.proxy.proxy_server import app
 
 from ._attempt import Attempt, admit
 from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
+from ._caps import CapCheck
 from ._jobs import RUNNING, Jobs
 from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Meter, Use
 from ._refusal import Refusal, check_request
@@ -35,6 +36,7 @@ class _PROXY_Quorate(CustomLogger):
         self._settings = settings
         self._meter = Meter(settings.client, settings.spool)
         self._jobs = Jobs(self._meter, settings.spool)
+        self._caps = CapCheck(settings)
         # By the id of the logging object, which a call shares with its retries and fallbacks.
         self._open: dict[int, Attempt] = {}
         self._timers: dict[int, asyncio.TimerHandle] = {}
@@ -56,6 +58,8 @@ class _PROXY_Quorate(CustomLogger):
         if call_type not in ALLOWED:
             raise HTTPException(403, not_metered(call_type))
         check_request(data)
+        # Only the router may name a deployment, and the routes for batches pass this field on.
+        data.pop("model_info", None)
         request.call_type = call_type
         self._set_payer(request, user_api_key_dict, data)
         if call_type in ("adelete_responses", "afile_delete"):
@@ -86,6 +90,7 @@ class _PROXY_Quorate(CustomLogger):
         if name == "amoderation" and not kwargs.get("model"):
             kwargs["model"] = DEFAULT_MODERATION
         attempt = self._track(await admit(self._meter, self._settings, request, kwargs, name))
+        self._caps.on_admission(request.scope)
         # An answered request can leave a call running in the background.
         ttl = max(self._settings.ttl, REPORT_WAIT_SECONDS)
         if request.has_ended:

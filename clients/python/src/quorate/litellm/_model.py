@@ -27,12 +27,16 @@ LISTED_AS_FREE = {
 }
 
 
+def model_label(name: str) -> str:
+    """The price file has `azure/gpt-4o`, but `gpt-4o` for `openai/gpt-4o`."""
+    return name if name in LISTED_AS_FREE else name.split("/", 1)[-1]
+
+
 class Model:
     def __init__(self, request: Mapping[str, Any]) -> None:
         """`request` has the parameters of the deployment too."""
         name = request.get("model") or f"{request.get('search_provider')}/search"
-        # The price file has `azure/gpt-4o`, but `gpt-4o` for `openai/gpt-4o`.
-        self.label: str = name if name in LISTED_AS_FREE else name.split("/", 1)[-1]
+        self.label = model_label(name)
         self.name, self.provider = name, request.get("custom_llm_provider") or request.get("search_provider")
         configured, listed = request.get("model_info") or {}, {}
         self.base = base = request.get("base_model") or configured.get("base_model")

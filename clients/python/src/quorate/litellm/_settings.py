@@ -5,19 +5,26 @@ import re
 import string
 import unicodedata
 from collections.abc import Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 from fastapi import HTTPException
+from litellm.constants import LITELLM_PROXY_ADMIN_NAME
 
 from .. import AsyncClient
-from ._spool import Spool
+from ._spool import Spool, logger
 from ._tokens import get
 
 # LiteLLM takes these from the authenticated key. Callers choose `end_user_id` and `key_alias` themselves.
 IDENTITIES = ("user_id", "team_id", "org_id")
 LABELS = ("key", "customer", "session")
 LABEL_BYTES = 255
+
+
+@cache
+def _warn_once(problem: str) -> None:
+    logger.warning("%s: tell users apart with LiteLLM's virtual keys, custom_auth or user_header_mappings", problem)
 
 
 def _positive(environment: Mapping[str, str], name: str, default: int) -> int:
@@ -54,7 +61,7 @@ def _digest(text: str) -> str:
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:16]
 
 
-def _label_value(text: str) -> str:
+def label_value(text: str) -> str:
     return text if text.isprintable() and len(text.encode()) <= LABEL_BYTES else _digest(text)
 
 
@@ -82,22 +89,29 @@ class Settings:
             raise ValueError(f"QUORATE_LITELLM_FALLBACK is {fallback!r}: give true or false")
         self.fallback = fallback == "true"
         labels = environment.get("QUORATE_LITELLM_LABELS", "")
-        self._labels = labels.replace(",", " ").split()
-        if not set(self._labels) <= set(LABELS):
+        self.label_names = labels.replace(",", " ").split()
+        if not set(self.label_names) <= set(LABELS):
             raise ValueError(f"QUORATE_LITELLM_LABELS is {labels!r}: it can list {', '.join(LABELS)}")
         self.unmetered = environment.get("QUORATE_LITELLM_UNMETERED", "").replace(",", " ").split()
         self._scope = environment.get("QUORATE_LITELLM_SCOPE") or "llm/{user_id}"
         self._fields = [field for _, field, _, _ in string.Formatter().parse(self._scope) if field is not None]
         if not set(self._fields) <= set(IDENTITIES):
             raise ValueError(f"QUORATE_LITELLM_SCOPE is {self._scope!r}: its fields can be {', '.join(IDENTITIES)}")
+        if not self._fields:
+            logger.warning("all callers share the scope %s: put {user_id} into QUORATE_LITELLM_SCOPE", self._scope)
 
     def scope(self, key: object) -> str:
         """The scope that pays for the calls of an authenticated key."""
         names = {field: getattr(key, field) or "" for field in self._fields}
         for field, name in names.items():
             if not _is_segment(name):
+                if not name:
+                    _warn_once(f"callers without a {field} are refused, since their scope is {self._scope}")
                 raise HTTPException(403, f"this key has no {field} that can name a quota scope")
-        return self._scope.format_map(names)
+        scope = self._scope.format_map(names)
+        if names.get("user_id") == LITELLM_PROXY_ADMIN_NAME:
+            _warn_once(f"all callers with the master key, or a key of LiteLLM's administrator, share the scope {scope}")
+        return scope
 
     def labels(self, key: Any, body: dict[str, Any]) -> dict[str, str]:
         token = key.token or key.api_key or ""
@@ -109,4 +123,4 @@ class Settings:
             or get(body, "litellm_metadata", "session_id")
             or get(body, "metadata", "session_id"),
         }
-        return {name: _label_value(str(values[name])) for name in self._labels if values[name]}
+        return {name: label_value(str(values[name])) for name in self.label_names if values[name]}
