@@ -29,7 +29,8 @@ build() {
 
 lint_scripts() {
     local script
-    for script in scripts/*.sh scripts/*/*.sh deploy/*/*.sh deploy/helm/*/files/*.sh .ci/run; do
+    for script in scripts/*.sh scripts/*/*.sh deploy/*/*.sh deploy/helm/*/files/*.sh .ci/run \
+        examples/*.sh examples/*/*.sh examples/*/story/*.sh; do
         bash -n "$script"
         [[ $UNLINTED == *" $(basename "$script" .sh) "* ]] || shellcheck --external-sources "$script"
     done

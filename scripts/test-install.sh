@@ -7,6 +7,7 @@
 #   tar, deb           unpack a package of scripts/package.sh, after verifying the checksums
 #   wheel, npm         install a client, and get a grant and a denial from the program of the .tar.gz
 #   chart              install the chart on a kube-apiserver, and run its pods as processes of that program
+#   examples           run both examples in a clone of the last commit, with that program on the PATH
 #   path               cargo install --path CHECKOUT --locked
 #   git                cargo install --git file://CHECKOUT --locked; this installs the last commit
 #   --binary PROGRAM   package this program instead of building the release one
@@ -24,7 +25,7 @@ usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "${BASH_SOURCE[0]}"; }
 steps=() package_options=() packages=""
 while (($# > 0)); do
     case $1 in
-    tar | deb | wheel | npm | chart | path | git) steps+=("$1") ;;
+    tar | deb | wheel | npm | chart | examples | path | git) steps+=("$1") ;;
     --binary)
         [[ -n ${2:-} ]] || die "$1 needs a path"
         package_options=(--binary "$(realpath -m -- "$2")")
@@ -46,7 +47,7 @@ while (($# > 0)); do
     esac
     shift
 done
-((${#steps[@]} > 0)) || steps=(tar deb wheel npm chart path git)
+((${#steps[@]} > 0)) || steps=(tar deb wheel npm chart examples path git)
 
 mapfile -t session < <(awk '
     /^<!-- first-session -->/ { marked = 1 }
@@ -143,7 +144,7 @@ get_packages() {
     local kinds file
     if [[ -z $packages ]]; then
         packages=$work/made
-        mapfile -t kinds < <(printf '%s\n' tar "${steps[@]}" | grep -vxE 'path|git' | sort -u)
+        mapfile -t kinds < <(printf '%s\n' tar "${steps[@]}" | grep -vxE 'examples|path|git' | sort -u)
         "$QUORATE_ROOT/scripts/package.sh" "${package_options[@]}" --out "$packages" "${kinds[@]}"
     fi
     (cd "$packages" && sha256sum --check --strict SHA256SUMS) || die "the packages do not match SHA256SUMS"
@@ -234,6 +235,16 @@ step_chart() {
     get_packages
     QUORATE_CHART=$(echo "$work"/packages/quorate-[0-9]*.tgz) "$QUORATE_ROOT/scripts/test-integrations.sh" \
         tar/bin/quorate -m full tests/integrations/test_packaging.py -k packaged_chart
+}
+
+step_examples() {
+    get_packages
+    git clone --quiet "$QUORATE_ROOT" clone
+    local installed=(env -u QUORATE_BIN "PATH=$work/tar/bin:$PATH")
+    "${installed[@]}" clone/examples/llm-gateway/run.sh
+    "${installed[@]}" clone/examples/gpu-pool/run.sh
+    "${installed[@]}" clone/examples/gpu-pool/run.sh --kubernetes
+    [[ -z $(git -C clone status --porcelain --ignored) ]] || die "the examples wrote into their checkout"
 }
 
 # ---- cargo install

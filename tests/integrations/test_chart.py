@@ -102,7 +102,7 @@ def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Pa
     renders = [render(tmp_path, marker, own, tokens) for marker in (None, "pod-queue")]
     plain, extended = (it["ConfigMap/quorate-kube"]["data"]["kube.toml"] for it in renders)
     assert own == f"--set=webhook.config={plain}"
-    types = {"a100": {"pool": "a"}, "h100": {"nvidia.com/gpu.product": "NVIDIA-H100"}}
+    types = {"a100": {"pool": "a"}, "h100_gpus": {"nvidia.com/gpu.product": "NVIDIA-H100"}}
     assert tomllib.loads(extended) == {"gpu_types": types}
     before, after = (it["Deployment/quorate-kube"]["spec"]["template"] for it in renders)
     assert before["metadata"]["annotations"] != after["metadata"]["annotations"]

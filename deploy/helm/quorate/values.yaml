@@ -158,7 +158,7 @@ webhook:
   queuePods: false
   # How long a queued Job or group has to become ready: 30m if empty, and no limit for 0s.
   readyTimeout: ""
-  # The node labels of each GPU type, such as {h100: {nvidia.com/gpu.product: NVIDIA-H100}}. Appended to `config`.
+  # The node labels of each GPU type, such as {h100_gpus: {nvidia.com/gpu.product: NVIDIA-H100}}. Appended to `config`.
   gpuTypes: {}
   # The TOML of --config.
   config: ""

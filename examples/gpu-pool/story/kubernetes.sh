@@ -22,17 +22,19 @@ start_webhook() {
     QUORATE_TOKEN=$(<kube.token) serve webhook quorate kube --cluster local --listen 127.0.0.1:0 --queue-jobs quorate \
         --webhook-cert webhook.crt --webhook-key webhook.key --kubeconfig webhook.kubeconfig
     wait_for "the webhook" grep 'ready at ' webhook.log
-    register webhook.yaml validate
+    register webhook.yaml validate warn
     register jobs-webhook.yaml mutate
 } >/dev/null
 
 # The webhook runs outside the cluster, so a URL replaces the manifest's Service.
-register() { # MANIFEST PATH
-    local address client
+register() { # MANIFEST PATH…
+    local address path client patch="" index=0
     address=$(sed -n 's/.*ready at \([0-9.:]*\).*/\1/p' webhook.log)
-    client="{url: 'https://$address/$2', caBundle: '$(base64 -w0 ca.crt)'}"
-    kubectl patch --local -f "$MANIFESTS/$1" --output yaml --type json \
-        --patch "- {op: replace, path: /webhooks/0/clientConfig, value: $client}" | kubectl apply -f -
+    for path in "${@:2}"; do
+        client="{url: 'https://$address/$path', caBundle: '$(base64 -w0 ca.crt)'}"
+        patch+="- {op: replace, path: /webhooks/$((index++))/clientConfig, value: $client}"$'\n'
+    done
+    kubectl patch --local -f "$MANIFESTS/$1" --output yaml --type json --patch "$patch" | kubectl apply -f -
 }
 
 # The API server learns of a webhook a moment after storing it.
