@@ -31,6 +31,7 @@ impl Service {
         {
             return Ok(());
         }
+        operation.need().check_doubt(&caller.session)?;
         let formed = Box::pin(formation.until_complete(caller.deadline)).await.map_err(Failure::from);
         if operation.only_reads() { formed } else { formed.map_err(Failure::before_command) }
     }

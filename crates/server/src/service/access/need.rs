@@ -7,7 +7,7 @@ use quorate_codec::command;
 use quorate_ledger::Rejection;
 use quorate_ledger::access::{Permission, Permissions, Rights, permission_denied};
 
-use super::Sight;
+use super::{Session, Sight};
 use crate::service::operation::ledger_commands;
 use crate::service::{Caller, Failure, Operation, Service};
 
@@ -114,6 +114,14 @@ impl Operation {
 }
 
 impl Need {
+    /// As "anonymous" a command could take effect, and then again as a retry under its principal's own id.
+    pub(in crate::service) fn check_doubt(self, session: &Session) -> Result<(), Failure> {
+        if session.is_in_doubt && matches!(self, Self::AnyGrant | Self::TopNow(_)) {
+            return Err(super::session::untried("it reaches no leader"));
+        }
+        Ok(())
+    }
+
     /// What the caller sees under it; `None` is all that it has a grant on.
     fn check(self, rights: &Rights, scope: Option<&mut String>) -> Result<Option<Sight>, Rejection> {
         let wanted = match self {
@@ -192,10 +200,7 @@ impl Service {
     ) -> Result<Option<Caller>, Failure> {
         let renewed = self.renewed(&caller.session)?.map(|session| caller.renewed(session));
         let session = &renewed.as_ref().unwrap_or(caller).session;
-        if session.is_in_doubt && matches!(need, Need::AnyGrant | Need::TopNow(_)) {
-            // As "anonymous" it could take effect, and then again as a retry under its principal's own id.
-            return Err(super::session::untried("it reaches no leader"));
-        }
+        need.check_doubt(session)?;
         let checked = match &session.link {
             Some(link) => link.authorize(need, scope).map(Some),
             None => need.check(&session.rights, scope),
