@@ -2,22 +2,23 @@
 //!
 //! The node is the one of `quorate start`, and is formed through the public API like any other.
 
-use std::collections::BTreeMap;
+mod net;
+
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io};
 
-use quorate_base::net::{Connection, Listener, Net, TcpNet};
 use quorate_client::{Client, ClientError, ClientOptions};
 use quorate_config::{Config, DevArgs, HttpSettings, Settings};
 use quorate_engine::raft::identity::IdentityError;
 use quorate_server::server::ServerError;
+use tokio::sync::watch;
 use tonic::Code;
 
+use self::net::PreboundNet;
 use crate::demo::{Demo, LaggingClock, Size};
 
 const HTTP_PORT: u16 = 7301;
@@ -43,18 +44,23 @@ pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
     let config =
         arguments.config(address).ok_or("there is no home directory for the data; give --data-dir")?;
     refuse_other_files(&config.data_dir)?;
-    let net =
-        PreboundNet(Mutex::new([(address.to_string(), clients), (web_address.to_string(), web)].into()));
+    let (startup, startup_address) = bind((address.ip(), 0).into(), "--client-listen")?;
+    let listeners = [(address.to_string(), (clients, Some(startup))), (web_address.to_string(), (web, None))];
+    let net = Arc::new(PreboundNet {
+        listeners: Mutex::new(listeners.into()),
+        is_ready: watch::Sender::new(false),
+    });
     let greeting = greeting(&config, web_address, endpoints, arguments.demo);
     let mut settings = Settings::from(config);
     settings.http = Some(HttpSettings::new(web_address.to_string()));
     let demo = arguments.demo.then(Size::of_environment).transpose()?;
-    crate::node_runtime(&settings.node)?.block_on(serve(settings, net, greeting, demo))
+    crate::node_runtime(&settings.node)?.block_on(serve(settings, net, startup_address, greeting, demo))
 }
 
 async fn serve(
     settings: Settings,
-    net: PreboundNet,
+    net: Arc<PreboundNet>,
+    startup_address: SocketAddr,
     greeting: String,
     demo: Option<Size>,
 ) -> Result<(), String> {
@@ -64,7 +70,7 @@ async fn serve(
     let clock = Arc::new(history.map(LaggingClock::at_start_of_history).unwrap_or_default());
     let signal = crate::stop_signal()?;
     let startup = async {
-        let is_closed = match form(&address).await {
+        let is_closed = match form(startup_address).await {
             Ok(()) => false,
             // Only a formed cluster can have authentication on.
             Err(ClientError::Rejected { status, .. })
@@ -74,6 +80,7 @@ async fn serve(
             }
             Err(error) => return Err(format!("form the cluster: {error}")),
         };
+        net.is_ready.send_replace(true);
         let greeting = if is_closed { format!("{CLOSED}\n{greeting}") } else { greeting };
         let demo = match demo.filter(|_| !is_closed) {
             Some(size) => Some(
@@ -97,7 +104,7 @@ async fn serve(
             failure @ Err(_) = startup => started = failure,
         }
     };
-    Box::pin(crate::serve(settings, clock.clone(), Arc::new(net), stop))
+    Box::pin(crate::serve(settings, clock.clone(), net.clone(), stop))
         .await
         .map_err(|error| explain(&error, &data_dir))?;
     started
@@ -147,9 +154,9 @@ fn has_store(data_dir: &Path) -> bool {
 }
 
 /// Forms the cluster unless an earlier run has, and returns once it accepts commands.
-async fn form(address: &str) -> Result<(), ClientError> {
+async fn form(address: SocketAddr) -> Result<(), ClientError> {
     let options = ClientOptions { timeout: STARTUP_TIMEOUT, ..ClientOptions::default() };
-    let client = Client::new(&[address.to_owned()], options)?;
+    let client = Client::new(&[address.to_string()], options)?.without_discovery();
     let is_formed = async || {
         let status = client.status(false, true).await?;
         Ok::<_, ClientError>(status.nodes.iter().any(|node| node.voter))
@@ -196,25 +203,5 @@ fn explain(error: &ServerError, data_dir: &Path) -> String {
         ),
         ServerError::Open(error) => format!("{error}; --data-dir chooses another directory"),
         other => other.to_string(),
-    }
-}
-
-/// TCP, with listeners that are bound already, by their addresses.
-struct PreboundNet(Mutex<BTreeMap<String, TcpListener>>);
-
-type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
-
-impl Net for PreboundNet {
-    fn bind<'a>(&'a self, address: &'a str) -> NetFuture<'a, Box<dyn Listener>> {
-        match self.0.lock().expect("a panic ends the process").remove(address) {
-            Some(listener) => Box::pin(async move {
-                Ok(Box::new(tokio::net::TcpListener::from_std(listener)?) as Box<dyn Listener>)
-            }),
-            None => TcpNet.bind(address),
-        }
-    }
-
-    fn connect<'a>(&'a self, address: &'a str) -> NetFuture<'a, Connection> {
-        TcpNet.connect(address)
     }
 }

@@ -1,0 +1,26 @@
+"""`quorate dev &` in a script, which does not wait for it."""
+
+from contextlib import ExitStack
+
+import pytest
+import requests
+from harness import PATIENCE, PROGRAM, ROOT, eventually, running
+from nodes import Nodes, listening
+
+
+@pytest.mark.parametrize("has_old_data", [False, True])
+def test_the_first_calls_meet_the_newest_version(tmp_path, has_old_data):
+    with ExitStack() as stack:
+        node = Nodes(tmp_path, 1, "", stack)
+        if has_old_data:
+            config = tmp_path / "node1.toml"
+            config.write_text(config.read_text().replace('"test"', '"quorate-dev"'))
+            node.start()
+            node.run("cluster", "init", "--cluster-version=13")
+            node.kill()
+        flags = [f"--data-dir={tmp_path}/node1", f"--client-listen={node.grpc[1]}", f"--http-listen={node.http[1]}"]
+        dev = stack.enter_context(running([PROGRAM, "dev", *flags], tmp_path / "dev.log"))
+        eventually(listening, node.http[1], dev, tmp_path / "dev.log")
+        (status,) = requests.get(f"{node.api}/cluster", timeout=PATIENCE).json()["nodes"]
+        assert status["cluster_version"] == status["max_cluster_version"]
+        node.run("apply", "-f", ROOT / "examples/gpu-pool/plan.yaml")
