@@ -73,7 +73,11 @@ def list_holds(prefix: str, *filters: str) -> dict[str, list[Hold]]:
 def has_quotas() -> bool:
     """The list has the quotas at and below SCOPE, and the standing those above it."""
     reads = ("quota", "list", "--limit=1"), ("usage", "view")
-    return any(ledger(*read, "--", os.environ["SCOPE"])["quotas"] for read in reads)
+    try:
+        return any(ledger(*read, "--", os.environ["SCOPE"])["quotas"] for read in reads)
+    except Outage:
+        # Cached too, or each job would wait for the timeout.
+        return False
 
 
 def get_hold(hold_id: int) -> Hold:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from allocation import Estimate, Size, Unsizable, allocated
 from cluster import OTHER_GRES, Cluster, SlurmError
 from demand import GPU_TYPES, GRES, IGNORE_GRES, RESOURCES, Gang
-from ledger import LedgerError, Outage, Rejection, has_quotas
+from ledger import LedgerError, Rejection, has_quotas
 
 log = logging.getLogger("quorate")
 logged: set[str] = set()
@@ -50,7 +50,7 @@ def warn(gang: Gang, gpu_type: str = "") -> None:
     """For jobs that have started or are about to. A short one may start and end between two passes."""
     for job in gang:
         # A warning must not stop a job. The next pass tries again.
-        with suppress(LedgerError, Outage, SlurmError, Unsizable):
+        with suppress(LedgerError, SlurmError, Unsizable):
             texts = warnings(allocated(job) if job.has_started else Estimate(job, gpu_type).size())
             for text in texts:
                 log_once(f"job {job.id}", text)
@@ -62,9 +62,9 @@ def warn(gang: Gang, gpu_type: str = "") -> None:
 def explain_missing_quotas(subject: str, error: Exception) -> str:
     """Logs and returns the remedy if the settings name a resource that has no quota. Returns "" for other errors."""
     details = error.details if isinstance(error, Rejection) else {}
-    causes = {name: "is not registered" for name in details.get("unknown_resources", {}).get("resources", [])}
+    causes = {name: "is not registered. Register it and set a quota" for name in details.get("unknown_resources", {}).get("resources", [])}
     for quota in details.get("unknown_quotas", {}).get("quotas", []):
-        causes[quota["resource"]] = f"has none at or above {quota['scope']}"
+        causes[quota["resource"]] = f"has none at or above {quota['scope']}. Set a quota"
     texts = []
     # Devices come first, since a comment is cut.
     for name, resource in sorted(RESOURCES.items(), key=lambda pair: pair[0] in ("node", "cpu", "mem")):
@@ -72,7 +72,7 @@ def explain_missing_quotas(subject: str, error: Exception) -> str:
             device = name.removeprefix(OTHER_GRES)
             remedy = "take it out of RESOURCES" if name in ("node", "cpu", "mem") else how_to_map(device)
             cause = f"{resource} {causes[resource]}"
-            texts.append(f"no quota counts {device}: {cause}. Set a quota, or in slurm.env {remedy}")
+            texts.append(f"no quota counts {device}: {cause}, or in slurm.env {remedy}")
             log_once(subject, texts[-1])
     return "; ".join(texts)
 

@@ -50,13 +50,13 @@ warn_of_requested_devices() {
 
 # On a node, after its reservation, whose outcome is in $answer.
 warn_of_gpus() { # SCOPE
-    local remedy="Set a quota, or in slurm.env put gpu=RESOURCE in GRES"
+    local remedy="a quota, or in slurm.env put gpu=RESOURCE in GRES"
     if [[ -z ${gpu_resource:-} ]]; then
         warn_if_due gpu "RESOURCES omits concurrent_gpus. In slurm.env, put gpu=RESOURCE in GRES, or gpu in IGNORE_GRES"
     elif [[ ${answer:-} == *'"unknown_quotas"'* ]]; then
-        warn_if_due gpu "$gpu_resource has none at or above $1. $remedy"
+        warn_if_due gpu "$gpu_resource has none at or above $1. Set $remedy"
     elif [[ ${answer:-} == *'"unknown_resources"'* ]]; then
-        warn_if_due gpu "$gpu_resource is not registered. $remedy"
+        warn_if_due gpu "$gpu_resource is not registered. Register it and set $remedy"
     elif [[ ${answer:-} == *'"unknown_scopes"'* ]]; then
         warn_if_due gpu "$gpu_resource was looked for at $1, which does not exist. Create that scope"
     fi

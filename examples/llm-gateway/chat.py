@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+import uuid
 
 import openai
 
@@ -15,9 +16,11 @@ def main() -> None:
     # The SDK would retry a 429, which does not fill a wallet.
     completions = openai.OpenAI(max_retries=0).chat.completions.with_raw_response
     for _ in range(options.times):
+        # A provider would cache a repeated prompt, and charge less for it.
+        content = f"[{uuid.uuid4().hex[:8]}]{prompt}"
         try:
             response = completions.create(
-                model=options.model, messages=[{"role": "user", "content": prompt}], max_tokens=100
+                model=options.model, messages=[{"role": "user", "content": content}], max_tokens=100
             )
         except openai.APIStatusError as error:
             sys.exit(f"{error.status_code}: {error.body.get('message') if isinstance(error.body, dict) else error}")

@@ -46,7 +46,7 @@ def test_the_user_and_the_log_are_warned_and_the_advice_enforces_the_limit(kube,
     for body in (gpu_pod(1000), cron_job(gpu_pod(1000))):
         becomes(lambda body=body: warning in warnings(vision, body), True)
     assert kube.log.read_text().count(warning) == 1
-    assert "on the resource requests.amd.com/gpu," in warnings(vision, pod_with("amd.com/gpu"))
+    assert "register and set a quota on the resource requests.amd.com/gpu," in warnings(vision, pod_with("amd.com/gpu"))
     claiming = pod_with("cpu", resourceClaims=[{"name": "a", "resourceClaimTemplateName": "a"}])
     assert f"--count {CLAIMS}" in warnings(vision, claiming)
 

@@ -67,10 +67,12 @@ def story(commands):
 
 
 def test_the_borrower_resumes_with_an_installed_program_and_foreign_settings(tmp_path):
-    (tmp_path / "quorate").symlink_to(PROGRAM)
+    (tmp_path / "quorate").write_text(f"#!/bin/sh\ntouch '{tmp_path}/used'\nexec '{PROGRAM}' \"$@\"\n")
+    (tmp_path / "quorate").chmod(0o755)
     installed = {"QUORATE_BIN": "", "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     with started(tmp_path, RUN, QUORATE_TOKEN_FILE="missing", QUORATE_OUTPUT="json", **installed) as script:
         read_until(script, r"(?s)sweep saved step (\d+)\n.*asr is done.*sweep resumes from step \1\n")
+    assert (tmp_path / "used").exists()
 
 
 def test_the_same_plan_queues_jobs_and_keeps_running_until_ctrl_c(tmp_path):

@@ -29,7 +29,7 @@ pub(super) struct TimeArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
     carry_overage: Option<bool>,
-    /// A further window on a budget, such as 20/day; on one label, 5/month,model=large; or on each of its values,
+    /// A further window on a budget, such as 20/day; on one label, 5/month,model=gpt-4o; or on each of its values,
     /// '2/day,session=*'. With --patch they replace only the caps of their kind; 'none' clears both kinds
     #[arg(long = "cap", value_name = "AMOUNT/WINDOW")]
     caps: Vec<String>,

@@ -70,7 +70,7 @@ impl Kube {
         let checking = Box::pin(self.uncounted_devices(namespace, kind, object));
         let checked = timeout_at(deadline.min(Instant::now() + TIMEOUT), checking).await;
         let warnings = checked.unwrap_or(Err(Error::Later("no answer in time"))).unwrap_or_else(|error| {
-            tracing::debug!(namespace, "look for uncounted devices: {error}");
+            self.warning_log.write(&format!("look for uncounted devices in {namespace}: {error}"));
             Vec::new()
         });
         warnings.iter().for_each(|warning| self.warning_log.write(warning));
@@ -105,8 +105,9 @@ impl Kube {
             if let Some(resource) = self.catalog.resource_for(device)
                 && !self.is_counted(&scope, &usage, device, is_queued).await?
             {
+                let register = if self.catalog.is_capacity(&resource) { "" } else { "register and " };
                 warnings.push(format!(
-                    "no quota of {scope} counts {device}: set a quota on the resource {resource}, or map it with \
+                    "no quota of {scope} counts {device}: {register}set a quota on the resource {resource}, or map it with \
                      resources.'{device}' = 'RESOURCE' in the --config of quorate kube"
                 ));
             }

@@ -332,7 +332,7 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// `20/day; 5/month,model=large`. A comma or a space separates caps only after a window, since amounts may have them too.
+/// `20/day; 5/month,model=gpt-4o`. A comma or a space separates caps only after a window, since amounts may have them too.
 fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<String>, Problem> {
     fn word(text: &str) -> (&str, &str) {
         const BETWEEN: [char; 4] = [',', ';', ' ', '\n'];
@@ -431,7 +431,7 @@ fn doubt(cell: &str, missing: &[&'static str]) -> Option<Doubt> {
         "model" => {
             return unread(
                 |_| true,
-                "is not read, so the limit would cover all models: write a cap like 5/month,model=large, or",
+                "is not read, so the limit would cover all models: write a cap like 5/month,model=gpt-4o, or",
             );
         }
         "reset" | "resets" | "interval" | "frequency" | "cycle" if missing.contains(&"period") => {
