@@ -49,9 +49,13 @@ webhooks:
           operator: NotIn
           values: [kube-system, quorate]
     rules:
-      - apiGroups: [apps, batch, jobset.x-k8s.io, ray.io, kubeflow.org]
+      - apiGroups: [apps, batch]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [deployments, statefulsets, daemonsets, cronjobs]
+        scope: Namespaced
+      - apiGroups: [batch, jobset.x-k8s.io, ray.io, kubeflow.org]
         apiVersions: ["*"]
         operations: [CREATE]
-        resources:
-          [deployments, statefulsets, daemonsets, jobs, cronjobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
+        resources: [jobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
         scope: Namespaced

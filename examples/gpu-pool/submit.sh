@@ -14,7 +14,7 @@ trap 'cancel 130' INT
 trap 'cancel 143' TERM
 
 while true; do
-    quorate run "$@" &
+    quorate run "$@" <&0 &
     wait $!
     code=$?
     ((code == EX_TEMPFAIL)) || exit "$code"

@@ -24,7 +24,7 @@ def pod_with(device, **spec):
 
 def cron_job(pod):
     spec = {"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": pod["spec"]}}}}
-    return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "nightly"}, "spec": spec}
+    return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"generateName": "nightly-"}, "spec": spec}
 
 
 def register(node, *resources):
@@ -45,14 +45,16 @@ def test_the_user_and_the_log_are_warned_and_the_advice_enforces_the_limit(kube,
     warning = re.search(r"Warning: (.*)", (ROOT / "docs/integrations/kubernetes-counting.md").read_text())[1]
     for body in (gpu_pod(1000), cron_job(gpu_pod(1000))):
         becomes(lambda body=body: warning in warnings(vision, body), True)
+    edited = kube.server.call("PATCH", vision.create(cron_job(gpu_pod(0))), cron_job(gpu_pod(1)))
+    assert warning in edited.headers["Warning"]
     assert kube.log.read_text().count(warning) == 1
     assert "register and set a quota on the resource requests.amd.com/gpu," in warnings(vision, pod_with("amd.com/gpu"))
     claiming = pod_with("cpu", resourceClaims=[{"name": "a", "resourceClaimTemplateName": "a"}])
     assert f"--count {CLAIMS}" in warnings(vision, claiming)
 
-    advice = re.search(r"resources\..*'RESOURCE'", warning)[0].replace("RESOURCE", "gpus")
+    advice = re.search("'.*'RESOURCE'", warning)[0].replace("RESOURCE", "gpus")
     config = tmp_path / "kube.toml"
-    config.write_text(f"{advice}\nresources.'requests.amd.com/gpu' = ''\nresources.'count/{CLAIMS}' = ''")
+    config.write_text(f"[resources]\n{advice}\n'requests.amd.com/gpu' = ''\n'count/{CLAIMS}' = ''")
     kube.kill()
     kube.log.unlink()
     kube.start("--token", token, "--config", config)

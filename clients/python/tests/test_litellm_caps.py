@@ -77,9 +77,13 @@ def test_a_shared_or_missing_user_is_logged_once(user, proxy_directory):
 
 @full
 def test_a_fixed_scope_and_a_cap_on_an_absent_label_are_logged(user, tmp_path):
-    user.limit("cost_usd", "1", label_caps=["1/day,customer=acme"])
+    selectors = "customer=acme", "model-group=large", "model_group=*", "region=eu", "session=*"
+    user.limit("cost_usd", "1", label_caps=[f"1/day,{it}" for it in selectors])
     environment = user.cluster.environment | {"QUORATE_LITELLM_SCOPE": user.scope}
     with start_proxy(tmp_path, user.models.url, environment) as user.port:
         logged(tmp_path, f"all callers share the scope {user.scope}")
         user.ask()
         eventually(lambda: logged(tmp_path, "add customer to QUORATE_LITELLM_LABELS"))
+        eventually(lambda: logged(tmp_path, "shared by all calls of this proxy: add session to"))
+        eventually(lambda: logged(tmp_path, "its label is spelled model_group"))
+        assert len(logged(tmp_path, "of this proxy")) == 3

@@ -108,7 +108,7 @@ impl Kube {
                 let register = if self.catalog.is_capacity(&resource) { "" } else { "register and " };
                 warnings.push(format!(
                     "no quota of {scope} counts {device}: {register}set a quota on the resource {resource}, or map it with \
-                     resources.'{device}' = 'RESOURCE' in the --config of quorate kube"
+                     '{device}' = 'RESOURCE' under [resources] in the --config of quorate kube"
                 ));
             }
         }

@@ -1,7 +1,8 @@
-"""Warns of the label caps that bind no call of this proxy."""
+"""Warns of the label caps whose label or value no call of this proxy has."""
 
 import time
 from contextvars import Context
+from difflib import get_close_matches
 
 from .. import QuorateError, rpc, v1
 from ._deployments import deployments, serves
@@ -12,6 +13,7 @@ from ._spool import logger
 from ._tokens import Tokens
 
 INTERVAL_SECONDS = 600
+MODEL_LABELS = ("model", "model_group")
 RESOURCES = ("cost_usd", *Tokens._fields)
 
 
@@ -40,15 +42,18 @@ class CapCheck:
             return self._warn(error.reason, f"the caps of {scope} could not be compared with the models: {error}")
         for cap in (cap for quota in standing.quotas if quota.resource in RESOURCES for cap in quota.constraints):
             if cap.selector not in self._warned and (advice := self._advice(cap.selector)):
-                self._warn(cap.selector, f"{cap.description} binds no call of this proxy: {advice}")
+                effect = "is shared by all calls" if cap.selector.endswith("=*") else "binds no call"
+                self._warn(cap.selector, f"{cap.description} {effect} of this proxy: {advice}")
 
     def _advice(self, selector: str) -> str | None:
         label, _, value = selector.partition("=")
-        if value == "*":
-            return None
         if label in LABELS and label not in self._settings.label_names:
             return f"add {label} to QUORATE_LITELLM_LABELS"
-        if label not in ("model", "model_group"):
+        if label not in (*LABELS, *MODEL_LABELS):
+            # An unrelated label may come from another client.
+            similar = get_close_matches(label.lower(), (*LABELS, *MODEL_LABELS), n=1, cutoff=0.8)
+            return f"its label is spelled {similar[0]}" if similar else None
+        if label in LABELS or value == "*":
             return None
         known = deployments()
         groups = {group for group, _ in known}
