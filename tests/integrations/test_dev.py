@@ -1,11 +1,11 @@
 """`quorate dev &` in a script, which does not wait for it."""
 
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 import requests
-from harness import PATIENCE, PROGRAM, ROOT, eventually, running
-from nodes import Nodes, listening
+from harness import PATIENCE, PROGRAM, ROOT, running
+from nodes import Nodes
 
 
 @pytest.mark.parametrize("has_old_data", [False, True])
@@ -20,7 +20,11 @@ def test_the_first_calls_meet_the_newest_version(tmp_path, has_old_data):
             node.kill()
         flags = [f"--data-dir={tmp_path}/node1", f"--client-listen={node.grpc[1]}", f"--http-listen={node.http[1]}"]
         dev = stack.enter_context(running([PROGRAM, "dev", *flags], tmp_path / "dev.log"))
-        eventually(listening, node.http[1], dev, tmp_path / "dev.log")
-        (status,) = requests.get(f"{node.api}/cluster", timeout=PATIENCE).json()["nodes"]
+        status = None
+        # Without a pause, in which the node would finish starting.
+        while not status:
+            assert dev.poll() is None
+            with suppress(requests.ConnectionError):
+                (status,) = requests.get(f"{node.api}/cluster", timeout=PATIENCE).json()["nodes"]
         assert status["cluster_version"] == status["max_cluster_version"]
         node.run("apply", "-f", ROOT / "examples/gpu-pool/plan.yaml")
