@@ -6,8 +6,9 @@ use std::path::Path;
 use clap::Args;
 use quorate::cli::Global;
 use quorate::config::DevArgs;
+use quorate::ledger::version::NEWEST;
 
-use crate::harness::{Cluster, Directory, Finished, Port, Process, Settings, eventually, run};
+use crate::harness::{Cluster, Directory, Finished, Node, Port, Process, Settings, eventually, run};
 
 const ANY_PORT: &str = "127.0.0.1:0";
 
@@ -128,6 +129,34 @@ async fn it_keeps_its_data_over_a_stop_and_a_kill_and_on_another_port() {
     let scopes = third.verb("scope list").await.stdout;
     assert!(scopes.contains("stopped") && scopes.contains("killed"), "{scopes}");
     third.stops_quietly_on("TERM").await;
+}
+
+#[tokio::test]
+async fn it_upgrades_older_data_before_it_answers() {
+    let directory = Directory::new();
+    let mut node = Node::new(directory.path(), 1);
+    node.write_config("quorate-dev", &[node.member()], &Settings::default());
+    node.start();
+    node.form_at(13).await;
+    node.kill();
+    let address = node.client_address();
+    let flags = [
+        "--data-dir",
+        node.data_dir.to_str().unwrap(),
+        "--client-listen",
+        &address,
+        "--http-listen",
+        ANY_PORT,
+    ];
+    let first_answer = async {
+        // Without a pause, in which it would finish starting.
+        while tokio::net::TcpStream::connect(&address).await.is_err() {
+            tokio::task::yield_now().await;
+        }
+        node.told().await
+    };
+    let (_dev, status) = tokio::join!(Dev::start(&[], &flags), first_answer);
+    assert_eq!(status.cluster_version, NEWEST);
 }
 
 #[tokio::test]
