@@ -5,9 +5,9 @@
 //! | macro | expanded in | content |
 //! |---|---|---|
 //! | `event_names` | `codec::event::names` | the scopes, resources and holds that an event names |
-//! | `request_texts` | `service::normalize::text` | the names and texts of a request |
+//! | `request_texts` | `service::call::normalize::text` | the names and texts of a request |
 //! | `operations` | `service::operation` | one operation per RPC, and its handler |
-//! | `response_shapes` | `service::response` | the response of each command within a batch |
+//! | `response_shapes` | `service::write::response` | the response of each command within a batch |
 //! | `grpc_routes` | `api::grpc::dispatch` | the operation of each gRPC path |
 //! | `http_handlers` | `api::http::rpc` | the HTTP handler of each RPC |
 //! | `client_methods` | `client::methods` | the plain methods of the client |

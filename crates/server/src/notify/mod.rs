@@ -22,6 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use quorate_config::channels::ChannelSettings;
 use quorate_ledger::{Name, Path, State};
 use quorate_node::Node;
+use quorate_proto::v1;
 use tokio::task::JoinSet;
 
 pub(crate) use self::health::Breaker;
@@ -122,5 +123,23 @@ impl Channels {
         };
         let problems: Vec<_> = self.names(state).into_iter().filter_map(of).take(MAX_PROBLEMS).collect();
         (!problems.is_empty()).then(|| problems.join("; "))
+    }
+
+    pub(crate) fn status(&self, state: &State, name: &Name, is_leader: bool) -> v1::ChannelStatus {
+        let channel = self.get(name.as_str());
+        let cursor = state.channels().find(|(other, _)| *other == name).map(|(_, cursor)| cursor);
+        let health = channel.filter(|_| is_leader).map(Channel::health);
+        let (breaker, last_error) =
+            health.map(|health| (health.breaker.name(), health.last_error())).unwrap_or_default();
+        v1::ChannelStatus {
+            name: name.to_string(),
+            kind: channel.map_or("", Channel::kind).to_owned(),
+            undelivered: state.backlog(name) as u64,
+            oldest_ms: state.undelivered(name).next().map_or(0, |oldest| oldest.time),
+            cursor: cursor.map_or(0, |cursor| cursor.through),
+            dropped: cursor.map_or(0, |cursor| cursor.dropped),
+            breaker: breaker.to_owned(),
+            last_error,
+        }
     }
 }

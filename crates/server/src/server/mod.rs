@@ -264,7 +264,7 @@ pub async fn run_with(
     if web.is_some() {
         tasks.spawn(service.clone().refresh_ahead());
     }
-    tasks.spawn(crate::service::automation::watch_findings(service.clone()));
+    tasks.spawn(crate::service::watch_findings(service.clone()));
     tasks.spawn(service.clone().delete_idle_scopes());
     let mut serving =
         tokio::spawn(serve_clients(&config, &protection, clients, web, service, health.clone(), finished));

@@ -5,97 +5,30 @@
 //! call under [`Operation::schedule`], and encodes the response or the [`Failure`]. Requests and responses are the
 //! messages of the protos. Nothing here knows of headers, paths or connections.
 //!
-//! | file | subject |
+//! A folder uses only those below it. `operation` is the generated dispatch to their handlers.
+//!
+//! | folder | job |
 //! |---|---|
-//! | `operation` | the operations, and the handler of each request; generated |
-//! | `caller`, `failure` | who asks; why a call fails |
-//! | `access/` | authentication, permissions, and what tenants see |
-//! | `admission`, `offload` | load shedding and the version gate; keeping slow calls off the workers |
-//! | `command`, `response` | one ledger command, decided or as a dry run; its response |
-//! | `normalize`, `lookalike` | the canonical form of what clients write; names that differ only in letter case |
-//! | `charged`, `ended` | the charge of a replayed answer; whether its hold has ended |
-//! | `identity` | request ids for commands that come without one |
-//! | `batch`, `results` | batches and streams of commands; their encoded results |
-//! | `quotas`, `query`, `usage` | reads of the state |
-//! | `bookings`, `prices`, `credits`, `rates`, `cost` | reads of bookings, prices, credits and token buckets; the cost report |
-//! | `standing/` | the room, obstacles and remedies of one scope |
-//! | `queue` | reads of waiters and their victims |
-//! | `overview`, `summary`, `allocation` | whole subtrees; a quota in brief; the check that may be stale |
-//! | `cost_projection` | the projected cost, for the cost report and the analytics |
-//! | `placement/` | one reservation, judged at many scopes |
-//! | `insight/` | forecasts, anomalies, trends, recommendations and analytics |
-//! | `envoy/` | Envoy's rate limit service |
-//! | `reconcile/` | the drift between holds and an inventory, and its repair |
-//! | `channels` | who may use which channel of alerts, and its status |
-//! | `metrics`, `trace` | Prometheus metrics; `traceparent` in the log |
-//! | `rollout`, `export` | checking a large plan; exporting one in pages |
-//! | `projections`, `events`, `proofs` | reads of projections, of the event stream, of the Merkle tree |
-//! | `archive` | signed states for audits; the expiry of archived events |
-//! | `cluster`, `upgrade` | status and membership; forming and upgrading |
-//! | `automation/` | reads of rules and alerts; the findings of alerts on forecasts and anomalies |
-//! | `size`, `abbreviate` | the size limit of responses; shorter explanations |
-//! | `time`, `unused_ids` | the time of the cluster; the request ids that an upgrade reopens |
-//! | `read`, `refresh`, `page`, `walk` | read consistency; refresh-ahead for stale reads; pagination; scopes in path order |
+//! | `advice` | standing, insight and what-if |
+//! | `hosts` | the calls of proxies, schedulers and inventories |
+//! | `admin` | the cluster itself |
+//! | `write` | commands, batches, streams and dry runs |
+//! | `read` | quotas, money, the pool and history |
+//! | `access` | authentication, permissions and redaction |
+//! | `call` | the caller, failures, pages, sizes, consistency and normalisation |
+//! | `metrics` | Prometheus metrics |
 //!
 //! Bad input is refused here with the field named, before anything is proposed.
 
-pub(crate) mod abbreviate;
 mod access;
-mod admission;
-mod allocation;
-mod archive;
-mod audit;
-pub(crate) mod automation;
-mod batch;
-mod bookings;
-mod caller;
-mod channels;
-mod charged;
-mod cluster;
-mod command;
-mod cost;
-mod cost_projection;
-mod credits;
-mod ended;
-mod envoy;
-mod events;
-mod export;
-mod failure;
-mod identity;
-mod increases;
-mod insight;
-mod lookalike;
+mod admin;
+mod advice;
+mod call;
+mod hosts;
 mod metrics;
-mod normalize;
-mod offload;
 mod operation;
-mod overview;
-mod page;
-mod placement;
-mod price_file;
-mod prices;
-mod projections;
-mod proofs;
-mod query;
-mod queue;
-mod quotas;
-mod rates;
 mod read;
-mod reconcile;
-mod refresh;
-mod response;
-mod results;
-mod rollout;
-mod size;
-mod standing;
-mod summary;
-mod time;
-mod trace;
-mod unused_ids;
-mod upgrade;
-mod usage;
-mod walk;
-mod what_if;
+mod write;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -103,21 +36,24 @@ use std::time::Duration;
 
 use quorate_base::panics::Isolated;
 use quorate_config::envoy::EnvoySettings;
+use quorate_ledger::LogTime;
 use quorate_ledger::command::EXTENDED_SINCE;
 use quorate_node::Node;
 use tokio::time::Instant;
 
-pub(crate) use self::access::{Gate, Presented, Session};
-pub(crate) use self::allocation::Lines;
-pub(crate) use self::batch::EncodedBatch;
-pub(crate) use self::caller::Caller;
-pub(crate) use self::events::Watched;
-pub(crate) use self::failure::{ErrorDetail, Failure, truncate};
+pub(crate) use self::access::{Gate, Presented, Watched};
+pub(crate) use self::advice::findings::watch_findings;
+pub(crate) use self::call::abbreviate;
+pub(crate) use self::call::caller::Caller;
+pub(crate) use self::call::failure::{ErrorDetail, Failure, truncate};
+pub(crate) use self::call::normalize::text::names as normalize_names;
+pub(crate) use self::call::session::Session;
+pub(crate) use self::call::trace::{Trace, info_if};
+pub(crate) use self::hosts::allocation::Lines;
 pub(crate) use self::metrics::Metrics;
-pub(crate) use self::normalize::text::names as normalize_names;
+pub(crate) use self::metrics::quotas::percent;
 pub(crate) use self::operation::{Command, Operation, Query};
-pub(crate) use self::summary::percent;
-pub(crate) use self::trace::{Trace, info_if};
+pub(crate) use self::write::batch::EncodedBatch;
 use crate::notify::Channels;
 
 /// The timeout of a caller that sets none.
@@ -127,13 +63,13 @@ pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct Service {
     node: Arc<Node>,
-    plans: Arc<rollout::Limits>,
+    plans: Arc<write::rollout::Limits>,
     /// One what-if at a time: each holds two copies of the state.
     what_if: Arc<tokio::sync::Mutex<()>>,
     state_exports: Arc<tokio::sync::Semaphore>,
-    last_times: Arc<identity::LastTimes>,
+    last_times: Arc<write::identity::LastTimes>,
     metrics: Arc<Metrics>,
-    refresh: Arc<refresh::Refresh>,
+    refresh: Arc<call::refresh::Refresh>,
     channels: Channels,
     envoy: Arc<EnvoySettings>,
     gate: Arc<Gate>,
@@ -145,7 +81,7 @@ impl Service {
             node,
             plans: Arc::default(),
             what_if: Arc::default(),
-            state_exports: Arc::new(tokio::sync::Semaphore::new(archive::MAX_STATE_EXPORTS)),
+            state_exports: Arc::new(tokio::sync::Semaphore::new(admin::archive::MAX_STATE_EXPORTS)),
             last_times: Arc::default(),
             metrics,
             refresh: Arc::default(),
@@ -153,6 +89,11 @@ impl Service {
             envoy: Arc::default(),
             gate,
         }
+    }
+
+    /// About what log time is now, without asking the leader.
+    pub(crate) fn now_ms(&self) -> LogTime {
+        self.node.log_time().max(self.node.clock_ms())
     }
 
     /// Carries out a request that may change something.
@@ -190,7 +131,7 @@ impl Service {
     }
 
     async fn answer<Q: Query>(&self, caller: &Caller, mut query: Q) -> Result<Q::Response, Failure> {
-        let mut as_sent = normalize::text::query(&mut query);
+        let mut as_sent = call::normalize::text::query(&mut query);
         if let Some(exact) = as_sent.take_if(|_| self.node.state().version() < EXTENDED_SINCE) {
             query = exact;
         }

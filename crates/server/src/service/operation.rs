@@ -2,8 +2,8 @@
 
 use quorate_codec::command::Message;
 
-use super::normalize::text::Texts;
-use super::{Caller, Failure, Service};
+use crate::service::call::normalize::text::Texts;
+use crate::service::{Caller, Failure, Service};
 
 /// A request for [`Service::execute`].
 pub(crate) trait Command: Send {

@@ -9,8 +9,11 @@ use quorate_ledger::access::{Identity, Permission, Rights, permission_denied, un
 use quorate_ledger::{LogTime, Malformed, Path, Rejection, ScopeId, State};
 use quorate_proto::v1;
 
-use super::{Need, Sight};
-use crate::service::{Caller, Failure, Service, page};
+use super::Need;
+use crate::service::call::page;
+use crate::service::call::session::Link;
+use crate::service::call::sight::Sight;
+use crate::service::{Caller, Failure, Service};
 
 pub(super) const PREFIX: &str = "qrl_";
 
@@ -19,16 +22,6 @@ const MAX_TTL_MS: u64 = 24 * 3_600_000;
 
 /// The signed JSON: the path and the id of the scope, the expiry, and the identity of the maker.
 type Claim = (String, u32, LogTime, String);
-
-/// A link whose signature is verified.
-#[derive(Debug)]
-pub(in crate::service) struct Link {
-    path: Path,
-    pub scope: ScopeId,
-    pub expires_at: LogTime,
-    /// A signed actor.
-    maker: String,
-}
 
 impl Link {
     /// A link ends with its scope, and with the token or the permission of its maker.

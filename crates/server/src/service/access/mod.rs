@@ -5,20 +5,19 @@
 //! | `session` | from a token or a certificate to a principal with its rights |
 //! | `limits` | calls, watches and plans per principal; slowing failed sign-ins |
 //! | `need` | the permission of each operation |
-//! | `sight`, `redact` | what a tenant is told of outcomes; of events, holds, quotas and bookings |
+//! | `redact` | what a tenant is told of events, holds, quotas and bookings |
 //! | `watch` | ending a watch with its permission |
-//! | `keys` | tokens and names for new API keys |
+//! | `channels` | who may use which channel of alerts |
 //! | `link` | signed tokens that read the standing of one scope |
 //! | `reads` | lists of keys, grants and roles; who the caller is |
 
-mod keys;
+mod channels;
 mod limits;
 mod link;
 mod need;
 mod reads;
 mod redact;
 mod session;
-mod sight;
 mod watch;
 
 use std::path::PathBuf;
@@ -31,13 +30,12 @@ use quorate_ledger::Rejection;
 use quorate_ledger::access::{ANONYMOUS, TokenHash};
 use quorate_node::Node;
 
-pub(super) use self::keys::IssuedKey;
 use self::limits::Limits;
 pub(super) use self::need::{Need, READS_HOLD};
+pub(crate) use self::session::Presented;
 use self::session::Sessions;
-pub(crate) use self::session::{Presented, Session};
-pub(super) use self::sight::Sight;
-use super::{Caller, Failure, Service};
+pub(crate) use self::watch::Watched;
+use crate::service::{Caller, Failure, Operation, Service};
 
 /// What one node knows of its callers besides the ledger.
 pub(crate) struct Gate {
@@ -73,6 +71,23 @@ impl Service {
     /// Whether callers are asked who they are.
     pub(crate) fn has_auth(&self) -> bool {
         self.node.access_generation() > 0 || self.gate.first_token.is_some()
+    }
+
+    /// A new cluster serves its ledger only once it has its version. The calls that form or inspect it do not wait.
+    pub(super) async fn until_formed(&self, operation: Operation, caller: &Caller) -> Result<(), Failure> {
+        use Operation::{GetIdentity, Initialize, ListMembers, ListProjections, MoveNode, Status};
+        let formation = self.node.formation();
+        if formation.is_complete()
+            || matches!(
+                operation,
+                Initialize | Status | ListMembers | ListProjections | MoveNode | GetIdentity
+            )
+        {
+            return Ok(());
+        }
+        operation.need().check_doubt(&caller.session)?;
+        let formed = Box::pin(formation.until_complete(caller.deadline)).await.map_err(Failure::from);
+        if operation.only_reads() { formed } else { formed.map_err(Failure::before_command) }
     }
 
     /// A tenant has one large plan checked at a time, so that it cannot take the permits of all.

@@ -7,9 +7,9 @@ use quorate_codec::command;
 use quorate_ledger::Rejection;
 use quorate_ledger::access::{Permission, Permissions, Rights, permission_denied};
 
-use super::{Session, Sight};
+use crate::service::call::sight::Sight;
 use crate::service::operation::ledger_commands;
-use crate::service::{Caller, Failure, Operation, Service};
+use crate::service::{Caller, Failure, Operation, Service, Session};
 
 /// Either lets a caller read a hold.
 pub(in crate::service) const READS_HOLD: &[Permission] = &[Permission::View, Permission::Settle];

@@ -5,7 +5,8 @@ use quorate_ledger::access::{ANONYMOUS, Permission, Permissions, Principal, cred
 use quorate_ledger::{Path, State};
 use quorate_proto::v1;
 
-use crate::service::{Caller, Failure, Service, page};
+use crate::service::call::page;
+use crate::service::{Caller, Failure, Service};
 
 fn grants(
     state: &State,
@@ -96,7 +97,8 @@ impl Service {
         let found = state.principals_after(&request.page_token).filter(wanted);
         let found = found.map(|principal| (principal, grants(&state, principal, is_shown)));
         let found = found.filter(|(_, grants)| !grants.is_empty());
-        let (grants, next_page_token) = page_of(found, size, |grants| crate::service::size::of_all(grants));
+        let (grants, next_page_token) =
+            page_of(found, size, |grants| crate::service::call::size::of_all(grants));
         Ok(v1::ListGrantsResponse { grants: grants.concat(), next_page_token, revision: state.revision() })
     }
 

@@ -8,7 +8,7 @@ use quorate_proto::v1::access_changed::Change;
 use quorate_proto::v1::batch_command::Command;
 use quorate_proto::v1::event::Body;
 
-use super::Sight;
+use crate::service::call::sight::Sight;
 
 /// Returns whether any line is left.
 fn keep_lines(lines: &mut Vec<v1::ChargeLine>, seen: &[u32]) -> bool {

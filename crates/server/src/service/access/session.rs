@@ -8,13 +8,14 @@ use std::time::Duration;
 use quorate_base::net::Origin;
 use quorate_config::auth::oidc::{Claims, Refusal};
 use quorate_config::auth::{recovery, token};
-use quorate_ledger::access::{self, ANONYMOUS, Identity, PrincipalName, Rights, TokenHash};
-use quorate_ledger::{LogTime, State};
+use quorate_ledger::State;
+use quorate_ledger::access::{self, Identity, PrincipalName, Rights, TokenHash};
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
-use super::Sight;
-use super::link::{self, Link};
+use super::link;
+use crate::service::call::session::{Proof, Session};
+use crate::service::call::sight::Sight;
 use crate::service::{Caller, Failure, Service};
 
 /// For so long a signature is not looked at again.
@@ -41,91 +42,6 @@ impl Presented<'_> {
     /// A token goes before a certificate, which may be that of a proxy.
     fn cache_key(&self) -> (bool, TokenHash) {
         (self.token.is_some(), self.token.or(self.subject()).map(token::hash).unwrap_or_default())
-    }
-}
-
-/// What a node has verified by itself, whatever the ledger says.
-#[derive(Debug, Clone)]
-enum Proof {
-    Nothing,
-    Token(TokenHash),
-    Vouched(Arc<Claims>),
-    /// Its token, which only the membership can verify.
-    Link(Arc<str>),
-}
-
-/// A caller as of one generation of keys and grants.
-#[derive(Debug)]
-pub(crate) struct Session {
-    proof: Proof,
-    /// 0 while the ledger has no authentication.
-    pub(super) generation: u64,
-    /// Empty for nobody.
-    pub(in crate::service) principal: String,
-    credential: String,
-    /// Only those that have grants; of a tenant's key, that of the tenant.
-    groups: Vec<String>,
-    pub(super) expires_ms: Option<LogTime>,
-    pub(in crate::service) rights: Arc<Rights>,
-    pub(in crate::service) sight: Sight,
-    /// It has credentials, and this replica may only lag behind the start of authentication.
-    pub(super) is_in_doubt: bool,
-    /// Its token ends when a file is deleted, which raises no generation.
-    is_recovery: bool,
-    /// The bearer of a link has no rights besides.
-    pub(in crate::service) link: Option<Link>,
-}
-
-impl Session {
-    fn nobody(proof: Proof, generation: u64, rights: Rights) -> Self {
-        let rights = Arc::new(rights);
-        let (principal, credential, groups) = Default::default();
-        let sight = Sight::of(Arc::clone(&rights));
-        Self {
-            proof,
-            generation,
-            principal,
-            credential,
-            groups,
-            expires_ms: None,
-            rights,
-            sight,
-            is_in_doubt: false,
-            is_recovery: false,
-            link: None,
-        }
-    }
-
-    /// For the routes that need no token: it may do nothing.
-    pub(crate) fn public() -> Arc<Self> {
-        Arc::new(Self::nobody(Proof::Nothing, 0, Rights::default()))
-    }
-
-    pub(in crate::service) fn identity(&self) -> Identity<'_> {
-        let groups = self.groups.iter().map(String::as_str).collect();
-        Identity { principal: &self.principal, credential: &self.credential, groups }
-    }
-
-    /// Of a JWT or a client certificate.
-    pub(super) fn claims(&self) -> Option<&Claims> {
-        match &self.proof {
-            Proof::Vouched(claims) => Some(claims),
-            Proof::Nothing | Proof::Token(_) | Proof::Link(_) => None,
-        }
-    }
-
-    /// Whose limits its calls count against; `None` on an open cluster.
-    pub(super) fn account(&self) -> Option<&str> {
-        (self.generation > 0).then_some(if self.principal.is_empty() {
-            ANONYMOUS
-        } else {
-            self.identity().tenant()
-        })
-    }
-
-    /// Whose turn it is in a fair queue.
-    pub(crate) fn queue_name<'a>(&'a self, actor: &'a str) -> &'a str {
-        if self.principal.is_empty() { actor } else { self.identity().tenant() }
     }
 }
 

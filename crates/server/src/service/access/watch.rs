@@ -1,8 +1,9 @@
 //! A watch shows what its caller sees now, and ends with its permission.
 
+use std::pin::Pin;
 use std::time::Duration;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use quorate_ledger::access::Permission;
 use quorate_ledger::{HoldId, Revision};
 use quorate_node::Read;
@@ -12,9 +13,13 @@ use quorate_proto::v1::watch_request::Start;
 use quorate_proto::v1::watch_response::Item;
 use tokio::time::{Instant, timeout};
 
+use super::Need;
 use super::limits::Slot;
-use super::{Need, Sight};
-use crate::service::{Caller, DEFAULT_TIMEOUT, Failure, Service, Watched};
+use crate::service::call::sight::Sight;
+use crate::service::{Caller, DEFAULT_TIMEOUT, Failure, Service};
+
+/// What a watch says.
+pub(crate) type Watched = Pin<Box<dyn Stream<Item = Result<v1::WatchResponse, Failure>> + Send>>;
 
 /// How often a silent watch looks at its permission.
 const POLL: Duration = Duration::from_millis(200);

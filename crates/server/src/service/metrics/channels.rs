@@ -27,7 +27,7 @@ pub(super) fn collect(registry: &Registry, service: &Service) {
     let now_ms = service.now_ms();
     let state = service.node.state();
     for name in service.channels.names(&state) {
-        let (label, status) = ([name.as_str()], service.channel_status(&state, &name, false));
+        let (label, status) = ([name.as_str()], service.channels.status(&state, &name, false));
         let age_ms = if status.undelivered == 0 { 0 } else { now_ms.saturating_sub(status.oldest_ms) };
         backlog.with_label_values(&label).set(status.undelivered as f64);
         age.with_label_values(&label).set(age_ms as f64 / 1_000.0);

@@ -12,7 +12,7 @@ mod channels;
 mod fsync;
 mod node;
 mod queue;
-mod quotas;
+pub(super) mod quotas;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -31,7 +31,7 @@ use quorate_proto::v1;
 
 use self::queue::QueueCounters;
 use self::quotas::Violations;
-use super::{Operation, Service, envoy};
+use crate::service::{Operation, Service};
 
 /// Upper bounds, in seconds.
 const BUCKETS: [f64; 15] =
@@ -55,6 +55,18 @@ enum Verdict {
 const VERDICTS: [&str; 7] =
     ["applied", "denied", "rejected", "replayed", "overloaded", "not_tried", "unknown"];
 
+/// The answer to a call of Envoy.
+#[derive(Clone, Copy)]
+pub(super) enum EnvoyAnswer {
+    Admitted,
+    ShadowDenied,
+    Denied,
+    Rejected,
+    Undecided,
+}
+
+const ENVOY_ANSWERS: [&str; 5] = ["admitted", "shadow_denied", "denied", "rejected", "undecided"];
+
 /// What one node counts, from its start on.
 pub(crate) struct Metrics {
     settings: MetricsSettings,
@@ -69,7 +81,7 @@ pub(crate) struct Metrics {
     local_reads: IntCounter,
     leader_reads: IntCounter,
     http_responses: IntCounterVec,
-    envoy_answers: [IntCounter; envoy::ANSWERS.len()],
+    envoy_answers: [IntCounter; ENVOY_ANSWERS.len()],
     failed_sign_ins: [IntCounter; 2],
     drift: [IntCounter; 3],
     violations: Violations,
@@ -150,7 +162,7 @@ impl Metrics {
                 &["code"],
             ),
             failed_sign_ins: ["missing", "invalid"].map(|token| failed.with_label_values(&[token])),
-            envoy_answers: envoy::ANSWERS.map(|answer| answers.with_label_values(&[answer])),
+            envoy_answers: ENVOY_ANSWERS.map(|answer| answers.with_label_values(&[answer])),
             drift: ["leaked", "missing", "differing"].map(|kind| drift.with_label_values(&[kind])),
             violations: Violations::default(),
             queue: QueueCounters::new(&registry),
@@ -174,7 +186,7 @@ impl Metrics {
         self.http_responses.with_label_values(&[code]).inc();
     }
 
-    pub(super) fn note_envoy(&self, answer: envoy::Answer) {
+    pub(super) fn note_envoy(&self, answer: EnvoyAnswer) {
         self.envoy_answers[answer as usize].inc();
     }
 

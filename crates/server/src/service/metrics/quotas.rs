@@ -7,15 +7,31 @@ use prometheus::{IntCounter, Registry};
 use quorate_config::MetricsSettings;
 use quorate_ledger::outcome::Blocking;
 use quorate_ledger::query::Share;
+use quorate_ledger::tree::Standing;
 use quorate_ledger::{Amount, LogTime, Name, Path, State};
+use rust_decimal::Decimal;
 
 use super::{counters, gauge, gauges, register};
-use crate::service::summary::utilization;
 
 const LABELS: [&str; 3] = ["entity_id", "resource_type", "level"];
 
 /// So many scopes are looked at for each quota that may be exported: most scopes may have none.
 const SCOPES_PER_QUOTA: usize = 20;
+
+/// Cut to two decimals, so that only a full quota shows 100.
+pub(crate) fn percent(taken: Decimal, limit: Decimal) -> Option<f64> {
+    if limit.is_zero() {
+        return (!taken.is_zero()).then_some(100.0);
+    }
+    let hundredths = taken.checked_div(limit)?.checked_mul(Decimal::from(10_000))?.trunc();
+    Some(hundredths.mantissa() as f64 / 100.0)
+}
+
+/// Since the last top-up, as alerts see it.
+pub(in crate::service) fn utilization(standing: &Standing) -> Option<f64> {
+    let (taken, limit) = standing.since_top_up();
+    percent(taken.number(), limit?.number())
+}
 
 struct Sample {
     scope: Path,
@@ -221,5 +237,17 @@ impl Violations {
         let kept = samples.iter().map(keep).collect();
         counts.omitted += others.values().sum::<u64>();
         (kept, counts.omitted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_full_quota_is_at_100_percent() {
+        let of = |taken: i64, limit: i64| percent(taken.into(), limit.into());
+        assert_eq!([of(16, 20), of(1, 3), of(999_999, 1_000_000)], [Some(80.0), Some(33.33), Some(99.99)]);
+        assert_eq!([of(0, 0), of(1, 0), of(30, 20)], [None, Some(100.0), Some(150.0)]);
     }
 }

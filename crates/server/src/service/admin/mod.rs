@@ -1,0 +1,7 @@
+//! The cluster itself: its members, its version and its archive.
+
+pub(super) mod archive;
+mod audit;
+mod cluster;
+mod unused_ids;
+mod upgrade;

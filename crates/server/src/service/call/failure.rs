@@ -1,0 +1,340 @@
+//! Why a call fails, and the code, reason and message that every transport reports for it.
+//!
+//! Codes are those of `google.rpc.Code`, which results within a batch carry too.
+
+use quorate_base::panics::Panicked;
+use quorate_codec::rejection;
+use quorate_describe as describe;
+use quorate_ledger::hold::{HOLD_NAME_TAKEN, UNKNOWN_HOLD_NAME};
+use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CHARGE, UNKNOWN_CREDIT};
+use quorate_ledger::pool::UNKNOWN_BOOKING;
+use quorate_ledger::retry::{KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
+use quorate_ledger::state::UNKNOWN_INCREASE;
+use quorate_ledger::{Malformed, Rejection, Revision, access, automation};
+use quorate_node as node;
+use quorate_node::ErrorKind;
+use quorate_node::watch::NoEvents;
+use quorate_proto::v1;
+use tonic::Code;
+
+const MALFORMED: &str = "MALFORMED";
+pub(in crate::service) const UNKNOWN_STATEMENT: &str = "UNKNOWN_STATEMENT";
+
+#[derive(Debug)]
+pub(crate) enum Failure {
+    /// Bad input, found before the log.
+    Malformed(Malformed),
+    /// The ledger decided against it, or does not have what a query names.
+    Rejected {
+        rejection: Box<Rejection>,
+        /// Of a denial, when they were asked for: per blocking quota.
+        holders: Vec<Explanation>,
+        revision: Revision,
+        replayed: bool,
+    },
+    /// Not done, or not known to be.
+    Failed(node::Error),
+    /// The events that a reader wants are not there.
+    NoEvents(NoEvents),
+    /// A reader has seen events that a restore or a recovery has lost, or may have.
+    PositionLost { resume_from: Revision, problem: String },
+    /// A batch, or a command of a stream, is not valid protobuf.
+    Undecodable(prost::DecodeError),
+    /// A stream of commands ends because one of them has no outcome.
+    Interrupted,
+}
+
+/// What the state adds to one quota of a denial; no event has it.
+#[derive(Debug, Default)]
+pub(crate) struct Explanation {
+    pub holders: Vec<v1::Holder>,
+    pub period_ends_at_ms: u64,
+    /// Of a cap.
+    pub window: String,
+    pub selector: String,
+    /// When bookings are in the way, and which.
+    pub booked: (u64, Vec<u64>),
+}
+
+impl From<Malformed> for Failure {
+    fn from(error: Malformed) -> Self {
+        Self::Malformed(error)
+    }
+}
+
+impl From<node::Error> for Failure {
+    fn from(error: node::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<Panicked> for Failure {
+    fn from(panicked: Panicked) -> Self {
+        Self::Failed(node::Error::panicked(panicked))
+    }
+}
+
+impl From<NoEvents> for Failure {
+    fn from(error: NoEvents) -> Self {
+        match error {
+            NoEvents::Failed(error) => Self::Failed(error),
+            error => Self::NoEvents(error),
+        }
+    }
+}
+
+pub(crate) struct ErrorDetail<'a> {
+    pub code: Code,
+    /// For programs; "" when the outcome of a command is unknown.
+    pub reason: &'a str,
+    /// For people.
+    pub message: String,
+}
+
+impl Failure {
+    pub(in crate::service) fn rejected(
+        rejection: Box<Rejection>,
+        revision: Revision,
+        replayed: bool,
+    ) -> Self {
+        Self::Rejected { rejection, holders: Vec::new(), revision, replayed }
+    }
+
+    /// A query names something that is not there at a revision.
+    pub(in crate::service) fn not_found(rejection: Rejection, revision: Revision) -> Self {
+        Self::rejected(Box::new(rejection), revision, false)
+    }
+
+    /// Of bad input: names the field as the request of an adapter has it.
+    pub(crate) fn renamed(mut self, rename: impl Fn(&str) -> Option<&str>) -> Self {
+        let malformed = match &mut self {
+            Self::Malformed(malformed) => Some(malformed),
+            Self::Rejected { rejection, .. } => match &mut **rejection {
+                Rejection::Malformed(malformed) => Some(malformed),
+                _ => None,
+            },
+            _ => None,
+        };
+        if let Some(malformed) = malformed
+            && let Some(field) = rename(&malformed.field)
+        {
+            malformed.field = field.to_owned();
+        }
+        self
+    }
+
+    /// Of a read that a command waits for: the command's outcome is not in doubt.
+    pub(crate) fn before_command(self) -> Self {
+        match self {
+            Self::Failed(error) if error.kind == ErrorKind::Unavailable => {
+                node::Error::new(ErrorKind::Untried, format!("it was not tried: {error}")).into()
+            }
+            other => other,
+        }
+    }
+
+    /// The whole message of a rejection; `None` when there is none.
+    pub(crate) fn rejection(&self) -> Option<v1::Rejection> {
+        let (rejection, holders) = match self {
+            Self::Malformed(error) => (&Rejection::Malformed(error.clone()), &[][..]),
+            Self::Rejected { rejection, holders, .. } => (&**rejection, &holders[..]),
+            Self::Failed(_)
+            | Self::NoEvents(_)
+            | Self::PositionLost { .. }
+            | Self::Undecodable(_)
+            | Self::Interrupted => return None,
+        };
+        let mut message = rejection::encode(rejection);
+        if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
+            for (blocking, holders) in denied.blocking.iter_mut().zip(holders) {
+                blocking.largest_holders.clone_from(&holders.holders);
+                blocking.window.clone_from(&holders.window);
+                blocking.selector.clone_from(&holders.selector);
+                blocking.period_ends_at_ms = holders.period_ends_at_ms;
+                (blocking.booked_at_ms, blocking.booking_ids) = holders.booked.clone();
+            }
+        }
+        reword_times(&mut message);
+        Some(message)
+    }
+
+    /// With a message of at most so many characters.
+    pub(crate) fn detail(&self, characters: usize) -> ErrorDetail<'_> {
+        let (code, reason, message) = match self {
+            Self::Malformed(error) => {
+                let rejection = rejection::encode(&Rejection::Malformed(error.clone()));
+                (Code::InvalidArgument, MALFORMED, describe::sentence(&rejection))
+            }
+            Self::Rejected { rejection, holders, replayed, .. } => {
+                let mut message = rejection::encode(rejection);
+                if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
+                    for (blocking, explanation) in denied.blocking.iter_mut().zip(holders) {
+                        blocking.window.clone_from(&explanation.window);
+                        blocking.selector.clone_from(&explanation.selector);
+                    }
+                }
+                // Text is longer than the message that it describes, so the rest would be cut anyway.
+                rejection::shorten(&mut message, characters);
+                let replay = replayed.then(|| describe::replayed_denial(&message)).flatten();
+                let text = replay.map_or_else(|| describe::sentence(&message), |lines| lines.join("; "));
+                (code(rejection), reason(rejection), text)
+            }
+            Self::Failed(error) | Self::NoEvents(NoEvents::Failed(error)) => {
+                (error.kind.code(), failure_reason(error), error.problem.clone())
+            }
+            Self::NoEvents(error @ NoEvents::Compacted { .. }) => {
+                (Code::OutOfRange, "EVENTS_COMPACTED", error.to_string())
+            }
+            Self::NoEvents(error @ NoEvents::NotReached { .. }) => {
+                (Code::OutOfRange, "REVISION_NOT_REACHED", error.to_string())
+            }
+            Self::PositionLost { problem, .. } => (Code::OutOfRange, "POSITION_LOST", problem.clone()),
+            Self::Undecodable(error) => (Code::Internal, "", error.to_string()),
+            Self::Interrupted => {
+                let problem = "a command has no outcome, and those after it were not tried; send them again in \
+                               another stream, under the same request ids";
+                (Code::Unavailable, "", problem.to_owned())
+            }
+        };
+        ErrorDetail { code, reason, message: truncate(&describe::escape::lines(&message), characters) }
+    }
+}
+
+/// Events keep the milliseconds, since they must verify.
+fn reword_times(rejection: &mut v1::Rejection) {
+    match &mut rejection.reason {
+        Some(v1::rejection::Reason::Malformed(it)) => {
+            it.problem = describe::with_readable_times(&it.field, &it.problem);
+        }
+        Some(v1::rejection::Reason::PartFailed(part)) => {
+            part.rejection.iter_mut().for_each(|it| reword_times(it));
+        }
+        _ => {}
+    }
+}
+
+/// At most so many characters, and an ellipsis if there were more.
+pub(crate) fn truncate(text: &str, characters: usize) -> String {
+    match text.char_indices().nth(characters) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+fn failure_reason(error: &node::Error) -> &'static str {
+    match error.kind {
+        ErrorKind::Unavailable => "",
+        ErrorKind::Overloaded => "OVERLOADED",
+        ErrorKind::Untried => "NOT_TRIED",
+        ErrorKind::Refused => "REFUSED",
+        ErrorKind::Invalid => "INVALID",
+        ErrorKind::Compacted { .. } => "HISTORY_COMPACTED",
+        ErrorKind::NotYet => "NOT_YET",
+        ErrorKind::NoRoom { .. } => "DISK_NEARLY_FULL",
+        ErrorKind::Fault if error.is_panic() => "PANICKED",
+        ErrorKind::Fault => "FAULT",
+    }
+}
+
+fn code(rejection: &Rejection) -> Code {
+    match rejection {
+        Rejection::Malformed(_) => Code::InvalidArgument,
+        Rejection::PreconditionFailed { reason, .. } if &**reason == access::UNAUTHENTICATED => {
+            Code::Unauthenticated
+        }
+        Rejection::PreconditionFailed { reason, .. } if &**reason == access::PERMISSION_DENIED => {
+            Code::PermissionDenied
+        }
+        Rejection::PreconditionFailed { reason, .. }
+            if matches!(&**reason, access::API_KEY_EXISTS | CREDIT_EXISTS | HOLD_NAME_TAKEN) =>
+        {
+            Code::AlreadyExists
+        }
+        Rejection::PreconditionFailed { reason, .. }
+            if matches!(
+                &**reason,
+                UNKNOWN_HOLD_KEY
+                    | UNKNOWN_HOLD_NAME
+                    | UNKNOWN_BOOKING
+                    | UNKNOWN_INCREASE
+                    | UNKNOWN_CREDIT
+                    | UNKNOWN_CHARGE
+                    | UNKNOWN_STATEMENT
+                    | access::UNKNOWN_API_KEY
+                    | access::UNKNOWN_ROLE
+                    | access::UNKNOWN_GRANT
+                    | automation::UNKNOWN_RULE
+                    | automation::UNKNOWN_ALERT
+            ) =>
+        {
+            Code::NotFound
+        }
+        Rejection::PreconditionFailed { reason, .. } if &**reason == KEY_TABLE_FULL => {
+            Code::ResourceExhausted
+        }
+        Rejection::UnknownScopes(_)
+        | Rejection::UnknownResources(_)
+        | Rejection::UnknownQuotas(_)
+        | Rejection::UnknownHold(_)
+        | Rejection::UnknownTemplate(_)
+        | Rejection::UnknownSchedule { .. } => Code::NotFound,
+        Rejection::ScopeExists(_) | Rejection::ResourceExists(_) => Code::AlreadyExists,
+        Rejection::HoldClosed { .. }
+        | Rejection::HoldTooSmall { .. }
+        | Rejection::HasChildren { .. }
+        | Rejection::InUse(_)
+        | Rejection::OnLoan(_)
+        | Rejection::Locked(_)
+        | Rejection::SchemaConflict { .. }
+        | Rejection::ScheduleConflict { .. }
+        | Rejection::TransferNotAllowed(_)
+        | Rejection::TtlTooLong { .. }
+        | Rejection::LimitConflict { .. }
+        | Rejection::BelowUse(_)
+        | Rejection::PreconditionFailed { .. }
+        | Rejection::RequestIdReused { .. }
+        | Rejection::RequestIdExpired { .. } => Code::FailedPrecondition,
+        Rejection::VersionMismatch(_)
+        | Rejection::TemplateVersionMismatch { .. }
+        | Rejection::SequenceMismatch(_) => Code::Aborted,
+        Rejection::Denied(_) | Rejection::Unbookable { .. } => Code::ResourceExhausted,
+        Rejection::Uncountable(_) => Code::OutOfRange,
+        Rejection::PartFailed { rejection, .. } => code(rejection),
+    }
+}
+
+pub(in crate::service) fn reason(rejection: &Rejection) -> &str {
+    match rejection {
+        Rejection::Malformed(_) => MALFORMED,
+        Rejection::UnknownScopes(_) => "UNKNOWN_SCOPE",
+        Rejection::UnknownResources(_) => "UNKNOWN_RESOURCE",
+        Rejection::UnknownQuotas(_) => "UNKNOWN_QUOTA",
+        Rejection::UnknownHold(_) => "UNKNOWN_HOLD",
+        Rejection::UnknownTemplate(_) => "UNKNOWN_TEMPLATE",
+        Rejection::UnknownSchedule { .. } => "UNKNOWN_SCHEDULE",
+        Rejection::ScopeExists(_) => "SCOPE_EXISTS",
+        Rejection::ResourceExists(_) => "RESOURCE_EXISTS",
+        Rejection::HoldClosed { .. } => "HOLD_CLOSED",
+        Rejection::HoldTooSmall { .. } => "HOLD_TOO_SMALL",
+        Rejection::HasChildren { .. } => "HAS_CHILDREN",
+        Rejection::InUse(_) => "IN_USE",
+        Rejection::OnLoan(_) => "ON_LOAN",
+        Rejection::Locked(_) => "LOCKED",
+        Rejection::VersionMismatch(_) => "VERSION_MISMATCH",
+        Rejection::TemplateVersionMismatch { .. } => "TEMPLATE_VERSION_MISMATCH",
+        Rejection::SequenceMismatch(_) => "SEQUENCE_MISMATCH",
+        Rejection::SchemaConflict { .. } => "SCHEMA_CONFLICT",
+        Rejection::ScheduleConflict { .. } => "SCHEDULE_CONFLICT",
+        Rejection::TransferNotAllowed(_) => "TRANSFER_NOT_ALLOWED",
+        Rejection::TtlTooLong { .. } => "TTL_TOO_LONG",
+        Rejection::LimitConflict { .. } => "LIMIT_CONFLICT",
+        Rejection::BelowUse(_) => "BELOW_USE",
+        Rejection::Denied(_) => "DENIED",
+        Rejection::Unbookable { .. } => "UNBOOKABLE",
+        Rejection::Uncountable(_) => "UNCOUNTABLE",
+        Rejection::RequestIdReused { .. } => "REQUEST_ID_REUSED",
+        Rejection::RequestIdExpired { .. } => "REQUEST_ID_EXPIRED",
+        Rejection::PreconditionFailed { reason, .. } => reason,
+        Rejection::PartFailed { rejection, .. } => reason(rejection),
+    }
+}

@@ -1,0 +1,6 @@
+//! The calls of proxies, schedulers and inventories.
+
+pub(super) mod allocation;
+mod envoy;
+mod placement;
+mod reconcile;
