@@ -2,6 +2,7 @@
 
 mod batches;
 mod cost;
+mod doors;
 mod export;
 mod faults;
 #[path = "../../../../tests/cluster/free_port.rs"]

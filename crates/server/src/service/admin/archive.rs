@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _, stream};
 use quorate_base::panics::Isolated;
-use quorate_codec::batch::Prepared;
 use quorate_ledger::command::{AuditedOperation, OperationKind};
 use quorate_ledger::{Command, RequestId};
 use quorate_proto::v1;
 
+use crate::service::write::prepare::{Door, identified};
 use crate::service::{Caller, Failure, Operation, Service};
 
 /// Each holds an encoded copy of the state until its client has read it.
@@ -49,14 +49,8 @@ impl Service {
         let mut operation = AuditedOperation::new(OperationKind::ExpireArchive, self.node.id());
         operation.backup_revision = request.through_revision;
         let command = Command::RecordOperation(Box::new(operation));
-        let request = Prepared::new(
-            RequestId::default(),
-            Arc::clone(&caller.actor),
-            Arc::clone(&caller.reason),
-            command,
-        );
-        let outcome = self.propose_for(caller, request).await?;
-        outcome.verdict.map_err(|rejection| Failure::rejected(rejection, outcome.revision, false))?;
-        Ok(v1::ExpireArchiveResponse { revision: outcome.revision })
+        let request = identified(caller, RequestId::default(), command);
+        let done = self.decide(caller, Door::Single, vec![request]).await.take()?;
+        Ok(v1::ExpireArchiveResponse { revision: done.revision })
     }
 }

@@ -34,7 +34,7 @@ impl Service {
         }
         let request = Prepared::new(RequestId::default(), Arc::clone(&actor), reason, command);
         let problem =
-            match Box::pin(self.propose(request, now + timeout)).await.map(|outcome| outcome.verdict) {
+            match Box::pin(self.decide_own(request, now + timeout)).await.map(|outcome| outcome.verdict) {
                 Ok(Ok(_)) => return,
                 Ok(Err(rejection)) => format!("{rejection:?}"),
                 Err(error) => error.to_string(),

@@ -3,12 +3,12 @@
 use quorate_codec::access::encode_hash;
 use quorate_ledger::command::UpgradeCluster;
 use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
-use quorate_ledger::{Command, Malformed, RequestId, Revision};
+use quorate_ledger::{Command, Malformed, Outcome, RequestId, Revision};
 use quorate_node::{Error, ErrorKind, Times};
 use quorate_proto::v1;
 use tokio::time::Instant;
 
-use crate::service::write::command::{identified, result};
+use crate::service::write::prepare::identified;
 use crate::service::{Caller, Command as _, DEFAULT_TIMEOUT, Failure, Service};
 
 /// How often an upgrade is proposed while the floor of request ids moves under it. After the first, it seldom moves.
@@ -138,7 +138,8 @@ impl Service {
         // cluster at its version, with a command in the log that the older release cannot read.
         let id = RequestId::made_at(times.log, u128::from(round) << 32 | u128::from(command.version()));
         let request = identified(caller, id, Command::UpgradeCluster(command));
-        Ok(result(self.node.decide(request, caller.deadline).await?)?.revision)
+        let Outcome { revision, replayed, verdict } = self.node.decide(request, caller.deadline).await?;
+        verdict.map(|_| revision).map_err(|rejection| Failure::rejected(rejection, revision, replayed))
     }
 }
 

@@ -73,7 +73,7 @@ impl Sight {
         }
     }
 
-    pub(in crate::service) fn grant(&self, grant: &mut Grant) {
+    fn grant(&self, grant: &mut Grant) {
         if !grant.is_plain() {
             let mut details: Details = grant.details().clone();
             details.warnings.iter_mut().for_each(|warning| self.blocking(warning));

@@ -18,7 +18,7 @@ use crate::service::call::normalize::amounts::Units;
 use crate::service::call::sight::Sight;
 use crate::service::read::explain::Asking;
 use crate::service::read::quota::rates::quotas_on;
-use crate::service::write::command::CommandResult;
+use crate::service::write::finish::CommandResult;
 use crate::service::{Caller, Failure, Service};
 
 /// The lines of a request that may give its only line as three fields of its own.

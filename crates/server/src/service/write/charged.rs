@@ -80,7 +80,6 @@ impl Service {
         });
         for (revision, grant) in grants {
             restore(grant, revision, &charges);
-            caller.sight.grant(grant);
         }
     }
 }

@@ -7,7 +7,7 @@ use quorate_ledger::{Grant, Granted, HoldId};
 use quorate_node::Read;
 use tokio::time::Instant;
 
-use super::command::CommandResult;
+use super::finish::CommandResult;
 use crate::service::{Caller, Service};
 
 /// The longest wait for this replica to catch up.

@@ -21,12 +21,12 @@ pub(in crate::service) type LastTimes = Mutex<Option<(Times, Instant)>>;
 
 /// The request id of a client. Without one it is the default, which is no UUIDv7 and stands in until
 /// [`Service::identify`].
-pub(in crate::service) fn request_id(text: &str) -> Result<RequestId, Malformed> {
+pub(super) fn request_id(text: &str) -> Result<RequestId, Malformed> {
     if text.is_empty() { Ok(RequestId::default()) } else { command::request_id(text) }
 }
 
 #[inline]
-pub(super) fn lacks_id(prepared: &Prepared) -> bool {
+fn lacks_id(prepared: &Prepared) -> bool {
     prepared.request.id == RequestId::default()
 }
 
@@ -42,7 +42,10 @@ impl Service {
         requests: &mut [Prepared],
         deadline: Instant,
     ) -> Result<(), Error> {
-        let times = self.recent_times(deadline).await?;
+        if !requests.iter().any(lacks_id) {
+            return Ok(());
+        }
+        let times = Box::pin(self.recent_times(deadline)).await?;
         let principal = requests.first().map_or("", |first| Identity::of(&first.request.actor).1.tenant());
         let time_ms = times.for_request_id(&self.node.state(), principal);
         // Consecutive ids share their records on the disk. The cleared bits leave room for counting.

@@ -5,12 +5,13 @@ use quorate_config::auth::token;
 use quorate_ledger::access::{Permission, Permissions, Rights};
 use quorate_proto::v1;
 
-use super::command::CommandResult;
+use super::finish::CommandResult;
+use super::prepare::Door;
 use crate::service::Caller;
 
 /// What the response says of the key.
 #[derive(Debug, Default)]
-pub(in crate::service) struct IssuedKey {
+pub(super) struct IssuedKey {
     name: String,
     /// Empty if the caller has made it.
     token: String,
@@ -19,7 +20,7 @@ pub(in crate::service) struct IssuedKey {
 impl IssuedKey {
     /// Gives a request the hash of a new token unless it has one; `None` for any other request.
     #[inline]
-    pub(in crate::service) fn complete(caller: &Caller, message: &mut Message) -> Option<Box<Self>> {
+    pub(super) fn complete(caller: &Caller, door: Door, message: &mut Message) -> Option<Box<Self>> {
         let (name, token_hash) = match message {
             Message::InitAuth(init) => {
                 (if init.name.is_empty() { "admin" } else { &init.name }, &mut init.token_hash)
@@ -31,7 +32,9 @@ impl IssuedKey {
             }
             _ => return None,
         };
-        let token = if token_hash.is_empty() { token::generate() } else { String::new() };
+        // Clients repeat batches and show their results in brief, which would lose the only copy of a token.
+        let token =
+            if token_hash.is_empty() && door == Door::Single { token::generate() } else { String::new() };
         if !token.is_empty() {
             *token_hash = token::hash_text(&token);
         }

@@ -1,14 +1,19 @@
-//! Commands, batches, streams and dry runs.
+//! The one path of a command: `prepare`, then `propose` or `preview`, then `finish`. Its doors, `command` and `batch`,
+//! only unpack requests and pack responses.
 
 mod admission;
 pub(super) mod batch;
 mod charged;
-pub(super) mod command;
+mod command;
 mod ended;
+pub(super) mod finish;
 pub(super) mod identity;
 mod keys;
 mod lookalike;
+pub(super) mod prepare;
+mod preview;
 mod price_file;
+mod propose;
 mod response;
 mod results;
 pub(super) mod rollout;

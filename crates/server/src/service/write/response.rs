@@ -7,7 +7,7 @@ use quorate_ledger::{Command, Granted};
 use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
 
-use super::command::CommandResult;
+use super::finish::CommandResult;
 use crate::service::call::size;
 use crate::service::read::pool::queue;
 use crate::service::{ErrorDetail, Failure};
@@ -417,17 +417,12 @@ impl From<CommandResult> for v1::ApplyPlanResponse {
 }
 
 /// Makes the answer to a command of a batch out of what was done.
-pub(in crate::service) type Shape = fn(CommandResult) -> Answer;
+pub(super) type Shape = fn(CommandResult) -> Answer;
 
 quorate_proto::response_shapes!();
 
 /// The result of a command of a batch that was carried out; its warnings take about `bytes`.
-pub(in crate::service) fn done(
-    tag: u64,
-    shape: Shape,
-    mut done: CommandResult,
-    bytes: usize,
-) -> v1::BatchResult {
+pub(super) fn done(tag: u64, shape: Shape, mut done: CommandResult, bytes: usize) -> v1::BatchResult {
     let CommandResult { revision, replayed, .. } = done;
     done.warning_bytes = bytes;
     v1::BatchResult { tag, revision, replayed, result: Some(shape(done)), ..Default::default() }
@@ -457,7 +452,7 @@ pub(super) fn not_done(tag: u64, failure: &Failure, bytes: usize) -> v1::BatchRe
 
 /// Whether nothing was decided about a command for now: nobody knows what became of it, or it was not tried. What
 /// can never be decided, and for what there is no room, is refused.
-pub(in crate::service) fn is_open(result: &v1::BatchResult) -> bool {
+pub(super) fn is_open(result: &v1::BatchResult) -> bool {
     let known = [tonic::Code::Ok.into(), tonic::Code::InvalidArgument.into()];
     result.code == i32::from(tonic::Code::Unavailable)
         || result.reason.is_empty() && !known.contains(&result.code)

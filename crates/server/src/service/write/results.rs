@@ -9,7 +9,7 @@ use quorate_codec::fields::Writer;
 use quorate_ledger::Granted;
 use quorate_proto::v1;
 
-use super::command::CommandResult;
+use super::finish::CommandResult;
 use super::response;
 use super::response::Shape;
 use crate::service::call::size;
@@ -22,7 +22,7 @@ const RESERVE: u32 = 16;
 const USUAL: usize = 32;
 
 /// Results in the order of their commands.
-pub(in crate::service) struct Results {
+pub(super) struct Results {
     /// A `BatchResponse`.
     bytes: Vec<u8>,
     has_open: bool,
@@ -31,11 +31,11 @@ pub(in crate::service) struct Results {
 }
 
 impl Results {
-    pub(in crate::service) fn with_capacity(results: usize, hold_offset: u64) -> Self {
+    pub(super) fn with_capacity(results: usize, hold_offset: u64) -> Self {
         Self { bytes: Vec::with_capacity(results * USUAL), has_open: false, hold_offset }
     }
 
-    pub(in crate::service) fn add(&mut self, result: &v1::BatchResult) {
+    pub(super) fn add(&mut self, result: &v1::BatchResult) {
         self.has_open |= response::is_open(result);
         Writer(&mut self.bytes).of(RESULTS, result);
     }
@@ -78,7 +78,7 @@ impl Results {
     }
 
     /// Each as a `BatchResult`.
-    pub(in crate::service) fn each(self) -> impl Iterator<Item = Bytes> {
+    pub(super) fn each(self) -> impl Iterator<Item = Bytes> {
         let mut rest = Bytes::from(self.bytes);
         std::iter::from_fn(move || {
             let _field = rest.try_get_u8().ok()?;

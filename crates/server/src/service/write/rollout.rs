@@ -215,7 +215,7 @@ fn encode(state: &State, change: &Event) -> v1::Event {
     let mut message = event::encode(change, event::Position::default());
     message.request_id.clear();
     message.fingerprint.clear();
-    super::command::add_lasting_limits(state, change, &mut message);
+    super::preview::add_lasting_limits(state, change, &mut message);
     message
 }
 

@@ -5,7 +5,6 @@
 //! applied the registration yet. A resource keeps its unit until it is deleted, so a retry is converted in the same way.
 
 use std::collections::BTreeMap;
-use std::ops::Deref;
 
 use quorate_base::values::quantity;
 use quorate_base::values::quantity::{Quantity, Target};
@@ -13,11 +12,9 @@ use quorate_codec::command;
 use quorate_codec::command::Message;
 use quorate_ledger::money::COST;
 use quorate_ledger::{Malformed, Rejection, State};
-use quorate_node as node;
-use quorate_node::ErrorKind;
 use quorate_proto::v1;
 
-use crate::service::{Caller, Failure, Service};
+use crate::service::Failure;
 
 /// An amount in a message that is no plain decimal.
 struct Spelled<'a> {
@@ -145,72 +142,6 @@ impl Units {
             }
             None => Err(Failure::not_found(Rejection::UnknownResources(vec![name]), state.revision())),
         }
-    }
-}
-
-impl Service {
-    /// A state with every registration so far. Nothing is proposed before this, so a failure leaves nothing unknown.
-    pub(in crate::service) async fn view_for_units(
-        &self,
-        caller: &Caller,
-    ) -> Result<impl Deref<Target = State>, node::Error> {
-        self.node.linearize(caller.deadline).await.map_err(|error| match error.kind {
-            ErrorKind::Unavailable => {
-                node::Error::new(ErrorKind::Untried, format!("it was not tried: {error}"))
-            }
-            _ => error,
-        })?;
-        Ok(self.node.state())
-    }
-
-    /// Converts the amounts of a command on its own.
-    pub(in crate::service) async fn convert(
-        &self,
-        caller: &Caller,
-        message: &mut Message,
-    ) -> Result<(), Failure> {
-        if !spell_out(message)? {
-            return Ok(());
-        }
-        // Boxed: it would make the future of every command large.
-        let state = Box::pin(self.view_for_units(caller)).await?;
-        Units::atomic().convert(&state, message)
-    }
-
-    /// Converts the amounts of an atomic batch.
-    pub(in crate::service) async fn convert_all(
-        &self,
-        caller: &Caller,
-        commands: &mut [v1::BatchCommand],
-    ) -> Result<(), Failure> {
-        let mut has_suffixes = false;
-        for (index, message) in messages(commands) {
-            has_suffixes |= spell_out(message).map_err(|error| of_part(index, message, error.into()))?;
-        }
-        if !has_suffixes {
-            return Ok(());
-        }
-        let state = self.view_for_units(caller).await?;
-        let mut units = Units::atomic();
-        messages(commands).try_for_each(|(index, message)| {
-            units.convert(&state, message).map_err(|failure| of_part(index, message, failure))
-        })
-    }
-}
-
-fn messages(commands: &mut [v1::BatchCommand]) -> impl Iterator<Item = (u32, &mut Message)> {
-    (0..).zip(commands).filter_map(|(index, command)| Some((index, command.command.as_mut()?)))
-}
-
-/// As the codec and the ledger report a failed part of an atomic batch.
-fn of_part(index: u32, message: &Message, failure: Failure) -> Failure {
-    let field = command::field(message);
-    match failure {
-        Failure::Malformed(error) => command::within(&format!("commands[{index}].{field}"), error).into(),
-        Failure::Rejected { rejection, revision, .. } => {
-            Failure::not_found(Rejection::PartFailed { index, command: field.into(), rejection }, revision)
-        }
-        failure => failure,
     }
 }
 

@@ -26,7 +26,7 @@ use self::charge::{Action, Charge, Denial};
 use self::limit::Bound;
 use crate::service::call::normalize::text::nfc;
 use crate::service::metrics::EnvoyAnswer as Answer;
-use crate::service::write::command;
+use crate::service::write::prepare::{Door, identified};
 use crate::service::{Caller, Failure, Operation, Service};
 
 const UNKNOWN_SCOPE: &str = "UNKNOWN_SCOPE";
@@ -224,10 +224,11 @@ impl Service {
     async fn send_charges(&self, caller: &Caller, charges: &[&Charge]) -> Result<Revision, Failure> {
         let asked = charge::command(charges)?;
         if charges[0].action == Action::Check {
-            return Isolated::new("a dry run", Box::pin(self.look(caller, None, asked))).await?.map(|_| 0);
+            let preview = async { self.preview(caller, RequestId::default(), asked).await?.take() };
+            return Isolated::new("a dry run", Box::pin(preview)).await?.map(|_| 0);
         }
-        let request = command::identified(caller, RequestId::default(), asked);
-        Ok(command::result(self.propose_for(caller, request).await?)?.revision)
+        let request = identified(caller, RequestId::default(), asked);
+        Ok(self.decide(caller, Door::Single, vec![request]).await.take()?.revision)
     }
 
     fn show_bounds(&self, caller: &Caller, charges: &[Charge], decision: &mut Decision) {

@@ -22,7 +22,8 @@ use crate::service::call::abbreviate;
 use crate::service::call::normalize::amounts;
 use crate::service::call::normalize::amounts::Units;
 use crate::service::call::sight::Sight;
-use crate::service::write::command::{CommandResult, identified};
+use crate::service::write::finish::CommandResult;
+use crate::service::write::prepare::identified;
 use crate::service::{Caller, Failure, Service};
 
 const MAX_CANDIDATES: usize = 1_000;

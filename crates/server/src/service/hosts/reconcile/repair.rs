@@ -18,7 +18,7 @@ use quorate_proto::v1::{HoldDriftKind, RepairOutcome};
 use super::changes::Changes;
 use super::compare::{Amounts, Drift, LiveHold, Step, text};
 use super::{MESSAGE_CHARACTERS, reason_and_message};
-use crate::service::write::command;
+use crate::service::write::prepare::{self, Door};
 use crate::service::{Caller, Failure, Service};
 
 /// Keys that are repaired together.
@@ -120,7 +120,7 @@ impl Service {
             if let Message::Release(release) = &message {
                 repair.condition.hold_ids.retain(|id| *id != release.hold_id);
             }
-            match command::request(caller, message) {
+            match prepare::request(caller, message) {
                 Ok(request) => {
                     requests.push(request);
                     sent.push((repair, after_denial));
@@ -134,32 +134,25 @@ impl Service {
         if requests.is_empty() {
             return Ok(next);
         }
-        let results = self.propose_all(requests, caller.deadline).await;
-        self.metrics.note_commands(&results);
-        for ((mut repair, after_denial), result) in sent.into_iter().zip(results) {
+        let mut answers = self.decide(caller, Door::Batch, requests).await;
+        for (mut repair, after_denial) in sent {
             let drift = &mut chunk[repair.index];
-            let mut outcome = match result {
-                Err(error) if matches!(error.kind, ErrorKind::NoRoom { .. }) => {
-                    reject(drift, &error.into());
-                    next.push(repair);
-                    continue;
-                }
-                result => result?,
-            };
-            caller.sight.verdict(&mut outcome.verdict);
-            match (outcome.verdict, after_denial) {
-                (Ok(_), _) if outcome.replayed => repair.condition.revision = outcome.revision,
-                (Ok(_), _) => {
-                    repair.condition.revision = outcome.revision;
+            match (answers.take(), after_denial) {
+                (Ok(done), _) if done.replayed => repair.condition.revision = done.revision,
+                (Ok(done), _) => {
+                    repair.condition.revision = done.revision;
                     drift.outcome = drift.outcome.max(RepairOutcome::Repaired);
                 }
-                (Err(rejection), Some(message)) if matches!(*rejection, Rejection::Denied(_)) => {
+                (Err(Failure::Failed(error)), _) if !matches!(error.kind, ErrorKind::NoRoom { .. }) => {
+                    return Err(error.into());
+                }
+                (Err(Failure::Rejected { rejection, .. }), Some(message))
+                    if matches!(*rejection, Rejection::Denied(_)) =>
+                {
                     repair.proposals.push_front(Proposal { message, after_denial: None });
                 }
-                (Err(rejection), _) if is_lost_race(&rejection) => continue,
-                (Err(rejection), _) => {
-                    reject(drift, &Failure::rejected(rejection, outcome.revision, outcome.replayed));
-                }
+                (Err(Failure::Rejected { rejection, .. }), _) if is_lost_race(&rejection) => continue,
+                (Err(failure), _) => reject(drift, &failure),
             }
             next.push(repair);
         }

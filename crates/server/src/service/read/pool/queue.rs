@@ -1,17 +1,13 @@
 //! Reads of waiters and of their victims.
 
-use std::time::Duration;
-
 use quorate_codec::view;
 use quorate_ledger::access::{Rights, permission_denied};
 use quorate_ledger::hold::HoldLine;
 use quorate_ledger::outcome::Note;
 use quorate_ledger::pool::Waiter;
-use quorate_ledger::{Grant, Granted, HoldId, Rejection, Revision, ScopeId, State};
-use quorate_node::Read;
+use quorate_ledger::{Grant, Granted, HoldId, Rejection, ScopeId, State};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
-use tokio::time::Instant;
 
 use crate::service::access::READS_HOLD;
 use crate::service::call::sight::Sight;
@@ -22,8 +18,6 @@ use crate::service::read::quota::usage;
 use crate::service::{Caller, Failure, Service};
 
 const MAX_VICTIM_BYTES: usize = 1 << 20;
-/// The longest wait for this replica to apply a new waiter.
-const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// The waiters of a tree with their positions. Counting unseen ones would tell a tenant the demand of others.
 fn ranked<'a>(state: &'a State, sight: &Sight, scope: ScopeId) -> impl Iterator<Item = (u64, &'a Waiter)> {
@@ -98,19 +92,6 @@ fn not_waiting(state: &State, id: HoldId) -> Rejection {
 }
 
 impl Service {
-    /// The request is queued in any case, so its answer must not miss the deadline for a note.
-    pub(in crate::service) async fn advise_waiter(
-        &self,
-        grant: &mut Grant,
-        revision: Revision,
-        deadline: Instant,
-    ) {
-        let now = Instant::now();
-        let until = now + MAX_WAIT.min(deadline.saturating_duration_since(now) / 4);
-        drop(self.node.reach(Read::AtLeast(revision), until).await);
-        warn_of_short_wait(&self.node.state(), grant);
-    }
-
     pub(in crate::service) async fn list_queue(
         &self,
         caller: &Caller,

@@ -4,10 +4,11 @@ use quorate_codec::{command, idempotency};
 use quorate_ledger::{Command, Grant, Rejection};
 use quorate_proto::v1;
 
-use super::{Asked, share};
+use super::share;
 use crate::service::call::size;
-use crate::service::write::command::CommandResult;
-use crate::service::write::{command as single, ended, identity, response};
+use crate::service::write::finish::CommandResult;
+use crate::service::write::prepare::{Door, Envelope, Preparation, identified};
+use crate::service::write::{ended, identity, response};
 use crate::service::{Caller, Failure, Service};
 
 impl Service {
@@ -18,49 +19,22 @@ impl Service {
         mut batch: v1::BatchRequest,
     ) -> Result<v1::BatchResponse, Failure> {
         self.normalize_batch_text(&mut batch)?;
-        let v1::BatchRequest { request_id, key, mut commands, validate_only, .. } = batch;
-        let asked: Vec<Asked> = commands.iter().map(Asked::of).collect();
-        commands
-            .iter()
-            .flat_map(|part| &part.command)
-            .try_for_each(|message| self.check_alert(caller, message))?;
-        if let Err(failure) = self.convert_all(caller, &mut commands).await {
-            return self.none_done(caller, &asked, failure);
-        }
-        let done = if validate_only {
-            self.look_at_all(caller, &request_id, &key, commands).await
-        } else {
-            self.decide_together(caller, &request_id, &key, commands).await
+        let (asked, commands) = Preparation::new(self, caller, Door::Atomic).all(batch.commands).await;
+        let commands = match commands {
+            Ok(commands) => commands,
+            Err(failure) => return self.none_done(caller, &asked, failure),
         };
-        match done {
-            Ok((command, done)) => Ok(all_done(&asked, &command, done)),
+        let id = identity::request_id(&batch.request_id)?;
+        let command = idempotency::keyed(&batch.key, command::decode_batch(commands)?)?;
+        let mut answers = if batch.validate_only {
+            self.preview(caller, id, command.clone()).await?
+        } else {
+            self.decide(caller, Door::Atomic, vec![identified(caller, id, command.clone())]).await
+        };
+        match answers.take() {
+            Ok(done) => Ok(all_done(asked, &command, done)),
             Err(failure) => self.none_done(caller, &asked, failure),
         }
-    }
-
-    async fn decide_together(
-        &self,
-        caller: &Caller,
-        id: &str,
-        key: &str,
-        commands: Vec<v1::BatchCommand>,
-    ) -> Result<(Command, CommandResult), Failure> {
-        let id = identity::request_id(id)?;
-        let command = idempotency::keyed(key, command::decode_batch(commands)?)?;
-        let request = single::identified(caller, id, command.clone());
-        self.decide_prepared(caller, request).await.map(|done| (command, done))
-    }
-
-    async fn look_at_all(
-        &self,
-        caller: &Caller,
-        id: &str,
-        key: &str,
-        commands: Vec<v1::BatchCommand>,
-    ) -> Result<(Command, CommandResult), Failure> {
-        let id = if id.is_empty() { None } else { Some(command::request_id(id)?) };
-        let command = idempotency::keyed(key, command::decode_batch(commands)?)?;
-        self.look(caller, id, command.clone()).await.map(|done| (command, done))
     }
 
     /// The answer to a batch of which nothing took effect: which command was in the way, or a failure
@@ -68,7 +42,7 @@ impl Service {
     fn none_done(
         &self,
         caller: &Caller,
-        asked: &[Asked],
+        asked: &[Envelope],
         failure: Failure,
     ) -> Result<v1::BatchResponse, Failure> {
         let (revision, replayed, index, rejection) = match failure {
@@ -84,7 +58,7 @@ impl Service {
         let failed = index as usize;
         let failure = Failure::Rejected { rejection, holders: Vec::new(), revision, replayed };
         let failure = self.explained(caller, failure, asked[failed].holders, &asked[failed].asking);
-        let result = |(position, asked): (usize, &Asked)| {
+        let result = |(position, asked): (usize, &Envelope)| {
             if position == failed {
                 response::not_done(asked.tag, &failure, share(1))
             } else {
@@ -97,7 +71,7 @@ impl Service {
 }
 
 /// The answer to a batch that took effect, or would.
-fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::BatchResponse {
+fn all_done(asked: Vec<Envelope>, command: &Command, done: CommandResult) -> v1::BatchResponse {
     let Command::Batch(commands) = command.unkeyed() else {
         unreachable!("a batch decodes to a batch");
     };
@@ -105,7 +79,7 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
     let parts = &grant.details().parts;
     assert_eq!(parts.len(), asked.len(), "every command of a batch is a part");
     let is_preview = preview.is_some();
-    let result = |(position, (asked, (command, part))): (usize, (&Asked, (&Command, &Grant)))| {
+    let result = |(position, (asked, (command, part))): (usize, (Envelope, (&Command, &Grant)))| {
         // Each part is one event, and the last of them gives the whole its revision. A preview has
         // one for all, at which it was decided.
         let later = if is_preview { 0 } else { (parts.len() - 1 - position) as u64 };
@@ -115,11 +89,12 @@ fn all_done(asked: &[Asked], command: &Command, done: CommandResult) -> v1::Batc
             done.grant = done.grant.with_notes([part.notes(), grant.notes()].concat());
         }
         done.ended_holds.extend(ended::hold_of(part).filter(|id| ended_holds.contains(id)));
+        done.key = asked.key;
         done.preview = is_preview.then(Box::default);
         done.name_warnings = name_warnings.take(position);
         response::done(asked.tag, response::shape(command), done, share(parts.len()))
     };
-    let each = asked.iter().zip(commands.commands().iter().zip(parts));
+    let each = asked.into_iter().zip(commands.commands().iter().zip(parts));
     let mut results: Vec<_> = each.enumerate().map(result).collect();
     size::fit_results(&mut results);
     let mut would_write = preview.map(|preview| preview.events).unwrap_or_default();

@@ -12,18 +12,13 @@ use quorate_base::panics::Isolated;
 use quorate_codec::batch::Prepared;
 use quorate_codec::command;
 use quorate_codec::command::sent::{Reader, Sent, independent_commands};
-use quorate_ledger::{Malformed, Outcome};
-use quorate_node::{Error, ErrorKind};
+use quorate_ledger::Malformed;
 use quorate_proto::v1;
 
-use super::command::CommandResult;
-use super::lookalike::NameWarnings;
+use super::finish::Answers;
+use super::prepare::{Door, Draft, Envelope, Preparation, request};
+use super::response;
 use super::results::Results;
-use super::{charged, command as single, response};
-use crate::service::call::normalize::amounts;
-use crate::service::call::normalize::amounts::Units;
-use crate::service::call::trace::info_if;
-use crate::service::read::explain::Asking;
 use crate::service::{Caller, Failure, Service};
 
 /// About how many bytes the rejections of one answer may take together. Clients take 4 MiB.
@@ -31,9 +26,6 @@ const MAX_REJECTIONS: usize = 2 << 20;
 
 /// Bounds of what one of them may take.
 const REJECTION_BYTES: std::ops::RangeInclusive<usize> = 256..=2_048;
-
-/// Of how many denials of one call the largest holders are named, if they are asked for.
-const MAX_EXPLAINED: usize = 4;
 
 /// How many bytes each of so many results may take.
 fn share(results: usize) -> usize {
@@ -74,11 +66,9 @@ impl Service {
                 let batch = v1::BatchRequest::decode(message).map_err(Failure::Undecodable)?;
                 return self.run_message(caller, batch).await;
             };
-            let mut each = Each::with_capacity(commands.len());
+            let mut each = Each::new(self, caller, Door::Batch, commands.len());
             let commands = commands.into_iter().map(|command| &message[command]);
-            self.reader(caller)
-                .read_all(commands, |sent| each.add(self, caller, sent, in_batch))
-                .map_err(Failure::Undecodable)?;
+            self.reader(caller).read_all(commands, |sent| each.add(sent)).map_err(Failure::Undecodable)?;
             drop(message);
             self.run_independent(caller, each).await
         };
@@ -104,256 +94,85 @@ impl Service {
                 return Err(Failure::from(Malformed::new(field, problem)));
             }
         }
-        let mut each = Each::with_capacity(batch.commands.len());
+        let mut each = Each::new(self, caller, Door::Batch, batch.commands.len());
         for command in batch.commands {
-            each.add(self, caller, Sent::Message(Box::new(command)), in_batch);
+            each.add(Sent::Message(Box::new(command)));
         }
         self.run_independent(caller, each).await
     }
 
     /// Has the commands of a batch decided each on its own, in order. When a node has too much to do for all of them, that
     /// is said once and of the call, which is then sent again like any other.
-    async fn run_independent(&self, caller: &Caller, mut each: Each) -> Result<Bytes, Failure> {
-        self.convert_waiting(caller, &mut each, in_batch).await;
-        let (decided, warnings) = self.decide_each(caller, each.requests).await;
-        let is_refused =
-            |decided: &Decided| decided.as_ref().is_err_and(|error| error.kind == ErrorKind::Overloaded);
-        match decided.first() {
-            Some(Err(error)) if decided.iter().all(is_refused) => {
-                Err(self.node.put_off(caller.queue_name(), error.clone()).into())
-            }
-            _ => Ok(self.results(caller, each.asked, decided, warnings).together()),
+    async fn run_independent(&self, caller: &Caller, mut each: Each<'_>) -> Result<Bytes, Failure> {
+        let answers = each.decide().await;
+        match answers.overload() {
+            Some(error) => Err(self.node.put_off(caller.queue_name(), error.clone()).into()),
+            None => Ok(each.results(answers).together()),
         }
-    }
-
-    /// The positions of the warnings are those of the requests.
-    async fn decide_each(&self, caller: &Caller, requests: Vec<Prepared>) -> (Vec<Decided>, NameWarnings) {
-        let mut names = self.new_names(requests.iter().map(|prepared| &prepared.request.command));
-        let has_charge: Vec<_> =
-            requests.iter().map(|prepared| charged::has_charge(&prepared.request.command)).collect();
-        let mut decided = self.propose_all(requests, caller.deadline).await;
-        self.metrics.note_commands(&decided);
-        let spends = decided.iter_mut().zip(has_charge).filter(|(_, has_charge)| *has_charge);
-        let replayed: Vec<_> =
-            spends.filter_map(|(outcome, _)| charged::replayed(outcome.as_mut().ok()?)).collect();
-        if !replayed.is_empty() {
-            Box::pin(self.restore_charges(replayed, caller)).await;
-        }
-        let replays: Vec<_> =
-            decided.iter_mut().flatten().filter_map(charged::replayed).map(|it| it.1).collect();
-        if !replays.is_empty() {
-            Box::pin(self.catch_up_for_replays(replays, caller)).await;
-        }
-        if caller.sight.confined().is_some() {
-            decided.iter_mut().flatten().for_each(|outcome| caller.sight.verdict(&mut outcome.verdict));
-        }
-        names.retain(|position| decided[position].as_ref().is_ok_and(|outcome| outcome.verdict.is_ok()));
-        let revision = decided.iter().flatten().map(|outcome| outcome.revision).max().unwrap_or(0);
-        if let Some(trace) = &caller.trace {
-            info_if!(trace.is_sampled(), traceparent = %trace, commands = decided.len(), revision, "batch");
-        }
-        let warnings = self.name_warnings(names, revision, caller.deadline).await;
-        (decided, warnings)
-    }
-
-    /// Adds the commands that waited for the units of their resources.
-    async fn convert_waiting(&self, caller: &Caller, each: &mut Each, prefix: fn(usize) -> String) {
-        if each.waiting.is_empty() {
-            return;
-        }
-        let mut waiting = std::mem::take(&mut each.waiting);
-        let state = self.view_for_units(caller).await;
-        for (sent, checked) in waiting.iter_mut().filter(|(_, checked)| checked.is_ok()) {
-            *checked = match (&state, message_of(sent)) {
-                (Ok(state), Some(message)) => each.units.convert(state, message),
-                (Ok(_), None) => Ok(()),
-                // Those without a suffix too: they may depend on the ones before them.
-                (Err(error), _) => Err(error.clone().into()),
-            };
-        }
-        drop(state);
-        for (sent, checked) in waiting {
-            each.add_converted(caller, sent, checked, prefix);
-        }
-    }
-
-    /// What is told of some commands, by what was decided of those that are not malformed.
-    fn results(
-        &self,
-        caller: &Caller,
-        asked: Vec<Read>,
-        decided: Vec<Decided>,
-        mut warnings: NameWarnings,
-    ) -> Results {
-        let mut decided = decided.into_iter().enumerate();
-        let bytes = share(asked.len());
-        let mut explained = 0;
-        let mut results = Results::with_capacity(asked.len(), self.node.epochs().get().hold_offset());
-        for Read { tag, holders, asking, answer } in asked {
-            let done = answer.map_err(|failure| *failure).and_then(|shape| {
-                let (position, outcome) = decided.next().expect("every request has a result");
-                Ok((
-                    shape,
-                    CommandResult { name_warnings: warnings.take(position), ..single::result(outcome?)? },
-                ))
-            });
-            match done {
-                Ok((shape, mut done)) => {
-                    self.find_ended_holds(&mut done);
-                    results.add_done(tag, shape, done, bytes);
-                }
-                Err(failure) if holders > 0 && explained < MAX_EXPLAINED => {
-                    explained += 1;
-                    results.add(&response::not_done(
-                        tag,
-                        &self.explained(caller, failure, holders, &asking),
-                        bytes,
-                    ));
-                }
-                Err(failure) => {
-                    results.add(&response::not_done(
-                        tag,
-                        &self.explained(caller, failure, 0, &asking),
-                        bytes,
-                    ));
-                }
-            }
-        }
-        results
     }
 }
-
-type Decided = Result<Outcome, Error>;
 
 /// Commands that are decided each on its own.
-struct Each {
-    asked: Vec<Read>,
-    /// Of those that are not malformed.
+struct Each<'a> {
+    preparation: Preparation<'a>,
+    /// For each command, the shape of its answer or the failure to prepare it.
+    asked: Vec<(Envelope, Result<response::Shape, Box<Failure>>)>,
     requests: Vec<Prepared>,
-    units: Units,
-    /// From the first command on whose amounts need the state; they keep their order.
-    waiting: Vec<(Sent, Result<(), Failure>)>,
 }
 
-struct Read {
-    tag: u64,
-    holders: usize,
-    asking: Asking,
-    /// How it is answered, unless it is malformed.
-    answer: Result<response::Shape, Box<Failure>>,
-}
-
-impl Each {
-    fn with_capacity(commands: usize) -> Self {
-        Self {
-            asked: Vec::with_capacity(commands),
-            requests: Vec::with_capacity(commands),
-            units: Units::default(),
-            waiting: Vec::new(),
-        }
+impl<'a> Each<'a> {
+    fn new(service: &'a Service, caller: &'a Caller, door: Door, commands: usize) -> Self {
+        let preparation = Preparation::new(service, caller, door);
+        Self { preparation, asked: Vec::with_capacity(commands), requests: Vec::with_capacity(commands) }
     }
 
-    /// `prefix` names a command in errors, by its position.
-    fn add(&mut self, service: &Service, caller: &Caller, mut sent: Sent, prefix: fn(usize) -> String) {
-        let mut must_wait = !self.waiting.is_empty();
-        let checked = message_of(&mut sent).map_or(Ok(()), |message| {
-            service.normalize_text(message)?;
-            service.check_alert(caller, message)?;
-            must_wait |= amounts::spell_out(message)?;
-            if !must_wait {
-                self.units.note(message);
-            }
-            Ok(())
-        });
-        if must_wait {
-            self.waiting.push((sent, checked));
-        } else {
-            self.add_converted(caller, sent, checked, prefix);
+    fn add(&mut self, sent: Sent) {
+        if let Some(draft) = self.preparation.add(sent) {
+            self.add_draft(draft);
         }
     }
 
     #[inline]
-    fn add_converted(
-        &mut self,
-        caller: &Caller,
-        sent: Sent,
-        converted: Result<(), Failure>,
-        prefix: fn(usize) -> String,
-    ) {
-        let mut asking = Asking::default();
-        let (tag, holders, request) = match sent {
-            Sent::Plain { tag, request } => {
-                if let quorate_ledger::Command::Reserve(reserve) = request.request.command.unkeyed()
-                    && let Some(tags) = &reserve.tags
-                {
-                    asking.labels = tags.labels.clone();
+    fn add_draft(&mut self, Draft { envelope, sent, checked }: Draft) {
+        let (&Preparation { caller, door, .. }, position) = (&self.preparation, self.asked.len());
+        let request = match sent {
+            Sent::Plain { request, .. } => checked.map(|()| request),
+            Sent::Message(sent) => match sent.command {
+                Some(message) => {
+                    let field = command::field(&message);
+                    let request = checked.and_then(|()| Ok(request(caller, message)?));
+                    request.map_err(|failure| door.locate(position, field, failure))
                 }
-                (tag, 0, converted.map(|()| request))
-            }
-            Sent::Message(message) => {
-                let Asked { tag, holders, asking: hold } = Asked::of(&message);
-                asking = hold;
-                (tag, holders, request(caller, message.command, converted, || prefix(self.asked.len())))
-            }
+                None if door == Door::Stream => Err(Malformed::new("command", "says nothing to do").into()),
+                None => Err(Malformed::new(format!("commands[{position}]"), "says nothing to do").into()),
+            },
         };
-        let answer = request.map_err(Box::new).map(|request| {
+        let shape = request.map_err(Box::new).map(|request| {
             let shape = response::shape(&request.request.command);
             self.requests.push(request);
             shape
         });
-        self.asked.push(Read { tag, holders, asking, answer });
+        self.asked.push((envelope, shape));
     }
-}
 
-fn message_of(sent: &mut Sent) -> Option<&mut command::Message> {
-    match sent {
-        Sent::Plain { .. } => None,
-        Sent::Message(message) => message.command.as_mut(),
+    async fn decide(&mut self) -> Answers<'a> {
+        self.preparation.rest().await.into_iter().for_each(|draft| self.add_draft(draft));
+        let Preparation { service, caller, door, .. } = self.preparation;
+        service.decide(caller, door, std::mem::take(&mut self.requests)).await
     }
-}
 
-fn in_batch(position: usize) -> String {
-    format!("commands[{position}]")
-}
-
-/// What a command of a batch says besides what is to be done.
-struct Asked {
-    tag: u64,
-    /// How many holders it wants to be told of.
-    holders: usize,
-    asking: Asking,
-}
-
-impl Asked {
-    fn of(message: &v1::BatchCommand) -> Self {
-        let holders = message.command.as_ref().map_or(0, single::holders_asked);
-        Self {
-            tag: message.tag,
-            holders,
-            asking: message.command.as_ref().map(Asking::of).unwrap_or_default(),
+    fn results(self, mut answers: Answers<'_>) -> Results {
+        let bytes = share(self.asked.len());
+        let hold_offset = self.preparation.service.node.epochs().get().hold_offset();
+        let mut results = Results::with_capacity(self.asked.len(), hold_offset);
+        for (envelope, shape) in self.asked {
+            let tag = envelope.tag;
+            match shape.map_err(|failure| *failure).and_then(|shape| Ok((shape, answers.take_for(envelope)?)))
+            {
+                Ok((shape, done)) => results.add_done(tag, shape, done, bytes),
+                Err(failure) => results.add(&response::not_done(tag, &failure, bytes)),
+            }
         }
+        results
     }
-}
-
-/// A request from a command of a batch or a stream; `prefix` names it in errors.
-fn request(
-    caller: &Caller,
-    message: Option<command::Message>,
-    converted: Result<(), Failure>,
-    prefix: impl Fn() -> String,
-) -> Result<Prepared, Failure> {
-    let Some(message) = message else {
-        let prefix = prefix();
-        return Err(Malformed::new(
-            if prefix.is_empty() { "command" } else { &prefix },
-            "says nothing to do",
-        )
-        .into());
-    };
-    let field = command::field(&message);
-    converted.and_then(|()| Ok(single::request(caller, message)?)).map_err(|failure| {
-        let Failure::Malformed(error) = failure else { return failure };
-        let (prefix, error) = (prefix(), command::within(field, error));
-        Failure::Malformed(if prefix.is_empty() { error } else { command::within(&prefix, error) })
-    })
 }

@@ -5,7 +5,7 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use quorate_codec::command::sent::Sent;
 use tokio::time::Instant;
 
-use super::Each;
+use super::{Door, Each};
 use crate::service::write::results::Results;
 use crate::service::{Caller, DEFAULT_TIMEOUT, Failure, Operation, Service};
 
@@ -39,12 +39,11 @@ impl Service {
         });
         let decide = move |caller: Caller, commands: Vec<Sent>| {
             let service = service.clone();
-            let mut each = Each::with_capacity(commands.len());
-            commands.into_iter().for_each(|command| each.add(&service, &caller, command, |_| String::new()));
             async move {
-                service.convert_waiting(&caller, &mut each, |_| String::new()).await;
-                let (decided, warnings) = service.decide_each(&caller, each.requests).await;
-                service.results(&caller, each.asked, decided, warnings)
+                let mut each = Each::new(&service, &caller, Door::Stream, commands.len());
+                commands.into_iter().for_each(|command| each.add(command));
+                let answers = each.decide().await;
+                each.results(answers)
             }
         };
         Ok(until_open(parts, decide))

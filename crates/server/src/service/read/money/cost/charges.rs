@@ -22,7 +22,7 @@ fn damaged(corrupt: Corrupt) -> Error {
 pub(in crate::service) struct Lookup(Option<Error>);
 
 impl Lookup {
-    pub(in crate::service) fn check(self, rejection: Option<&Rejection>) -> Result<(), Error> {
+    fn check(self, rejection: Option<&Rejection>) -> Result<(), Error> {
         let is_unknown = |rejection: &Rejection| match rejection {
             Rejection::PreconditionFailed { reason, .. } => &**reason == UNKNOWN_CHARGE,
             _ => false,
