@@ -107,39 +107,8 @@ fn fingerprint_as_meant(command: &Command, from_now_ms: [u64; 2]) -> Fingerprint
     fingerprint_of(meant)
 }
 
-/// Each time in a command, with its name and the field that says how far from now it was meant.
-fn times(message: &mut Message) -> Vec<(&'static str, &mut u64, &mut u64)> {
-    match message {
-        Message::SetQuota(message) => {
-            vec![("effective_at_ms", &mut message.effective_at_ms, &mut message.effective_from_now_ms)]
-        }
-        Message::OverrideQuota(message) => vec![
-            ("start_ms", &mut message.start_ms, &mut message.start_from_now_ms),
-            ("end_ms", &mut message.end_ms, &mut message.end_from_now_ms),
-        ],
-        Message::SetPrice(message) => {
-            vec![("effective_at_ms", &mut message.effective_at_ms, &mut message.effective_from_now_ms)]
-        }
-        Message::AddCredit(message) => vec![
-            ("from_ms", &mut message.from_ms, &mut message.start_from_now_ms),
-            ("until_ms", &mut message.until_ms, &mut message.until_from_now_ms),
-        ],
-        Message::CreateBooking(message) => vec![
-            ("start_ms", &mut message.start_ms, &mut message.start_from_now_ms),
-            ("end_ms", &mut message.end_ms, &mut message.end_from_now_ms),
-        ],
-        Message::ExtendBooking(message) => {
-            vec![("end_ms", &mut message.end_ms, &mut message.end_from_now_ms)]
-        }
-        Message::AmendCredit(v1::AmendCreditRequest { until_ms, until_from_now_ms, .. })
-        | Message::AskIncrease(v1::AskIncreaseRequest { until_ms, until_from_now_ms, .. })
-        | Message::ApproveIncrease(v1::ApproveIncreaseRequest { until_ms, until_from_now_ms, .. })
-        | Message::TransferQuota(v1::TransferQuotaRequest { until_ms, until_from_now_ms, .. }) => {
-            vec![("until_ms", until_ms, until_from_now_ms)]
-        }
-        _ => Vec::new(),
-    }
-}
+// Each time in a command, with its name and the field that says how far from now it was meant.
+quorate_proto::relative_times!();
 
 pub(super) fn encode_keyed(keyed: &Keyed) -> Message {
     let mut message = command::encode(&keyed.command);

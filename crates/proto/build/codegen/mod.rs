@@ -6,6 +6,8 @@
 //! |---|---|---|
 //! | `event_names` | `codec::event::names` | the scopes, resources and holds that an event names |
 //! | `request_texts` | `service::call::normalize::text` | the names and texts of a request |
+//! | `command_values` | `service::call::normalize::amounts` | the amounts, policies and time zones of a command |
+//! | `relative_times` | `codec::idempotency` | the times that a command may give relative to now |
 //! | `operations` | `service::operation` | one operation per RPC, and its handler |
 //! | `response_shapes` | `service::write::response` | the response of each command within a batch |
 //! | `grpc_routes` | `api::grpc::dispatch` | the operation of each gRPC path |
@@ -21,6 +23,7 @@ mod server;
 mod stubs;
 mod tables;
 mod texts;
+mod values;
 mod versions;
 
 use std::error::Error;
@@ -37,6 +40,8 @@ pub fn generate(public: &[u8], out: &Path) -> Result<(), Box<dyn Error>> {
     let macros = [
         ("event_names", names::generate(&pool)),
         ("request_texts", texts::generate(&pool, &rpcs)),
+        ("command_values", values::generate(&pool)),
+        ("relative_times", values::relative_times(&pool)),
         ("operations", server::operations(&rpcs)),
         ("response_shapes", server::shapes(&pool, &rpcs)),
         ("grpc_routes", server::grpc_routes(&rpcs)),

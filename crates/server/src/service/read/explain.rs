@@ -42,7 +42,7 @@ impl Service {
         let now = self.node.log_time();
         aside_if(scans, || {
             let state = self.node.state();
-            let hold = asking.live_hold(&state, caller);
+            let hold = asking.hold_id(&state, caller).and_then(|id| state.live_hold(id));
             let expiry = hold.and_then(|hold| Some(hold.expires_at?.get()));
             let labels = hold.map_or_else(|| asking.labels.clone(), ledger::PackedHold::labels);
             explain(&state, &caller.session.rights, failure, holders, now, expiry, &labels)
@@ -63,6 +63,9 @@ impl Asking {
     pub(in crate::service) fn of(message: &Message) -> Self {
         match message {
             Message::Renew(v1::RenewRequest { hold_id, hold_key, hold_scope, hold_name, .. })
+            | Message::ReportLease(v1::ReportLeaseRequest {
+                hold_id, hold_key, hold_scope, hold_name, ..
+            })
             | Message::Commit(v1::CommitRequest { hold_id, hold_key, hold_scope, hold_name, .. }) => {
                 let scope =
                     quorate_codec::idempotency::scope_of_name(hold_scope, hold_name, hold_key).ok().flatten();
@@ -83,17 +86,17 @@ impl Asking {
         }
     }
 
-    fn live_hold<'a>(&self, state: &'a State, caller: &Caller) -> Option<&'a ledger::PackedHold> {
+    pub(in crate::service) fn hold_id(&self, state: &State, caller: &Caller) -> Option<ledger::HoldId> {
         let by_key = || {
             let mut key = quorate_codec::idempotency::key("hold_key", &self.hold_key).ok()?;
             key.own(&caller.session.identity());
-            state.live_hold(state.hold_with_key(&key, state.time()).ok()?)
+            state.hold_with_key(&key, state.time()).ok()
         };
         let by_name = || {
             let (scope, name) = self.hold_name.as_deref()?;
-            state.live_hold(state.hold_with_name(scope, name, state.time()).ok()?)
+            state.hold_with_name(scope, name, state.time()).ok()
         };
-        state.live_hold(self.hold_id).or_else(by_key).or_else(by_name)
+        Some(self.hold_id).filter(|id| *id != 0).or_else(by_key).or_else(by_name)
     }
 }
 

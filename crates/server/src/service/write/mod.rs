@@ -9,6 +9,7 @@ mod ended;
 pub(super) mod finish;
 pub(super) mod identity;
 mod keys;
+mod lease;
 mod lookalike;
 pub(super) mod prepare;
 mod preview;

@@ -67,6 +67,8 @@ pub(super) struct Preparation<'a> {
     pub caller: &'a Caller,
     pub door: Door,
     units: Units,
+    /// Under these names the state may still show an earlier lease, of another resource.
+    new_lease_names: Vec<String>,
     /// The commands from the first whose amounts need the state.
     deferred: Vec<Draft>,
 }
@@ -75,7 +77,7 @@ impl<'a> Preparation<'a> {
     pub(super) fn new(service: &'a Service, caller: &'a Caller, door: Door) -> Self {
         let units =
             if matches!(door, Door::Single | Door::Atomic) { Units::atomic() } else { Units::default() };
-        Self { service, caller, door, units, deferred: Vec::new() }
+        Self { service, caller, door, units, new_lease_names: Vec::new(), deferred: Vec::new() }
     }
 
     /// Returns the prepared command, unless it is deferred to [`Self::rest`].
@@ -117,6 +119,8 @@ impl<'a> Preparation<'a> {
         envelope.asking = Asking::of(message);
         if let Message::Reserve(reserve) = message {
             envelope.holders = reserve.largest_holders as usize;
+            self.new_lease_names
+                .extend((reserve.lease && !reserve.name.is_empty()).then(|| reserve.name.clone()));
         }
         let needs_units = amounts::spell_out(message)?;
         if !needs_units && self.deferred.is_empty() {
@@ -146,10 +150,19 @@ impl<'a> Preparation<'a> {
             } else if let Sent::Message(sent) = &mut draft.sent
                 && let Some(message) = &mut sent.command
             {
-                draft.checked = self.units.convert(&service.node.state(), message);
+                draft.checked = self.convert(message, &draft.envelope.asking);
             }
         }
         deferred
+    }
+
+    fn convert(&mut self, message: &mut Message, asking: &Asking) -> Result<(), Failure> {
+        if let Message::ReportLease(report) = message {
+            let resource = self.service.lease_resource(self.caller, &report.request_id, asking)?;
+            self.units.lease_resource =
+                resource.filter(|_| !self.new_lease_names.contains(&report.hold_name));
+        }
+        self.units.convert(&self.service.node.state(), message)
     }
 
     /// Prepares commands that fail together.

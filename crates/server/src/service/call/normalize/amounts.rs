@@ -5,6 +5,7 @@
 //! applied the registration yet. A resource keeps its unit until it is deleted, so a retry is converted in the same way.
 
 use std::collections::BTreeMap;
+use std::fmt::Arguments;
 
 use quorate_base::values::quantity;
 use quorate_base::values::quantity::{Quantity, Target};
@@ -14,19 +15,60 @@ use quorate_ledger::money::COST;
 use quorate_ledger::{Malformed, Rejection, State};
 use quorate_proto::v1;
 
+use super::timing;
 use crate::service::Failure;
+
+/// The values of the option `amount_form` in the protos.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Form {
+    Resource,
+    Cost,
+    Price,
+    Lease,
+    Ratio,
+    Rate,
+    Cap,
+    Bound,
+}
+
+enum Value<'a> {
+    /// With the resource that its message names.
+    Amount(Form, &'a mut String, &'a str),
+    /// Visited before its amounts.
+    Policy(&'a mut v1::Policy),
+    /// A name and a rule.
+    Zone(&'a mut String, &'a mut String),
+}
+
+/// Takes a value with the path of its field, or with the prefix of its fields.
+type Visit<'a, E> = &'a mut dyn FnMut(Value<'_>, Arguments<'_>) -> Result<(), E>;
+
+quorate_proto::command_values!();
 
 /// An amount in a message that is no plain decimal.
 struct Spelled<'a> {
     text: &'a mut String,
-    /// None for a ratio.
-    resource: Option<&'a str>,
     field: String,
     /// How many bytes of the text are the amount: a rate or a cap has its duration behind.
     length: usize,
 }
 
-impl Spelled<'_> {
+impl<'a> Spelled<'a> {
+    fn of(form: Form, text: &'a mut String, field: Arguments<'_>) -> Option<Self> {
+        let is_word =
+            || ["inherit", "required", "optional"].iter().any(|word| text.eq_ignore_ascii_case(word));
+        let length = match form {
+            Form::Rate => text.rfind('/')?,
+            Form::Cap => text.find('/')?,
+            Form::Price | Form::Bound if text.ends_with('%') => return None,
+            Form::Price if is_word() => return None,
+            Form::Resource | Form::Cost | Form::Price | Form::Lease | Form::Ratio | Form::Bound => text.len(),
+        };
+        // The codec says what is wrong with one that is missing or too long to be shown.
+        let is_spelled = (1..=quantity::MAX_TEXT).contains(&length) && !quantity::is_plain(&text[..length]);
+        is_spelled.then(|| Self { text, field: field.to_string(), length })
+    }
+
     fn amount(&self) -> &str {
         &self.text[..self.length]
     }
@@ -45,16 +87,27 @@ pub(in crate::service) fn spell_out(message: &mut Message) -> Result<bool, Malfo
     if matches!(message, Message::Refund(refund) if refund.charge.is_some()) {
         return Err(Malformed::new("charge", "is attached by the node: give only charge_id"));
     }
-    super::timing::normalize(message)?;
+    let mask = if let Message::SetQuota(request) = message { request.update_mask.as_ref() } else { None };
+    let has_zone =
+        mask.is_none_or(|mask| mask.paths.is_empty() || mask.paths.iter().any(|path| path == "tz"));
     let mut has_suffixes = false;
-    for mut spelled in spelled(message) {
-        let quantity = Quantity::parse(spelled.amount()).map_err(|problem| spelled.malformed(&problem))?;
-        match (quantity.has_suffix(), spelled.resource) {
-            (false, _) => spelled.replace(&quantity.number().map_err(|problem| spelled.malformed(&problem))?),
-            (true, Some(_)) => has_suffixes = true,
-            (true, None) => return Err(spelled.malformed("is not a number like 1.5: a ratio has no unit")),
+    visit_values(message, &mut |value, at| match value {
+        Value::Policy(policy) => timing::policy(policy, has_zone, at),
+        Value::Zone(name, rule) => {
+            timing::zone(name, rule).map_err(|problem| Malformed::new(format!("{at}tz"), problem))
         }
-    }
+        Value::Amount(form, text, _) => {
+            let Some(mut spelled) = Spelled::of(form, text, at) else { return Ok(()) };
+            let quantity =
+                Quantity::parse(spelled.amount()).map_err(|problem| spelled.malformed(&problem))?;
+            match quantity.has_suffix() {
+                false => spelled.replace(&quantity.number().map_err(|problem| spelled.malformed(&problem))?),
+                true if form != Form::Ratio => has_suffixes = true,
+                true => return Err(spelled.malformed("is not a number like 1.5: a ratio has no unit")),
+            }
+            Ok(())
+        }
+    })?;
     Ok(has_suffixes)
 }
 
@@ -64,6 +117,8 @@ pub(in crate::service) struct Units {
     /// Whether they take effect together: then a registration holds for the commands after it, or none is applied.
     is_atomic: bool,
     declared: BTreeMap<String, Declared>,
+    /// The resource of the lease that the next command reports.
+    pub lease_resource: Option<String>,
 }
 
 #[derive(Default)]
@@ -106,13 +161,22 @@ impl Units {
         message: &mut Message,
     ) -> Result<(), Failure> {
         self.note(message);
-        for mut spelled in spelled(message) {
-            let Some(resource) = spelled.resource else { continue };
+        visit_values(message, &mut |value, at| {
+            let Value::Amount(form, text, named) = value else { return Ok(()) };
+            let Some(mut spelled) = Spelled::of(form, text, at) else { return Ok(()) };
+            let resource = match form {
+                Form::Cost => COST,
+                Form::Price if named.is_empty() => COST,
+                Form::Lease => self.lease_resource.as_deref().ok_or_else(|| {
+                    spelled.malformed("has a suffix, but its lease was not found; write a bare number")
+                })?,
+                Form::Resource | Form::Price | Form::Ratio | Form::Rate | Form::Cap | Form::Bound => named,
+            };
             let target = self.target(state, resource, &spelled)?;
             let plain = Quantity::parse(spelled.amount()).and_then(|quantity| quantity.convert(target));
             spelled.replace(&plain.map_err(|problem| spelled.malformed(&problem))?);
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn target<'a>(
@@ -141,171 +205,6 @@ impl Units {
                 Ok(Target { resource, unit: &known.unit, decimals: decimals.max(known.decimals.into()) })
             }
             None => Err(Failure::not_found(Rejection::UnknownResources(vec![name]), state.revision())),
-        }
-    }
-}
-
-/// The amounts of a message that are no plain decimals; usually none, and then nothing is allocated.
-fn spelled(message: &mut Message) -> Vec<Spelled<'_>> {
-    let mut found = Found(Vec::new());
-    match message {
-        Message::Reserve(request) => {
-            found.amount(&mut request.cost, Some(COST), || "cost".to_owned());
-            for (at, v1::Line { resource, amount, minimum, .. }) in request.lines.iter_mut().enumerate() {
-                found.amount(amount, Some(resource), || format!("lines[{at}].amount"));
-                found.amount(minimum, Some(resource), || format!("lines[{at}].minimum"));
-            }
-            for (n, alternative) in request.alternatives.iter_mut().enumerate() {
-                for (at, v1::Line { resource, amount, .. }) in alternative.lines.iter_mut().enumerate() {
-                    found.amount(amount, Some(resource), || format!("alternatives[{n}].lines[{at}].amount"));
-                }
-            }
-        }
-        Message::Commit(v1::CommitRequest { lines, cost, .. })
-        | Message::Consume(v1::ConsumeRequest { lines, cost, .. }) => {
-            found.lines(lines);
-            found.amount(cost, Some(COST), || "cost".to_owned());
-        }
-        Message::Release(v1::ReleaseRequest { lines, .. })
-        | Message::Refund(v1::RefundRequest { lines, .. })
-        | Message::CreateBooking(v1::CreateBookingRequest { lines, .. })
-        | Message::Resize(v1::ResizeRequest { lines, .. }) => found.lines(lines),
-        Message::SetQuota(request) => {
-            let v1::SetQuotaRequest { resource, policy, .. } = &mut **request;
-            found.policy(policy, resource, String::new);
-        }
-        Message::AdjustQuota(v1::AdjustQuotaRequest { resource, delta, .. }) => {
-            found.amount(delta, Some(resource), || "delta".to_owned());
-        }
-        Message::OverrideQuota(v1::OverrideQuotaRequest { resource, limit, .. }) => {
-            found.limit(limit, resource, String::new);
-        }
-        Message::TransferQuota(v1::TransferQuotaRequest { resource, amount, .. })
-        | Message::AskIncrease(v1::AskIncreaseRequest { resource, amount, .. })
-        | Message::ApproveIncrease(v1::ApproveIncreaseRequest { resource, amount, .. })
-        | Message::AddCredit(v1::AddCreditRequest { resource, amount, .. }) => {
-            found.amount(amount, Some(resource), || "amount".to_owned());
-        }
-        Message::AmendCredit(v1::AmendCreditRequest { resource, void_amount, .. }) => {
-            found.amount(void_amount, Some(resource), || "void_amount".to_owned());
-        }
-        Message::SetPrice(v1::SetPriceRequest { amount, into, .. }) => found.price(amount, into, String::new),
-        Message::PutTemplate(request) => found.quotas(&mut request.quotas, String::new),
-        Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
-        | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
-            for (at, template) in plan.templates.iter_mut().enumerate() {
-                found.quotas(&mut template.quotas, || format!("plan.templates[{at}]."));
-            }
-            for (at, scope) in plan.scopes.iter_mut().enumerate() {
-                found.quotas(&mut scope.quotas, || format!("plan.scopes[{at}]."));
-            }
-            for (at, v1::PlannedPrice { amount, into, .. }) in plan.prices.iter_mut().enumerate() {
-                found.price(amount, into, || format!("plan.prices[{at}]."));
-            }
-        }
-        _ => {}
-    }
-    found.0
-}
-
-struct Found<'a>(Vec<Spelled<'a>>);
-
-impl<'a> Found<'a> {
-    fn amount(&mut self, text: &'a mut String, resource: Option<&'a str>, field: impl Fn() -> String) {
-        // The codec says what is wrong with one that is missing or too long to be shown.
-        let length = text.len();
-        self.prefix(text, length, resource, field);
-    }
-
-    fn prefix(
-        &mut self,
-        text: &'a mut String,
-        length: usize,
-        resource: Option<&'a str>,
-        field: impl Fn() -> String,
-    ) {
-        if (1..=quantity::MAX_TEXT).contains(&length) && !quantity::is_plain(&text[..length]) {
-            self.0.push(Spelled { text, resource, field: field(), length });
-        }
-    }
-
-    fn lines(&mut self, lines: &'a mut [v1::HoldAmount]) {
-        for (at, v1::HoldAmount { resource, amount, .. }) in lines.iter_mut().enumerate() {
-            self.amount(amount, Some(resource), || format!("lines[{at}].amount"));
-        }
-    }
-
-    fn price(&mut self, amount: &'a mut String, into: &'a str, prefix: impl Fn() -> String) {
-        if !amount.ends_with('%')
-            && !["inherit", "required", "optional"].iter().any(|word| amount.eq_ignore_ascii_case(word))
-        {
-            self.amount(amount, Some(if into.is_empty() { COST } else { into }), || {
-                format!("{}amount", prefix())
-            });
-        }
-    }
-
-    fn limit(&mut self, limit: &'a mut Option<v1::Limit>, resource: &'a str, prefix: impl Fn() -> String) {
-        if let Some(v1::Limit { limit: Some(v1::limit::Limit::Amount(amount)) }) = limit {
-            self.amount(amount, Some(resource), || format!("{}limit.amount", prefix()));
-        }
-    }
-
-    fn policy(&mut self, policy: &'a mut Option<v1::Policy>, resource: &'a str, prefix: impl Fn() -> String) {
-        let Some(v1::Policy {
-            limit,
-            soft,
-            burst,
-            overcommit,
-            rollover,
-            rate,
-            rate_burst,
-            autoscale,
-            auto_approve,
-            caps,
-            label_caps,
-            guarantee,
-            lend,
-            weight,
-            ..
-        }) = policy
-        else {
-            return;
-        };
-        if let Some(bounds) = auto_approve {
-            self.amount(&mut bounds.up_to, Some(resource), || {
-                format!("{}policy.auto_approve.up_to", prefix())
-            });
-        }
-        if let Some(v1::Autoscale { min, max, step, .. }) = autoscale.as_deref_mut() {
-            for (name, text) in [("min", min), ("max", max), ("step", step)] {
-                if !text.ends_with('%') {
-                    self.amount(text, Some(resource), || format!("{}policy.autoscale.{name}", prefix()));
-                }
-            }
-        }
-        self.amount(rollover, Some(resource), || format!("{}policy.rollover", prefix()));
-        self.amount(rate_burst, Some(resource), || format!("{}policy.rate_burst", prefix()));
-        let length = rate.rfind('/').unwrap_or(0);
-        self.prefix(rate, length, Some(resource), || format!("{}policy.rate", prefix()));
-        for (name, caps) in [("caps", caps), ("label_caps", label_caps)] {
-            for (at, cap) in caps.iter_mut().enumerate() {
-                let length = cap.find('/').unwrap_or(0);
-                self.prefix(cap, length, Some(resource), || format!("{}policy.{name}[{at}]", prefix()));
-            }
-        }
-        self.limit(limit, resource, || format!("{}policy.", prefix()));
-        self.amount(soft, Some(resource), || format!("{}policy.soft", prefix()));
-        self.amount(burst, Some(resource), || format!("{}policy.burst", prefix()));
-        self.amount(guarantee, Some(resource), || format!("{}policy.guarantee", prefix()));
-        self.amount(lend, Some(resource), || format!("{}policy.lend", prefix()));
-        self.amount(weight, None, || format!("{}policy.weight", prefix()));
-        self.amount(overcommit, None, || format!("{}policy.overcommit", prefix()));
-    }
-
-    fn quotas(&mut self, quotas: &'a mut [v1::ResourcePolicy], prefix: impl Fn() -> String) {
-        for (at, v1::ResourcePolicy { resource, policy }) in quotas.iter_mut().enumerate() {
-            self.policy(policy, resource, || format!("{}quotas[{at}].", prefix()));
         }
     }
 }

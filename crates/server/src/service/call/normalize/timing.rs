@@ -1,48 +1,18 @@
 //! Periods, caps, anchors, rates and time zones take the one form that the log has.
 
 use std::collections::BTreeMap;
+use std::fmt::Arguments;
 use std::sync::{Mutex, PoisonError};
 
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp};
 use quorate_base::values::duration;
-use quorate_codec::command::Message;
 use quorate_ledger::Malformed;
 use quorate_ledger::value::Every;
 use quorate_proto::v1;
 
 /// A yearly rule must give the offsets of its zone in each of so many weeks from this time on: 2028 to 2037.
 const CHECKED: (Timestamp, i64) = (Timestamp::constant(1_830_297_600, 0), 520);
-
-pub(super) fn normalize(message: &mut Message) -> Result<(), Malformed> {
-    match message {
-        Message::SetQuota(request) => {
-            let paths = request.update_mask.as_ref().map_or(&[][..], |mask| &mask.paths);
-            let has_zone = paths.is_empty() || paths.iter().any(|path| path == "tz");
-            policy(&mut request.policy, has_zone, String::new)
-        }
-        Message::PutTemplate(request) => quotas(&mut request.quotas, String::new),
-        Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
-        | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {
-            for (at, template) in plan.templates.iter_mut().enumerate() {
-                quotas(&mut template.quotas, || format!("plan.templates[{at}]."))?;
-            }
-            let mut scopes = plan.scopes.iter_mut().enumerate();
-            scopes.try_for_each(|(at, scope)| quotas(&mut scope.quotas, || format!("plan.scopes[{at}].")))
-        }
-        Message::CreateBooking(v1::CreateBookingRequest { tz, tz_rule, .. })
-        | Message::EnableInvoices(v1::EnableInvoicesRequest { tz, tz_rule, .. }) => {
-            zone(tz, tz_rule).map_err(|problem| Malformed::new("tz", problem))
-        }
-        _ => Ok(()),
-    }
-}
-
-fn quotas(quotas: &mut [v1::ResourcePolicy], prefix: impl Fn() -> String) -> Result<(), Malformed> {
-    let mut quotas = quotas.iter_mut().enumerate();
-    quotas
-        .try_for_each(|(at, quota)| policy(&mut quota.policy, true, || format!("{}quotas[{at}].", prefix())))
-}
 
 fn cap(text: &str) -> Result<String, String> {
     let Some((amount, window)) = text.rsplit_once('/') else { return Ok(text.to_owned()) };
@@ -60,16 +30,13 @@ fn cap(text: &str) -> Result<String, String> {
 }
 
 /// `has_zone`: whether the request says which zone the quota has afterwards.
-fn policy(
-    policy: &mut Option<v1::Policy>,
+pub(super) fn policy(
+    policy: &mut v1::Policy,
     has_zone: bool,
-    prefix: impl Fn() -> String,
+    prefix: Arguments<'_>,
 ) -> Result<(), Malformed> {
-    let Some(v1::Policy { period, anchor, tz, tz_rule, rate, caps, label_caps, .. }) = policy else {
-        return Ok(());
-    };
-    let malformed =
-        |field: &str, problem: String| Malformed::new(format!("{}policy.{field}", prefix()), problem);
+    let v1::Policy { period, anchor, tz, tz_rule, rate, caps, label_caps, .. } = policy;
+    let malformed = |field: &str, problem: String| Malformed::new(format!("{prefix}{field}"), problem);
     zone(tz, tz_rule).map_err(|problem| malformed("tz", problem))?;
     *period = length(period).map_err(|problem| malformed("period", problem))?;
     for (at, text) in caps.iter_mut().enumerate().filter(|(_, text)| !text.contains('=')) {
@@ -149,7 +116,7 @@ fn rate_duration(text: &str) -> Option<u64> {
 }
 
 /// Gives a zone its proper name and its rule. A rule that the client sent is never believed.
-fn zone(name: &mut String, rule: &mut String) -> Result<(), String> {
+pub(super) fn zone(name: &mut String, rule: &mut String) -> Result<(), String> {
     static RULES: Mutex<BTreeMap<&str, Option<&str>>> = Mutex::new(BTreeMap::new());
     rule.clear();
     if name.is_empty() {
@@ -181,9 +148,8 @@ fn yearly_rule(name: &str, data: &'static [u8]) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    fn normalized(said: v1::Policy) -> Result<v1::Policy, Malformed> {
-        let mut said = Some(said);
-        policy(&mut said, true, String::new).map(|()| said.unwrap())
+    fn normalized(mut said: v1::Policy) -> Result<v1::Policy, Malformed> {
+        policy(&mut said, true, format_args!("")).map(|()| said)
     }
 
     #[test]
