@@ -13,8 +13,7 @@ use quorate_ledger::{Amount, Labels, LogTime, Malformed, Name, Path, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use crate::service::call::normalize::amounts;
-use crate::service::call::normalize::amounts::Units;
+use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::call::sight::Sight;
 use crate::service::read::explain::Asking;
 use crate::service::read::quota::rates::quotas_on;

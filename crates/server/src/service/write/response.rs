@@ -139,20 +139,23 @@ impl From<CommandResult> for v1::ReserveResponse {
     }
 }
 
+/// Completes a response with the fields that every change has: its revision, and the events of its dry run.
+macro_rules! change {
+    ($done:ident; $($own:tt)*) => {{
+        let (would_write, would_write_omitted) = $done.would_write();
+        Self { revision: $done.revision, replayed: $done.replayed, would_write, would_write_omitted, $($own)* }
+    }};
+}
+
 impl From<CommandResult> for v1::CommitResponse {
     fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
+        change! { done;
             charge_id: done.charge_id(),
             charged: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             notes: done.notes(),
-            revision: done.revision,
-            replayed: done.replayed,
             warnings,
             warnings_omitted,
-            would_write,
-            would_write_omitted,
         }
     }
 }
@@ -160,21 +163,16 @@ impl From<CommandResult> for v1::CommitResponse {
 impl From<CommandResult> for v1::ReportLeaseResponse {
     fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
-        let (would_write, would_write_omitted) = done.would_write();
-        let total = done.grant.details().granted.iter().flatten().next();
-        Self {
-            revision: done.revision,
-            replayed: done.replayed,
+        let total = done.grant.details().granted.iter().flatten().next().copied();
+        change! { done;
             closed: done.grant.what == Granted::Done,
-            total: total.copied().map(number::write).unwrap_or_default(),
+            total: total.map(number::write).unwrap_or_default(),
             expires_at_ms: done.expires_at_ms(),
             ttl_ms: done.lease_ttl_ms(),
             charge_id: done.charge_id(),
             charged: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             warnings,
             warnings_omitted,
-            would_write,
-            would_write_omitted,
         }
     }
 }
@@ -184,8 +182,7 @@ macro_rules! plain_responses {
     ($($response:ident),*) => {$(
         impl From<CommandResult> for v1::$response {
             fn from(mut done: CommandResult) -> Self {
-                let (would_write, would_write_omitted) = done.would_write();
-                Self { revision: done.revision, replayed: done.replayed, would_write, would_write_omitted }
+                change! { done; }
             }
         }
     )*};
@@ -195,61 +192,34 @@ plain_responses!(CompactEventsResponse, ReleaseResponse);
 
 impl From<CommandResult> for v1::ChangeResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
-            notes: done.notes(),
-            returned: done.returned(),
-        }
+        change! { done; notes: done.notes(), returned: done.returned() }
     }
 }
 
 impl From<CommandResult> for v1::RegisterResourceResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
         let name_warnings = done.name_warnings.texts();
-        Self {
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
-            name_warnings,
-        }
+        change! { done; name_warnings }
     }
 }
 
 impl From<CommandResult> for v1::RenewResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
-            expires_at_ms: done.expires_at_ms(),
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
-        }
+        change! { done; expires_at_ms: done.expires_at_ms() }
     }
 }
 
 impl From<CommandResult> for v1::ResizeResponse {
     fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
+        change! { done;
             notes: done.notes(),
             // Of the outcomes of a resize or a credit, only that of an `Unchanged` event is a version.
             unchanged: matches!(done.grant.what, Granted::Version(_)),
             charge_id: done.charge_id(),
             returned: done.returned(),
-            revision: done.revision,
-            replayed: done.replayed,
             warnings,
             warnings_omitted,
-            would_write,
-            would_write_omitted,
         }
     }
 }
@@ -257,15 +227,10 @@ impl From<CommandResult> for v1::ResizeResponse {
 impl From<CommandResult> for v1::ScopeChangeResponse {
     fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
+        change! { done;
             notes: done.notes(),
-            revision: done.revision,
-            replayed: done.replayed,
             warnings,
             warnings_omitted,
-            would_write,
-            would_write_omitted,
             name_warnings: done.name_warnings.texts(),
         }
     }
@@ -273,14 +238,9 @@ impl From<CommandResult> for v1::ScopeChangeResponse {
 
 impl From<CommandResult> for v1::QuotaChangeResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
+        change! { done;
             notes: done.notes(),
             version: done.version(),
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
             broken_booking_ids: done.grant.details().parts.iter().filter_map(booking).collect(),
             quota: done.preview.and_then(|preview| preview.quota),
         }
@@ -372,45 +332,27 @@ impl From<CommandResult> for v1::CreateBookingResponse {
 
 impl From<CommandResult> for v1::TemplateChangeResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
-            version: done.version(),
-            notes: done.notes(),
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
-        }
+        change! { done; version: done.version(), notes: done.notes() }
     }
 }
 
 impl From<CommandResult> for v1::ApplyTemplateResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
+        change! { done;
             notes: done.notes(),
             template_version: done.template_version(),
             // The last part says that it was applied.
             changed: done.changed().saturating_sub(1),
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
         }
     }
 }
 
 impl From<CommandResult> for v1::ApplyPlanResponse {
     fn from(mut done: CommandResult) -> Self {
-        let (would_write, would_write_omitted) = done.would_write();
-        Self {
+        change! { done;
             notes: done.notes(),
             changed: done.changed(),
             parts: 0,
-            revision: done.revision,
-            replayed: done.replayed,
-            would_write,
-            would_write_omitted,
             name_warnings: done.name_warnings.texts(),
         }
     }

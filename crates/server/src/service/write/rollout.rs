@@ -19,8 +19,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{timeout, timeout_at};
 
 use crate::service::access::Need;
-use crate::service::call::normalize::amounts;
-use crate::service::call::normalize::amounts::Units;
+use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::call::size;
 use crate::service::{Caller, Failure, Service};
 

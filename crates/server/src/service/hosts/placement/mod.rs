@@ -19,8 +19,7 @@ use rust_decimal::Decimal;
 
 use self::count::{Count, Probe};
 use crate::service::call::abbreviate;
-use crate::service::call::normalize::amounts;
-use crate::service::call::normalize::amounts::Units;
+use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::call::sight::Sight;
 use crate::service::write::finish::CommandResult;
 use crate::service::write::prepare::identified;
