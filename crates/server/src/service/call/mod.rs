@@ -1,6 +1,7 @@
 //! The parts of every call: its caller, its canonical form, its consistency, and the bounds of its answer.
 
 pub(crate) mod abbreviate;
+mod admission;
 pub(super) mod caller;
 pub(super) mod consistency;
 pub(super) mod failure;

@@ -1,7 +1,6 @@
 //! The one path of a command: `prepare`, then `propose` or `preview`, then `finish`. Its doors, `command` and `batch`,
 //! only unpack requests and pack responses.
 
-mod admission;
 pub(super) mod batch;
 mod charged;
 mod command;
