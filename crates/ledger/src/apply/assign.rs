@@ -167,7 +167,7 @@ impl Recorder<'_> {
             if !self.state.has(rules::BOOKED_AUTO_CREATE) || !missing.iter().all(has_rule) {
                 return Ok(false);
             }
-            decide::booking::opened(self.context(), *id)?;
+            decide::pool::booking::opened(self.context(), *id)?;
         }
         self.create_all(missing.iter().collect(), resources)
     }

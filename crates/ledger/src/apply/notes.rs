@@ -4,8 +4,9 @@
 
 use crate::automation::Source;
 use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, SetQuota, Settlement};
+use crate::decide::pool::{reclaim, renewals};
 use crate::decide::quota::pending;
-use crate::decide::{Context, credit, reclaim, renewals};
+use crate::decide::{Context, credit};
 use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
 use crate::money::{ChargeLine, Credit};

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::admission::{Step, booked, firm, old_earmarks};
+use super::admission::{Step, old_earmarks};
+use super::pool::{booked, firm};
 use super::{Context, reserve};
 use crate::pool::{Demand, Earmark, Loads, VictimOrder, View, Waiter};
 use crate::{HoldId, HoldLine, LogTime, PackedHold, Place, ScopeId, State};

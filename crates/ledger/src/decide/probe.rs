@@ -3,11 +3,12 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use super::Context;
 use super::admission::charge::{Admission, Change};
 use super::admission::{self, Step};
+use super::pool::job;
 use super::quota::transfer::most;
 use super::reserve::{check_open, expiry, quota_of, rooms};
-use super::{Context, job};
 use crate::hold::Tags;
 use crate::value::{MAX_AMOUNT, MAX_UNITS};
 use crate::{Amount, HoldLine, LogTime, Path, Rejection, ResourceId, ResourceKind, ScopeId, State};

@@ -3,9 +3,10 @@
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use crate::decide::admission::{old_earmarks, shared};
-use crate::decide::reclaim::{self, NoReclaim, entitlement};
-use crate::decide::{Context, queue};
+use crate::decide::Context;
+use crate::decide::admission::old_earmarks;
+use crate::decide::pool::reclaim::{self, NoReclaim, entitlement};
+use crate::decide::pool::{queue, shared};
 use crate::pool::{HISTORY_DECIMALS, SHARE_BITS, View, Waiter, rescaled};
 use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId, State, rules};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::decide::admission::{firm, heads};
-use crate::decide::{Context, queue};
+use crate::decide::Context;
+use crate::decide::pool::{firm, heads, queue};
 use crate::pool::{Demand, Loads, View, Waiter, overlapping};
 use crate::{LogTime, Place, State, rules};
 

@@ -19,7 +19,7 @@ impl Parts<'_> {
                 && hold.expires_at.is_some_and(|end| end.get() == previous_end)
         });
         let ending: Vec<_> = ending.map(|hold| hold.id).collect();
-        let decision = decide::booking::extend(self.context(), booking, command.end)?;
+        let decision = decide::pool::booking::extend(self.context(), booking, command.end)?;
         self.permit(|may| may.decision(&decision))?;
         self.fold(decision);
         for hold in ending {
@@ -29,6 +29,6 @@ impl Parts<'_> {
             self.fold(decide::settle::renew(self.context(), hold, command.end - self.now)?);
         }
         let added = Window { start: previous_end, end: command.end };
-        decide::booking::check_borrowers(self.context(), command.booking, added)
+        decide::pool::booking::check_borrowers(self.context(), command.booking, added)
     }
 }

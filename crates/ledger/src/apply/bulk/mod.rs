@@ -74,7 +74,7 @@ impl Recorder<'_> {
         let done = match action {
             Action::Batch(batch) => parts.batch(batch),
             Action::ExtendBooking(command) => parts.extension(command),
-            Action::Reclaim(command) => decide::reclaim::after_cut(parts.context(), command)
+            Action::Reclaim(command) => decide::pool::reclaim::after_cut(parts.context(), command)
                 .map(|notices| notices.into_iter().for_each(|notice| parts.fold(notice))),
             Action::ApplyTemplate(command) => parts.template(command, &[]).map(|present| version = present),
             Action::ApplyPlan(document) => parts.document(document),

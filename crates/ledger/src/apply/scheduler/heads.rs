@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Run;
-use crate::decide::admission::firm;
-use crate::decide::admission::heads::is_safe;
-use crate::decide::queue;
+use crate::decide::pool::heads::is_safe;
+use crate::decide::pool::{firm, queue};
 use crate::event::QueueChange;
 use crate::pool::{Demand, Earmark, View, Waiter};
 use crate::value::Setting;

@@ -8,8 +8,9 @@ mod pass;
 mod walk;
 
 use super::Recorder;
-use crate::decide::reclaim::DECISION_STEPS;
-use crate::decide::{Context, Decided, queue};
+use crate::decide::pool::queue;
+use crate::decide::pool::reclaim::DECISION_STEPS;
+use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueScanned, WaitEnd};
 use crate::pool::{Cursor, LOOKAHEAD, PoolKey, Progress, Stage, Waiter};
 use crate::{Body, Decision, Event, HoldId, LogTime, ScopeId, State, rules};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::Run;
-use crate::decide::admission::forecast::{self, Forecast};
-use crate::decide::reclaim::{self, Victim};
+use crate::decide::pool::forecast::{self, Forecast};
+use crate::decide::pool::reclaim::{self, Victim};
 use crate::event::QueueChange;
 use crate::hold::JobTerms;
 use crate::pool::{Notice, NoticeCause, View, Waiter};

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::{Examined, Run};
 use crate::decide::admission::old_earmarks;
-use crate::decide::reclaim::DECISION_STEPS;
-use crate::decide::{Context, old_reclaim, queue};
+use crate::decide::pool::queue;
+use crate::decide::pool::reclaim::DECISION_STEPS;
+use crate::decide::{Context, old_reclaim};
 use crate::event::{QueueChange, WaitEnd};
 use crate::outcome::Blocking;
 use crate::pool::{Earmark, LOOKAHEAD, Pass, Stage, Waiter};

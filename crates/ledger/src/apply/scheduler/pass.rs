@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use super::walk::{Stage, Walk};
 use super::{Examined, Run};
-use crate::decide::admission::{firm, forecast};
-use crate::decide::queue;
-use crate::decide::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
+use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
+use crate::decide::pool::{firm, forecast, queue};
 use crate::event::{QueueChange, WaitEnd};
 use crate::pool::{Demand, Earmark, View, Waiter};
 use crate::{Body, Decision, Event, HoldId, Rejection, ScopeId};

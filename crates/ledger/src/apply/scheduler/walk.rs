@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::Context;
-use crate::decide::admission::{firm, forecast, shared};
-use crate::decide::reclaim::DECISION_STEPS;
+use crate::decide::pool::reclaim::DECISION_STEPS;
+use crate::decide::pool::{firm, forecast, shared};
 use crate::pool::{Demand, LOOKAHEAD, Lane, Loads, Need, OrderNode, View, Waiter};
 use crate::{HoldId, Place, ScopeId, State};
 

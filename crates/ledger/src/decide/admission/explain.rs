@@ -195,7 +195,7 @@ fn add_changes(
 }
 
 /// The enforced effective limit of a quota from now on, in units, from each time at which it is known to change.
-pub(super) fn coming_limits(
+pub(crate) fn coming_limits(
     state: &State,
     now: LogTime,
     quota: &Quota,
@@ -294,7 +294,7 @@ impl Expiries {
 }
 
 /// By how much transfers that go back change the limit of one quota, by time.
-pub(super) fn returns(
+pub(crate) fn returns(
     state: &State,
     scope: ScopeId,
     resource: ResourceId,

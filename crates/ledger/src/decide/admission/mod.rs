@@ -1,22 +1,18 @@
 //! The one admission, through which every change of a counter goes.
 
 pub(crate) mod bill;
-pub(super) mod booked;
 pub(super) mod charge;
-mod explain;
-pub(crate) mod firm;
-pub(crate) mod forecast;
-pub(crate) mod heads;
+pub(super) mod explain;
 mod label_caps;
 pub(crate) mod old_earmarks;
 pub(super) mod overflow;
-pub(crate) mod shared;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use self::charge::{Admission, Change, Charge, Over};
-use super::{Context, booking, quota_name};
+use super::pool::{booked, booking, firm, shared};
+use super::{Context, quota_name};
 use crate::event::{ItemizedCost, Overrun, Touched};
 use crate::hold::{HoldFlags, PlannedHold, RunTime, Tags};
 use crate::outcome::Blocking;
@@ -34,7 +30,7 @@ pub(super) type LineChange = (ScopeId, ResourceId, Change);
 
 /// What a command does to a hold, or spends without one.
 #[derive(Default)]
-pub(super) struct Step<'a> {
+pub(crate) struct Step<'a> {
     /// Without their cost.
     pub(super) changes: &'a [LineChange],
     /// Their sums at each account, from the root down.
@@ -88,16 +84,16 @@ impl<'a> Step<'a> {
             || self.preemptible && state.has(rules::FAIR_SHARING)
     }
 
-    fn is_firm(&self, state: &State) -> bool {
+    pub(super) fn is_firm(&self, state: &State) -> bool {
         !self.preemptible && self.before.is_none_or(|hold| state.preemptible(hold.id).is_none())
     }
 
-    fn run(&self, state: &State) -> Option<RunTime> {
+    pub(super) fn run(&self, state: &State) -> Option<RunTime> {
         self.new_run.or_else(|| state.job_terms(self.before?.id).run)
     }
 
     /// Its hold, if that runs longer and so is admitted anew. The window of a booking was admitted already.
-    fn extended(&self, state: &State) -> Option<&'a PackedHold> {
+    pub(super) fn extended(&self, state: &State) -> Option<&'a PackedHold> {
         let end = self.new_run?.ends_at;
         let ends_later =
             |hold: &&PackedHold| state.job_terms(hold.id).run.is_some_and(|run| run.ends_at < end);
@@ -105,7 +101,7 @@ impl<'a> Step<'a> {
     }
 
     /// The time that a firm draw adds after its window.
-    fn overstay(&self, state: &State) -> Option<std::ops::Range<LogTime>> {
+    pub(super) fn overstay(&self, state: &State) -> Option<std::ops::Range<LogTime>> {
         let window = self.booking.filter(|_| self.is_firm(state))?.windows[0];
         let end = |hold: PlannedHold<'_>| hold.end.map_or(LogTime::MAX, NonZeroU64::get);
         let from = self.before.map_or(0, |hold| end(state.planned(hold))).max(window.end);
@@ -113,7 +109,7 @@ impl<'a> Step<'a> {
     }
 
     /// The growth of a forced draw beyond its booking.
-    fn overdraft(&self, state: &State) -> Demand {
+    pub(super) fn overdraft(&self, state: &State) -> Demand {
         let Some(booking) = self.booking.filter(|_| state.has(rules::FAIR_SHARING)) else {
             return Demand::new();
         };
@@ -126,7 +122,7 @@ impl<'a> Step<'a> {
         lines.filter(|(_, units)| *units > 0).collect()
     }
 
-    fn overdraft_jumps(&self, state: &State, start: LogTime) -> impl Iterator<Item = Jump> {
+    pub(super) fn overdraft_jumps(&self, state: &State, start: LogTime) -> impl Iterator<Item = Jump> {
         let end = self.booking.map_or(start, |booking| booking.windows[0].end);
         self.overdraft(state)
             .into_iter()
@@ -147,7 +143,7 @@ impl<'a> Step<'a> {
     }
 
     /// The hold afterwards.
-    fn planned(&self, state: &State) -> PlannedHold<'a> {
+    pub(super) fn planned(&self, state: &State) -> PlannedHold<'a> {
         let planned = PlannedHold::new(self.after, self.expires_at, self.flags(state), self.run(state));
         PlannedHold { end: planned.end.map(|end| end.saturating_add(self.starts_in.unwrap_or(0))), ..planned }
     }

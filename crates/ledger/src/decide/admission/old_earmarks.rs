@@ -1,9 +1,10 @@
 //! Earmarks and entitlement at cluster version 14, where a tree has one head and lends its room to nobody.
 
-use super::booked::Outlook;
-use super::shared::{deepest_excess, lending_limit, overrun};
-use super::{Step, firm};
+use super::Step;
 use crate::decide::Context;
+use crate::decide::pool::booked::Outlook;
+use crate::decide::pool::firm;
+use crate::decide::pool::shared::{deepest_excess, lending_limit, overrun};
 use crate::event::Overrun;
 use crate::pool::{Demand, Earmark, Loads, View, Waiter};
 use crate::tree::Rule;
@@ -13,7 +14,7 @@ use crate::{LogTime, Place, Quota, ScopeId, State};
 /// Most claims that are searched for those behind a claimant.
 const MAX_CLAIMANTS: usize = 256;
 
-pub(super) fn add_intrusions(cx: Context<'_>, step: &Step<'_>, demand: &Demand, found: &mut Vec<Overrun>) {
+pub(crate) fn add_intrusions(cx: Context<'_>, step: &Step<'_>, demand: &Demand, found: &mut Vec<Overrun>) {
     let state = cx.state;
     if demand.iter().all(|(_, units)| *units < 0) {
         return;

@@ -4,7 +4,7 @@ use super::place::Limits;
 use super::transfer::most;
 use super::{change_policy, guarantee, policy};
 use crate::access::Permission;
-use crate::decide::admission::booked;
+use crate::decide::pool::booked;
 use crate::decide::{Context, Decided};
 use crate::tree::{ChildPolicy, Terms};
 use crate::{Amount, Limit, Policy, Rejection, ResourceId, Scope, State, rules};

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use crate::decide::Context;
-use crate::decide::admission::forecast::{self, Forecast};
-use crate::decide::admission::{booked, firm};
+use crate::decide::pool::forecast::{self, Forecast};
+use crate::decide::pool::{booked, firm};
 use crate::pool::{Loads, View};
 use crate::tree::Planned;
 use crate::{Amount, Body, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal};

@@ -15,7 +15,8 @@ use std::sync::Arc;
 
 use self::place::Limits;
 use super::admission::charge::touched_by_policy;
-use super::admission::{booked, overflow};
+use super::admission::overflow;
+use super::pool::booked;
 use super::{Context, Decided, find, quota_name, unchanged};
 use crate::command::{AdjustQuota, DeleteQuota, LockQuota, SetQuota, UnlockQuota};
 use crate::outcome::{BelowUse, Mismatch, Taken};

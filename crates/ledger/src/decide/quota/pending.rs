@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::place::Limits;
 use super::{automatic, check_combination, guarantee, policy};
-use crate::decide::admission::booked::Outlook;
 use crate::decide::admission::overflow;
+use crate::decide::pool::booked::Outlook;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::tree::{ChildPolicy, Planned, PolicyField, Scheduled};
 use crate::value::{Window, time_text};

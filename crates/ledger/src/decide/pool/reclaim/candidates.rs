@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use ethnum::I256;
 
 use crate::decide::Context;
-use crate::decide::admission::forecast::{self, Forecast, Opening};
+use crate::decide::pool::forecast::{self, Forecast, Opening};
 use crate::pool::{VictimOrder, View};
 use crate::{HoldId, Place, Revision, ScopeId, State};
 

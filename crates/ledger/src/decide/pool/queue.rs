@@ -1,10 +1,10 @@
 //! Taking a place in the queue, and leaving it.
 
-use super::admission::shared;
-use super::lines::{event_line, event_lines};
-use super::reserve::{self, held_lines};
-use super::{Context, Decided};
+use super::shared;
 use crate::command::{Line, Mode, Reservation, Reserve};
+use crate::decide::lines::{event_line, event_lines};
+use crate::decide::reserve::{self, held_lines};
+use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueEvent};
 use crate::hold::{HOLD_NAME_TAKEN, Origin};
 use crate::outcome::Blocking;
@@ -187,7 +187,7 @@ pub(crate) fn event_with(state: &State, hold: HoldId, lines: &[HoldLine], change
     })))
 }
 
-pub(super) fn still_waiting(id: HoldId) -> Rejection {
+pub(crate) fn still_waiting(id: HoldId) -> Rejection {
     refusal(
         "HOLD_WAITING",
         format!(
@@ -228,7 +228,7 @@ pub(crate) fn retry_at(cx: Context<'_>, waiter: &Waiter, blocking: &[Blocking]) 
 
 impl State {
     /// The waiters in the way of a change to a resource.
-    pub(super) fn waiters_for(&self, resource: ResourceId) -> impl Iterator<Item = String> {
+    pub(crate) fn waiters_for(&self, resource: ResourceId) -> impl Iterator<Item = String> {
         let waiting = self
             .waiters_from(0)
             .filter(move |waiter| waiter.choices().iter().flatten().any(|line| line.resource == resource));

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::explain::{coming_limits, returns};
-use super::{Step, forecast};
-use crate::decide::{Context, Decided, booking, quota_name};
+use super::{booking, forecast};
+use crate::decide::admission::Step;
+use crate::decide::admission::explain::{coming_limits, returns};
+use crate::decide::{Context, Decided, quota_name};
 use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{Blocking, precondition_failed};
@@ -232,7 +233,7 @@ impl State {
 
 /// The accounts at which a step would take the room of bookings.
 #[inline]
-pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
+pub(crate) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     if cx.state.bookings.is_empty()
         || step.accrues_until.is_some()
         || cx.state.has(rules::FAIR_SHARING) && !step.is_firm(cx.state)

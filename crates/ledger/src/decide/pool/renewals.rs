@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Context;
-use super::admission::booked::{MOST_NAMED, Outlook};
-use super::admission::firm;
-use super::admission::forecast::{self, Forecast};
+use super::booked::{MOST_NAMED, Outlook};
+use super::firm;
+use super::forecast::{self, Forecast};
+use crate::decide::Context;
 use crate::hold::BookingId;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::pool::{Booking, Jump, View, during};

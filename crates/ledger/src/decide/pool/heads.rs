@@ -1,8 +1,9 @@
 //! The earmarks of heads. They bind only firm requests: a preemptible one passes as a guest.
 
+use super::firm;
 use super::shared::overrun;
-use super::{Step, firm};
 use crate::decide::Context;
+use crate::decide::admission::Step;
 use crate::event::Overrun;
 use crate::pool::{Demand, Loads, View, Waiter};
 use crate::tree::Rule;

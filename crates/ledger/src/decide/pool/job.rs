@@ -2,11 +2,12 @@
 
 use std::num::NonZeroU64;
 
-use super::admission::Step;
-use super::admission::charge::{Charge, check_locks};
-use super::reserve::{expiry, quota_of};
-use super::{Context, Decided, queue, settle, unchanged};
+use super::queue;
 use crate::command::{HoldChange, Reservation};
+use crate::decide::admission::Step;
+use crate::decide::admission::charge::{Charge, check_locks};
+use crate::decide::reserve::{expiry, quota_of};
+use crate::decide::{Context, Decided, settle, unchanged};
 use crate::event::QueueChange;
 use crate::hold::{JobTerms, RunTime};
 use crate::pool::Waiter;
@@ -17,7 +18,7 @@ const NOTICE_FRACTION: u64 = 10;
 
 /// Of a new hold; `None` for most.
 #[inline]
-pub(super) fn terms(
+pub(crate) fn terms(
     cx: Context<'_>,
     step: &Step<'_>,
     reservation: &Reservation<'_>,
@@ -36,7 +37,7 @@ pub(super) fn terms(
 
 /// The run time that was asked for, or the shortest that a quota allows.
 #[inline]
-pub(super) fn checked_run(
+pub(crate) fn checked_run(
     cx: Context<'_>,
     charges: &[Charge<'_>],
     asked: Option<u64>,
@@ -57,13 +58,13 @@ pub(super) fn checked_run(
     }
 }
 
-pub(super) fn run_time(cx: Context<'_>, lines: &[HoldLine], run_ms: u64, is_declared: bool) -> RunTime {
+pub(crate) fn run_time(cx: Context<'_>, lines: &[HoldLine], run_ms: u64, is_declared: bool) -> RunTime {
     let ends_at = cx.now.saturating_add(run_ms);
     let notice = cx.state.tree.notice_of(lines).min(run_ms / NOTICE_FRACTION);
     RunTime { ends_at, notice_at: Some(ends_at - notice), is_declared }
 }
 
-pub(super) fn update(cx: Context<'_>, id: HoldId, change: HoldChange) -> Decided {
+pub(crate) fn update(cx: Context<'_>, id: HoldId, change: HoldChange) -> Decided {
     let state = cx.state;
     let (change, is_new) = match (change, state.waiter(id)) {
         (HoldChange::RunTime(run_ms), _) => return extend(cx, id, run_ms),

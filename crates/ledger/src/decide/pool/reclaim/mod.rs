@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 
 use self::candidates::{Candidates, Filter, Query};
 use self::search::Search;
-use super::admission::forecast::{self, Forecast, Opening};
-use super::{Context, booking, find, queue, quota_name, reserve};
+use super::forecast::{self, Forecast, Opening};
+use super::{booking, queue};
 use crate::command::Reclaim;
+use crate::decide::{Context, find, quota_name, reserve};
 use crate::event::{QueueChange, Touched};
 use crate::hold::BookingId;
 use crate::pool::{NoticeCause, View, Waiter, rescaled};

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use smallvec::SmallVec;
 
 use super::booked::Outlook;
-use super::firm;
-use crate::decide::{Context, booking};
+use super::{booking, firm};
+use crate::decide::Context;
 use crate::hold::BookingId;
 use crate::pool::{BookedWindow, Demand, Loads, View};
 use crate::value::Window;

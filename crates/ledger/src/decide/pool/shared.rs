@@ -2,9 +2,10 @@
 
 use std::num::NonZeroU64;
 
-use super::charge::Change;
 use super::forecast::{self, Forecast, Opening};
-use super::{Step, booked, firm, heads, old_earmarks};
+use super::{booked, firm, heads};
+use crate::decide::admission::charge::Change;
+use crate::decide::admission::{Step, old_earmarks};
 use crate::decide::quota::transfer::most;
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason};
@@ -15,7 +16,7 @@ use crate::tree::Rule;
 use crate::{Amount, HoldLine, Place, ResourceKind, Revision, ScopeId, State, rules};
 
 /// The places at which a step would take room that is kept for others.
-pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
+pub(crate) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     let state = cx.state;
     let is_drawn = |(scope, resource): Place| {
         step.booking.is_some_and(|booking| {
@@ -44,7 +45,7 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
 }
 
 /// A load over a ceiling, unless the limit itself says it all.
-pub(super) fn lending_limit(
+pub(crate) fn lending_limit(
     state: &State,
     demand: &Demand,
     (place, asked): (Place, i128),
@@ -157,7 +158,7 @@ fn behind_earlier_promises(cx: Context<'_>, step: &Step<'_>, drawn: &Demand) -> 
 }
 
 /// The deepest scope whose ceiling a demand would pass.
-pub(super) fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Option<ScopeId> {
+pub(crate) fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Option<ScopeId> {
     let (state, loads) = (cx.state, cx.state.loads(view).with(demand, 1));
     let short = state.spread(demand).into_keys().filter(|place| {
         state.enforced_ceiling(*place, cx.now).is_some_and(|ceiling| loads.at(*place) > ceiling)
@@ -191,7 +192,7 @@ pub(crate) fn fits_empty_pool(cx: Context<'_>, demand: &Demand) -> bool {
 }
 
 /// Its limit is the use that the rule would admit.
-pub(super) fn overrun(
+pub(crate) fn overrun(
     state: &State,
     (scope, resource): Place,
     rule: Rule,

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Step;
-use super::explain::{coming_limits, returns};
 use super::shared::overrun;
 use crate::decide::Context;
+use crate::decide::admission::Step;
+use crate::decide::admission::explain::{coming_limits, returns};
 use crate::event::Overrun;
 use crate::hold::PlannedHold;
 use crate::pool::{Booking, Demand, Jump, Loads, Timeline, View, Waiter, during};
@@ -115,7 +115,7 @@ fn binding_bookings(cx: Context<'_>, top: Place, until: LogTime) -> Vec<Jump> {
     jumps.collect()
 }
 
-pub(in crate::decide) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
+pub(crate) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
     let before = step.before.into_iter().flat_map(|hold| span(cx, cx.state.planned(hold), step.booking));
     span(cx, step.planned(cx.state), step.booking)
         .chain(step.overdraft_jumps(cx.state, cx.now))

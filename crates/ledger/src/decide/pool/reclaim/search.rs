@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::candidates::{Candidates, Filter, Query};
 use super::{NoReclaim, Victim, entitlement};
 use crate::decide::Context;
-use crate::decide::admission::forecast::{self, Forecast, Opening};
+use crate::decide::pool::forecast::{self, Forecast, Opening};
 use crate::pool::{Demand, NoticeCause, View, Waiter};
 use crate::{HoldId, Place, ResourceId, ScopeId, State};
 

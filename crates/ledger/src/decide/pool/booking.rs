@@ -2,13 +2,14 @@
 
 use std::cmp::Reverse;
 
-use super::admission::booked::{Excess, MOST_NAMED, Outlook};
-use super::admission::charge::{Change, Charge, charges, check_locks};
-use super::admission::forecast::{self, Forecast};
-use super::admission::{Step, firm, heads, old_earmarks};
-use super::lines::{self, check_governed, find_lines_of_kind};
-use super::{Context, Decided, quota_name};
+use super::booked::{Excess, MOST_NAMED, Outlook};
+use super::forecast::{self, Forecast};
+use super::{firm, heads};
 use crate::command::CreateBooking;
+use crate::decide::admission::charge::{Change, Charge, charges, check_locks};
+use crate::decide::admission::{Step, old_earmarks};
+use crate::decide::lines::{self, check_governed, find_lines_of_kind};
+use crate::decide::{Context, Decided, quota_name};
 use crate::event::EventLine;
 use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{BookingConflict, precondition_failed};
@@ -248,7 +249,7 @@ pub(crate) fn cancel(cx: Context<'_>, id: &BookingId) -> Decided {
 }
 
 /// The first window of a booking is over, or has lapsed.
-pub(super) fn due(cx: Context<'_>, id: BookingId) -> Decision {
+pub(crate) fn due(cx: Context<'_>, id: BookingId) -> Decision {
     let booking = cx.state.booking(id).expect("a deadline is that of a booking");
     ended(cx.state, booking, booking.deadline().1, booking.windows.len() - 1)
 }
@@ -273,7 +274,7 @@ pub(crate) fn opened(cx: Context<'_>, id: BookingId) -> Result<&Booking, Rejecti
 }
 
 /// A booking on which a new hold with these lines can draw now.
-pub(super) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Result<&'a Booking, Rejection> {
+pub(crate) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Result<&'a Booking, Rejection> {
     let booking = opened(cx, id)?;
     let problem = if lines.iter().all(|line| cx.state.tree.line_drawn_on(booking, line).is_none()) {
         "has none of these resources at or above these scopes".to_owned()
@@ -286,7 +287,7 @@ pub(super) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Re
 }
 
 /// The holds of a booking take no more than it has.
-pub(super) fn check_left(cx: Context<'_>, booking: &Booking, step: &Step<'_>) -> Result<(), Rejection> {
+pub(crate) fn check_left(cx: Context<'_>, booking: &Booking, step: &Step<'_>) -> Result<(), Rejection> {
     let state = cx.state;
     let others = booking.holds.iter().filter(|id| step.before.is_none_or(|hold| hold.id != **id));
     let others =
