@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::{LEDGER, code, violations};
 
 /// From the bottom up.
-const LAYERS: [&str; 17] = [
+const LAYERS: [&str; 16] = [
     "value",
     "tree",
     "hold",
@@ -17,7 +17,6 @@ const LAYERS: [&str; 17] = [
     "pool",
     "automation",
     "retry",
-    "legacy",
     "state",
     "command",
     "event",

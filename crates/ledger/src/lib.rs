@@ -5,7 +5,7 @@
 //! changes nothing, reports every reason at once) and then *evolves* (folds the event into the
 //! state). Only events change state, so folding the events from revision 1 gives the state.
 //!
-//! A folder uses only those below it; docs/internals/architecture.md has the picture.
+//! A folder uses only those below it, and keeps superseded rules in its `legacy`; see docs/internals/architecture.md.
 //!
 //! | folders | job |
 //! |---|---|
@@ -15,7 +15,6 @@
 //! | `decide` | today's rules, permissions, and the one admission |
 //! | `event`, `command` | the released shapes, and their flat forms `Decision` and `Operation` |
 //! | `state` | the parts together, and their rows |
-//! | `legacy` | superseded rules |
 //! | `retry`, `automation`, `pool`, `money`, `access` | parts, each with its tables |
 //! | `outcome` | grants and rejections |
 //! | `hold`, `tree`, `value` | holds; scopes and quotas; amounts, names, calendars and versions |
@@ -37,7 +36,6 @@ mod decide;
 pub mod event;
 mod evolve;
 pub mod hold;
-mod legacy;
 pub mod money;
 pub mod outcome;
 pub mod pool;

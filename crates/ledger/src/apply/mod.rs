@@ -3,6 +3,7 @@
 mod assign;
 pub(crate) mod bulk;
 mod cost;
+mod legacy;
 mod non_growing;
 mod notes;
 mod react;

@@ -10,13 +10,13 @@ use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::pool::{booking, job};
 use super::quota::transfer::most;
-use super::{Context, Decided, lease, quota_name, reported};
+use super::{Context, Decided, lease, legacy, quota_name, reported};
 use crate::command::{Line, Mode, Reservation, Reserve};
 use crate::event::Reserved;
 use crate::outcome::Mismatch;
 use crate::pool::Waiter;
 use crate::value::MAX_AMOUNT;
-use crate::{Body, Decision, HoldLine, Quota, Rejection, ResourceId, Scope, ScopeId, State, legacy, rules};
+use crate::{Body, Decision, HoldLine, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
 pub(crate) fn reserve(
@@ -126,7 +126,7 @@ fn cut_to_fit(cx: Context<'_>, step: &Step<'_>, lines: &mut [Found<'_>], commit:
     if !state.has(rules::UNIFORM_PARTIALS)
         && !step.flags(state).any()
         && !step.is_pooled(state)
-        && legacy::is_plain_ledger(&state.money, &state.holds, &state.bookings)
+        && state.is_plain()
     {
         let lines = lines.iter_mut().map(|it| ((it.scope.id, it.resource), &mut it.amount, it.minimum));
         return legacy::cut_by_limits(&state.tree, lines, |scope, resource| rooms(cx, scope, resource));

@@ -14,7 +14,7 @@ use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::pool::{job, queue};
 use super::reserve::{expiry, quota_of};
-use super::{Context, Decided, actual, lease, quota_name, refund, reported, unchanged};
+use super::{Context, Decided, actual, lease, legacy, quota_name, refund, reported, unchanged};
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::{HoldFlags, RunTime};
@@ -22,8 +22,7 @@ use crate::outcome::TooSmall;
 use crate::state::Reversal;
 use crate::tree::Metering;
 use crate::{
-    Body, Decision, HoldId, HoldLine, HoldState, PackedHold, Rejection, ResourceKind, State, legacy, refusal,
-    rules,
+    Body, Decision, HoldId, HoldLine, HoldState, PackedHold, Rejection, ResourceKind, State, refusal, rules,
 };
 
 /// What becomes of committed budget that a hold gives up.

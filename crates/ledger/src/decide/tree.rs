@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::admission::charge::{Admission, Change, Charge, check_locks};
 use super::admission::{self, Step, overflow};
 use super::quota::place::{check_below_another, check_tree};
-use super::{Context, Decided, invoice, quota_name, unchanged};
+use super::{Context, Decided, invoice, legacy, quota_name, unchanged};
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 use crate::money::Tariff;
 use crate::outcome::{Taken, precondition_failed};
@@ -14,7 +14,7 @@ use crate::tree::{Account, Level, MAX_LOANS, Metering, Schema, TreeRules};
 use crate::value::MAX_DEPTH;
 use crate::{
     Body, Decision, Name, Path, Quota, Rejection, Resource, ResourceId, ResourceKind, Revision, Scope,
-    ScopeId, State, legacy, refusal, rules,
+    ScopeId, State, refusal, rules,
 };
 
 /// The kind of a scope when neither the client nor the schema names one.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rust_decimal::Decimal;
 
 use super::credit::Funded;
-use super::old_lots::Spends;
+use super::spends::Spends;
 use super::time::Settled;
 use crate::money::{
     Accounting, Basis, BookKey, BookRow, ChargeLine, Claim, Debt, Lot, MAX_LOTS, MAX_REFUNDED, Posting,

@@ -1,8 +1,11 @@
 //! Lots: the receipts of one scope and resource, summed. Every refund debits them, so none returns more than was paid.
 
-use super::{ChargeLine, Size, Tariff};
-use crate::value::Sum;
-use crate::{Labels, LogTime, Revision};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{ChargeLine, Money, OldClaim, Size, Tariff};
+use crate::value::{Sum, set_entry};
+use crate::{HoldId, Labels, LogTime, Revision};
 
 /// Most lots of one scope and resource, and most claims of one line of a hold.
 pub(crate) const MAX_LOTS: usize = 32;
@@ -154,5 +157,31 @@ impl Lots {
         dropped.line.unit_price = dropped.line.unit_price.min(lot.line.unit_price);
         dropped.barred = dropped.barred.max(lot.barred);
         dropped.line.absorb(&lot.line);
+    }
+}
+
+/// The committed budget of a live hold.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Commits {
+    /// Oldest first.
+    pub claims: Vec<OldClaim>,
+    /// The first two principals that committed any; none on an open cluster.
+    pub payers: Vec<Arc<str>>,
+}
+
+impl Money {
+    /// Whether a principal other than this one has committed budget of a hold.
+    pub(crate) fn has_other_payer(&self, hold: HoldId, principal: &str) -> bool {
+        self.receipts
+            .get(&hold)
+            .is_some_and(|receipt| receipt.payers.iter().any(|payer| **payer != *principal))
+    }
+
+    pub(crate) fn receipts(&self) -> &BTreeMap<HoldId, Commits> {
+        &self.receipts
+    }
+
+    pub(crate) fn set_receipt(&mut self, hold: HoldId, receipt: Option<Commits>) {
+        set_entry(&mut self.receipts, hold, receipt);
     }
 }

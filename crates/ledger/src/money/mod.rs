@@ -5,9 +5,9 @@ mod books;
 mod cap_counter;
 mod credit;
 mod debt;
+pub(crate) mod legacy;
 mod lots;
 mod markup;
-mod old_lots;
 mod packed;
 mod price;
 mod price_list;
@@ -18,9 +18,10 @@ use std::collections::BTreeMap;
 
 use crate::{HoldId, Place};
 
+pub use self::legacy::{OldClaim, OldLot, Paid, UNITS};
 pub use self::{
-    billing::*, books::*, cap_counter::*, credit::*, debt::*, lots::*, markup::*, old_lots::*, packed::*,
-    price::*, price_list::*, receipt::*, statement::*,
+    billing::*, books::*, cap_counter::*, credit::*, debt::*, lots::*, markup::*, packed::*, price::*,
+    price_list::*, receipt::*, statement::*,
 };
 
 #[derive(Debug, Clone, Default)]

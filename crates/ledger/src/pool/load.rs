@@ -221,40 +221,6 @@ impl Pool {
         }
     }
 
-    /// The most that completing a claim adds to each load, whichever other claims complete first: they may fill or
-    /// empty an unlent guarantee that would absorb the change.
-    pub(crate) fn worst_growth(
-        &self,
-        tree: &Tree,
-        demand: &Demand,
-        freed: &Demand,
-        is_recorded: bool,
-    ) -> BTreeMap<Place, i128> {
-        let own = i128::from(is_recorded);
-        let [highest, earmarked, projected] =
-            [Claimed, Earmarked, Projected].map(|view| Loads::new(self, tree, view).with(demand, -own));
-        let projected = projected.with(freed, own);
-        let (mut pending, mut growth) = (BTreeMap::<(usize, Place), i128>::new(), BTreeMap::new());
-        for (place, units) in
-            demand.iter().copied().chain(freed.iter().map(|(place, units)| (*place, -units)))
-        {
-            *pending.entry((tree.path_up(place.0).count(), place)).or_default() += units;
-        }
-        while let Some(((depth, place), units)) = pending.pop_last() {
-            growth.insert(place, units);
-            let Some(parent) = tree.scope(place.0).parent else { continue };
-            let kept = tree.sharing_at(place).kept();
-            let before = if units > 0 {
-                highest.at(place)
-            } else {
-                (projected.at(place) - earmarked.at(place)).max(-units)
-            };
-            *pending.entry((depth - 1, (parent, place.1))).or_default() +=
-                kept.max(before + units) - kept.max(before);
-        }
-        growth
-    }
-
     pub(super) fn adjust_load(&mut self, place: Place, view: View, units: i128) {
         self.loads.entry(place).or_default().extra[view as usize] += units;
         self.stale_loads.insert(place);

@@ -2,10 +2,9 @@
 
 mod booking;
 mod history;
+pub(crate) mod legacy;
 mod load;
 mod needs;
-mod old_order;
-mod old_pass;
 mod order;
 mod steps;
 mod store;
@@ -19,9 +18,7 @@ use crate::hold::{HoldFlags, HoldName, JobTerms, Origin, Tags};
 use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId, Tree};
 
 pub use self::{booking::*, history::*};
-pub(crate) use self::{
-    load::*, needs::*, old_order::*, old_pass::*, order::*, steps::*, store::*, timeline::*,
-};
+pub(crate) use self::{load::*, needs::*, order::*, steps::*, store::*, timeline::*};
 
 /// The standing of a request in the queue, and of its hold in a reclaim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
+use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
 use super::{HISTORY_DECIMALS, Need, Needs, Pool, View, Waiter, rescaled, toggle};
@@ -15,6 +16,9 @@ use crate::{HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, Revision, S
 
 /// Shares decay between events, so all lanes are ranked anew this often.
 const RANKING_MS: u64 = 60_000;
+
+/// The fractional bits of a share.
+pub(crate) const SHARE_BITS: u32 = 120;
 
 /// The weight of average borrowing against present borrowing.
 const HISTORY_WEIGHT: i128 = 10;
@@ -160,6 +164,16 @@ impl Pool {
         };
         let pool = path.iter().rposition(is_contended).unwrap_or(path.len() - 1);
         path[pool.saturating_sub(1)]
+    }
+
+    /// The borrowed fraction of the limit above, divided by the weight.
+    pub(crate) fn weighted_share(&self, tree: &Tree, place: Place) -> I256 {
+        let sharing = tree.sharing_at(place);
+        let borrowed = self.load_at(tree, place, View::Projected) - sharing.guaranteed();
+        let Some(limit) = tree.limit_above(place).filter(|_| borrowed > 0) else { return I256::ZERO };
+        let weight = sharing.weight.unwrap_or(Decimal::ONE);
+        (I256::new(borrowed) << SHARE_BITS) * 10i128.pow(weight.scale())
+            / (I256::new(limit.units().max(1)) * weight.mantissa())
     }
 
     /// The use of a parent's own holds.

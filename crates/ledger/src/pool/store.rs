@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
+use super::legacy::QueueNode;
 use super::{
-    Earmark, History, LoadNode, Notice, OrderNode, PoolKey, PoolRow, Preemptible, Progress, QueueNode,
-    Retired, Shape, View, Waiter,
+    Earmark, History, LoadNode, Notice, OrderNode, PoolKey, PoolRow, Preemptible, Progress, Retired, Shape,
+    View, Waiter,
 };
 use crate::hold::Holds;
 use crate::tree::places_at;

@@ -3,10 +3,9 @@
 use ethnum::I256;
 use rust_decimal::Decimal;
 
-use crate::decide::Context;
-use crate::decide::admission::old_earmarks;
 use crate::decide::pool::reclaim::{self, NoReclaim, entitlement};
 use crate::decide::pool::{queue, shared};
+use crate::decide::{Context, legacy};
 use crate::pool::{HISTORY_DECIMALS, SHARE_BITS, View, Waiter, rescaled};
 use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId, State, rules};
 
@@ -30,7 +29,7 @@ pub struct Share {
 impl State {
     pub fn is_entitled(&self, waiter: &Waiter) -> bool {
         if !self.has(rules::FAIR_SHARING) {
-            return old_earmarks::is_entitled(self, waiter);
+            return legacy::earmarks::is_entitled(self, waiter);
         }
         let is_contended = |line| self.pool.is_contended(&self.tree, line);
         waiter.variants().any(|variant| {

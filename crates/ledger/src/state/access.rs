@@ -7,7 +7,8 @@ use crate::access::{
     ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, Rights,
     SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
 };
-use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, legacy};
+use crate::value::version::Version;
+use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, rules};
 
 impl Rights {
     /// Whether a hold exists for it: it sees a line of a live one, or all that a closed one had.
@@ -115,7 +116,7 @@ impl State {
             self.has(*since) && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
         });
         let roles = SHIPPED_ROLES.into_iter().chain(newer.map(|(_, name, all)| (name, all)));
-        roles.map(|(name, all)| (name, legacy::permissions(all, self.version())))
+        roles.map(|(name, all)| (name, permissions_at(all, self.version())))
     }
 
     /// Whether authentication was turned on.
@@ -201,4 +202,17 @@ impl State {
             .last()
             .unwrap_or(granted)
     }
+}
+
+/// Without the permissions that a cluster version lacks.
+fn permissions_at(all: Permissions, version: Version) -> Permissions {
+    let newer = [
+        (rules::GATEWAY_ROLES, Permissions::SINCE_14),
+        (rules::INVOICE_ROLES, Permissions::of(&[Permission::Invoices])),
+        (rules::INCREASES, Permissions::of(&[Permission::Ask])),
+    ];
+    newer
+        .iter()
+        .filter(|(since, _)| !since.holds_at(version))
+        .fold(all, |all, (_, new)| Permissions(all.0 & !new.0))
 }

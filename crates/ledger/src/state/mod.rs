@@ -8,8 +8,8 @@ mod deadlines;
 mod epoch;
 mod increases;
 mod label_caps;
+mod legacy;
 mod money;
-mod old_reversal;
 mod position;
 mod reads;
 mod reversal;
@@ -33,11 +33,11 @@ use crate::value::version::{self, Version};
 use crate::value::{Setting, Settings, Width};
 use crate::{
     Grant, HoldId, HoldLine, LogTime, Name, PackedHold, Path, Place, RequestId, Resource, ResourceId,
-    Revision, ScopeId, Tree, legacy, rules,
+    Revision, ScopeId, Tree, rules,
 };
 
-pub(crate) use self::old_reversal::*;
 pub(crate) use self::position::Position;
+pub(crate) use self::reversal::*;
 pub use self::{changed::*, deadlines::*, epoch::*, increases::*, label_caps::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.

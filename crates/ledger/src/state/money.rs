@@ -134,7 +134,12 @@ impl State {
 
     #[doc(hidden)]
     pub fn admits_less_than_headroom(&self) -> bool {
-        !self.money.cap_counters().is_empty()
-            || !crate::legacy::is_plain_ledger(&self.money, &self.holds, &self.bookings)
+        !self.money.cap_counters().is_empty() || !self.is_plain()
+    }
+
+    /// Whether it has no price and no booking. Every lease has a billing, priced or not.
+    pub(crate) fn is_plain(&self) -> bool {
+        let Self { money, bookings, holds, .. } = self;
+        money.prices().is_empty() && bookings.is_empty() && money.billings().len() <= holds.all_leases()
     }
 }

@@ -208,8 +208,6 @@ delegate! { impl:
     pub(crate) fn load_at(place: Place, view: View) -> i128 = pool(tree);
     pub(crate) fn is_shared(place: Place) -> bool = pool(tree);
     pub(crate) fn is_pooled(place: Place) -> bool = pool(tree);
-    pub(crate) fn worst_growth(demand: &Demand, freed: &Demand, is_recorded: bool)
-        -> BTreeMap<Place, i128> = pool(tree);
     pub(crate) fn weighted_share(place: Place) -> I256 = pool(tree);
     pub(crate) fn is_ready(waiter: &Waiter) -> bool = pool(tree);
     pub(crate) fn wanted_rule(scope: &Scope) -> Option<(Revision, Name, u64)> = automation(tree);

@@ -1,11 +1,44 @@
 //! The effect of taking parts of charges back, on counters and windows.
 
-use super::{Reversal, State};
+use std::collections::BTreeMap;
+
+use super::State;
 use crate::hold::HoldId;
-use crate::money::{COST, ChargeLine, CostKey, Lot, Posting};
+use crate::money::{COST, ChargeLine, Commits, CostKey, Lot, OldLot, Posting};
 use crate::tree::{WindowId, places_at};
 use crate::value::Sum;
-use crate::{LogTime, Place, ResourceId};
+use crate::{Labels, LogTime, PackedHold, Place, ResourceId};
+
+/// The spends that are taken back first.
+#[derive(Clone, Copy)]
+pub(crate) enum Selection<'a> {
+    /// Those nearest to a time, then earlier ones, then later ones; before all, those at the price of the labels.
+    At(LogTime, &'a Labels),
+    /// Only those of a hold, newest first.
+    Of(&'a PackedHold),
+}
+
+/// The effect of a refund or a correction, in units.
+#[derive(Default)]
+pub(crate) struct Reversal {
+    /// By line. A correction may get less than it asks for, after refunds.
+    pub(crate) returned: BTreeMap<Place, i128>,
+    pub(crate) costs: BTreeMap<CostKey, i128>,
+    /// The priced units and their cost.
+    pub(crate) by_price: BTreeMap<(CostKey, rust_decimal::Decimal), (i128, i128)>,
+    /// By meter: the change of its period, less the change of its lifetime total.
+    pub(crate) offsets: BTreeMap<Place, i128>,
+    /// By budget: the earliest time at which a drawn lot ends. No later window of a cap is freed.
+    pub(crate) spent_by: BTreeMap<ResourceId, LogTime>,
+    /// By line: the units that were unrecorded, or in a merged lot.
+    pub(crate) unknown: BTreeMap<Place, i128>,
+    /// Other reasons for returning less.
+    pub(crate) notes: BTreeMap<Place, &'static str>,
+    pub(crate) lots: BTreeMap<Place, Vec<OldLot>>,
+    pub(crate) receipt: Commits,
+    /// The parts of charges with a receipt.
+    pub(crate) parts: Vec<ChargeLine>,
+}
 
 impl State {
     pub(crate) fn is_cost(&self, resource: ResourceId) -> bool {

@@ -2,13 +2,12 @@
 
 use std::borrow::Cow;
 
-use super::State;
+use super::{State, legacy};
 use crate::hold::{HoldName, UNKNOWN_HOLD_NAME};
 use crate::pool::{Booking, Demand, Loads, Timeline, View, unbooked_timeline};
 use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
 use crate::{
-    Amount, HoldId, HoldLine, LogTime, PackedHold, Path, Place, Quota, Rejection, ScopeId, legacy, refusal,
-    rules,
+    Amount, HoldId, HoldLine, LogTime, PackedHold, Path, Place, Quota, Rejection, ScopeId, refusal, rules,
 };
 
 impl Metering {

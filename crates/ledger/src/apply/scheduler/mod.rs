@@ -3,7 +3,6 @@
 
 mod heads;
 mod notices;
-mod old_pass;
 mod pass;
 mod walk;
 
@@ -12,7 +11,8 @@ use crate::decide::pool::queue;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueScanned, WaitEnd};
-use crate::pool::{Cursor, LOOKAHEAD, PoolKey, Progress, Stage, Waiter};
+use crate::pool::legacy::{LOOKAHEAD, Stage};
+use crate::pool::{Cursor, PoolKey, Progress, Waiter};
 use crate::{Body, Decision, Event, HoldId, LogTime, ScopeId, State, rules};
 
 /// The deadlines that one log entry handles.
@@ -23,7 +23,7 @@ const ENTRY_BUDGET: usize = 2 * MAX_DUE * DECISION_STEPS;
 
 /// It lasts for one log entry, or one dry run.
 pub(crate) struct Scheduler {
-    budget: usize,
+    pub(super) budget: usize,
     /// The waiter of a dry run, whose principal needs only the permission to check.
     pub(crate) previewed: Option<HoldId>,
 }
@@ -75,7 +75,7 @@ impl Scheduler {
     }
 }
 
-enum Examined {
+pub(super) enum Examined {
     /// With its cost, in decisions.
     Blocked(usize),
     /// The waiter has left, and the blocked ones stay blocked.
@@ -84,18 +84,18 @@ enum Examined {
     Changed,
 }
 
-struct Run<'a> {
-    state: &'a mut State,
-    now: LogTime,
+pub(super) struct Run<'a> {
+    pub(super) state: &'a mut State,
+    pub(super) now: LogTime,
     events: &'a mut Vec<Event>,
-    scheduler: &'a mut Scheduler,
+    pub(super) scheduler: &'a mut Scheduler,
 
     /// When time alone may unblock a waiter that was examined.
     retry_at: Option<LogTime>,
 }
 
 impl Run<'_> {
-    fn context(&self) -> Context<'_> {
+    pub(super) fn context(&self) -> Context<'_> {
         Context::new(self.state, self.now)
     }
 
@@ -103,27 +103,27 @@ impl Run<'_> {
         self.state.has(rules::FAIR_SHARING)
     }
 
-    fn decide(&mut self, waiter: &Waiter) -> Decided {
+    pub(super) fn decide(&mut self, waiter: &Waiter) -> Decided {
         if self.scheduler.previewed != Some(waiter.id) {
             self.state.permit_waiter(waiter, self.now)?;
         }
         queue::grant(self.context(), waiter, false)
     }
 
-    fn spend(&mut self, cost: usize) {
+    pub(super) fn spend(&mut self, cost: usize) {
         self.scheduler.budget = self.scheduler.budget.saturating_sub(cost);
     }
 
-    fn record(&mut self, decision: Decision) {
+    pub(super) fn record(&mut self, decision: Decision) {
         self.spend(DECISION_STEPS);
         Recorder::new(self.state, self.now, self.events).record(decision);
     }
 
-    fn change(&mut self, id: HoldId, change: QueueChange) {
+    pub(super) fn change(&mut self, id: HoldId, change: QueueChange) {
         self.record(queue::event(self.state, id, change));
     }
 
-    fn retry_by(&mut self, time: Option<LogTime>) {
+    pub(super) fn retry_by(&mut self, time: Option<LogTime>) {
         self.retry_at = self.retry_at.into_iter().chain(time).min();
     }
 
@@ -141,7 +141,7 @@ impl Run<'_> {
         }
     }
 
-    fn end_notice(&mut self, id: HoldId) {
+    pub(super) fn end_notice(&mut self, id: HoldId) {
         if self.state.preemptible(id).is_some_and(|terms| terms.confirm_release) {
             self.change(id, QueueChange::Overdue);
         } else {
@@ -191,7 +191,7 @@ impl Run<'_> {
         self.save(root, Some(cursor));
     }
 
-    fn drop_earmark(&mut self, waiter: &Waiter) -> Examined {
+    pub(super) fn drop_earmark(&mut self, waiter: &Waiter) -> Examined {
         if waiter.earmark.is_none() {
             return Examined::Blocked(1);
         }

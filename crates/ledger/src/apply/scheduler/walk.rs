@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::decide::Context;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::pool::{firm, forecast, shared};
-use crate::pool::{Demand, LOOKAHEAD, Lane, Loads, Need, OrderNode, View, Waiter};
+use crate::pool::legacy::LOOKAHEAD;
+use crate::pool::{Demand, Lane, Loads, Need, OrderNode, View, Waiter};
 use crate::{HoldId, Place, ScopeId, State};
 
 /// The steps that one stage spends on the blocked waiters of a team, and on those of all teams.

@@ -7,7 +7,7 @@ use super::charge::{self, Admission, Change};
 use super::overflow::uncountable;
 use super::{LineChange, Step};
 use crate::decide::price::check_priced;
-use crate::decide::{Context, Decided, admission, lease, settle};
+use crate::decide::{Context, Decided, admission, lease, legacy, settle};
 use crate::event::ItemizedCost;
 use crate::money::{
     Billing, BillingLine, COST, Charged, CostKey, Costing, Flow, HOUR, LineItem, QUANTITY_DECIMALS,
@@ -17,7 +17,7 @@ use crate::tree::{Metering, Place, divide_up};
 use crate::value::{Every, HOUR_MS, MAX_HOURLY, MAX_UNITS, Width};
 use crate::{
     Amount, Body, Decision, HoldId, HoldLine, Labels, LogTime, PackedHold, Quota, Rejection, ResourceId,
-    ResourceKind, ScopeId, State, legacy, rules,
+    ResourceKind, ScopeId, State, rules,
 };
 
 /// After an outage, accruals are split, and exhaustion is told, for at most so many past periods.

@@ -4,7 +4,6 @@ pub(crate) mod bill;
 pub(super) mod charge;
 pub(super) mod explain;
 mod label_caps;
-pub(crate) mod old_earmarks;
 pub(super) mod overflow;
 
 use std::num::NonZeroU64;

@@ -6,10 +6,10 @@ use super::booked::{Excess, MOST_NAMED, Outlook};
 use super::forecast::{self, Forecast};
 use super::{firm, heads};
 use crate::command::CreateBooking;
+use crate::decide::admission::Step;
 use crate::decide::admission::charge::{Change, Charge, charges, check_locks};
-use crate::decide::admission::{Step, old_earmarks};
 use crate::decide::lines::{self, check_governed, find_lines_of_kind};
-use crate::decide::{Context, Decided, quota_name};
+use crate::decide::{Context, Decided, legacy, quota_name};
 use crate::event::EventLine;
 use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{BookingConflict, precondition_failed};
@@ -123,7 +123,7 @@ fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Resul
         let heads = state.pool.heads(state.root_of(demand[0].0.0));
         heads::in_the_way(cx, heads, &state.loads(View::Firm), &close, Some(end)).map(|(place, _)| place)
     } else {
-        old_earmarks::in_the_way(cx, demand, windows)
+        legacy::earmarks::in_the_way(cx, demand, windows)
     };
     let Some(name) = short.map(|place| &state.resource(place.1).name) else { return Ok(()) };
     let problem =

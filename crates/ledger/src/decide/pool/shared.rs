@@ -4,10 +4,10 @@ use std::num::NonZeroU64;
 
 use super::forecast::{self, Forecast, Opening};
 use super::{booked, firm, heads};
+use crate::decide::admission::Step;
 use crate::decide::admission::charge::Change;
-use crate::decide::admission::{Step, old_earmarks};
 use crate::decide::quota::transfer::most;
-use crate::decide::{Context, quota_name};
+use crate::decide::{Context, legacy, quota_name};
 use crate::event::{Overrun, OverrunReason};
 use crate::hold::{BookingId, RunTime};
 use crate::outcome::Blocking;
@@ -30,7 +30,7 @@ pub(crate) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     demand.extend(step.overdraft(state));
     let mut found = if step.is_firm(state) { firm::of_step(cx, step, &demand) } else { Vec::new() };
     if !state.has(rules::FAIR_SHARING) {
-        old_earmarks::add_intrusions(cx, step, &demand, &mut found);
+        legacy::earmarks::add_intrusions(cx, step, &demand, &mut found);
         return found;
     }
     if step.starts_in.is_none() {

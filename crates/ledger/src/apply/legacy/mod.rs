@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use super::{Examined, Run};
-use crate::decide::admission::old_earmarks;
+use super::scheduler::{Examined, Run};
+use crate::decide::Context;
+use crate::decide::legacy::{earmarks, reclaim};
 use crate::decide::pool::queue;
 use crate::decide::pool::reclaim::DECISION_STEPS;
-use crate::decide::{Context, old_reclaim};
 use crate::event::{QueueChange, WaitEnd};
 use crate::outcome::Blocking;
-use crate::pool::{Earmark, LOOKAHEAD, Pass, Stage, Waiter};
+use crate::pool::legacy::{LOOKAHEAD, Pass, Stage};
+use crate::pool::{Earmark, Waiter};
 use crate::tree::Rule;
 use crate::value::Setting;
 use crate::{HoldId, Rejection, ScopeId};
@@ -21,7 +22,7 @@ impl Run<'_> {
     fn next(&self, pass: &mut Pass, root: ScopeId) -> Option<(Stage, HoldId)> {
         let cx @ Context { state, now, .. } = self.context();
         let ceiling = |place| state.enforced_ceiling(place, now);
-        pass.next((&state.pool, &state.tree), root, &ceiling, |head| old_earmarks::bottleneck(cx, head))
+        pass.next((&state.pool, &state.tree), root, &ceiling, |head| earmarks::bottleneck(cx, head))
     }
 
     /// `None` when the budget ran out. It stops only after an event, so that a repeat gets further.
@@ -50,7 +51,7 @@ impl Run<'_> {
     pub(super) fn old_examine(&mut self, id: HoldId, stage: Stage) -> Examined {
         self.spend(DECISION_STEPS);
         let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
-        if stage == Stage::Entitled && !old_earmarks::is_entitled(self.state, &waiter) {
+        if stage == Stage::Entitled && !earmarks::is_entitled(self.state, &waiter) {
             return Examined::Blocked(1);
         }
         match self.decide(&waiter) {
@@ -74,7 +75,7 @@ impl Run<'_> {
         }
         if waiter.is_claimant() {
             let stands = !has(Rule::Guaranteed)
-                && (!self.state.is_ready(waiter) || old_reclaim::is_room_coming(self.context(), waiter));
+                && (!self.state.is_ready(waiter) || reclaim::is_room_coming(self.context(), waiter));
             return if stands { Examined::Blocked(1) } else { self.drop_earmark(waiter) };
         }
         if stage == Stage::Ageing {
@@ -84,7 +85,7 @@ impl Run<'_> {
         if has(Rule::Guaranteed) {
             return Examined::Blocked(1);
         }
-        let (claim, candidates) = old_reclaim::search(self.context(), waiter, has(Rule::Booked));
+        let (claim, candidates) = reclaim::search(self.context(), waiter, has(Rule::Booked));
         let cost = candidates / CANDIDATES_PER_WAITER;
         self.spend(cost * DECISION_STEPS);
         let Some(claim) = claim else { return Examined::Blocked(1 + cost) };
@@ -128,8 +129,7 @@ impl Run<'_> {
     /// A head that its own team's limit blocks must not leave the waiters for the pool above without one.
     fn yields(&self, head: &Waiter, waiter: &Waiter) -> bool {
         let depth = |waiter| {
-            old_earmarks::bottleneck(self.context(), waiter)
-                .map_or(1, |scope| self.state.path_up(scope).count())
+            earmarks::bottleneck(self.context(), waiter).map_or(1, |scope| self.state.path_up(scope).count())
         };
         depth(waiter) < depth(head)
     }

@@ -1,10 +1,11 @@
 //! Victims at cluster version 14: candidates are removed until the waiter fits, and put back in reverse while it does.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::admission::{Step, old_earmarks};
-use super::pool::{booked, firm};
-use super::{Context, reserve};
+use super::earmarks;
+use crate::decide::admission::Step;
+use crate::decide::pool::{booked, firm};
+use crate::decide::{Context, reserve};
 use crate::pool::{Demand, Earmark, Loads, VictimOrder, View, Waiter};
 use crate::{HoldId, HoldLine, LogTime, PackedHold, Place, ScopeId, State};
 
@@ -127,7 +128,7 @@ fn grant_of<'a>(cx: Context<'_>, Waiter { lines, terms, .. }: &'a Waiter) -> Ste
 impl<'a> Search<'a> {
     fn run(&mut self) -> Option<Claim> {
         let state = self.cx.state;
-        let anchors = old_earmarks::anchors(state, &self.demand, Some(self.waiter));
+        let anchors = earmarks::anchors(state, &self.demand, Some(self.waiter));
         let mut short = self.short();
         if short.is_empty() && !(anchors.is_some() && has_notices(self.cx, &self.ceilings, &self.demand)) {
             return None;
@@ -284,7 +285,7 @@ impl<'a> Search<'a> {
         let state = self.cx.state;
         let completed = |waiter: &Waiter, victims: &[&PackedHold]| {
             let freed = victims.iter().flat_map(|hold| state.demand(&hold.lines)).collect();
-            state.worst_growth(&state.demand(&waiter.lines), &freed, waiter.is_claimant())
+            worst_growth(state, &state.demand(&waiter.lines), &freed, waiter.is_claimant())
         };
         let own = completed(self.waiter, &self.victims.iter().map(|(_, hold)| *hold).collect::<Vec<_>>());
         let growing = self.ceilings.iter().filter(|(place, _)| own[place] > 0);
@@ -307,4 +308,30 @@ impl<'a> Search<'a> {
         }
         false
     }
+}
+
+/// The most that completing a claim adds to each load, whichever other claims complete first: they may fill or
+/// empty an unlent guarantee that would absorb the change.
+fn worst_growth(state: &State, demand: &Demand, freed: &Demand, is_recorded: bool) -> BTreeMap<Place, i128> {
+    let own = i128::from(is_recorded);
+    let [highest, earmarked, projected] =
+        [View::Claimed, View::Earmarked, View::Projected].map(|view| state.loads(view).with(demand, -own));
+    let projected = projected.with(freed, own);
+    let (mut pending, mut growth) = (BTreeMap::<(usize, Place), i128>::new(), BTreeMap::new());
+    for (place, units) in demand.iter().copied().chain(freed.iter().map(|(place, units)| (*place, -units))) {
+        *pending.entry((state.path_up(place.0).count(), place)).or_default() += units;
+    }
+    while let Some(((depth, place), units)) = pending.pop_last() {
+        growth.insert(place, units);
+        let Some(parent) = state.scope(place.0).parent else { continue };
+        let kept = state.sharing_at(place).kept();
+        let before = if units > 0 {
+            highest.at(place)
+        } else {
+            (projected.at(place) - earmarked.at(place)).max(-units)
+        };
+        *pending.entry((depth - 1, (parent, place.1))).or_default() +=
+            kept.max(before + units) - kept.max(before);
+    }
+    growth
 }

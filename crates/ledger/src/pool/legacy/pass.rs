@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Item, Pool, QueueNode, Waiter};
+use super::{Item, QueueNode};
+use crate::pool::{Pool, Waiter};
 use crate::{HoldId, Place, ScopeId, Tree};
 use Stage::{Ageing, Backfill, Claimants, Entitled, Head, Outranking};
 

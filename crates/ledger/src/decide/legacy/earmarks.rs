@@ -1,7 +1,7 @@
 //! Earmarks and entitlement at cluster version 14, where a tree has one head and lends its room to nobody.
 
-use super::Step;
 use crate::decide::Context;
+use crate::decide::admission::Step;
 use crate::decide::pool::booked::Outlook;
 use crate::decide::pool::firm;
 use crate::decide::pool::shared::{deepest_excess, lending_limit, overrun};

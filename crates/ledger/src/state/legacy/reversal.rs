@@ -1,45 +1,13 @@
 //! Taking back spends that have no receipt. Their events do not carry the reversal: deciding and folding each compute it.
 
-use std::collections::BTreeMap;
-
-use super::State;
-use crate::money::{COST, ChargeLine, Commits, CostKey, NOT_REFILLED, OldClaim, OldLot, Paid, spanning};
+use crate::money::legacy::spanning;
+use crate::money::{COST, CostKey, NOT_REFILLED, OldClaim, OldLot, Paid};
+use crate::state::{Reversal, Selection, State};
 use crate::value::MAX_TOTAL;
-use crate::{Labels, LogTime, PackedHold, Place, ResourceId};
+use crate::{Labels, LogTime, PackedHold, Place};
 
 const REFUNDED: &str = "an earlier refund may have covered this spend, and that part is not returned again";
 const BACKDATED: &str = "the current period is not freed, since it began after the given time of the spend";
-
-/// The spends that are taken back first.
-#[derive(Clone, Copy)]
-pub(crate) enum Selection<'a> {
-    /// Those nearest to a time, then earlier ones, then later ones; before all, those at the price of the labels.
-    At(LogTime, &'a Labels),
-    /// Only those of a hold, newest first.
-    Of(&'a PackedHold),
-}
-
-/// The effect of a refund or a correction, in units.
-#[derive(Default)]
-pub(crate) struct Reversal {
-    /// By line. A correction may get less than it asks for, after refunds.
-    pub(crate) returned: BTreeMap<Place, i128>,
-    pub(crate) costs: BTreeMap<CostKey, i128>,
-    /// The priced units and their cost.
-    pub(crate) by_price: BTreeMap<(CostKey, rust_decimal::Decimal), (i128, i128)>,
-    /// By meter: the change of its period, less the change of its lifetime total.
-    pub(crate) offsets: BTreeMap<Place, i128>,
-    /// By budget: the earliest time at which a drawn lot ends. No later window of a cap is freed.
-    pub(crate) spent_by: BTreeMap<ResourceId, LogTime>,
-    /// By line: the units that were unrecorded, or in a merged lot.
-    pub(crate) unknown: BTreeMap<Place, i128>,
-    /// Other reasons for returning less.
-    pub(crate) notes: BTreeMap<Place, &'static str>,
-    pub(crate) lots: BTreeMap<Place, Vec<OldLot>>,
-    pub(crate) receipt: Commits,
-    /// The parts of charges with a receipt.
-    pub(crate) parts: Vec<ChargeLine>,
-}
 
 struct Reversing<'a> {
     state: &'a State,

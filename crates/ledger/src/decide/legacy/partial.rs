@@ -2,15 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::hold::Holds;
-use crate::money::Money;
-use crate::pool::Bookings;
 use crate::{Amount, Place, ResourceId, ScopeId, Tree};
-
-pub(crate) fn is_plain_ledger(money: &Money, holds: &Holds, bookings: &Bookings) -> bool {
-    // Every lease has a billing, priced or not.
-    money.prices().is_empty() && bookings.is_empty() && money.billings().len() <= holds.all_leases()
-}
 
 /// Cuts each amount, in order, to the room after those before it, down to its minimum. Says whether any was cut.
 pub(crate) fn cut_by_limits<'a, Rooms: Iterator<Item = (ScopeId, i128)>>(

@@ -6,13 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
 use super::Money;
 use crate::value::{MAX_TOTAL, set_entry};
-use crate::{HoldId, LogTime, Place, ResourceId, Revision, ScopeId, Tree};
+use crate::{LogTime, Place, ResourceId, Revision, ScopeId, Tree};
 
 /// The range of every count of units here.
 pub const UNITS: RangeInclusive<i128> = 0..=MAX_TOTAL;
@@ -45,15 +44,6 @@ pub struct Paid {
     pub units: i128,
     /// As in [`OldClaim`].
     pub baseline: i128,
-}
-
-/// The committed budget of a live hold.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Commits {
-    /// Oldest first.
-    pub claims: Vec<OldClaim>,
-    /// The first two principals that committed any; none on an open cluster.
-    pub payers: Vec<Arc<str>>,
 }
 
 /// A hold's share of the lot that spans a revision.
@@ -108,26 +98,11 @@ impl Money {
             && tree.scope(scope).quota(budget).is_some_and(|quota| quota.counting(now).is_none())
     }
 
-    /// Whether a principal other than this one has committed budget of a hold.
-    pub(crate) fn has_other_payer(&self, hold: HoldId, principal: &str) -> bool {
-        self.receipts
-            .get(&hold)
-            .is_some_and(|receipt| receipt.payers.iter().any(|payer| **payer != *principal))
-    }
-
     pub(crate) fn old_lots(&self) -> &BTreeMap<Place, Vec<OldLot>> {
         &self.old_lots
     }
 
     pub(crate) fn set_lots(&mut self, place: Place, lots: Option<Vec<OldLot>>) -> Option<Vec<OldLot>> {
         set_entry(&mut self.old_lots, place, lots)
-    }
-
-    pub(crate) fn receipts(&self) -> &BTreeMap<HoldId, Commits> {
-        &self.receipts
-    }
-
-    pub(crate) fn set_receipt(&mut self, hold: HoldId, receipt: Option<Commits>) {
-        set_entry(&mut self.receipts, hold, receipt);
     }
 }

@@ -6,14 +6,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
-use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
-use super::{Earmark, Pool, Turn, View, Waiter, shape, toggle};
-use crate::{HoldId, Place, ResourceId, ResourceKind, ScopeId, Tree};
-
-/// The fractional bits of a share.
-pub(crate) const SHARE_BITS: u32 = 120;
+use crate::pool::{Earmark, Pool, Turn, View, Waiter, shape, toggle};
+use crate::{HoldId, ResourceId, ResourceKind, ScopeId, Tree};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Item {
@@ -30,7 +26,7 @@ type Units = SmallVec<[(ResourceId, i128); 2]>;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueueNode {
     /// The number of waiters at and below the scope.
-    pub(super) depth: isize,
+    pub(crate) depth: isize,
     pub(super) all: Ranking,
     /// The items that may have a waiter within a guarantee.
     pub(super) entitled: Ranking,
@@ -96,7 +92,7 @@ impl QueueNode {
 
 impl Pool {
     /// The first of a waiter's class has changed.
-    pub(super) fn index_old_class(&mut self, tree: &Tree, waiter: &Waiter, [old, new]: [Option<HoldId>; 2]) {
+    pub(crate) fn index_old_class(&mut self, tree: &Tree, waiter: &Waiter, [old, new]: [Option<HoldId>; 2]) {
         let home = waiter.home();
         let demand = tree.demand(&waiter.lines);
         let mut needs: Units = demand
@@ -125,16 +121,6 @@ impl Pool {
         }
     }
 
-    /// The borrowed fraction of the limit above, divided by the weight.
-    pub(crate) fn weighted_share(&self, tree: &Tree, place: Place) -> I256 {
-        let sharing = tree.sharing_at(place);
-        let borrowed = self.load_at(tree, place, View::Projected) - sharing.guaranteed();
-        let Some(limit) = tree.limit_above(place).filter(|_| borrowed > 0) else { return I256::ZERO };
-        let weight = sharing.weight.unwrap_or(Decimal::ONE);
-        (I256::new(borrowed) << SHARE_BITS) * 10i128.pow(weight.scale())
-            / (I256::new(limit.units().max(1)) * weight.mantissa())
-    }
-
     pub(crate) fn has_idle_guarantee(&self, tree: &Tree, scope: ScopeId, node: &QueueNode) -> bool {
         node.needs
             .keys()
@@ -154,7 +140,7 @@ impl Pool {
         node.own.iter().take_while(move |(priority, _)| priority.0 > lowest).map(|(_, id)| Item::Waiter(*id))
     }
 
-    pub(super) fn refresh_queue(&mut self, tree: &Tree, scope: ScopeId) {
+    pub(crate) fn refresh_queue(&mut self, tree: &Tree, scope: ScopeId) {
         let Some(node) = self.queues.get(&scope) else { return };
         let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
         let entry = parent.and(node.all.first()).map(|&(_, turn, _)| {
