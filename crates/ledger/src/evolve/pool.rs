@@ -8,7 +8,7 @@ use crate::pool::{
     Waiter,
 };
 use crate::state::{Due, Row, RowKey};
-use crate::{Body, FlatEvent, HoldId, HoldState, LogTime, ResourceKind, State, rules};
+use crate::{Body, FlatEvent, HoldId, HoldState, LogTime, ResourceKind, Revision, ScopeId, State, rules};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -56,13 +56,14 @@ impl State {
 
     /// The indexes of pools and bookings depend on the cluster version.
     pub(super) fn reindex_pools(&mut self) {
-        if self.pool.is_fair == self.has(rules::FAIR_SHARING) {
+        if self.pool.has(rules::FAIR_SHARING) == self.has(rules::FAIR_SHARING) {
+            self.pool.version = self.version();
             return;
         }
         let rows: Vec<_> = self.pool.rows(&self.holds).map(Row::Pool).collect();
         let rows: Vec<_> = rows.into_iter().chain(self.bookings_from(0).cloned().map(Row::Booking)).collect();
         rows.iter().rev().for_each(|row| self.remove_row(row.key()));
-        self.pool.is_fair = !self.pool.is_fair;
+        self.pool.reset_order(self.version());
         rows.into_iter().for_each(|row| self.put_row(row));
     }
 
@@ -121,18 +122,14 @@ impl State {
                 self.add_hold_key(id, event);
             }
             QueueChange::Earmarked(earmark) => {
-                let is_fair = self.has(rules::FAIR_SHARING);
-                if is_fair && self.pool.waiters()[&id].is_claimant() {
-                    self.note_preemption(id);
-                } else if is_fair && *earmark == Some(Earmark::Head) {
-                    self.note_appointment(lines[0].scope);
-                }
+                let seniority = if self.has(rules::FAIR_SHARING) {
+                    self.note_earmark(id, *earmark, lines[0].scope)
+                } else {
+                    0
+                };
                 self.change_waiter(id, |waiter| {
-                    if is_fair && waiter.earmark.is_none() {
-                        waiter.seniority = revision;
-                    }
-                    (waiter.earmark, waiter.revision, waiter.lines) =
-                        (*earmark, revision, hold::lines(lines).to_vec());
+                    (waiter.earmark, waiter.revision, waiter.seniority) = (*earmark, revision, seniority);
+                    waiter.lines = hold::lines(lines).to_vec();
                 });
             }
             &QueueChange::Prioritized(priority) => {
@@ -175,6 +172,18 @@ impl State {
                 });
             }
         }
+    }
+
+    /// Adds a change of an earmark to the histories, and returns the waiter's new seniority.
+    fn note_earmark(&mut self, id: HoldId, earmark: Option<Earmark>, home: ScopeId) -> Revision {
+        let waiter = &self.pool.waiters()[&id];
+        let seniority = if waiter.earmark.is_none() { self.revision } else { waiter.seniority };
+        if waiter.is_claimant() {
+            self.note_preemption(id);
+        } else if earmark == Some(Earmark::Head) {
+            self.note_appointment(home);
+        }
+        seniority
     }
 
     pub(crate) fn fold_scanned(&mut self, &QueueScanned { root, progress, .. }: &QueueScanned) {

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 
 use super::{Pool, count, toggle};
 use crate::tree::{DEFAULT_NOTICE_MS, Sharing};
-use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree};
+use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree, rules};
 use View::{
     Claimed, Current, Earmarked, Firm, FirmLasting, FirmWanted, Kept, Lasting, Lent, Overdue, Preemptible,
     Projected, Promised, Wanted,
@@ -216,7 +216,7 @@ impl Pool {
     pub(crate) fn is_pooled(&self, tree: &Tree, (scope, resource): Place) -> bool {
         self.is_active() && {
             let top = (tree.root_of(scope), resource);
-            self.loads.get(&top).is_some_and(|node| !self.is_fair || node.is_pooled())
+            self.loads.get(&top).is_some_and(|node| !self.has(rules::FAIR_SHARING) || node.is_pooled())
                 || self.head(top.0).is_some() && self.awaited.contains_key(&top)
         }
     }
@@ -229,11 +229,13 @@ impl Pool {
     pub(super) fn refresh_load(&mut self, tree: &Tree, place @ (scope, resource): Place) {
         let (sharing, taken) = (*tree.sharing_at(place), tree.taken_at(place));
         let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
+        let are_claims_victims = self.has(rules::FAIR_SHARING);
         let node = self.loads.entry(place).or_default();
         let extra = node.extra;
         let contribution =
             VIEWS.map(|view| extra[view as usize].max(view.floor(&sharing) - view.counted(taken)));
-        let has_candidates = extra[Preemptible as usize] > 0 || self.is_fair && extra[Earmarked as usize] > 0;
+        let has_candidates =
+            extra[Preemptible as usize] > 0 || are_claims_victims && extra[Earmarked as usize] > 0;
         let borrows = has_candidates && taken + extra[Projected as usize] > sharing.guaranteed();
         let notice = sharing.notice_ms.filter(|_| extra[Lent as usize] > 0);
         let new = LoadNode { extra, contribution, parent, borrows, notice };

@@ -54,6 +54,13 @@ pub(crate) fn shape(tree: &Tree, waiter @ Waiter { terms, .. }: &Waiter) -> Shap
     }
 }
 
+/// A change of the first waiter of a class; empty if that stays.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct First {
+    pub(super) old: Option<HoldId>,
+    pub(super) new: Option<HoldId>,
+}
+
 /// The order within a scope.
 pub(crate) type Turn = (Reverse<i32>, HoldId);
 
@@ -116,7 +123,11 @@ impl Pool {
         self.order.get(&scope)
     }
 
-    pub(super) fn index_class(&mut self, tree: &Tree, waiter: &Waiter, root: ScopeId, is_in: bool) {
+    /// A claimant is in no class.
+    pub(super) fn index_class(&mut self, tree: &Tree, waiter: &Waiter, root: ScopeId, is_in: bool) -> First {
+        if waiter.is_claimant() {
+            return First::default();
+        }
         let shape = shape(tree, waiter);
         let class = self.classes.entry(shape.clone()).or_default();
         let old = class.first().copied();
@@ -126,14 +137,22 @@ impl Pool {
             self.classes.remove(&shape);
         }
         if old == new {
-            return;
+            return First::default();
         }
         old.into_iter().for_each(|id| toggle(&mut self.scanned, (root, id), false));
         self.scanned.extend(new.map(|id| (root, id)));
-        if !self.is_fair {
-            return self.index_old_class(tree, waiter, [old, new]);
-        }
+        First { old, new }
+    }
+
+    pub(super) fn index_turn(
+        &mut self,
+        tree: &Tree,
+        waiter: &Waiter,
+        First { old, new }: First,
+        sign: isize,
+    ) {
         let (node, priority) = (self.order.entry(waiter.home()).or_default(), Reverse(waiter.priority()));
+        node.depth += sign;
         if let Some(needs) = old.and_then(|id| node.own.remove(&(priority, id))) {
             node.own_needs.add(&needs, -1);
         }

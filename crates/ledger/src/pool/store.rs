@@ -5,26 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
-use super::legacy::QueueNode;
 use super::{
-    Earmark, History, LoadNode, Notice, OrderNode, PoolKey, PoolRow, Preemptible, Progress, Retired, Shape,
-    View, Waiter,
+    History, LoadNode, Notice, OrderNode, PoolKey, PoolRow, Preemptible, Progress, Retired, Shape, View,
+    Waiter, legacy,
 };
 use crate::hold::Holds;
 use crate::tree::places_at;
-use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree};
+use crate::value::rules::Since;
+use crate::value::version::Version;
+use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree, rules};
 
 /// Lowest priority first, then the newest: by seniority, or by time before cluster version 15.
 pub(crate) type VictimOrder = (i32, Reverse<LogTime>, Reverse<HoldId>);
 
 pub(crate) const FIRST_VICTIM: VictimOrder = (i32::MIN, Reverse(LogTime::MAX), Reverse(HoldId::MAX));
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Awaits {
-    Nothing,
-    EarlierVictims,
-    OwnVictims,
-}
 
 /// The first five fields are rows. The others follow from the rows of the state.
 #[derive(Debug, Clone, Default)]
@@ -34,8 +28,8 @@ pub(crate) struct Pool {
     pub(super) progress: BTreeMap<ScopeId, Progress>,
     histories: BTreeMap<ScopeId, Arc<History>>,
     retired: BTreeMap<ScopeId, Arc<Retired>>,
-    /// Whether the indexes are those of cluster version 15.
-    pub(crate) is_fair: bool,
+    /// The cluster version that the indexes are for.
+    pub(crate) version: Version,
     pub(super) deadlines: BTreeSet<(LogTime, PoolKey)>,
     pub(super) loads: BTreeMap<Place, LoadNode>,
     /// The children of a place that are over their guarantee, with a candidate below them.
@@ -45,12 +39,12 @@ pub(crate) struct Pool {
     /// By claimant.
     pub(super) victims: BTreeSet<(HoldId, HoldId)>,
     /// The notices of live victims, by root.
-    notices: BTreeSet<(ScopeId, Revision, HoldId)>,
+    pub(super) notices: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// By parent: the notices that are set over preemptible holds.
     pub(super) child_notices: BTreeMap<(ScopeId, u64), isize>,
     /// The ends of run times, by root.
     run_ends: BTreeSet<(ScopeId, LogTime, HoldId)>,
-    claims: BTreeSet<(ScopeId, Awaits, Revision, HoldId)>,
+    claims: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// By root and seniority.
     heads: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// The number of waiting lines, at their own places and at their roots.
@@ -58,8 +52,7 @@ pub(crate) struct Pool {
     pub(super) order: BTreeMap<ScopeId, OrderNode>,
     /// The time of the shares in `order`.
     pub(super) ranked_at: LogTime,
-    /// In place of `order` before cluster version 15.
-    pub(super) queues: BTreeMap<ScopeId, QueueNode>,
+    pub(super) legacy: legacy::Indexes,
     /// Waiters that fit or fail alike, without claimants.
     pub(super) classes: BTreeMap<Shape, BTreeSet<HoldId>>,
     /// Claimants and the first of each class, by root.
@@ -88,11 +81,19 @@ pub(super) fn count<T: Ord + Copy>(counts: &mut BTreeMap<T, isize>, item: T, mor
 
 impl Pool {
     #[inline]
+    pub(crate) fn has(&self, rule: Since) -> bool {
+        rule.holds_at(self.version)
+    }
+
+    /// All rows must be out of the indexes meanwhile.
+    pub(crate) fn reset_order(&mut self, version: Version) {
+        (self.version, self.order, self.legacy) = (version, BTreeMap::new(), Default::default());
+    }
+
+    #[inline]
     pub(crate) fn is_active(&self) -> bool {
-        !(self.loads.is_empty()
-            && self.queues.is_empty()
-            && self.order.is_empty()
-            && self.histories.is_empty())
+        let queues = if self.has(rules::FAIR_SHARING) { self.order.len() } else { self.legacy.queues.len() };
+        queues > 0 || !self.loads.is_empty() || !self.histories.is_empty()
     }
 
     pub(crate) fn next_deadline(&self) -> Option<LogTime> {
@@ -129,7 +130,7 @@ impl Pool {
 
     /// By appointment.
     pub(crate) fn heads(&self, root: ScopeId) -> impl Iterator<Item = &Waiter> {
-        self.heads.range(of_root(root, 0)).map(|head| &*self.waiters[&head.2])
+        self.heads.range(of_root(root, 0)).map(|(.., id)| &*self.waiters[id])
     }
 
     pub(crate) fn notices(&self, root: ScopeId) -> impl Iterator<Item = (HoldId, Notice)> {
@@ -160,37 +161,13 @@ impl Pool {
         set.fold(tree.notice_at(scope, &[resource], &[]), u64::max)
     }
 
-    /// In the order of their claims. Before cluster version 15, those that are ready come first.
+    /// In the order of their claims.
     pub(crate) fn claimants(&self, root: ScopeId) -> impl Iterator<Item = &Waiter> {
-        let claims =
-            self.claims.range((root, Awaits::Nothing, 0, 0)..).take_while(move |claim| claim.0 == root);
-        claims.map(|claim| &*self.waiters[&claim.3])
+        self.claims.range(of_root(root, 0)).map(|(.., id)| &*self.waiters[id])
     }
 
     pub(crate) fn resources_at(&self, scope: ScopeId) -> impl Iterator<Item = Place> {
         self.loads.range(places_at(scope)).map(|(place, _)| *place)
-    }
-
-    fn awaits(&self, claimant: &Waiter) -> Awaits {
-        match claimant.earmark {
-            _ if self.is_fair => Awaits::Nothing,
-            _ if self.victims_of(claimant.id).next().is_some() => Awaits::OwnVictims,
-            Some(Earmark::DependentClaim) => Awaits::EarlierVictims,
-            _ => Awaits::Nothing,
-        }
-    }
-
-    /// Whether it is a claimant, and the victims that it relies on have ended.
-    pub(crate) fn is_ready(&self, tree: &Tree, waiter: &Waiter) -> bool {
-        waiter.is_claimant()
-            && match self.awaits(waiter) {
-                Awaits::Nothing => true,
-                Awaits::OwnVictims => false,
-                Awaits::EarlierVictims => {
-                    let root = tree.root_of(waiter.home());
-                    self.notices.range((root, 0, 0)..(root, waiter.revision, 0)).next().is_none()
-                }
-            }
     }
 
     /// A hold must be out of the indexes while one of its rows changes.
@@ -225,9 +202,10 @@ impl Pool {
             PoolRow::Preemptible(id, terms) => {
                 let Some(notice) = terms.notice else { return };
                 toggle(&mut self.notices, (notice.root, notice.revision, *id), is_in);
-                self.index_claim(tree, notice.claimant, false);
                 toggle(&mut self.victims, (notice.claimant, *id), is_in);
-                self.index_claim(tree, notice.claimant, true);
+                if !self.has(rules::FAIR_SHARING) {
+                    self.index_old_claim(tree, notice.claimant, true);
+                }
             }
             PoolRow::Waiter(waiter) => self.index_waiter(tree, waiter, is_in),
             PoolRow::History(scope, _) => drop(self.stale_queues.insert(*scope)),
@@ -239,14 +217,6 @@ impl Pool {
         }
     }
 
-    fn index_claim(&mut self, tree: &Tree, id: HoldId, is_in: bool) {
-        if let Some(waiter) = self.waiter(id).filter(|waiter| waiter.is_claimant()) {
-            let claim = (tree.root_of(waiter.home()), self.awaits(waiter), waiter.revision, id);
-            toggle(&mut self.claims, claim, is_in);
-            toggle(&mut self.scanned, (claim.0, id), is_in);
-        }
-    }
-
     fn index_waiter(&mut self, tree: &Tree, waiter: &Waiter, is_in: bool) {
         let (root, sign) = (tree.root_of(waiter.home()), if is_in { 1 } else { -1 });
         for line in waiter.choices().iter().flatten() {
@@ -254,36 +224,38 @@ impl Pool {
                 .into_iter()
                 .for_each(|scope| count(&mut self.awaited, (scope, line.resource), sign));
         }
-        if self.is_fair {
-            self.order.entry(waiter.home()).or_default().depth += sign;
-            for (place, units) in waiter.choices().iter().flat_map(|lines| tree.demand(lines)) {
-                self.adjust_load(place, View::Wanted, sign as i128 * units);
-                self.adjust_load(
-                    place,
-                    View::FirmWanted,
-                    i128::from(waiter.is_firm()) * sign as i128 * units,
-                );
-            }
-        } else {
-            self.queues.entry(waiter.home()).or_default().depth += sign;
-        }
         self.stale_queues.insert(waiter.home());
         if waiter.is_head() {
             toggle(&mut self.heads, (root, waiter.seniority, waiter.id), is_in);
         }
-        if !waiter.is_claimant() {
-            return self.index_class(tree, waiter, root, is_in);
+        if waiter.is_claimant() {
+            self.index_claim(tree, waiter, root, is_in);
         }
-        self.index_claim(tree, waiter.id, is_in);
-        let firm = (!waiter.terms.scheduling.preemptible).then_some(View::Firm);
-        for (place, units) in tree.demand(&waiter.lines) {
-            for view in [View::Claimed, View::Projected, View::Earmarked].into_iter().chain(firm) {
-                self.adjust_load(place, view, sign as i128 * units);
-            }
-            if self.is_fair && !waiter.is_firm() {
+        let first = self.index_class(tree, waiter, root, is_in);
+        if !self.has(rules::FAIR_SHARING) {
+            return self.index_old_waiter(tree, waiter, first, sign);
+        }
+        self.index_turn(tree, waiter, first, sign);
+        for (place, units) in waiter.choices().iter().flat_map(|lines| tree.demand(lines)) {
+            self.adjust_load(place, View::Wanted, sign as i128 * units);
+            self.adjust_load(place, View::FirmWanted, i128::from(waiter.is_firm()) * sign as i128 * units);
+        }
+        if waiter.is_claimant() && !waiter.is_firm() {
+            let order = (waiter.priority(), Reverse(waiter.seniority), Reverse(waiter.id));
+            for (place, units) in tree.demand(&waiter.lines) {
                 self.adjust_load(place, View::Lent, sign as i128 * units);
-                let order = (waiter.priority(), Reverse(waiter.seniority), Reverse(waiter.id));
                 toggle(&mut self.candidates, (place, order), is_in);
+            }
+        }
+    }
+
+    fn index_claim(&mut self, tree: &Tree, claimant: &Waiter, root: ScopeId, is_in: bool) {
+        toggle(&mut self.claims, (root, claimant.revision, claimant.id), is_in);
+        toggle(&mut self.scanned, (root, claimant.id), is_in);
+        let firm = claimant.is_firm().then_some(View::Firm);
+        for (place, units) in tree.demand(&claimant.lines) {
+            for view in [View::Claimed, View::Projected, View::Earmarked].into_iter().chain(firm) {
+                self.adjust_load(place, view, if is_in { units } else { -units });
             }
         }
     }
@@ -292,8 +264,8 @@ impl Pool {
     #[inline]
     pub(crate) fn index_hold(&mut self, tree: &Tree, holds: &Holds, id: HoldId, is_in: bool) {
         self.index_preemptible(tree, holds, id, is_in);
-        let (is_lasting, run) = (self.is_fair && holds.hold_flags(id).lasting, holds.job_terms(id).run);
-        if !is_lasting && run.is_none() {
+        let (is_lasting, run) = (holds.hold_flags(id).lasting, holds.job_terms(id).run);
+        if !is_lasting && run.is_none() || !self.has(rules::FAIR_SHARING) {
             return;
         }
         for (place, units) in holds.live_hold(id).into_iter().flat_map(|hold| tree.demand(&hold.lines)) {
@@ -314,7 +286,7 @@ impl Pool {
     fn index_preemptible(&mut self, tree: &Tree, holds: &Holds, id: HoldId, is_in: bool) {
         let Some(&terms) = self.preemptible(id) else { return };
         let Some(hold) = holds.live_hold(id) else { return };
-        let age = if self.is_fair { terms.seniority } else { hold.created_at };
+        let age = if self.has(rules::FAIR_SHARING) { terms.seniority } else { hold.created_at };
         let order = (terms.priority, Reverse(age), Reverse(id));
         for (place, units) in tree.demand(&hold.lines) {
             let units = if is_in { units } else { -units };
@@ -337,7 +309,7 @@ impl Pool {
         if self.loads.contains_key(&place) || tree.sharing_at(place).guaranteed() > 0 {
             self.stale_loads.insert(place);
         }
-        if self.has_queue(place.0) && tree.resource(place.1).kind == ResourceKind::Capacity {
+        if self.queue_at(place.0).is_some() && tree.resource(place.1).kind == ResourceKind::Capacity {
             self.stale_queues.insert(place.0);
         }
     }
@@ -359,13 +331,13 @@ impl Pool {
         }
         while let Some(place) = self.stale_loads.pop_last() {
             self.refresh_load(tree, place);
-            if self.has_queue(place.0) {
+            if self.queue_at(place.0).is_some() {
                 self.stale_queues.insert(place.0);
             }
         }
+        let refresh = if self.has(rules::FAIR_SHARING) { Self::refresh_order } else { Self::refresh_queue };
         while let Some(scope) = self.stale_queues.pop_last() {
-            self.refresh_queue(tree, scope);
-            self.refresh_order(tree, scope);
+            refresh(self, tree, scope);
         }
     }
 
@@ -385,12 +357,15 @@ impl Pool {
 
     /// The number of waiters whose first line is at or below a scope.
     pub(crate) fn queue_depth(&self, scope: ScopeId) -> usize {
-        let old = self.queues.get(&scope).map(|node| node.depth);
-        self.order_at(scope).map(|node| node.depth).or(old).map_or(0, isize::unsigned_abs)
+        self.queue_at(scope).map_or(0, isize::unsigned_abs)
     }
 
-    fn has_queue(&self, scope: ScopeId) -> bool {
-        self.order.contains_key(&scope) || self.queues.contains_key(&scope)
+    /// The depth of a scope's node in the order, if it has one.
+    fn queue_at(&self, scope: ScopeId) -> Option<isize> {
+        if !self.has(rules::FAIR_SHARING) {
+            return Some(self.legacy.queues.get(&scope)?.depth);
+        }
+        Some(self.order_at(scope)?.depth)
     }
 
     /// `None` for a firm hold.
@@ -431,7 +406,9 @@ impl Pool {
     }
 
     pub(crate) fn is_active_in(&self, root: ScopeId) -> bool {
-        self.has_queue(root) || self.histories.contains_key(&root) || self.resources_at(root).next().is_some()
+        self.queue_at(root).is_some()
+            || self.histories.contains_key(&root)
+            || self.resources_at(root).next().is_some()
     }
 
     /// The first waiter from an id on that a scan examines.

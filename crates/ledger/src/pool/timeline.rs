@@ -9,7 +9,7 @@ use super::{Booking, Bookings, Pool, Steps, count, toggle};
 use crate::hold::{BookingId, Holds, PlannedHold};
 use crate::tree::places_at;
 use crate::value::{Window, set_entry};
-use crate::{HoldId, LogTime, PackedHold, Place, ResourceId, ScopeId, Tree};
+use crate::{HoldId, LogTime, PackedHold, Place, ResourceId, ScopeId, Tree, rules};
 
 /// From a time on, so many units more are taken at a place.
 pub(crate) type Jump = (Place, LogTime, i128);
@@ -40,7 +40,7 @@ pub(crate) struct Timeline {
     pub(crate) booked: Steps,
     /// How much more than now is taken or promised: what is booked, less what has expired or is drawn.
     pub(crate) load: Steps,
-    /// `load` without preemptible holds. This and the next fields need cluster version 15.
+    /// `load` without preemptible holds.
     pub(crate) firm: Steps,
     /// The planned ends of firm holds.
     pub(crate) ends: BTreeSet<(LogTime, HoldId)>,
@@ -52,11 +52,9 @@ pub(crate) struct Timeline {
 }
 
 impl Timeline {
-    fn add_firm(&mut self, pool: &Pool, time: LogTime, units: i128) {
+    fn add_firm(&mut self, time: LogTime, units: i128) {
         self.load.add(time, units);
-        if pool.is_fair {
-            self.firm.add(time, units);
-        }
+        self.firm.add(time, units);
     }
 
     /// Counts a hold, apart from its draw, in the timeline of a place.
@@ -66,9 +64,9 @@ impl Timeline {
             lines.iter().filter(|line| line.resource == place.1 && tree.is_within(line.scope, place.0))
         {
             end.into_iter().for_each(|end| self.load.add(end.get(), -sign * line.held.units()));
-            if pool.is_fair && pool.preemptible(hold.id).is_some() {
+            if pool.preemptible(hold.id).is_some() {
                 self.firm.add(0, -sign * line.live().units());
-            } else if let Some(end) = end.filter(|_| pool.is_fair) {
+            } else if let Some(end) = end {
                 self.firm.add(end.get(), -sign * line.held.units());
                 toggle(&mut self.ends, (end.get(), hold.id), sign > 0);
             }
@@ -139,7 +137,7 @@ impl Bookings {
     fn add_cover(&mut self, (tree, holds, pool): Sources<'_>, id: BookingId, hold: &PackedHold, sign: i128) {
         let booking = &self.by_id[&id];
         let mut jumps = self.cover(tree, &holds.planned(hold), booking);
-        for line in hold.lines.iter().filter(|_| pool.is_fair) {
+        for line in hold.lines.iter().filter(|_| pool.has(rules::OVERDRAFTS)) {
             let Some(position) = tree.line_drawn_on(booking, line) else { continue };
             let (booked, before) = (booking.lines[position], self.drawn_units(id, position));
             let after = before + sign * line.live().units();
@@ -150,7 +148,7 @@ impl Bookings {
             jumps.extend(places.flat_map(|place| during(place, Window { start: 0, ..window }, overdraft)));
         }
         for (place, time, units) in jumps {
-            self.timelines.entry(place).and_modify(|it| it.add_firm(pool, time, sign * units));
+            self.timelines.entry(place).and_modify(|it| it.add_firm(time, sign * units));
         }
     }
 
@@ -242,7 +240,7 @@ impl Bookings {
         }
     }
 
-    fn add_windows(&mut self, sources @ (tree, _, pool): Sources<'_>, booking: &Booking, sign: isize) {
+    fn add_windows(&mut self, sources @ (tree, ..): Sources<'_>, booking: &Booking, sign: isize) {
         for line in &booking.lines {
             let places: Vec<Place> =
                 tree.path_up(line.scope).map(|scope| (scope.id, line.resource)).collect();
@@ -253,11 +251,9 @@ impl Bookings {
                 for window in &booking.windows {
                     for (_, time, units) in during(place, *window, units) {
                         timeline.booked.add(time, units);
-                        timeline.add_firm(pool, time, units);
+                        timeline.add_firm(time, units);
                     }
-                    if pool.is_fair {
-                        count(&mut timeline.windows, (window.start, booking.id, window.end), sign);
-                    }
+                    count(&mut timeline.windows, (window.start, booking.id, window.end), sign);
                 }
                 count(&mut timeline.scopes, line.scope, sign);
                 timeline.binding = OnceLock::new();

@@ -46,12 +46,7 @@ impl State {
             return (!has_victims).then(|| self.reason_text(NoReclaim::OtherVictims));
         }
         if !self.has(rules::FAIR_SHARING) {
-            let fact = if self.is_entitled(waiter) {
-                "no victims would make it fit"
-            } else {
-                "it is not within a guarantee"
-            };
-            return Some(format!("{fact}, by the rules of cluster version 14"));
+            return Some(legacy::earmarks::why_no_reclaim(self, waiter));
         }
         let reasons = waiter.variants().map(|it| {
             let reason = self.reason_of(Context::new(self, now), &it);
@@ -143,12 +138,10 @@ impl State {
 
     /// The waiters in the tree of a scope, ordered by the present shares.
     pub fn queue(&self, scope: ScopeId) -> Vec<HoldId> {
-        match self.has(rules::FAIR_SHARING) {
-            true => self
-                .pool
-                .queue(&self.tree, self.root_of(scope), |waiter| entitlement::goes_first(self, waiter)),
-            false => self.pool.old_queue(&self.tree, self.root_of(scope), |waiter| self.is_entitled(waiter)),
+        if !self.has(rules::FAIR_SHARING) {
+            return self.pool.old_queue(&self.tree, self.root_of(scope), |waiter| self.is_entitled(waiter));
         }
+        self.pool.queue(&self.tree, self.root_of(scope), |waiter| entitlement::goes_first(self, waiter))
     }
 
     /// `None` in a tree without guarantees of the resource.
@@ -158,7 +151,8 @@ impl State {
         let amount = |units: i128| self.zero(resource).total(units.max(0));
         let (guaranteed, taken) = (self.tree.guarantee_at(place), self.taken_at(place));
         // The share is rounded down, which must not turn a fifth into 199.
-        let per_mille = (self.weighted_share(place) + 1i128).saturating_mul(I256::new(1000)) >> SHARE_BITS;
+        let share = self.pool.weighted_share(&self.tree, place);
+        let per_mille = (share + 1i128).saturating_mul(I256::new(1000)) >> SHARE_BITS;
         Some(Share {
             guaranteed: amount(guaranteed),
             borrowed: amount(taken - guaranteed),

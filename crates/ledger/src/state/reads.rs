@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ethnum::I256;
-
 use super::State;
 use crate::access::{Principal, TokenHash};
 use crate::automation::{
@@ -198,7 +196,6 @@ delegate! { impl:
     pub(crate) fn sole_scope_of(id: HoldId) -> Option<&Path> = holds(tree);
     pub(crate) fn credit_count(place: Place) -> u32 = money;
     pub(crate) fn lots_at(place: Place) -> &[OldLot] = money;
-    pub(crate) fn is_prepaid(place: Place, now: LogTime) -> bool = money(tree);
     pub(crate) fn priced_through(resource: ResourceId) -> BTreeSet<ResourceId> = money(tree);
     pub(crate) fn price_steps(key: PriceKey, entry: Option<&Labels>) -> &[PriceStep] = money;
     pub(crate) fn has_price_list(resource: ResourceId) -> bool = money;
@@ -208,8 +205,6 @@ delegate! { impl:
     pub(crate) fn load_at(place: Place, view: View) -> i128 = pool(tree);
     pub(crate) fn is_shared(place: Place) -> bool = pool(tree);
     pub(crate) fn is_pooled(place: Place) -> bool = pool(tree);
-    pub(crate) fn weighted_share(place: Place) -> I256 = pool(tree);
-    pub(crate) fn is_ready(waiter: &Waiter) -> bool = pool(tree);
     pub(crate) fn wanted_rule(scope: &Scope) -> Option<(Revision, Name, u64)> = automation(tree);
     pub(crate) fn assignment_cost(scope: ScopeId) -> usize = automation(tree);
     pub(crate) fn alerts_over(scope: ScopeId) -> impl Iterator<Item = &Placed<Monitor>> = automation(tree);

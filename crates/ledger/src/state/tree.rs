@@ -181,6 +181,11 @@ impl State {
                 && (self.pool.notices(root).next().is_some() || self.pool.resources_at(root).any(is_lent))
     }
 
+    /// The place of the same resource at the root.
+    pub(crate) fn top_of(&self, (scope, resource): Place) -> Place {
+        (self.root_of(scope), resource)
+    }
+
     pub(crate) fn loads(&self, view: View) -> Loads<'_> {
         Loads::new(&self.pool, &self.tree, view)
     }

@@ -1,5 +1,5 @@
 //! The rules that came with a cluster version. A branch asks `State::has` for one by name. If the older versions compute
-//! something else in its place, that is in `legacy`; their arithmetic is `Width::Narrow`.
+//! something else in its place, that is in a `legacy`; their arithmetic is `Width::Narrow`.
 
 use super::version::Version;
 
@@ -109,5 +109,9 @@ pub const LABEL_CAPS: Since = Since(15);
 pub const RECEIPTS: Since = Since(15);
 /// Utilization leaves out the credits that were spent before the last top-up.
 pub(crate) const TOP_UP_UTILIZATION: Since = Since(15);
-/// Pools keep the promises of docs/reference/sharing.md, with guests, remembered use and bookings that preempt.
+/// Pools keep the promises of docs/reference/sharing.md, with guests and remembered use.
 pub const FAIR_SHARING: Since = Since(15);
+/// A booking needs room only beside firm holds, and preempts the borrowers in its way.
+pub(crate) const BOOKINGS_PREEMPT: Since = Since(15);
+/// A booking does not cover the part of a forced draw that exceeds it.
+pub(crate) const OVERDRAFTS: Since = Since(15);

@@ -1,8 +1,8 @@
-//! A pass at cluster version 14.
+//! The scheduler before `FAIR_SHARING`.
 
 use std::sync::Arc;
 
-use super::scheduler::{Examined, Run};
+use super::scheduler::{Algorithm, Examined, Run};
 use crate::decide::Context;
 use crate::decide::legacy::{earmarks, reclaim};
 use crate::decide::pool::queue;
@@ -18,6 +18,13 @@ use crate::{HoldId, Rejection, ScopeId};
 /// So many candidates cost as much as one waiter.
 const CANDIDATES_PER_WAITER: usize = 4;
 
+pub(super) const ALGORITHM: Algorithm = Algorithm {
+    follow_request: |_, _| {},
+    pass: |run, root| run.old_pass(root),
+    examine: |run, id| run.old_examine(id, Stage::Backfill),
+    spares_victims: false,
+};
+
 impl Run<'_> {
     fn next(&self, pass: &mut Pass, root: ScopeId) -> Option<(Stage, HoldId)> {
         let cx @ Context { state, now, .. } = self.context();
@@ -26,7 +33,7 @@ impl Run<'_> {
     }
 
     /// `None` when the budget ran out. It stops only after an event, so that a repeat gets further.
-    pub(super) fn old_pass(&mut self, root: ScopeId) -> Option<bool> {
+    fn old_pass(&mut self, root: ScopeId) -> Option<bool> {
         let (mut pass, mut has_granted, mut may_stop) = (Pass::default(), false, true);
         while self.scheduler.budget > 0 || !may_stop {
             let Some((stage, id)) = self.next(&mut pass, root) else {
@@ -48,7 +55,7 @@ impl Run<'_> {
         None
     }
 
-    pub(super) fn old_examine(&mut self, id: HoldId, stage: Stage) -> Examined {
+    fn old_examine(&mut self, id: HoldId, stage: Stage) -> Examined {
         self.spend(DECISION_STEPS);
         let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
         if stage == Stage::Entitled && !earmarks::is_entitled(self.state, &waiter) {
@@ -75,7 +82,8 @@ impl Run<'_> {
         }
         if waiter.is_claimant() {
             let stands = !has(Rule::Guaranteed)
-                && (!self.state.is_ready(waiter) || reclaim::is_room_coming(self.context(), waiter));
+                && (!self.state.pool.is_ready(&self.state.tree, waiter)
+                    || reclaim::is_room_coming(self.context(), waiter));
             return if stands { Examined::Blocked(1) } else { self.drop_earmark(waiter) };
         }
         if stage == Stage::Ageing {

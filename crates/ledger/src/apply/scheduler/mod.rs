@@ -6,12 +6,11 @@ mod notices;
 mod pass;
 mod walk;
 
-use super::Recorder;
+use super::{Recorder, legacy};
 use crate::decide::pool::queue;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueScanned, WaitEnd};
-use crate::pool::legacy::{LOOKAHEAD, Stage};
 use crate::pool::{Cursor, PoolKey, Progress, Waiter};
 use crate::{Body, Decision, Event, HoldId, LogTime, ScopeId, State, rules};
 
@@ -20,6 +19,25 @@ const MAX_DUE: usize = 8192;
 
 /// The steps after which a log entry starts no further work. An event costs as much as a decision.
 const ENTRY_BUDGET: usize = 2 * MAX_DUE * DECISION_STEPS;
+
+/// The decisions that a scan, or a team in one stage of a pass, spends on blocked waiters.
+const LOOKAHEAD: usize = 256;
+
+/// The steps in which the schedulers of cluster versions differ.
+pub(super) struct Algorithm {
+    pub(super) follow_request: fn(&mut Run<'_>, usize),
+    pub(super) pass: fn(&mut Run<'_>, ScopeId) -> Option<bool>,
+    pub(super) examine: fn(&mut Run<'_>, HoldId) -> Examined,
+    /// Whether a notice that is due can still be withdrawn.
+    pub(super) spares_victims: bool,
+}
+
+const FAIR: Algorithm = Algorithm {
+    follow_request: |run, first| run.follow_request(first),
+    pass: |run, root| run.pass(root),
+    examine: |run, id| run.examine(id),
+    spares_victims: true,
+};
 
 /// It lasts for one log entry, or one dry run.
 pub(crate) struct Scheduler {
@@ -35,14 +53,19 @@ impl Scheduler {
         Self { budget: ENTRY_BUDGET, previewed: None }
     }
 
+    fn run<'a>(&'a mut self, state: &'a mut State, now: LogTime, events: &'a mut Vec<Event>) -> Run<'a> {
+        let algorithm = if state.has(rules::FAIR_SHARING) { &FAIR } else { &legacy::ALGORITHM };
+        Run { state, now, events, scheduler: self, algorithm, retry_at: None }
+    }
+
     /// Ends the waits and notices that are due, and resumes unfinished work.
     pub(crate) fn begin(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>) {
         let due: Vec<PoolKey> = state.pool.due(now).take(MAX_DUE).collect();
-        let mut run = Run { state, now, events, scheduler: self, retry_at: None };
+        let mut run = self.run(state, now, events);
         let (mut roots, mut victims) = (Vec::new(), Vec::new());
         for key in due {
             match key {
-                PoolKey::Preemptible(id) if run.is_fair() => victims.push(id),
+                PoolKey::Preemptible(id) if run.algorithm.spares_victims => victims.push(id),
                 PoolKey::Job(id) => run.end_job(id),
                 PoolKey::Preemptible(id) => run.end_notice(id),
                 PoolKey::Waiter(id) => run.change(id, QueueChange::Dequeued(WaitEnd::TimedOut)),
@@ -66,11 +89,12 @@ impl Scheduler {
     /// After a request, whose events begin at `first`.
     #[inline]
     pub(crate) fn follow(&mut self, state: &mut State, now: LogTime, events: &mut Vec<Event>, first: usize) {
-        if !state.woken.is_empty() && state.has(rules::FAIR_SHARING) {
-            Run { state, now, events, scheduler: self, retry_at: None }.follow_request(first);
+        if !state.woken.is_empty() {
+            let mut run = self.run(state, now, events);
+            (run.algorithm.follow_request)(&mut run, first);
         }
         while let Some(&root) = state.woken.first() {
-            Run { state, now, events, scheduler: self, retry_at: None }.serve(root);
+            self.run(state, now, events).serve(root);
         }
     }
 }
@@ -89,7 +113,7 @@ pub(super) struct Run<'a> {
     pub(super) now: LogTime,
     events: &'a mut Vec<Event>,
     pub(super) scheduler: &'a mut Scheduler,
-
+    algorithm: &'static Algorithm,
     /// When time alone may unblock a waiter that was examined.
     retry_at: Option<LogTime>,
 }
@@ -97,10 +121,6 @@ pub(super) struct Run<'a> {
 impl Run<'_> {
     pub(super) fn context(&self) -> Context<'_> {
         Context::new(self.state, self.now)
-    }
-
-    fn is_fair(&self) -> bool {
-        self.state.has(rules::FAIR_SHARING)
     }
 
     pub(super) fn decide(&mut self, waiter: &Waiter) -> Decided {
@@ -158,7 +178,7 @@ impl Run<'_> {
         let Progress { retry_at, mut cursor } = self.progress(root);
         // A tree that gets no turn keeps its place among the deadlines.
         self.retry_at = retry_at.filter(|time| *time > self.now || self.scheduler.budget == 0);
-        match if self.is_fair() { self.pass(root) } else { self.old_pass(root) } {
+        match (self.algorithm.pass)(self, root) {
             None => self.retry_by(Some(self.now)),
             Some(true) => cursor = None,
             Some(false) => {
@@ -181,9 +201,7 @@ impl Run<'_> {
                     cursor.repeats.then_some(Cursor { next: 0, moved_at: self.now, repeats: false }),
                 );
             };
-            let examined =
-                if self.is_fair() { self.examine(id) } else { self.old_examine(id, Stage::Backfill) };
-            if let Examined::Blocked(more) = examined {
+            if let Examined::Blocked(more) = (self.algorithm.examine)(self, id) {
                 cost += more;
             }
             cursor = Cursor { next: id.saturating_add(1), moved_at: self.now, ..cursor };

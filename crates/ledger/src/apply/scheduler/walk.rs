@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::LOOKAHEAD;
 use crate::decide::Context;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::pool::{firm, forecast, shared};
-use crate::pool::legacy::LOOKAHEAD;
 use crate::pool::{Demand, Lane, Loads, Need, OrderNode, View, Waiter};
 use crate::{HoldId, Place, ScopeId, State};
 

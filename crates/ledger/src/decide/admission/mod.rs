@@ -10,14 +10,13 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use self::charge::{Admission, Change, Charge, Over};
-use super::pool::{booked, booking, firm, shared};
+use super::pool::{self, booking};
 use super::{Context, quota_name};
 use crate::event::{ItemizedCost, Overrun, Touched};
 use crate::hold::{HoldFlags, PlannedHold, RunTime, Tags};
 use crate::outcome::Blocking;
 use crate::pool::{Booking, Demand, Jump, Waiter, during};
 use crate::state::Reversal;
-use crate::tree::Rule;
 use crate::value::{Width, Window};
 use crate::{
     HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind, ScopeId, State,
@@ -80,7 +79,6 @@ impl<'a> Step<'a> {
 
     pub(super) fn is_pooled(&self, state: &State) -> bool {
         self.after.iter().any(|line| state.is_pooled((line.scope, line.resource)))
-            || self.preemptible && state.has(rules::FAIR_SHARING)
     }
 
     pub(super) fn is_firm(&self, state: &State) -> bool {
@@ -109,7 +107,7 @@ impl<'a> Step<'a> {
 
     /// The growth of a forced draw beyond its booking.
     pub(super) fn overdraft(&self, state: &State) -> Demand {
-        let Some(booking) = self.booking.filter(|_| state.has(rules::FAIR_SHARING)) else {
+        let Some(booking) = self.booking.filter(|_| state.has(rules::OVERDRAFTS)) else {
             return Demand::new();
         };
         let before = state.drawn_by(booking, self.before.into_iter().flat_map(|hold| &hold.lines));
@@ -207,18 +205,8 @@ pub(super) fn admit<'a>(
         }
     }
 
-    // Bookings: room that is promised for later.
-    let mut intrusions = booked::of_step(cx, step);
-
-    // Guarantees and earmarks: room that is kept for others.
-    if admission.metering.takes_tokens && step.is_pooled(cx.state) {
-        if intrusions.is_empty() && !cx.state.bookings.is_empty() {
-            intrusions = firm::unlent(cx, firm::jumps_of(cx, step), step.before, false);
-        }
-        // One warning about bookings is enough.
-        let force = admission.force && intrusions.iter().all(|it| it.blocking.rule != Rule::Booked);
-        intrusions.extend(shared::intrusions(Context { force, ..cx }, step));
-    }
+    // Bookings, guarantees and earmarks: room that is kept for others.
+    let mut intrusions = pool::intrusions(cx, step, admission);
     let is_blocked = !findings.denied.is_empty() || !findings.uncountable.is_empty();
     if is_blocked || !intrusions.is_empty() && !admission.force {
         return Err(findings.rejection(cx, intrusions, admission));

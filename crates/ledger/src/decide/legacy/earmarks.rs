@@ -14,7 +14,7 @@ use crate::{LogTime, Place, Quota, ScopeId, State};
 /// Most claims that are searched for those behind a claimant.
 const MAX_CLAIMANTS: usize = 256;
 
-pub(crate) fn add_intrusions(cx: Context<'_>, step: &Step<'_>, demand: &Demand, found: &mut Vec<Overrun>) {
+pub(super) fn add_intrusions(cx: Context<'_>, step: &Step<'_>, demand: &Demand, found: &mut Vec<Overrun>) {
     let state = cx.state;
     if demand.iter().all(|(_, units)| *units < 0) {
         return;
@@ -29,7 +29,7 @@ pub(crate) fn add_intrusions(cx: Context<'_>, step: &Step<'_>, demand: &Demand, 
             continue;
         }
         let earmarked = state.loads(View::Earmarked).with(&ignored, -1).at(place);
-        if earmarked > 0 && !claimant.is_some_and(|waiter| state.is_ready(waiter)) {
+        if earmarked > 0 && !claimant.is_some_and(|waiter| state.pool.is_ready(&state.tree, waiter)) {
             let others = state.loads(View::Claimed).with(&ignored, -1);
             let booked = booked_shortfall(cx, place, asked + earmarked, LogTime::MAX);
             found.extend(earmark(state, &others, demand, (place, asked), ceiling, booked));
@@ -42,11 +42,8 @@ pub(crate) fn add_intrusions(cx: Context<'_>, step: &Step<'_>, demand: &Demand, 
 
 /// The earmarks that do not bind a claimant: its own, and those that wait for its victims anyway.
 fn yielding(state: &State, claimant: &Waiter) -> Demand {
-    let others = state.pool.claimants(state.root_of(claimant.home())).take(if state.is_ready(claimant) {
-        0
-    } else {
-        MAX_CLAIMANTS
-    });
+    let most = if state.pool.is_ready(&state.tree, claimant) { 0 } else { MAX_CLAIMANTS };
+    let others = state.pool.old_claimants(state.root_of(claimant.home())).take(most);
     let behind = others
         .filter(|other| other.earmark == Some(Earmark::DependentClaim) && other.revision > claimant.revision);
     behind.chain([claimant]).flat_map(|waiter| state.demand(&waiter.lines)).collect()
@@ -56,7 +53,7 @@ fn yielding(state: &State, claimant: &Waiter) -> Demand {
 pub(crate) fn in_the_way(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Option<Place> {
     let state = cx.state;
     let head = other_head(state, demand, None).filter(|_| anchors(state, demand, None).is_none());
-    let waiters: Vec<_> = state.pool.claimants(state.root_of(demand[0].0.0)).chain(head).collect();
+    let waiters: Vec<_> = state.pool.old_claimants(state.root_of(demand[0].0.0)).chain(head).collect();
     let deadline = waiters.iter().map(|waiter| waiter.terms.deadline).max()?;
     let earmarked = state.spread(&waiters.iter().flat_map(|waiter| state.demand(&waiter.lines)).collect());
     state.spread(demand).into_iter().find_map(|(place, asked)| {
@@ -133,14 +130,8 @@ fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_fir
         let ceiling = state
             .enforced_ceiling(place, cx.now)
             .filter(|ceiling| state.taken_at(place) + units <= *ceiling)?;
-        earmark(
-            state,
-            &claimed,
-            demand,
-            (place, units),
-            ceiling,
-            booked_shortfall(cx, place, units + places[&place], end),
-        )
+        let booked = booked_shortfall(cx, place, units + places[&place], end);
+        earmark(state, &claimed, demand, (place, units), ceiling, booked)
     })
 }
 
@@ -177,4 +168,13 @@ pub(crate) fn anchors(
 
 pub(crate) fn is_entitled(state: &State, waiter: &Waiter) -> bool {
     anchors(state, &state.demand(&waiter.lines), Some(waiter)).is_some()
+}
+
+pub(crate) fn why_no_reclaim(state: &State, waiter: &Waiter) -> String {
+    let fact = if is_entitled(state, waiter) {
+        "no victims would make it fit"
+    } else {
+        "it is not within a guarantee"
+    };
+    format!("{fact}, by the rules of cluster version 14")
 }

@@ -1,5 +1,6 @@
 //! Superseded rules, which older cluster versions keep for ever. Each names the rule in `value::rules` that replaced it.
 
+mod admission;
 pub(crate) mod earmarks;
 mod partial;
 pub(crate) mod reclaim;
@@ -10,7 +11,7 @@ use std::collections::BTreeSet;
 use crate::money::Money;
 use crate::{ResourceId, Scope};
 
-pub(crate) use self::{partial::*, reversal::*};
+pub(crate) use self::{admission::*, partial::*, reversal::*};
 
 /// Before `ENDED_PRICES`.
 pub(crate) fn was_ever_priced(money: &Money, id: ResourceId) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::earmarks;
+use super::{earmarks, unlent};
 use crate::decide::admission::Step;
 use crate::decide::pool::{booked, firm};
 use crate::decide::{Context, reserve};
@@ -97,10 +97,10 @@ pub(crate) fn search(cx: Context<'_>, waiter: &Waiter, is_booked: bool) -> (Opti
 fn projected_steps<'a>(cx: Context<'a>, waiter: &'a Waiter, is_booked: bool) -> Vec<Step<'a>> {
     let (state, root) = (cx.state, cx.state.root_of(waiter.home()));
     let has_bookings = waiter.lines.iter().any(|line| state.bookings.is_booked((root, line.resource)));
-    if !has_bookings || !is_booked && state.pool.claimants(root).next().is_none() {
+    if !has_bookings || !is_booked && state.pool.old_claimants(root).next().is_none() {
         return Vec::new();
     }
-    let others = state.pool.claimants(root).take(MAX_CANDIDATES).flat_map(|other| {
+    let others = state.pool.old_claimants(root).take(MAX_CANDIDATES).flat_map(|other| {
         state
             .victims_of(other.id)
             .filter_map(|id| state.live_hold(id))
@@ -180,14 +180,8 @@ impl<'a> Search<'a> {
     fn claim(&self, earmark: Option<Earmark>) -> Claim {
         let victims = self.victims.iter().map(|(candidate, hold)| {
             let held: Vec<_> = hold.lines.iter().map(|line| line.resource).collect();
-            (
-                hold.id,
-                self.cx.now.saturating_add(self.cx.state.tree.notice_at(
-                    candidate.place.0,
-                    &[candidate.place.1],
-                    &held,
-                )),
-            )
+            let notice = self.cx.state.tree.notice_at(candidate.place.0, &[candidate.place.1], &held);
+            (hold.id, self.cx.now.saturating_add(notice))
         });
         Claim { victims: victims.collect(), earmark }
     }
@@ -232,18 +226,10 @@ impl<'a> Search<'a> {
             let (steps, own) = (|| freed.iter().chain(&self.steps), state.spread(&self.demand));
             let mut intrusions =
                 booked::intrusions(self.cx, steps().flat_map(|step| booked::jumps_of(state, step)).collect());
-            intrusions.extend(firm::unlent(
-                self.cx,
-                steps().flat_map(|step| firm::jumps_of(self.cx, step)).collect(),
-                None,
-                false,
-            ));
-            short.extend(
-                intrusions
-                    .iter()
-                    .map(|overrun| (overrun.scope, overrun.resource))
-                    .filter(|place| own.contains_key(place)),
-            );
+            let jumps = steps().flat_map(|step| firm::jumps_of(self.cx, step)).collect();
+            intrusions.extend(unlent(self.cx, jumps, None, false));
+            let places = intrusions.iter().map(|overrun| (overrun.scope, overrun.resource));
+            short.extend(places.filter(|place| own.contains_key(place)));
         }
         short
     }
@@ -292,7 +278,7 @@ impl<'a> Search<'a> {
         let mut rooms: Vec<_> = growing
             .map(|(place, ceiling)| (*place, ceiling - state.load_at(*place, View::Current) - own[place]))
             .collect();
-        let mut others = state.pool.claimants(state.root_of(self.waiter.home()));
+        let mut others = state.pool.old_claimants(state.root_of(self.waiter.home()));
         if !self.steps.is_empty() && others.next().is_some() {
             return false;
         }

@@ -66,7 +66,7 @@ impl<'a> Outlook<'a> {
         returns: impl Iterator<Item = (LogTime, i128)>,
     ) -> Self {
         let zero = state.zero(place.1);
-        let (timeline, is_firm) = (state.timeline(place), state.has(rules::FAIR_SHARING));
+        let (timeline, is_firm) = (state.timeline(place), state.has(rules::BOOKINGS_PREEMPT));
         // A borrower can keep a loan from coming back, so nothing is promised on it.
         let returns = returns.filter(|(_, change)| *change < 0);
         let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
@@ -234,10 +234,7 @@ impl State {
 /// The accounts at which a step would take the room of bookings.
 #[inline]
 pub(crate) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
-    if cx.state.bookings.is_empty()
-        || step.accrues_until.is_some()
-        || cx.state.has(rules::FAIR_SHARING) && !step.is_firm(cx.state)
-    {
+    if cx.state.bookings.is_empty() || step.accrues_until.is_some() {
         return Vec::new();
     }
     let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));

@@ -135,7 +135,7 @@ fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Resul
 fn opening(cx: Context<'_>, view: View, demand: &Demand, window: Window) -> LogTime {
     let state = cx.state;
     let ready = |line| cx.now.saturating_add(notice(state, line));
-    if !state.has(rules::FAIR_SHARING) || demand.iter().all(|(line, _)| ready(*line) <= window.start) {
+    if !state.has(rules::BOOKINGS_PREEMPT) || demand.iter().all(|(line, _)| ready(*line) <= window.start) {
         return window.start;
     }
     let openings = forecast::openings_during(cx, demand, window);

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::shared::overrun;
-use crate::decide::Context;
 use crate::decide::admission::Step;
 use crate::decide::admission::explain::{coming_limits, returns};
+use crate::decide::{Context, legacy};
 use crate::event::Overrun;
 use crate::hold::PlannedHold;
 use crate::pool::{Booking, Demand, Jump, Loads, Timeline, View, Waiter, during};
@@ -14,7 +14,7 @@ use crate::value::Window;
 use crate::{LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal, rules};
 
 /// Holds beyond so many deadlines count as lasting.
-const MAX_EXPIRIES: usize = 16_384;
+pub(crate) const MAX_EXPIRIES: usize = 16_384;
 
 /// Bounds the work of a firm request, which sweeps the booked windows of its pool.
 const MAX_BOOKED_WINDOWS: usize = 16_384;
@@ -55,23 +55,25 @@ pub(crate) fn lowest_ceiling(
 }
 
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overrun> {
-    let state = cx.state;
-    let mut loads = state.loads(View::Firm);
-    if step.waiter.is_some_and(Waiter::is_claimant) {
-        loads.add_all(demand, -1);
-    }
-
+    let loads = loads_without(cx.state, step, demand);
+    let found = overruns(cx, &loads.clone().with(demand, 1), &loads, demand);
     // Without bookings the firm load only falls.
-    let is_booked =
-        step.after.iter().any(|line| state.bookings.is_booked((state.root_of(line.scope), line.resource)));
-    let (found, is_fair) =
-        (overruns(cx, &loads.clone().with(demand, 1), &loads, demand), state.has(rules::FAIR_SHARING));
-    if !is_booked || is_fair && !found.is_empty() {
+    if !found.is_empty() || !is_booked(cx.state, step) {
         return found;
     }
     // A draw adds load only after its window, when a first combination may be over.
-    let windows = if is_fair && step.booking.is_none() { binding_bookings } else { bookings };
-    intrusions(cx, &loads, jumps_of(cx, step), windows, step.before, |_, _| true)
+    let windows = if step.booking.is_none() { binding_bookings } else { bookings };
+    sweep(cx, &loads, jumps_of(cx, step), windows, step.before, &overruns)
+}
+
+/// The demand of a claimant is part of the firm load already.
+pub(crate) fn loads_without<'a>(state: &'a State, step: &Step<'_>, demand: &Demand) -> Loads<'a> {
+    let loads = state.loads(View::Firm);
+    if step.waiter.is_some_and(Waiter::is_claimant) { loads.with(demand, -1) } else { loads }
+}
+
+pub(crate) fn is_booked(state: &State, step: &Step<'_>) -> bool {
+    step.after.iter().any(|line| state.bookings.is_booked((state.root_of(line.scope), line.resource)))
 }
 
 /// A place at which a demand raises a load beyond its bound, beside the bookings before a time; and its shortfall.
@@ -84,7 +86,7 @@ pub(super) fn excess(
 ) -> Option<(Place, i128)> {
     let state = cx.state;
     let bounds: Vec<_> = places.iter().filter_map(|place| Some((*place, bound(state, *place)?))).collect();
-    let tops: BTreeSet<_> = places.iter().map(|place| (state.root_of(place.0), place.1)).collect();
+    let tops: BTreeSet<_> = places.iter().map(|place| state.top_of(*place)).collect();
     let mut jumps: Vec<_> = tops.into_iter().flat_map(|top| binding_bookings(cx, top, until)).collect();
     jumps.sort_unstable_by_key(|&(_, time, units)| (time, units));
     let (mut with, mut jumps) = (without.clone().with(demand, 1), jumps.into_iter());
@@ -123,26 +125,6 @@ pub(crate) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
         .collect()
 }
 
-/// The places at which holds and bookings together would take an unlent guarantee. Before cluster version 15 a
-/// booking preempts nothing, so both are checked ahead.
-pub(crate) fn unlent(
-    cx: Context<'_>,
-    mut jumps: Vec<Jump>,
-    hold: Option<&PackedHold>,
-    is_booking: bool,
-) -> Vec<Overrun> {
-    let state = cx.state;
-    jumps.retain(|((scope, resource), ..)| {
-        let top = (state.root_of(*scope), *resource);
-        !state.has(rules::FAIR_SHARING)
-            && state.load_at(top, View::Kept) > 0
-            && (is_booking || state.bookings.is_booked(top))
-    });
-    intrusions(cx, &state.loads(View::Current), jumps, bookings, hold, |place, time| {
-        is_booking || state.bookings.timeline(place).is_some_and(|timeline| timeline.booked.at(time) > 0)
-    })
-}
-
 pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usize) -> Result<(), Rejection> {
     let state = cx.state;
     let mut added = BTreeMap::<Place, usize>::new();
@@ -162,8 +144,10 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
 }
 
 pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
-    let mut found = intrusions(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, |_, _| true);
-    found.extend(unlent(cx, jumps, None, true));
+    let mut found = sweep(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, &overruns);
+    if !cx.state.has(rules::BOOKINGS_PREEMPT) {
+        found.extend(legacy::unlent(cx, jumps, None, true));
+    }
     let Some(Overrun { blocking, .. }) = found.first() else { return Ok(()) };
     let problem = format!(
         "a booking is firm, and this one would take {} guaranteed to others; book less, or another time",
@@ -189,7 +173,7 @@ fn expiry(cx: Context<'_>, hold: &PackedHold) -> impl Iterator<Item = Jump> {
 }
 
 /// The undrawn parts of the bookings at or below a place, which start before a time.
-fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Jump> {
+pub(crate) fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Jump> {
     let mut jumps = Vec::new();
     for booking in
         cx.state.bookings.bookings_at(scope, resource).filter(|booking| booking.windows[0].start < until)
@@ -219,29 +203,19 @@ fn expiries<'a>(
     except: Option<&PackedHold>,
 ) -> Vec<Jump> {
     let state = cx.state;
-    let last = jumps
-        .clone()
-        .filter(|jump| jump.2 > 0)
-        .map(|jump| jump.1)
-        .max()
-        .filter(|last| *last > cx.now)
-        .unwrap_or(0);
+    let rises = jumps.filter(|jump| jump.2 > 0 && jump.1 > cx.now);
+    let last = rises.clone().map(|jump| jump.1).max().unwrap_or(0);
     let mut due = BTreeSet::new();
     if state.has(rules::FAIR_SHARING) {
-        let tops = jumps
-            .filter(|jump| jump.2 > 0 && jump.1 > cx.now)
-            .map(|(line, ..)| (state.root_of(line.0), line.1));
-        for top in tops.collect::<BTreeSet<_>>() {
+        for top in rises.map(|jump| state.top_of(jump.0)).collect::<BTreeSet<_>>() {
             due.extend(state.timeline(top).ends.range(..=(last, u64::MAX)).take(MAX_EXPIRIES));
         }
     } else {
-        due.extend(state.holds.deadlines().take_while(|(time, _)| *time <= last).take(MAX_EXPIRIES));
+        due.extend(legacy::deadlines(state, view, last));
     }
-    let counted = due.into_iter().map(|(_, id)| id).filter(|id| {
-        (view != View::Firm || state.preemptible(*id).is_none()) && except.is_none_or(|hold| hold.id != *id)
-    });
-    counted
-        .filter_map(|id| state.live_hold(id))
+    due.into_iter()
+        .filter(|(_, id)| except.is_none_or(|hold| hold.id != *id))
+        .filter_map(|(_, id)| state.live_hold(id))
         .flat_map(|hold| expiry(cx, hold))
         .filter(|jump| jump.1 > cx.now && state.is_shared(jump.0))
         .collect()
@@ -250,7 +224,7 @@ fn expiries<'a>(
 /// The highest firm load of a place from now on.
 pub(crate) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 {
     // A move may bring bookings from anywhere in the tree.
-    let mut jumps = bookings(cx, (cx.state.root_of(place.0), place.1), LogTime::MAX);
+    let mut jumps = bookings(cx, cx.state.top_of(place), LogTime::MAX);
     jumps.extend(expiries(cx, loads.view, jumps.iter(), None));
     jumps.sort_by_key(|&(_, time, units)| (time, units));
     jumps.into_iter().fold(loads.at(place), |peak, (line, _, units)| {
@@ -259,13 +233,17 @@ pub(crate) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 
     })
 }
 
-fn intrusions(
+/// Finds the overruns at the time of its context, from the loads with and without a demand.
+type Check<'a> = &'a dyn Fn(Context<'_>, &Loads<'_>, &Loads<'_>, &Demand) -> Vec<Overrun>;
+
+/// The first overruns that some jumps cause, beside the booked windows and the expiries of other holds.
+pub(crate) fn sweep(
     cx: Context<'_>,
     loads: &Loads<'_>,
     mut own: Vec<Jump>,
     windows: fn(Context<'_>, Place, LogTime) -> Vec<Jump>,
     hold: Option<&PackedHold>,
-    applies: impl Fn(Place, LogTime) -> bool,
+    check: Check<'_>,
 ) -> Vec<Overrun> {
     let state = cx.state;
     own.retain(|jump| state.is_shared(jump.0));
@@ -275,16 +253,16 @@ fn intrusions(
     let mut lasting = BTreeMap::<Place, i128>::new();
     own.iter().for_each(|(place, _, units)| *lasting.entry(*place).or_default() += units);
     let until = own.iter().map(|jump| jump.1).max().filter(|_| lasting.values().all(|units| *units <= 0));
-    let tops: BTreeSet<Place> = lasting.keys().map(|place| (state.root_of(place.0), place.1)).collect();
+    let tops: BTreeSet<Place> = lasting.keys().map(|place| state.top_of(*place)).collect();
     let mut others: Vec<Jump> =
         tops.into_iter().flat_map(|top| windows(cx, top, until.unwrap_or(LogTime::MAX))).collect();
     others.extend(hold.into_iter().flat_map(|hold| expiry(cx, hold)));
     // Most requests fit without the search for expiries.
-    if first_intrusions(cx, loads, &own, &others, &applies).is_empty() {
+    if first_intrusions(cx, loads, &own, &others, check).is_empty() {
         return Vec::new();
     }
     others.extend(expiries(cx, loads.view, own.iter().chain(&others), hold));
-    first_intrusions(cx, loads, &own, &others, &applies)
+    first_intrusions(cx, loads, &own, &others, check)
 }
 
 fn first_intrusions(
@@ -292,7 +270,7 @@ fn first_intrusions(
     loads: &Loads<'_>,
     own: &[Jump],
     others: &[Jump],
-    applies: impl Fn(Place, LogTime) -> bool,
+    check: Check<'_>,
 ) -> Vec<Overrun> {
     let mut jumps: Vec<_> =
         own.iter().map(|jump| (jump, true)).chain(others.iter().map(|jump| (jump, false))).collect();
@@ -304,8 +282,7 @@ fn first_intrusions(
             if is_own { *lines.entry(place).or_default() += units } else { without.add(place, units) }
         }
         let demand: Demand = lines.iter().map(|(place, units)| (*place, *units)).collect();
-        let mut found = overruns(cx, &with, &without, &demand);
-        found.retain(|overrun| applies((overrun.scope, overrun.resource), moment[0].0.1));
+        let found = check(Context { now: moment[0].0.1, ..cx }, &with, &without, &demand);
         if !found.is_empty() {
             return found;
         }
@@ -313,24 +290,20 @@ fn first_intrusions(
     Vec::new()
 }
 
-/// The places at which a demand raises a load beyond its bound.
-fn overruns(cx: Context<'_>, with: &Loads<'_>, without: &Loads<'_>, demand: &Demand) -> Vec<Overrun> {
+/// The places at which a demand raises the firm load beyond its bound.
+pub(crate) fn overruns(
+    cx: Context<'_>,
+    with: &Loads<'_>,
+    without: &Loads<'_>,
+    demand: &Demand,
+) -> Vec<Overrun> {
     let state = cx.state;
     let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
-        let (rule, empty, bound) = match with.view {
-            View::Firm => (Rule::Guaranteed, View::Promised, ceiling(state, place)?),
-            _ => (
-                Rule::Booked,
-                View::Kept,
-                state.enforced_ceiling(place, cx.now).filter(|_| state.load_at(place, View::Kept) > 0)?,
-            ),
-        };
-        let shortfall = with.at(place) - bound.max(without.at(place));
-        (shortfall > 0).then(|| {
-            let alone = state.loads(empty).with(demand, 1);
-            let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
-            overrun(state, place, rule, asked.max(shortfall), shortfall, can_fit)
-        })
+        let bound = ceiling(state, place)?;
+        let shortfall = Some(with.at(place) - bound.max(without.at(place))).filter(|it| *it > 0)?;
+        let alone = state.loads(View::Promised).with(demand, 1);
+        let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
+        Some(overrun(state, place, Rule::Guaranteed, asked.max(shortfall), shortfall, can_fit))
     });
     found.collect()
 }

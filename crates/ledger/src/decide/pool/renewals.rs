@@ -42,7 +42,7 @@ pub(crate) fn notes(state: &State, id: BookingId, windows: &[Window]) -> Vec<Not
 
 /// Explains a window that waits for the borrowers in its way.
 fn short_notice(cx: Context<'_>, booking: &Booking, window: Window) -> Option<Note> {
-    let state = cx.state;
+    let state = Some(cx.state).filter(|state| state.has(rules::BOOKINGS_PREEMPT))?;
     let openings = forecast::openings(cx, state.root_of(booking.lines[0].scope));
     let loads = Forecast::new(&state.loads(View::Claimed), &openings);
     booking.lines.iter().filter(|_| !openings.is_empty()).find_map(|line| {
@@ -130,7 +130,7 @@ fn renewals(cx: Context<'_>, (scope, resource): Place) -> Vec<Renewal> {
             || state.booking_of(hold.id).is_some()
             || state
                 .preemptible(hold.id)
-                .is_some_and(|terms| terms.notice.is_some() || state.has(rules::FAIR_SHARING))
+                .is_some_and(|terms| terms.notice.is_some() || state.has(rules::BOOKINGS_PREEMPT))
             || state.job_terms(hold.id).run.is_some_and(|run| run.is_declared);
         let Some(expiry) = state.planned(hold).end.filter(|_| !is_ending) else { continue };
         let lines = hold.lines.iter().filter(|line| {

@@ -15,9 +15,8 @@ use crate::pool::{Demand, Loads, Need, View};
 use crate::tree::Rule;
 use crate::{Amount, HoldLine, Place, ResourceKind, Revision, ScopeId, State, rules};
 
-/// The places at which a step would take room that is kept for others.
-pub(crate) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
-    let state = cx.state;
+/// The growth of a step's capacities: the part that its booking covers, and the rest.
+pub(crate) fn growth(state: &State, step: &Step<'_>) -> (Demand, Demand) {
     let is_drawn = |(scope, resource): Place| {
         step.booking.is_some_and(|booking| {
             booking.lines.iter().any(|line| line.resource == resource && state.is_within(scope, line.scope))
@@ -28,11 +27,12 @@ pub(crate) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
         .filter(|(place, units)| *units != 0 && state.resource(place.1).kind == ResourceKind::Capacity)
         .partition(|(place, _)| is_drawn(*place));
     demand.extend(step.overdraft(state));
+    (drawn, demand)
+}
+
+pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
+    let (state, (drawn, demand)) = (cx.state, growth(cx.state, step));
     let mut found = if step.is_firm(state) { firm::of_step(cx, step, &demand) } else { Vec::new() };
-    if !state.has(rules::FAIR_SHARING) {
-        legacy::earmarks::add_intrusions(cx, step, &demand, &mut found);
-        return found;
-    }
     if step.starts_in.is_none() {
         found.extend(behind_claims(cx, step, &demand));
         found.extend(behind_earlier_promises(cx, step, &drawn));
@@ -229,21 +229,13 @@ pub(crate) fn room(
     let free = places
         .filter_map(|place| Some(state.enforced_ceiling(place, cx.now)? - state.taken_at(place)))
         .min()?;
+    let intrusions = if state.has(rules::FAIR_SHARING) { intrusions } else { legacy::shared_intrusions };
     let fits = |units| {
         let after = &[HoldLine { scope, resource, held: zero.clamped(units), used: zero }];
         let expires_at = NonZeroU64::new(cx.now.saturating_add(1));
-        intrusions(
-            cx,
-            &Step {
-                after,
-                expires_at,
-                preemptible,
-                changes: &[(scope, resource, Change::of(0, units))],
-                ..Step::default()
-            },
-        )
-        .iter()
-        .all(|overrun| !is_visible(overrun.scope))
+        let changes = &[(scope, resource, Change::of(0, units))];
+        let step = Step { after, expires_at, preemptible, changes, ..Step::default() };
+        intrusions(cx, &step).iter().all(|overrun| !is_visible(overrun.scope))
     };
     (state.resource(resource).kind == ResourceKind::Capacity)
         .then(|| zero.clamped(most(free.max(0), 1, fits)))

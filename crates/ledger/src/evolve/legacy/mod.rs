@@ -17,7 +17,7 @@ impl State {
                 .quota(budget)
                 .and_then(|quota| quota.counting(time))
                 .is_some_and(|period| period.start <= time)
-                || self.is_prepaid((scope.id, budget), time)
+                || self.money.is_prepaid(&self.tree, (scope.id, budget), time)
         };
         let meters: Vec<_> = self.path_up(scope).filter(counts).map(|scope| scope.id).collect();
         let revision = self.revision;
@@ -43,7 +43,7 @@ impl State {
         for lot in &mut lots {
             lot.meters.retain(|meter| {
                 self.tree.still_counts((*meter, budget), lot.revision, new.times.0).is_some()
-                    || self.is_prepaid((*meter, budget), new.times.0)
+                    || self.money.is_prepaid(&self.tree, (*meter, budget), new.times.0)
             });
         }
         let merge = |later: &mut OldLot, earlier: &mut OldLot| {

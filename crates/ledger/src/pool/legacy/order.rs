@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ethnum::I256;
 use smallvec::SmallVec;
 
-use crate::pool::{Earmark, Pool, Turn, View, Waiter, shape, toggle};
+use crate::pool::{Earmark, First, Pool, Turn, View, Waiter, shape, toggle};
 use crate::{HoldId, ResourceId, ResourceKind, ScopeId, Tree};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,9 +91,9 @@ impl QueueNode {
 }
 
 impl Pool {
-    /// The first of a waiter's class has changed.
-    pub(crate) fn index_old_class(&mut self, tree: &Tree, waiter: &Waiter, [old, new]: [Option<HoldId>; 2]) {
-        let home = waiter.home();
+    pub(crate) fn index_old_waiter(&mut self, tree: &Tree, waiter: &Waiter, first: First, sign: isize) {
+        self.index_old_claim(tree, waiter.id, sign > 0);
+        let (home, First { old, new }) = (waiter.home(), first);
         let demand = tree.demand(&waiter.lines);
         let mut needs: Units = demand
             .iter()
@@ -113,7 +113,8 @@ impl Pool {
             is_outranking: false,
             needs: needs.clone(),
         };
-        let node = self.queues.entry(home).or_default();
+        let node = self.legacy.queues.entry(home).or_default();
+        node.depth += sign;
         node.replace(old.map(entry).as_ref(), new.map(entry).as_ref());
         for (first, is_in) in [(old, false), (new, true)] {
             let Some(id) = first else { continue };
@@ -141,7 +142,7 @@ impl Pool {
     }
 
     pub(crate) fn refresh_queue(&mut self, tree: &Tree, scope: ScopeId) {
-        let Some(node) = self.queues.get(&scope) else { return };
+        let Some(node) = self.legacy.queues.get(&scope) else { return };
         let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
         let entry = parent.and(node.all.first()).map(|&(_, turn, _)| {
             let share = node.needs.keys().map(|resource| self.weighted_share(tree, (scope, *resource))).max();
@@ -165,11 +166,11 @@ impl Pool {
         if limits != node.limits || parent != node.listing.parent {
             self.invalidate_shares_below(scope);
         }
-        let node = self.queues.entry(scope).or_default();
+        let node = self.legacy.queues.entry(scope).or_default();
         node.limits = limits;
         let old = std::mem::replace(&mut node.listing, new.clone());
         if node.depth == 0 && node.all.is_empty() {
-            self.queues.remove(&scope);
+            self.legacy.queues.remove(&scope);
         }
         if old == new {
             return;
@@ -178,7 +179,7 @@ impl Pool {
         for parent in [old.parent, parent.filter(|_| parent != old.parent)].into_iter().flatten() {
             let [old, new] =
                 [&old, &new].map(|listing| if listing.parent == Some(parent) { listing } else { &absent });
-            let above = self.queues.entry(parent).or_default();
+            let above = self.legacy.queues.entry(parent).or_default();
             above.depth += new.depth - old.depth;
             above.replace(old.entry.as_ref(), new.entry.as_ref());
             self.stale_queues.insert(parent);
@@ -189,7 +190,7 @@ impl Pool {
         // Stale listings can form a cycle after moves were rolled back.
         let (mut pending, mut found) = (vec![scope], BTreeSet::new());
         while let Some(scope) = pending.pop() {
-            for (.., item) in self.queues.get(&scope).into_iter().flat_map(|node| &node.all) {
+            for (.., item) in self.legacy.queues.get(&scope).into_iter().flat_map(|node| &node.all) {
                 if let Item::Child(child) = *item
                     && found.insert(child)
                 {
@@ -210,7 +211,7 @@ impl Pool {
         let ranked = firsts.filter(|first| !first.is_claimant()).map(|first| {
             let shares = tree
                 .path_up(first.home())
-                .filter_map(|above| self.queues.get(&above.id))
+                .filter_map(|above| self.legacy.queues.get(&above.id))
                 .map(QueueNode::share);
             let mut shares: Vec<I256> = shares.skip_while(|share| *share == 0).collect();
             shares.reverse();
@@ -225,8 +226,6 @@ impl Pool {
             }));
         }
         order.sort();
-        let mut claimants: Vec<_> = self.claimants(root).collect();
-        claimants.sort_by_key(|waiter| waiter.revision);
-        claimants.into_iter().map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
+        self.claimants(root).map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
     }
 }

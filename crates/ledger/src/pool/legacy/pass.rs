@@ -54,7 +54,7 @@ impl Pass {
                     Claimants => {
                         let mut early = 0..EARLY_CLAIMANTS;
                         let tried = pool
-                            .claimants(root)
+                            .old_claimants(root)
                             .take_while(|waiter| pool.is_ready(tree, waiter) || early.next().is_some());
                         tried.map(|waiter| waiter.id).find(is_new)
                     }
@@ -100,7 +100,7 @@ impl Walk<'_> {
             Item::Child(scope) => scope,
         };
         let Self { pool, tree, stage, .. } = *self;
-        let node = pool.queues.get(&scope)?;
+        let node = pool.legacy.queues.get(&scope)?;
         if self.is_full(scope, node) {
             self.visits.cost += 1;
         } else {
