@@ -365,7 +365,7 @@ fn check_growth(
         let used = match cx.state.resource(line.resource).kind {
             // Refunds may have taken it back already.
             ResourceKind::Budget if matches!(spent, Spent::Corrected(_)) && part.used < before.used => {
-                match reversal {
+                match reversal.filter(|_| cx.state.has(rules::LOTS)) {
                     Some(reversal) => -reversal.returned[&(line.scope, line.resource)],
                     None => -legacy::corrected(&cx.state.tree, line, before.used - part.used),
                 }

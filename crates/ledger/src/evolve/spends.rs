@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rust_decimal::Decimal;
-
 use crate::access::Identity;
-use crate::money::{COST, Commits, CostKey, OldClaim, OldLot, Paid};
+use crate::money::{Commits, CostKey};
 use crate::state::{Reversal, RowKey, Selection};
 use crate::{Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceKind, State, rules};
 
@@ -101,56 +99,11 @@ impl State {
     pub(crate) fn record_spends(&mut self, event: &FlatEvent<'_>, spends: Spends, time: LogTime) {
         let Spends { mut lines, charges, reversal, queued_by, .. } = spends;
         let Reversal { lots, mut receipt, .. } = reversal;
-        let has_receipts = self.has(rules::RECEIPTS);
-        let is_hold_live = event.hold().is_some_and(|hold| self.live_hold(hold).is_some());
 
         lots.into_iter().for_each(|(place, lots)| self.set_lots(place, lots));
         lines.retain(|_, units| *units > 0);
-        let cost = self.tree.last_resource(COST);
-        // Cost goes first, since the other lots point into its lots.
-        let mut spent = BTreeMap::<_, i128>::new();
-        let charged = charges.iter().map(|(key, units)| ((key.scope, key.budget), *units));
-        for (place, units) in lines.iter().map(|(place, units)| (*place, *units)).chain(charged) {
-            *spent.entry((Some(place.1) != cost, place)).or_default() += units;
-        }
-        for ((_, place @ (scope, priced)), units) in
-            spent.into_iter().filter(|(_, units)| *units > 0 && !has_receipts)
-        {
-            let paid = cost.and_then(|budget| {
-                let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
-                let items = event.items.iter();
-                let items = items.filter(|item| {
-                    item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
-                });
-                Some(Paid {
-                    budget,
-                    price: items.map(|item| item.unit_price).min()?,
-                    units,
-                    baseline: self.money.baseline((scope, budget)),
-                })
-            });
-            let meters = self.enter_meters(place, time);
-            let is_plain = meters.is_empty()
-                && charges.is_empty()
-                && !self.money.old_lots().contains_key(&place)
-                && !self.has_price_list(priced);
-            if !is_plain {
-                let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
-                self.add_lot(
-                    place,
-                    OldLot {
-                        revision: event.revision,
-                        times: (time, time),
-                        units,
-                        paid,
-                        meters,
-                        is_merged: false,
-                        unclaimed: if is_claimed { 0 } else { units },
-                        refunded: 0,
-                    },
-                    is_hold_live,
-                );
-            }
+        if !self.has(rules::RECEIPTS) {
+            receipt.claims.extend(self.add_old_lots(event, &lines, &charges, time));
         }
         let Some(hold) = event.hold() else { return };
         if self.live_hold(hold).is_none() {
@@ -162,12 +115,6 @@ impl State {
             receipt.payers.dedup();
             receipt.payers.truncate(2);
         }
-        receipt.claims.extend(lines.into_iter().filter(|_| !has_receipts).map(|(place, units)| OldClaim {
-            place,
-            revision: event.revision,
-            units,
-            baseline: self.money.baseline(place),
-        }));
         receipt.claims = self.live_claims(hold, &receipt.claims);
         self.set_receipt(hold, receipt);
     }

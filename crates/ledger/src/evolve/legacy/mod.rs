@@ -1,17 +1,77 @@
 //! Before `RECEIPTS`, spends were recorded in the lots of `money::legacy`.
 
+use std::collections::BTreeMap;
+
+use rust_decimal::Decimal;
+
 use crate::money::legacy::spanning;
-use crate::money::{OldClaim, OldLot, Paid};
+use crate::money::{COST, CostKey, OldClaim, OldLot, Paid};
 use crate::state::RowKey;
 use crate::value::MAX_TOTAL;
-use crate::{HoldId, LogTime, Place, Scope, ScopeId, State};
+use crate::{FlatEvent, HoldId, LogTime, Place, Scope, ScopeId, State};
 
 /// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
 const MAX_LOTS: usize = 32;
 
 impl State {
+    /// Returns the claims of the event's hold on them.
+    pub(super) fn add_old_lots(
+        &mut self,
+        event: &FlatEvent<'_>,
+        lines: &BTreeMap<Place, i128>,
+        charges: &BTreeMap<CostKey, i128>,
+        time: LogTime,
+    ) -> Vec<OldClaim> {
+        let is_hold_live = event.hold().is_some_and(|hold| self.live_hold(hold).is_some());
+        let cost = self.tree.last_resource(COST);
+        // Cost goes first, since the other lots point into its lots.
+        let mut spent = BTreeMap::<_, i128>::new();
+        let charged = charges.iter().map(|(key, units)| ((key.scope, key.budget), *units));
+        for (place, units) in lines.iter().map(|(place, units)| (*place, *units)).chain(charged) {
+            *spent.entry((Some(place.1) != cost, place)).or_default() += units;
+        }
+        for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
+            let paid = cost.and_then(|budget| {
+                let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
+                let items = event.items.iter();
+                let items = items.filter(|item| {
+                    item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
+                });
+                Some(Paid {
+                    budget,
+                    price: items.map(|item| item.unit_price).min()?,
+                    units,
+                    baseline: self.money.baseline((scope, budget)),
+                })
+            });
+            let meters = self.enter_meters(place, time);
+            let is_plain = meters.is_empty()
+                && charges.is_empty()
+                && !self.money.old_lots().contains_key(&place)
+                && !self.has_price_list(priced);
+            if !is_plain {
+                let is_claimed = is_hold_live || Some(priced) == cost && !charges.is_empty();
+                let lot = OldLot {
+                    revision: event.revision,
+                    times: (time, time),
+                    units,
+                    paid,
+                    meters,
+                    is_merged: false,
+                    unclaimed: if is_claimed { 0 } else { units },
+                    refunded: 0,
+                };
+                self.add_lot(place, lot, is_hold_live);
+            }
+        }
+        let revision = event.revision;
+        let claim =
+            |(&place, &units)| OldClaim { place, revision, units, baseline: self.money.baseline(place) };
+        lines.iter().filter(|_| is_hold_live).map(claim).collect()
+    }
+
     /// The scopes whose period has just counted a spend, and the prepaid ones.
-    pub(super) fn enter_meters(&mut self, (scope, budget): Place, time: LogTime) -> Vec<ScopeId> {
+    fn enter_meters(&mut self, (scope, budget): Place, time: LogTime) -> Vec<ScopeId> {
         let counts = |scope: &&Scope| {
             scope
                 .quota(budget)
@@ -35,7 +95,7 @@ impl State {
         meters
     }
 
-    pub(super) fn add_lot(&mut self, place @ (scope, budget): Place, mut new: OldLot, is_claimed: bool) {
+    fn add_lot(&mut self, place @ (scope, budget): Place, mut new: OldLot, is_claimed: bool) {
         self.mark(RowKey::Lots(scope, budget));
         let mut lots = self.money.set_lots(place, Some(Vec::new())).unwrap_or_default();
         let terms = |lot: &OldLot| lot.paid.map(|paid| (paid.budget, paid.price));
