@@ -11,6 +11,7 @@ mod store;
 mod timeline;
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use crate::access::Identity;
@@ -202,6 +203,10 @@ impl Waiter {
 
     pub(crate) fn priority(&self) -> i32 {
         self.terms.scheduling.priority
+    }
+
+    pub(crate) fn turn(&self) -> Turn {
+        Turn { priority: Reverse(self.priority()), id: self.id }
     }
 
     /// How long its hold would count beside bookings, if the request says so.

@@ -62,7 +62,11 @@ pub(crate) struct First {
 }
 
 /// The order within a scope.
-pub(crate) type Turn = (Reverse<i32>, HoldId);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Turn {
+    pub(crate) priority: Reverse<i32>,
+    pub(crate) id: HoldId,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
@@ -153,13 +157,13 @@ impl Pool {
     ) {
         let (node, priority) = (self.order.entry(waiter.home()).or_default(), Reverse(waiter.priority()));
         node.depth += sign;
-        if let Some(needs) = old.and_then(|id| node.own.remove(&(priority, id))) {
+        if let Some(needs) = old.and_then(|id| node.own.remove(&Turn { priority, id })) {
             node.own_needs.add(&needs, -1);
         }
         if let Some(id) = new {
             let needs = Need::of(tree, waiter);
             node.own_needs.add(&needs, 1);
-            node.own.insert((priority, id), needs);
+            node.own.insert(Turn { priority, id }, needs);
         }
     }
 
@@ -220,7 +224,7 @@ impl Pool {
             Some((borrowing << 40u32) / (I256::new(limit.max(1)) * sharing.weight_per_mille()))
         };
         let arrival = self.order_at(lane).and_then(|node| match is_own {
-            true => node.own.keys().next().map(|turn| turn.1),
+            true => node.own.keys().next().map(|turn| turn.id),
             false => node.ranks.first().map(|rank| rank.arrival),
         });
         let is_alone = is_own && past.is_none_or(|past| past.borrowing.is_empty());
@@ -260,7 +264,8 @@ impl Pool {
     /// The lowest priority among a scope's own preemptible holds of the needed resources.
     pub(crate) fn lowest_priority(&self, scope: ScopeId, needs: &[Need]) -> i32 {
         let units = needs.iter().flat_map(|need| &need.units);
-        units.filter_map(|units| Some(self.next_victim((scope, units.0), None)?.0)).min().unwrap_or(i32::MAX)
+        let victims = units.filter_map(|&(resource, _)| self.next_victim((scope, resource), None));
+        victims.map(|victim| victim.priority).min().unwrap_or(i32::MAX)
     }
 
     #[inline]
@@ -273,7 +278,7 @@ impl Pool {
 
     pub(super) fn refresh_order(&mut self, tree: &Tree, scope: ScopeId) {
         let Some(node) = self.order.get(&scope) else { return };
-        let own_lane = node.own.keys().next().map(|(priority, _)| {
+        let own_lane = node.own.keys().next().map(|Turn { priority, .. }| {
             let needs = node.own_needs.least();
             let may_preempt = priority.0 > self.lowest_priority(scope, &needs);
             Lane { rank: self.rank(tree, scope, scope), needs, may_preempt }
@@ -353,8 +358,8 @@ impl Pool {
         let Some(node) = self.order_at(lane) else { return };
         if lane == scope {
             let top = self.top_priority(scope);
-            let leaders = node.own.keys().take_while(|turn| Some(turn.0.0) == top);
-            return found.extend(leaders.take(most - found.len()).map(|turn| &*self.waiters[&turn.1]));
+            let leaders = node.own.keys().take_while(|turn| Some(turn.priority.0) == top);
+            return found.extend(leaders.take(most - found.len()).map(|turn| &*self.waiters[&turn.id]));
         }
         for rank in &node.ranks {
             if found.len() == most {
@@ -366,7 +371,7 @@ impl Pool {
 
     /// Among a scope's own waiters, without claimants.
     pub(crate) fn top_priority(&self, scope: ScopeId) -> Option<i32> {
-        Some(self.order_at(scope)?.own.keys().next()?.0.0)
+        Some(self.order_at(scope)?.own.keys().next()?.priority.0)
     }
 
     pub(crate) fn queue(
@@ -393,7 +398,7 @@ impl Pool {
             }));
         }
         order.sort();
-        self.claimants(root).map(|waiter| waiter.id).chain(order.into_iter().map(|rank| rank.4)).collect()
+        self.claimants(root).map(|waiter| waiter.id).chain(order.into_iter().map(|(.., id)| id)).collect()
     }
 }
 

@@ -16,9 +16,18 @@ use crate::value::version::Version;
 use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree, rules};
 
 /// Lowest priority first, then the newest: by seniority, or by time before cluster version 15.
-pub(crate) type VictimOrder = (i32, Reverse<LogTime>, Reverse<HoldId>);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct VictimOrder {
+    pub(crate) priority: i32,
+    pub(crate) seniority: Reverse<u64>,
+    pub(crate) id: Reverse<HoldId>,
+}
 
-pub(crate) const FIRST_VICTIM: VictimOrder = (i32::MIN, Reverse(LogTime::MAX), Reverse(HoldId::MAX));
+impl VictimOrder {
+    pub(crate) fn new(priority: i32, seniority: u64, id: HoldId) -> Self {
+        Self { priority, seniority: Reverse(seniority), id: Reverse(id) }
+    }
+}
 
 /// The first five fields are rows. The others follow from the rows of the state.
 #[derive(Debug, Clone, Default)]
@@ -241,7 +250,7 @@ impl Pool {
             self.adjust_load(place, View::FirmWanted, i128::from(waiter.is_firm()) * sign as i128 * units);
         }
         if waiter.is_claimant() && !waiter.is_firm() {
-            let order = (waiter.priority(), Reverse(waiter.seniority), Reverse(waiter.id));
+            let order = VictimOrder::new(waiter.priority(), waiter.seniority, waiter.id);
             for (place, units) in tree.demand(&waiter.lines) {
                 self.adjust_load(place, View::Lent, sign as i128 * units);
                 toggle(&mut self.candidates, (place, order), is_in);
@@ -287,7 +296,7 @@ impl Pool {
         let Some(&terms) = self.preemptible(id) else { return };
         let Some(hold) = holds.live_hold(id) else { return };
         let age = if self.has(rules::FAIR_SHARING) { terms.seniority } else { hold.created_at };
-        let order = (terms.priority, Reverse(age), Reverse(id));
+        let order = VictimOrder::new(terms.priority, age, id);
         for (place, units) in tree.demand(&hold.lines) {
             let units = if is_in { units } else { -units };
             self.adjust_load(place, View::Firm, -units);
@@ -417,8 +426,8 @@ impl Pool {
     }
 
     pub(crate) fn next_victim(&self, place: Place, after: Option<VictimOrder>) -> Option<VictimOrder> {
-        let from =
-            after.map_or(Bound::Included((place, FIRST_VICTIM)), |order| Bound::Excluded((place, order)));
+        let first = VictimOrder::new(i32::MIN, u64::MAX, HoldId::MAX);
+        let from = after.map_or(Bound::Included((place, first)), |order| Bound::Excluded((place, order)));
         let &(found, order) = self.candidates.range((from, Bound::Unbounded)).next()?;
         (found == place).then_some(order)
     }

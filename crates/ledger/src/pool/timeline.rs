@@ -12,13 +12,26 @@ use crate::value::{Window, set_entry};
 use crate::{HoldId, LogTime, PackedHold, Place, ResourceId, ScopeId, Tree, rules};
 
 /// From a time on, so many units more are taken at a place.
-pub(crate) type Jump = (Place, LogTime, i128);
+#[derive(Clone, Copy)]
+pub(crate) struct Jump {
+    pub(crate) place: Place,
+    pub(crate) time: LogTime,
+    pub(crate) units: i128,
+}
+
+pub(crate) fn jump(place: Place, time: LogTime, units: i128) -> Jump {
+    Jump { place, time, units }
+}
 
 /// The parts of the state that timelines follow from.
 pub(crate) type Sources<'a> = (&'a Tree, &'a Holds, &'a Pool);
 
-/// The start of a window, with its booking and its end.
-pub(crate) type BookedWindow = (LogTime, BookingId, LogTime);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BookedWindow {
+    pub(crate) start: LogTime,
+    pub(crate) booking: BookingId,
+    pub(crate) end: LogTime,
+}
 
 /// Combinations of open windows at more scopes are not compared.
 const MAX_COMPARED_SCOPES: usize = 32;
@@ -29,7 +42,7 @@ pub(crate) fn overlapping(windows: &[Window], from: LogTime, until: LogTime) -> 
 }
 
 pub(crate) fn during(place: Place, window: Window, units: i128) -> [Jump; 2] {
-    [(place, window.start, units), (place, window.end, -units)]
+    [jump(place, window.start, units), jump(place, window.end, -units)]
 }
 
 #[derive(Debug, Clone, Default)]
@@ -91,7 +104,7 @@ impl Bookings {
         let mut jumps = booking.map_or_else(Vec::new, |booking| self.cover(tree, hold, booking));
         for (line, end) in hold.lines.iter().zip(hold.end.into_iter().cycle()) {
             let places = self.booked_places(tree, line.scope, line.resource);
-            jumps.extend(places.map(|place| (place, end.get(), -line.held.units())));
+            jumps.extend(places.map(|place| jump(place, end.get(), -line.held.units())));
         }
         jumps
     }
@@ -105,7 +118,8 @@ impl Bookings {
             let Some(position) = tree.line_drawn_on(booking, line) else { continue };
             let (held, used) = (line.held.units(), line.used.units());
             for place in self.booked_places(tree, booking.lines[position].scope, line.resource) {
-                jumps.extend([(place, 0, -held - used), (place, held_end, held), (place, end, used)]);
+                let steps = [(0, -held - used), (held_end, held), (end, used)];
+                jumps.extend(steps.map(|(time, units)| jump(place, time, units)));
             }
         }
         jumps
@@ -147,7 +161,7 @@ impl Bookings {
             let (places, window) = (tree.places_up((booked.scope, booked.resource)), booking.windows[0]);
             jumps.extend(places.flat_map(|place| during(place, Window { start: 0, ..window }, overdraft)));
         }
-        for (place, time, units) in jumps {
+        for Jump { place, time, units } in jumps {
             self.timelines.entry(place).and_modify(|it| it.add_firm(time, sign * units));
         }
     }
@@ -158,7 +172,8 @@ impl Bookings {
     }
 
     /// The lines of a window that no hold takes yet.
-    pub(crate) fn undrawn(&self, (start, id, _): BookedWindow) -> impl Iterator<Item = (Place, i128)> {
+    pub(crate) fn undrawn(&self, window: BookedWindow) -> impl Iterator<Item = (Place, i128)> {
+        let BookedWindow { start, booking: id, .. } = window;
         let booking = &self.by_id[&id];
         booking.lines.iter().enumerate().map(move |(position, line)| {
             let drawn = if booking.windows[0].start == start { self.drawn_units(id, position) } else { 0 };
@@ -174,18 +189,18 @@ impl Bookings {
 
     fn first_combinations(&self, timeline: &Timeline, resource: ResourceId) -> Vec<BookedWindow> {
         let mut edges: Vec<_> =
-            timeline.windows.keys().flat_map(|it| [(it.0, 1, *it), (it.2, -1, *it)]).collect();
+            timeline.windows.keys().flat_map(|it| [(it.start, 1, *it), (it.end, -1, *it)]).collect();
         edges.sort_unstable();
         let mut open = BTreeMap::<ScopeId, i128>::new();
         let (mut seen, mut pending, mut binding) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for (_, sign, window) in edges {
-            let booking = &self.by_id[&window.1];
+            let booking = &self.by_id[&window.booking];
             for line in booking.lines.iter().filter(|line| line.resource == resource) {
                 let units = open.get(&line.scope).unwrap_or(&0) + sign * line.amount.units();
                 set_entry(&mut open, line.scope, Some(units).filter(|units| *units != 0));
             }
             toggle(&mut pending, window, sign > 0);
-            if sign < 0 && booking.claimed && booking.windows[0].start == window.0 {
+            if sign < 0 && booking.claimed && booking.windows[0].start == window.start {
                 // Draws can outlive their window, and then add to the load.
                 seen.clear();
             } else if sign > 0 && (open.len() > MAX_COMPARED_SCOPES || seen.insert(open.clone())) {
@@ -248,12 +263,12 @@ impl Bookings {
                 let mut timeline =
                     self.timelines.remove(&place).unwrap_or_else(|| unbooked_timeline(sources, place));
                 let units = sign as i128 * line.amount.units();
-                for window in &booking.windows {
-                    for (_, time, units) in during(place, *window, units) {
+                for window @ &Window { start, end } in &booking.windows {
+                    for Jump { time, units, .. } in during(place, *window, units) {
                         timeline.booked.add(time, units);
                         timeline.add_firm(time, units);
                     }
-                    count(&mut timeline.windows, (window.start, booking.id, window.end), sign);
+                    count(&mut timeline.windows, BookedWindow { start, booking: booking.id, end }, sign);
                 }
                 count(&mut timeline.scopes, line.scope, sign);
                 timeline.binding = OnceLock::new();

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::decide::Context;
 use crate::decide::pool::{firm, heads, queue};
-use crate::pool::{Demand, Loads, View, Waiter, overlapping};
+use crate::pool::{BookedWindow, Demand, Loads, View, Waiter, overlapping};
+use crate::value::Window;
 use crate::{LogTime, Place, State, rules};
 
 /// An estimate tells of the holds of others, so it is rounded up to this. That of a claimant tells only of a notice.
@@ -83,7 +84,7 @@ impl<'a> Outlook<'a> {
                 .push((state.demand_of(id), state.preemptible(id).is_none()));
         }
         for window in state.bookings.timelines_at(root).flat_map(|it| it.windows.keys().take(MAX_ENDS)) {
-            ends.entry(window.2.max(cx.now)).or_default();
+            ends.entry(window.end.max(cx.now)).or_default();
         }
         Self { cx, all: state.loads(View::Current), firm: state.loads(View::Firm), ends }
     }
@@ -131,5 +132,7 @@ fn booked(state: &State, places: &[Place], from: LogTime, until: LogTime) -> Dem
     let bookings = tops.flat_map(|top| state.bookings.bookings_at(top.0, top.1).take(MAX_AHEAD));
     let windows = bookings.filter_map(|it| Some((it.id, *overlapping(&it.windows, from, until).last()?)));
     let windows: BTreeMap<_, _> = windows.collect();
-    windows.into_iter().flat_map(|(id, it)| state.bookings.undrawn((it.start, id, it.end))).collect()
+    let booked =
+        windows.into_iter().map(|(booking, Window { start, end })| BookedWindow { start, booking, end });
+    booked.flat_map(|window| state.bookings.undrawn(window)).collect()
 }

@@ -7,7 +7,7 @@ use super::Run;
 use crate::decide::pool::heads::is_safe;
 use crate::decide::pool::{firm, queue};
 use crate::event::QueueChange;
-use crate::pool::{Demand, Earmark, View, Waiter};
+use crate::pool::{Demand, Earmark, Turn, View, Waiter};
 use crate::value::Setting;
 use crate::{Body, HoldId, HoldLine, LogTime, Place, ScopeId};
 
@@ -23,12 +23,16 @@ const MAX_COMPARED: usize = 256;
 /// The grants of one request that count as overtaking.
 const MAX_GRANTS: usize = 4;
 
-/// A team, and whether the head is safe.
-type Seat = (ScopeId, bool);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Seat {
+    team: ScopeId,
+    is_safe: bool,
+}
 
 impl Run<'_> {
     fn seat(&self, waiter: &Waiter) -> Seat {
-        (self.state.pool.team_of(&self.state.tree, waiter.home()), is_safe(self.context(), waiter))
+        let team = self.state.pool.team_of(&self.state.tree, waiter.home());
+        Seat { team, is_safe: is_safe(self.context(), waiter) }
     }
 
     fn seats(&self, root: ScopeId) -> BTreeSet<Seat> {
@@ -80,10 +84,10 @@ impl Run<'_> {
 
     /// Gives a free seat to the oldest waiter that qualifies, and says whether there was one.
     fn appoint(&mut self, seat: Seat, seats: &mut BTreeSet<Seat>) -> bool {
-        if seats.iter().filter(|it| it.1 == seat.1).count() >= MAX_HEADS || !seats.insert(seat) {
+        if seats.iter().filter(|it| it.is_safe == seat.is_safe).count() >= MAX_HEADS || !seats.insert(seat) {
             return false;
         }
-        let mut waiters = self.leaders(seat.0, MAX_COMPARED);
+        let mut waiters = self.leaders(seat.team, MAX_COMPARED);
         waiters.retain(|waiter| waiter.earmark.is_none() && self.aged_at(waiter) <= self.now);
         // A displaced head counts as a new arrival.
         waiters.sort_by_key(|waiter| waiter.revision);
@@ -97,7 +101,7 @@ impl Run<'_> {
         drop(variants);
         self.spend(steps);
         oldest
-            .filter(|it| !self.is_out_of_turn(seat.0, it))
+            .filter(|it| !self.is_out_of_turn(seat.team, it))
             .map(|waiter| self.earmark(&waiter, Earmark::Head))
             .is_some()
     }
@@ -118,12 +122,7 @@ impl Run<'_> {
     }
 
     /// Appoints heads for the waiters that a request overtakes, and says whether there were any.
-    pub(super) fn appoint_ahead_of(
-        &mut self,
-        home: ScopeId,
-        (priority, id): (i32, HoldId),
-        demand: &Demand,
-    ) -> bool {
+    pub(super) fn appoint_ahead_of(&mut self, home: ScopeId, turn: Turn, demand: &Demand) -> bool {
         let (state, root, mut ahead) = (&*self.state, self.state.root_of(home), Vec::new());
         for (scope, rank) in state.pool.ranks_of(&state.tree, home) {
             for other in
@@ -134,7 +133,7 @@ impl Run<'_> {
         }
         state.pool.leaders(home, home, ahead.len() + MAX_OVERTAKEN, &mut ahead);
         ahead.retain(|it| {
-            let is_ahead = it.home() != home || (Reverse(it.priority()), it.id) < (Reverse(priority), id);
+            let is_ahead = it.home() != home || it.turn() < turn;
             is_ahead && it.earmark.is_none() && self.aged_at(it) <= self.now
         });
         if ahead.is_empty() {
@@ -171,7 +170,7 @@ impl Run<'_> {
         for (id, priority) in granted.take(MAX_GRANTS).collect::<Vec<_>>() {
             let counted: Demand = self.state.demand_of(id).into_iter().map(|(line, _)| (line, 0)).collect();
             if let Some(&((home, _), _)) = counted.first() {
-                self.appoint_ahead_of(home, (priority, HoldId::MAX), &counted);
+                self.appoint_ahead_of(home, Turn { priority: Reverse(priority), id: HoldId::MAX }, &counted);
             }
         }
     }
@@ -186,10 +185,8 @@ impl Run<'_> {
             let is_below =
                 |line: &HoldLine| line.resource == place.1 && self.state.is_within(line.scope, place.0);
             let guards = heads.iter().filter(|(head, _)| head.lines.iter().any(is_below));
-            guards
-                .map(|guard| guard.1)
-                .max()
-                .is_some_and(|has_safe| has_safe || !is_safe(self.context(), waiter))
+            let has_safe = guards.map(|(_, is_safe)| *is_safe).max();
+            has_safe.is_some_and(|has_safe| has_safe || !is_safe(self.context(), waiter))
         };
         let first = variants.into_iter().find(|waiter| {
             let short = self.shortages(waiter, &Demand::new());

@@ -192,7 +192,7 @@ impl Run<'_> {
 
     /// Whether heads were appointed, which go before it.
     fn overtakes(&mut self, waiter: &Waiter, demand: &Demand) -> bool {
-        !waiter.is_claimant() && self.appoint_ahead_of(waiter.home(), (waiter.priority(), waiter.id), demand)
+        !waiter.is_claimant() && self.appoint_ahead_of(waiter.home(), waiter.turn(), demand)
     }
 
     /// A claimant keeps to its alternative, and takes further victims if its room has shrunk.

@@ -6,7 +6,7 @@ use super::LOOKAHEAD;
 use crate::decide::Context;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::pool::{firm, forecast, shared};
-use crate::pool::{Demand, Lane, Loads, Need, OrderNode, View, Waiter};
+use crate::pool::{Demand, Lane, Loads, Need, OrderNode, Turn, View, Waiter};
 use crate::{HoldId, Place, ScopeId, State};
 
 /// The steps that one stage spends on the blocked waiters of a team, and on those of all teams.
@@ -173,7 +173,8 @@ impl Walk {
                 return None;
             }
         }
-        for (&(priority, id), needs) in node.own.iter().take_while(|(turn, _)| is_hopeful(best, turn.0.0)) {
+        let hopeful = node.own.iter().take_while(|(turn, _)| is_hopeful(best, turn.priority.0));
+        for (&Turn { priority, id }, needs) in hopeful {
             if !self.is_new(id) {
                 continue;
             }

@@ -44,7 +44,7 @@ pub(crate) fn unlent(
 ) -> Vec<Overrun> {
     let (state, is_kept) = (cx.state, |place| cx.state.load_at(place, View::Kept) > 0);
     let is_guarded = |top| is_kept(top) && (is_booking || state.bookings.is_booked(top));
-    jumps.retain(|jump| is_guarded(state.top_of(jump.0)));
+    jumps.retain(|jump| is_guarded(state.top_of(jump.place)));
     firm::sweep(
         cx,
         &state.loads(View::Current),

@@ -149,7 +149,7 @@ impl<'a> Search<'a> {
             };
             self.examined += 1;
             let is_eligible = match is_own {
-                true => order.0 < self.waiter.terms.scheduling.priority,
+                true => order.priority < self.waiter.terms.scheduling.priority,
                 false => {
                     self.side(place).all(|above| self.loads.at(above) > state.sharing_at(above).guaranteed())
                 }
@@ -160,7 +160,7 @@ impl<'a> Search<'a> {
                 continue;
             }
             next.extend(deferred.drain(..).chain(self.candidate(place, is_own, Some(order))));
-            let hold = state.live_hold(order.2.0).expect("a candidate is live");
+            let hold = state.live_hold(order.id.0).expect("a candidate is live");
             if self.victims.iter().all(|(_, victim)| victim.id != hold.id) {
                 self.mark(self.victims.len(), (candidate, hold));
                 short = self.short();

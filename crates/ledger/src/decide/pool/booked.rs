@@ -10,7 +10,7 @@ use crate::decide::{Context, Decided, quota_name};
 use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{Blocking, precondition_failed};
-use crate::pool::{BookedLine, Jump, Steps, Timeline, overlapping};
+use crate::pool::{BookedLine, Jump, Steps, Timeline, jump, overlapping};
 use crate::tree::Rule;
 use crate::value::{Window, time_text};
 use crate::{
@@ -133,24 +133,13 @@ impl<'a> Outlook<'a> {
     ) -> Option<Excess> {
         let (scope, resource) = self.place;
         let mut changes = BTreeMap::<LogTime, i128>::new();
-        for (_, time, units) in
-            jumps.iter().filter(|(line, ..)| line.1 == resource && state.is_within(line.0, scope))
-        {
-            *changes.entry(*time).or_default() += units;
+        for jump in jumps.iter().filter(|it| it.place.1 == resource && state.is_within(it.place.0, scope)) {
+            *changes.entry(jump.time).or_default() += jump.units;
         }
-        let mut more = 0;
-        changes.iter().zip(changes.keys().copied().skip(1).chain([LogTime::MAX])).find_map(
-            |((&start, units), end)| {
-                more += units;
-                overlapping(windows, start, end).iter().find_map(|window| {
-                    self.first_excess(
-                        Window { start: start.max(window.start), end: end.min(window.end) },
-                        more,
-                        false,
-                    )
-                })
-            },
-        )
+        levels(&changes).find_map(|(Window { start, end }, more)| {
+            let part = |it: &Window| Window { start: start.max(it.start), end: end.min(it.end) };
+            overlapping(windows, start, end).iter().find_map(|it| self.first_excess(part(it), more, false))
+        })
     }
 
     /// The next time at which an excess may be over.
@@ -237,7 +226,7 @@ pub(crate) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     if cx.state.bookings.is_empty() || step.accrues_until.is_some() {
         return Vec::new();
     }
-    let arrivals = step.charges.iter().map(|it| ((it.scope.id, it.resource), 0, it.change.growth()));
+    let arrivals = step.charges.iter().map(|it| jump((it.scope.id, it.resource), 0, it.change.growth()));
     intrusions(cx, if step.moved.is_some() { arrivals.collect() } else { jumps_of(cx.state, step) })
 }
 
@@ -246,38 +235,40 @@ pub(crate) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
     let weight = |hold: PlannedHold<'_>| {
         let mut jumps = state.relief(&hold, step.booking);
         for line in hold.lines.iter() {
-            jumps.extend(
-                state.booked_places(line.scope, line.resource).map(|place| (place, 0, line.live().units())),
-            );
+            let places = state.booked_places(line.scope, line.resource);
+            jumps.extend(places.map(|place| jump(place, 0, line.live().units())));
         }
         jumps
     };
     let mut jumps = weight(step.planned(state));
-    for (line, time, units) in step.overdraft_jumps(state, 0) {
-        jumps.extend(state.places_up(line).map(|place| (place, time, units)));
+    for overdraft in step.overdraft_jumps(state, 0) {
+        jumps.extend(state.places_up(overdraft.place).map(|place| Jump { place, ..overdraft }));
     }
     let before = step.before.map(|hold| weight(state.planned(hold))).unwrap_or_default();
-    jumps.extend(before.into_iter().map(|(place, time, units)| (place, time, -units)));
+    jumps.extend(before.into_iter().map(|it| Jump { units: -it.units, ..it }));
     jumps
 }
 
 /// Where taking more over time would take the room of bookings.
 pub(crate) fn intrusions(cx: Context<'_>, jumps: Vec<Jump>) -> Vec<Overrun> {
     let mut by_place: BTreeMap<Place, BTreeMap<LogTime, i128>> = BTreeMap::new();
-    for (place, time, units) in jumps.into_iter().filter(|(place, ..)| cx.state.bookings.is_booked(*place)) {
+    for Jump { place, time, units } in jumps.into_iter().filter(|it| cx.state.bookings.is_booked(it.place)) {
         *by_place.entry(place).or_default().entry(time.max(cx.now)).or_default() += units;
     }
     let intrusion = |(place, jumps): (Place, BTreeMap<LogTime, i128>)| {
         let outlook = Outlook::of(cx.state, place, cx.now)?;
-        let mut more = 0;
-        jumps.iter().zip(jumps.keys().copied().skip(1).chain([LogTime::MAX])).find_map(
-            |((&start, units), end)| {
-                more += units;
-                if more > 0 { outlook.intrusion(cx, Window { start, end }, more) } else { None }
-            },
-        )
+        levels(&jumps).filter(|(_, more)| *more > 0).find_map(|(it, more)| outlook.intrusion(cx, it, more))
     };
     by_place.into_iter().filter_map(intrusion).collect()
+}
+
+/// The periods between some changes, each with their sum so far.
+fn levels(changes: &BTreeMap<LogTime, i128>) -> impl Iterator<Item = (Window, i128)> {
+    let ends = changes.keys().copied().skip(1).chain([LogTime::MAX]);
+    changes.iter().zip(ends).scan(0, |sum, ((&start, units), end)| {
+        *sum += units;
+        Some((Window { start, end }, *sum))
+    })
 }
 
 /// A quota after a decision, and what becomes of its loans.

@@ -8,7 +8,7 @@ use crate::decide::admission::explain::{coming_limits, returns};
 use crate::decide::{Context, legacy};
 use crate::event::Overrun;
 use crate::hold::PlannedHold;
-use crate::pool::{Booking, Demand, Jump, Loads, Timeline, View, Waiter, during};
+use crate::pool::{BookedWindow, Booking, Demand, Jump, Loads, Timeline, View, Waiter, during, jump};
 use crate::tree::{Planned, Rule};
 use crate::value::Window;
 use crate::{LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal, rules};
@@ -88,14 +88,14 @@ pub(super) fn excess(
     let bounds: Vec<_> = places.iter().filter_map(|place| Some((*place, bound(state, *place)?))).collect();
     let tops: BTreeSet<_> = places.iter().map(|place| state.top_of(*place)).collect();
     let mut jumps: Vec<_> = tops.into_iter().flat_map(|top| binding_bookings(cx, top, until)).collect();
-    jumps.sort_unstable_by_key(|&(_, time, units)| (time, units));
+    jumps.sort_unstable_by_key(|jump| (jump.time, jump.units));
     let (mut with, mut jumps) = (without.clone().with(demand, 1), jumps.into_iter());
     loop {
         let mut shortfalls = bounds.iter().map(|&(at, bound)| (at, with.at(at) - bound.max(without.at(at))));
         if let Some(found) = shortfalls.find(|(_, shortfall)| *shortfall > 0) {
             return Some(found);
         }
-        let (line, _, units) = jumps.next()?;
+        let Jump { place: line, units, .. } = jumps.next()?;
         with.add(line, units);
         without.add(line, units);
     }
@@ -109,11 +109,13 @@ pub(crate) fn sweep_size(state: &State, top: Place) -> usize {
 
 /// As [`bookings`], without the repeats that cannot bind a request from now on.
 fn binding_bookings(cx: Context<'_>, top: Place, until: LogTime) -> Vec<Jump> {
-    let windows = cx.state.bookings.binding_windows(top).iter().take_while(|window| window.0 < until);
-    let jumps = windows.filter(|window| window.2 > cx.now).flat_map(|&window @ (start, _, end)| {
-        let lines = cx.state.bookings.undrawn(window).filter(move |(line, _)| line.1 == top.1);
-        lines.flat_map(move |(line, units)| during(line, Window { start: start.max(cx.now), end }, units))
-    });
+    let windows = cx.state.bookings.binding_windows(top).iter().take_while(|window| window.start < until);
+    let jumps = windows.filter(|window| window.end > cx.now).flat_map(
+        |&window @ BookedWindow { start, end, .. }| {
+            let lines = cx.state.bookings.undrawn(window).filter(move |(line, _)| line.1 == top.1);
+            lines.flat_map(move |(line, units)| during(line, Window { start: start.max(cx.now), end }, units))
+        },
+    );
     jumps.collect()
 }
 
@@ -121,7 +123,7 @@ pub(crate) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
     let before = step.before.into_iter().flat_map(|hold| span(cx, cx.state.planned(hold), step.booking));
     span(cx, step.planned(cx.state), step.booking)
         .chain(step.overdraft_jumps(cx.state, cx.now))
-        .chain(before.map(|(place, time, units)| (place, time, -units)))
+        .chain(before.map(|it| Jump { units: -it.units, ..it }))
         .collect()
 }
 
@@ -162,33 +164,26 @@ fn span(cx: Context<'_>, hold: PlannedHold<'_>, booking: Option<&Booking>) -> st
         let drawn = booking.filter(|booking| cx.state.tree.line_drawn_on(booking, line).is_some());
         let (place, start) =
             ((line.scope, line.resource), drawn.map_or(cx.now, |booking| booking.windows[0].end));
-        let end = hold.end.map(|end| (place, end.get().max(start), -line.held.units()));
-        std::iter::once((place, start, line.live().units())).chain(end)
+        let end = hold.end.map(|end| jump(place, end.get().max(start), -line.held.units()));
+        std::iter::once(jump(place, start, line.live().units())).chain(end)
     });
     jumps.collect::<Vec<_>>().into_iter()
 }
 
 fn expiry(cx: Context<'_>, hold: &PackedHold) -> impl Iterator<Item = Jump> {
-    span(cx, cx.state.planned(hold), cx.state.booking_of(hold.id)).filter(|jump| jump.2 < 0)
+    span(cx, cx.state.planned(hold), cx.state.booking_of(hold.id)).filter(|jump| jump.units < 0)
 }
 
 /// The undrawn parts of the bookings at or below a place, which start before a time.
 pub(crate) fn bookings(cx: Context<'_>, (scope, resource): Place, until: LogTime) -> Vec<Jump> {
     let mut jumps = Vec::new();
-    for booking in
-        cx.state.bookings.bookings_at(scope, resource).filter(|booking| booking.windows[0].start < until)
-    {
-        for (line, drawn) in
-            booking.lines.iter().zip(cx.state.drawn(booking)).filter(|(line, _)| line.resource == resource)
-        {
-            for (index, window) in
-                booking.windows.iter().take_while(|window| window.start < until).enumerate()
-            {
+    for booking in cx.state.bookings.bookings_at(scope, resource).filter(|it| it.windows[0].start < until) {
+        let lines = booking.lines.iter().zip(cx.state.drawn(booking));
+        for (line, drawn) in lines.filter(|(line, _)| line.resource == resource) {
+            for (index, window) in booking.windows.iter().take_while(|it| it.start < until).enumerate() {
                 let units = if index == 0 { line.amount.saturating_sub(drawn) } else { line.amount }.units();
-                jumps.extend([
-                    ((line.scope, resource), window.start.max(cx.now), units),
-                    ((line.scope, resource), window.end, -units),
-                ]);
+                let rest = Window { start: window.start.max(cx.now), ..*window };
+                jumps.extend(during((line.scope, resource), rest, units));
             }
         }
     }
@@ -203,11 +198,11 @@ fn expiries<'a>(
     except: Option<&PackedHold>,
 ) -> Vec<Jump> {
     let state = cx.state;
-    let rises = jumps.filter(|jump| jump.2 > 0 && jump.1 > cx.now);
-    let last = rises.clone().map(|jump| jump.1).max().unwrap_or(0);
+    let rises = jumps.filter(|jump| jump.units > 0 && jump.time > cx.now);
+    let last = rises.clone().map(|jump| jump.time).max().unwrap_or(0);
     let mut due = BTreeSet::new();
     if state.has(rules::FAIR_SHARING) {
-        for top in rises.map(|jump| state.top_of(jump.0)).collect::<BTreeSet<_>>() {
+        for top in rises.map(|jump| state.top_of(jump.place)).collect::<BTreeSet<_>>() {
             due.extend(state.timeline(top).ends.range(..=(last, u64::MAX)).take(MAX_EXPIRIES));
         }
     } else {
@@ -217,7 +212,7 @@ fn expiries<'a>(
         .filter(|(_, id)| except.is_none_or(|hold| hold.id != *id))
         .filter_map(|(_, id)| state.live_hold(id))
         .flat_map(|hold| expiry(cx, hold))
-        .filter(|jump| jump.1 > cx.now && state.is_shared(jump.0))
+        .filter(|jump| jump.time > cx.now && state.is_shared(jump.place))
         .collect()
 }
 
@@ -226,8 +221,8 @@ pub(crate) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 
     // A move may bring bookings from anywhere in the tree.
     let mut jumps = bookings(cx, cx.state.top_of(place), LogTime::MAX);
     jumps.extend(expiries(cx, loads.view, jumps.iter(), None));
-    jumps.sort_by_key(|&(_, time, units)| (time, units));
-    jumps.into_iter().fold(loads.at(place), |peak, (line, _, units)| {
+    jumps.sort_by_key(|jump| (jump.time, jump.units));
+    jumps.into_iter().fold(loads.at(place), |peak, Jump { place: line, units, .. }| {
         loads.add(line, units);
         peak.max(loads.at(place))
     })
@@ -246,13 +241,13 @@ pub(crate) fn sweep(
     check: Check<'_>,
 ) -> Vec<Overrun> {
     let state = cx.state;
-    own.retain(|jump| state.is_shared(jump.0));
-    if own.iter().all(|jump| jump.2 <= 0) {
+    own.retain(|jump| state.is_shared(jump.place));
+    if own.iter().all(|jump| jump.units <= 0) {
         return Vec::new();
     }
     let mut lasting = BTreeMap::<Place, i128>::new();
-    own.iter().for_each(|(place, _, units)| *lasting.entry(*place).or_default() += units);
-    let until = own.iter().map(|jump| jump.1).max().filter(|_| lasting.values().all(|units| *units <= 0));
+    own.iter().for_each(|jump| *lasting.entry(jump.place).or_default() += jump.units);
+    let until = own.iter().map(|jump| jump.time).max().filter(|_| lasting.values().all(|units| *units <= 0));
     let tops: BTreeSet<Place> = lasting.keys().map(|place| state.top_of(*place)).collect();
     let mut others: Vec<Jump> =
         tops.into_iter().flat_map(|top| windows(cx, top, until.unwrap_or(LogTime::MAX))).collect();
@@ -274,15 +269,15 @@ fn first_intrusions(
 ) -> Vec<Overrun> {
     let mut jumps: Vec<_> =
         own.iter().map(|jump| (jump, true)).chain(others.iter().map(|jump| (jump, false))).collect();
-    jumps.sort_by_key(|(jump, _)| jump.1);
+    jumps.sort_by_key(|(jump, _)| jump.time);
     let (mut with, mut without, mut lines) = (loads.clone(), loads.clone(), BTreeMap::<Place, i128>::new());
-    for moment in jumps.chunk_by(|one, other| one.0.1 == other.0.1) {
-        for &(&(place, _, units), is_own) in moment {
+    for moment in jumps.chunk_by(|(one, _), (other, _)| one.time == other.time) {
+        for &(&Jump { place, units, .. }, is_own) in moment {
             with.add(place, units);
             if is_own { *lines.entry(place).or_default() += units } else { without.add(place, units) }
         }
         let demand: Demand = lines.iter().map(|(place, units)| (*place, *units)).collect();
-        let found = check(Context { now: moment[0].0.1, ..cx }, &with, &without, &demand);
+        let found = check(Context { now: moment[0].0.time, ..cx }, &with, &without, &demand);
         if !found.is_empty() {
             return found;
         }

@@ -22,6 +22,12 @@ const MAX_LEAVING: usize = 1024;
 /// The effective limits that replace the present ceilings of booked places.
 type Limits = Vec<(Place, i128)>;
 
+struct ComingLimit {
+    place: Place,
+    period: Window,
+    limit: i128,
+}
+
 pub(crate) struct Opening {
     pub(crate) at: LogTime,
     /// The undrawn lines of the windows that are open then, less the holds that will have left.
@@ -39,10 +45,10 @@ impl Opening {
     }
 
     fn end_runs(&mut self, state: &State, root: ScopeId) {
-        let ends = state.pool.run_ends(root, 0).take_while(|end| end.0 <= self.at).take(MAX_LEAVING);
+        let ends = state.pool.run_ends(root, 0).take_while(|(end, _)| *end <= self.at).take(MAX_LEAVING);
         let leaves =
             |id: &HoldId| state.preemptible(*id).is_some_and(|it| it.notice.is_none() && !it.confirm_release);
-        self.ended = ends.map(|end| end.1).filter(leaves).collect();
+        self.ended = ends.map(|(_, id)| id).filter(leaves).collect();
         self.change.extend(
             self.ended.iter().flat_map(|id| state.demand_of(*id)).map(|(place, units)| (place, -units)),
         );
@@ -81,16 +87,12 @@ pub(crate) fn booked_places(state: &State, openings: &[Opening]) -> BTreeSet<Pla
 }
 
 fn windows(state: &State, pool: Place, from: LogTime) -> impl Iterator<Item = BookedWindow> {
-    state
-        .bookings
-        .timeline(pool)
-        .into_iter()
-        .flat_map(move |it| it.windows.range((from, 0, 0)..))
-        .map(|(it, _)| *it)
+    let first = BookedWindow { start: from, booking: 0, end: 0 };
+    state.bookings.timeline(pool).into_iter().flat_map(move |it| it.windows.range(first..)).map(|(it, _)| *it)
 }
 
 /// The coming limits at and above some lines. A burst may end at any time, so the limit below it counts from now.
-fn limits_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<(Place, Window, i128)> {
+fn limits_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<ComingLimit> {
     let state = cx.state;
     let may_change = |place: &Place| {
         state.quota_at(*place).is_some_and(|quota| {
@@ -107,17 +109,21 @@ fn limits_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<(Pla
         // A soft limit whose grace has ended outlasts a rise.
         let most = if periods().next().is_some_and(|it| ceiling < it.1) { ceiling } else { i128::MAX };
         let changed = periods().filter(|(period, limit)| period.start > cx.now || *limit < ceiling);
-        limits.extend(changed.map(|(period, limit)| (place, period, limit.min(most))));
+        limits.extend(changed.map(|(period, limit)| ComingLimit { place, period, limit: limit.min(most) }));
     }
     limits
 }
 
 /// The undrawn lines of a window in one pool.
-fn lines_in(state: &State, (window, pool): (BookedWindow, Place)) -> impl Iterator<Item = (Place, i128)> {
+fn lines_in(
+    state: &State,
+    window: BookedWindow,
+    (pool, resource): Place,
+) -> impl Iterator<Item = (Place, i128)> {
     state
         .bookings
         .undrawn(window)
-        .filter(move |(line, _)| line.1 == pool.1 && state.is_within(line.0, pool.0))
+        .filter(move |((scope, of), _)| *of == resource && state.is_within(*scope, pool))
 }
 
 pub(crate) fn is_booked_at(state: &State, place: Place, time: LogTime) -> bool {
@@ -132,13 +138,13 @@ pub(crate) fn next_due(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
     let times = pools.filter_map(|pool| {
         let notice = booking::notice(state, pool);
         let beyond = cx.now.checked_add(notice + 1)?;
-        let close = windows(state, pool, 0).take_while(|it| it.0 < beyond);
-        let limits = limits_above(cx, close.flat_map(|it| lines_in(state, (it, pool))).map(|it| it.0));
+        let close = windows(state, pool, 0).take_while(|it| it.start < beyond);
+        let limits = limits_above(cx, close.flat_map(|it| lines_in(state, it, pool)).map(|(line, _)| line));
         let changes = limits
             .iter()
-            .filter(|(place, it, _)| it.start >= beyond && is_booked_at(state, *place, it.start));
-        let next = windows(state, pool, beyond).next().map(|it| it.0);
-        Some(changes.map(|it| it.1.start).chain(next).min()? - notice)
+            .filter(|it| it.period.start >= beyond && is_booked_at(state, it.place, it.period.start));
+        let next = windows(state, pool, beyond).next().map(|it| it.start);
+        Some(changes.map(|it| it.period.start).chain(next).min()? - notice)
     });
     times.min()
 }
@@ -178,30 +184,31 @@ fn openings_in(
     let horizon = |place| cx.now.saturating_add(booking::notice(state, place).max(notice_ms));
     for &pool in &pools {
         let horizon = horizon(pool);
-        let close = windows(state, pool, 0).take_while(|it| it.0 <= horizon);
+        let close = windows(state, pool, 0).take_while(|it| it.start <= horizon);
         due.extend(close.map(|window| (window, pool)));
     }
-    let earlier = due.iter().filter(|(window, _)| window.1 < made_before);
+    let earlier = due.iter().filter(|(window, _)| window.booking < made_before);
     let mut times: BTreeSet<_> =
-        earlier.clone().flat_map(|(window, _)| [cx.now, window.0.max(cx.now)]).collect();
-    let lines = |due: &(BookedWindow, Place)| lines_in(state, *due);
-    let new = during.iter().flat_map(|it| it.1).map(|it| it.0);
-    let limits = limits_above(cx, earlier.flat_map(lines).map(|it| it.0).chain(new));
+        earlier.clone().flat_map(|(window, _)| [cx.now, window.start.max(cx.now)]).collect();
+    let lines = |&(window, pool): &(BookedWindow, Place)| lines_in(state, window, pool);
+    let new = during.iter().flat_map(|(_, demand)| *demand).copied();
+    let limits = limits_above(cx, earlier.flat_map(lines).chain(new).map(|(line, _)| line));
     let counts =
         |place, time| time <= horizon(place) && (during.is_some() || is_booked_at(state, place, time));
-    times.extend(limits.iter().filter(|(place, it, _)| counts(*place, it.start)).map(|it| it.1.start));
+    times.extend(limits.iter().filter(|it| counts(it.place, it.period.start)).map(|it| it.period.start));
     if let Some((Window { start, end }, _)) = during {
         times.retain(|time| (start..end).contains(time));
         times.insert(start);
     }
     let opening = |(number, at): (usize, LogTime)| {
-        let open = due.iter().filter(|(it, _)| at < it.2 && (it.0 <= at || number == MAX_OPENINGS));
-        let limits = limits.iter().filter(|(place, it, limit)| {
+        let open = due.iter().filter(|(it, _)| at < it.end && (it.start <= at || number == MAX_OPENINGS));
+        let limits = limits.iter().filter(|ComingLimit { place, period: it, limit }| {
             let applies = if number == MAX_OPENINGS { *limit < ceiling(cx, *place) } else { it.start <= at };
             at < it.end && applies && counts(*place, it.start.max(at))
         });
-        let limits = limits.map(|(place, _, limit)| (*place, *limit)).collect();
-        let change = open.clone().filter(|(window, _)| window.1 < made_before).flat_map(lines).collect();
+        let limits = limits.map(|it| (it.place, it.limit)).collect();
+        let change =
+            open.clone().filter(|(window, _)| window.booking < made_before).flat_map(lines).collect();
         let mut opening = Opening { at, change, ended: BTreeSet::new(), limits };
         if at > cx.now {
             // Later bookings deny renewals too.
@@ -312,5 +319,5 @@ impl<'a> Forecast<'a> {
 }
 
 fn bound(limits: &Limits, place: Place, ceiling: i128) -> i128 {
-    limits.iter().filter(|it| it.0 == place).map(|it| it.1).min().unwrap_or(ceiling)
+    limits.iter().filter(|(at, _)| *at == place).map(|(_, limit)| *limit).min().unwrap_or(ceiling)
 }

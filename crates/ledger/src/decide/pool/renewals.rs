@@ -8,7 +8,7 @@ use super::forecast::{self, Forecast};
 use crate::decide::Context;
 use crate::hold::BookingId;
 use crate::outcome::{MAX_NOTES, Note};
-use crate::pool::{Booking, Jump, View, during};
+use crate::pool::{Booking, Jump, View, during, jump};
 use crate::value::{Window, time_text};
 use crate::{HoldId, LogTime, Place, State, rules};
 
@@ -76,7 +76,7 @@ fn at_risk(
             (!contested.contains(&place.1)).then(|| over_guarantee(cx, booking, place, windows[0])).flatten();
         contested.extend(by_guarantee.as_ref().map(|_| place.1));
         for (time, renewals) in over_limit(cx, place, windows).into_iter().chain(by_guarantee) {
-            for (hold, (line, ..)) in renewals {
+            for (hold, Jump { place: line, .. }) in renewals {
                 let (first, holds) = found.entry(line).or_insert((time, BTreeSet::new()));
                 *first = time.min(*first);
                 holds.insert(hold);
@@ -94,7 +94,7 @@ fn over_limit(cx: Context<'_>, place: Place, windows: &[Window]) -> Option<(LogT
     let mut renewals = renewals(cx, place);
     let jumps: Vec<Jump> = renewals.iter().map(|(_, jump)| *jump).collect();
     let time = outlook.first_excess_with(cx.state, windows, &jumps)?.at;
-    renewals.retain(|(_, (_, expiry, _))| *expiry <= time);
+    renewals.retain(|(_, expiry)| expiry.time <= time);
     Some((time, renewals))
 }
 
@@ -113,10 +113,10 @@ fn over_guarantee(
         unbooked.any(|above| state.load_at(above, View::Firm) <= state.sharing_at(above).guaranteed())
     };
     let mut renewals = renewals(cx, place);
-    renewals.retain(|&(hold, (line, expiry, _))| {
+    renewals.retain(|&(hold, Jump { place: line, time: expiry, .. })| {
         expiry < window.end && state.preemptible(hold).is_none() && !is_guaranteed(line)
     });
-    let jumps = renewals.iter().flat_map(|&(_, (line, expiry, units))| {
+    let jumps = renewals.iter().flat_map(|&(_, Jump { place: line, time: expiry, units })| {
         during(line, Window { start: expiry.max(window.start), ..window }, units)
     });
     firm::check_booking(cx, jumps.collect()).err().map(|_| (window.start, renewals))
@@ -136,8 +136,7 @@ fn renewals(cx: Context<'_>, (scope, resource): Place) -> Vec<Renewal> {
         let lines = hold.lines.iter().filter(|line| {
             line.resource == resource && !line.held.is_zero() && state.is_within(line.scope, scope)
         });
-        renewals
-            .extend(lines.map(|line| (hold.id, ((line.scope, resource), expiry.get(), line.held.units()))));
+        renewals.extend(lines.map(|it| (hold.id, jump((it.scope, resource), expiry.get(), it.held.units()))));
     }
     renewals
 }

@@ -106,7 +106,7 @@ impl Pool {
         for ((_, resource), _) in demand {
             needs.extend(needs.iter().all(|need| need.0 != resource).then_some((resource, 0)));
         }
-        let turn = |id| (Reverse(waiter.priority()), id);
+        let turn = |id| Turn { priority: Reverse(waiter.priority()), id };
         let entry = |id| Entry {
             rank: (I256::ZERO, turn(id), Item::Waiter(id)),
             is_entitled,
@@ -135,10 +135,12 @@ impl Pool {
         scope: ScopeId,
         node: &'a QueueNode,
     ) -> impl Iterator<Item = Item> + use<'a> {
-        let lowest =
-            node.needs.keys().filter_map(|resource| Some(self.next_victim((scope, *resource), None)?.0));
+        let lowest = node
+            .needs
+            .keys()
+            .filter_map(|resource| Some(self.next_victim((scope, *resource), None)?.priority));
         let lowest = lowest.min().unwrap_or(i32::MAX);
-        node.own.iter().take_while(move |(priority, _)| priority.0 > lowest).map(|(_, id)| Item::Waiter(*id))
+        node.own.iter().take_while(move |turn| turn.priority.0 > lowest).map(|turn| Item::Waiter(turn.id))
     }
 
     pub(crate) fn refresh_queue(&mut self, tree: &Tree, scope: ScopeId) {

@@ -151,12 +151,12 @@ impl<'a> Candidates<'a> {
     pub(super) fn at(&mut self, place: Place, &Query { filter, accepts, .. }: &Query<'_>) -> Option<HoldId> {
         while !self.is_exhausted() {
             let next = self.state.pool.next_victim(place, self.cursors.get(&(place, filter)).copied());
-            let order @ (priority, Reverse(seniority), Reverse(id)) =
-                next.filter(|order| i64::from(order.0) <= filter.max_priority)?;
+            let order @ VictimOrder { priority, seniority: Reverse(seniority), id: Reverse(id) } =
+                next.filter(|order| i64::from(order.priority) <= filter.max_priority)?;
             let is_senior = Some(seniority) <= filter.after;
             // The rest of this priority is older still.
             self.cursors
-                .insert((place, filter), if is_senior { (priority, Reverse(0), Reverse(0)) } else { order });
+                .insert((place, filter), if is_senior { VictimOrder::new(priority, 0, 0) } else { order });
             self.work += 1;
             if !is_senior && !self.taken.contains(&id) && accepts(self, id) {
                 return Some(id);

@@ -24,8 +24,14 @@ pub(super) struct Search<'a> {
     tested: BTreeSet<ResourceId>,
     is_backing_off: bool,
     pub(super) candidates: Candidates<'a>,
-    /// Each with its common ancestor.
-    victims: Vec<(Victim, ScopeId)>,
+    victims: Vec<Chosen>,
+}
+
+struct Chosen {
+    id: HoldId,
+    cause: NoticeCause,
+    /// Its common ancestor with the waiter.
+    level: ScopeId,
 }
 
 impl<'a> Search<'a> {
@@ -67,26 +73,26 @@ impl<'a> Search<'a> {
         while !self.is_done() {
             let Some(victim) = self.next() else {
                 if self.is_rest_borrowed() {
-                    return Ok(self.victims.iter().map(|it| it.0).collect());
+                    return Ok(self.victims.iter().map(|it| Victim { id: it.id, cause: it.cause }).collect());
                 }
                 return Err(self.reason());
             };
-            self.candidates.take(victim.0.id);
+            self.candidates.take(victim.id);
             self.victims.push(victim);
         }
         for position in (0..self.victims.len()).rev() {
             let spared = self.victims.remove(position);
-            self.candidates.count(spared.0.id, 1);
+            self.candidates.count(spared.id, 1);
             let reclaimed =
-                self.victims.iter().filter(|it| it.0.cause == NoticeCause::Guarantee).map(|it| it.1);
+                self.victims.iter().filter(|it| it.cause == NoticeCause::Guarantee).map(|it| it.level);
             if !self.is_done()
                 || !reclaimed.collect::<BTreeSet<_>>().into_iter().all(|it| self.may_reclaim(it))
             {
-                self.candidates.count(spared.0.id, -1);
+                self.candidates.count(spared.id, -1);
                 self.victims.insert(position, spared);
             }
         }
-        Ok(self.victims.iter().map(|it| it.0).collect())
+        Ok(self.victims.iter().map(|it| Victim { id: it.id, cause: it.cause }).collect())
     }
 
     fn full(&self) -> impl Iterator<Item = Place> {
@@ -115,7 +121,7 @@ impl<'a> Search<'a> {
             && (self.candidates.loads.at(line) > self.before.at(line).max(self.state.tree.guarantee_at(line))
                 || self.is_backing_off && grows_beside_children())
             && self.tested.iter().any(|resource| self.state.is_shared((line.0, *resource)))
-            && self.victims.iter().rev().any(|it| it.0.cause == NoticeCause::Priority)
+            && self.victims.iter().rev().any(|it| it.cause == NoticeCause::Priority)
     }
 
     /// Its lines below a scope in those of some resources that a child of the scope is guaranteed.
@@ -162,17 +168,15 @@ impl<'a> Search<'a> {
     }
 
     /// From the most distant to its own scope.
-    fn next(&mut self) -> Option<(Victim, ScopeId)> {
+    fn next(&mut self) -> Option<Chosen> {
         let open: Vec<_> = self.levels.iter().copied().filter(|level| self.is_below_full(*level)).collect();
         let foreign = open.iter().find_map(|&level| {
-            let borrower = self.borrower(level).map(|id| Victim { id, cause: NoticeCause::Guarantee });
-            Some((
-                borrower.or_else(|| Some(Victim { id: self.guest(level)?, cause: NoticeCause::Guest }))?,
-                level.0,
-            ))
+            let chosen = |id, cause| Chosen { id, cause, level: level.0 };
+            let borrower = self.borrower(level).map(|id| chosen(id, NoticeCause::Guarantee));
+            borrower.or_else(|| Some(chosen(self.guest(level)?, NoticeCause::Guest)))
         });
         foreign.or_else(|| open.iter().find_map(|level| self.borrower_of_own_side(level.0))).or_else(|| {
-            Some((Victim { id: self.outranked()?, cause: NoticeCause::Priority }, self.waiter.home()))
+            Some(Chosen { id: self.outranked()?, cause: NoticeCause::Priority, level: self.waiter.home() })
         })
     }
 
@@ -202,10 +206,10 @@ impl<'a> Search<'a> {
     }
 
     /// A side that borrows one resource cannot reclaim another, so its borrowers go even when the first one fits.
-    fn borrower_of_own_side(&mut self, level: ScopeId) -> Option<(Victim, ScopeId)> {
+    fn borrower_of_own_side(&mut self, level: ScopeId) -> Option<Chosen> {
         let side: Vec<_> = self.side(self.borrowing_line(level)?, level).collect();
         side.into_iter().rev().find_map(|inner| {
-            Some((Victim { id: self.borrower(inner)?, cause: NoticeCause::Guarantee }, inner.0))
+            Some(Chosen { id: self.borrower(inner)?, cause: NoticeCause::Guarantee, level: inner.0 })
         })
     }
 
@@ -250,7 +254,7 @@ impl<'a> Search<'a> {
                 self.is_within_guarantee(line)
                     || self.full().all(|it| self.state.is_shared(it) && self.may_reclaim(it.0))
             };
-            self.victims.iter().all(|it| it.0.cause == NoticeCause::Guarantee)
+            self.victims.iter().all(|it| it.cause == NoticeCause::Guarantee)
                 && self.ceilings.iter().all(|(place, ceiling)| firm.at(*place) <= *ceiling)
                 && lines.all(|(line, _)| is_guaranteed(*line))
         }
