@@ -13,7 +13,7 @@ use std::slice;
 use std::sync::Arc;
 
 use crate::value::Rising;
-use crate::{Amount, Labels, LogTime, ResourceId, Revision, ScopeId};
+use crate::{Amount, Labels, LogTime, Place, ResourceId, Revision, ScopeId};
 
 pub(crate) use self::table::*;
 pub use self::{index::*, job::*, names::*, packed::*, unsettled::*};
@@ -121,6 +121,10 @@ pub struct HoldLine {
 }
 
 impl HoldLine {
+    pub(crate) fn place(&self) -> Place {
+        (self.scope, self.resource)
+    }
+
     /// Held and committed together.
     #[inline]
     pub fn live(&self) -> Amount {

@@ -141,8 +141,8 @@ impl<'a> Loads<'a> {
             .map_or_else(|| self.view.floor(self.tree.sharing_at(place)), |(_, floor)| floor)
     }
 
-    pub(crate) fn add(&mut self, (scope, resource): Place, mut units: i128) {
-        for place in self.tree.path_up(scope).map(|above| (above.id, resource)) {
+    pub(crate) fn add(&mut self, line: Place, mut units: i128) {
+        for place in self.tree.places_up(line) {
             let (before, floor) = (self.at(place), self.floor(place));
             match self.changes.binary_search_by_key(&place, |change| change.0) {
                 Ok(found) => self.changes[found].1 += units,

@@ -148,19 +148,13 @@ impl Pool {
         First { old, new }
     }
 
-    pub(super) fn index_turn(
-        &mut self,
-        tree: &Tree,
-        waiter: &Waiter,
-        First { old, new }: First,
-        sign: isize,
-    ) {
+    pub(super) fn index_turn(&mut self, tree: &Tree, waiter: &Waiter, first: First, sign: isize) {
         let (node, priority) = (self.order.entry(waiter.home()).or_default(), Reverse(waiter.priority()));
         node.depth += sign;
-        if let Some(needs) = old.and_then(|id| node.own.remove(&Turn { priority, id })) {
+        if let Some(needs) = first.old.and_then(|id| node.own.remove(&Turn { priority, id })) {
             node.own_needs.add(&needs, -1);
         }
-        if let Some(id) = new {
+        if let Some(id) = first.new {
             let needs = Need::of(tree, waiter);
             node.own_needs.add(&needs, 1);
             node.own.insert(Turn { priority, id }, needs);
@@ -402,7 +396,7 @@ impl Pool {
     }
 }
 
-fn capacities(tree: &Tree, scope: ScopeId) -> impl Iterator<Item = ResourceId> {
+pub(crate) fn capacities(tree: &Tree, scope: ScopeId) -> impl Iterator<Item = ResourceId> {
     let resources = tree.accounts(scope).iter().map(|account| account.resource);
     resources.filter(|resource| tree.resource(*resource).kind == ResourceKind::Capacity)
 }

@@ -229,9 +229,8 @@ impl Pool {
     fn index_waiter(&mut self, tree: &Tree, waiter: &Waiter, is_in: bool) {
         let (root, sign) = (tree.root_of(waiter.home()), if is_in { 1 } else { -1 });
         for line in waiter.choices().iter().flatten() {
-            [line.scope, root]
-                .into_iter()
-                .for_each(|scope| count(&mut self.awaited, (scope, line.resource), sign));
+            count(&mut self.awaited, line.place(), sign);
+            count(&mut self.awaited, (root, line.resource), sign);
         }
         self.stale_queues.insert(waiter.home());
         if waiter.is_head() {

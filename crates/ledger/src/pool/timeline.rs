@@ -73,9 +73,7 @@ impl Timeline {
     /// Counts a hold, apart from its draw, in the timeline of a place.
     fn add_hold(&mut self, (tree, holds, pool): Sources<'_>, place: Place, hold: &PackedHold, sign: i128) {
         let PlannedHold { lines, end } = holds.planned(hold);
-        for line in
-            lines.iter().filter(|line| line.resource == place.1 && tree.is_within(line.scope, place.0))
-        {
+        for line in lines.iter().filter(|line| tree.is_below(line.place(), place)) {
             end.into_iter().for_each(|end| self.load.add(end.get(), -sign * line.held.units()));
             if pool.preemptible(hold.id).is_some() {
                 self.firm.add(0, -sign * line.live().units());
@@ -89,21 +87,15 @@ impl Timeline {
 
 impl Bookings {
     /// A line's places that have a timeline.
-    pub(crate) fn booked_places(
-        &self,
-        tree: &Tree,
-        scope: ScopeId,
-        resource: ResourceId,
-    ) -> impl Iterator<Item = Place> {
-        let places = tree.path_up(scope).map(move |scope| (scope.id, resource));
-        places.filter(|place| self.timelines.contains_key(place))
+    pub(crate) fn booked_places(&self, tree: &Tree, line: Place) -> impl Iterator<Item = Place> {
+        tree.places_up(line).filter(|place| self.is_booked(*place))
     }
 
     /// By how much less than its lines a hold weighs over time: it expires, or draws on a booking.
     pub(crate) fn relief(&self, tree: &Tree, hold: &PlannedHold<'_>, booking: Option<&Booking>) -> Vec<Jump> {
         let mut jumps = booking.map_or_else(Vec::new, |booking| self.cover(tree, hold, booking));
         for (line, end) in hold.lines.iter().zip(hold.end.into_iter().cycle()) {
-            let places = self.booked_places(tree, line.scope, line.resource);
+            let places = self.booked_places(tree, line.place());
             jumps.extend(places.map(|place| jump(place, end.get(), -line.held.units())));
         }
         jumps
@@ -117,7 +109,7 @@ impl Bookings {
         for line in hold.lines.iter() {
             let Some(position) = tree.line_drawn_on(booking, line) else { continue };
             let (held, used) = (line.held.units(), line.used.units());
-            for place in self.booked_places(tree, booking.lines[position].scope, line.resource) {
+            for place in self.booked_places(tree, (booking.lines[position].scope, line.resource)) {
                 let steps = [(0, -held - used), (held_end, held), (end, used)];
                 jumps.extend(steps.map(|(time, units)| jump(place, time, units)));
             }
@@ -127,18 +119,13 @@ impl Bookings {
 
     /// Adds a live hold to the timelines (1), or takes it out (-1).
     #[inline]
-    pub(crate) fn add_to_timelines(
-        &mut self,
-        sources @ (tree, holds, _): Sources<'_>,
-        id: HoldId,
-        sign: i128,
-    ) {
+    pub(crate) fn add_to_timelines(&mut self, sources: Sources<'_>, id: HoldId, sign: i128) {
+        let (tree, holds, _) = sources;
         // The rows of a hold and of its terms can come and go in any order.
         if !self.timelines.is_empty()
             && let Some(hold) = holds.live_hold(id)
         {
-            let places =
-                hold.lines.iter().flat_map(|line| self.booked_places(tree, line.scope, line.resource));
+            let places = hold.lines.iter().flat_map(|line| self.booked_places(tree, line.place()));
             for place in places.collect::<BTreeSet<_>>() {
                 self.timelines.entry(place).and_modify(|it| it.add_hold(sources, place, hold, sign));
             }
@@ -216,10 +203,7 @@ impl Bookings {
         if let Some(hold) = sources.1.live_hold(id) {
             self.add_cover(sources, booking, hold, sign);
         }
-        match sign {
-            1 => self.draws.insert(id, booking),
-            _ => self.draws.remove(&id),
-        };
+        set_entry(&mut self.draws, id, (sign == 1).then_some(booking));
     }
 
     /// A live hold begins to draw on a booking, or stops.
@@ -233,10 +217,7 @@ impl Bookings {
                     .and_modify(|it| it.binding = OnceLock::new());
             }
         }
-        match draws {
-            true => booking.holds.insert(hold),
-            false => booking.holds.remove(&hold),
-        };
+        toggle(&mut booking.holds, hold, draws);
     }
 
     /// Replaces a booking, with all that follows from it.
@@ -257,9 +238,7 @@ impl Bookings {
 
     fn add_windows(&mut self, sources @ (tree, ..): Sources<'_>, booking: &Booking, sign: isize) {
         for line in &booking.lines {
-            let places: Vec<Place> =
-                tree.path_up(line.scope).map(|scope| (scope.id, line.resource)).collect();
-            for place in places {
+            for place in tree.places_up((line.scope, line.resource)) {
                 let mut timeline =
                     self.timelines.remove(&place).unwrap_or_else(|| unbooked_timeline(sources, place));
                 let units = sign as i128 * line.amount.units();
@@ -272,8 +251,7 @@ impl Bookings {
                 }
                 count(&mut timeline.scopes, line.scope, sign);
                 timeline.binding = OnceLock::new();
-                let lines = timeline.lines.remove(&booking.id).unwrap_or(0) + sign;
-                timeline.lines.extend((lines > 0).then_some((booking.id, lines)));
+                count(&mut timeline.lines, booking.id, sign);
                 if !timeline.lines.is_empty() {
                     self.timelines.insert(place, timeline);
                 }
@@ -294,13 +272,10 @@ impl Bookings {
     pub(crate) fn booked_pools(&self, tree: &Tree, root: ScopeId) -> BTreeSet<Place> {
         let mut pools = BTreeSet::new();
         for (top, timeline) in self.timelines.range(places_at(root)) {
+            let below = timeline.scopes.keys().filter_map(|scope| tree.coming_pool_of((*scope, top.1)));
             match tree.coming_pool_of(*top) {
                 Some(pool) => pools.extend([pool]),
-                None => {
-                    pools.extend(
-                        timeline.scopes.keys().filter_map(|scope| tree.coming_pool_of((*scope, top.1))),
-                    );
-                }
+                None => pools.extend(below),
             }
         }
         pools

@@ -122,10 +122,8 @@ impl State {
     /// The decayed average of a scope's borrowing.
     pub fn average_borrowed(&self, scope: ScopeId, resource: ResourceId, now: LogTime) -> Option<Decimal> {
         let parent = self.scope(scope).parent.filter(|_| self.has(rules::FAIR_SHARING));
-        let half_life_ms = self.tree.half_life_below((
-            parent.filter(|_| self.tree.limit_above((scope, resource)).is_some())?,
-            resource,
-        ));
+        let parent = parent.filter(|_| self.tree.limit_above((scope, resource)).is_some())?;
+        let half_life_ms = self.tree.half_life_below((parent, resource));
         let average =
             self.pool.history(scope).map_or(0, |it| it.subtree.of(resource).average_at(now, half_life_ms));
         Some(Decimal::try_from_i128_with_scale(rescaled(average, HISTORY_DECIMALS, 2), 2).ok()?.normalize())

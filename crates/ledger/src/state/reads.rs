@@ -188,6 +188,7 @@ delegate! { impl:
     pub(crate) fn demand(lines: &[HoldLine]) -> Demand = tree;
     pub(crate) fn spread(demand: &Demand) -> BTreeMap<Place, i128> = tree;
     pub(crate) fn planned<'a>(hold: &'a PackedHold) -> PlannedHold<'a> = holds;
+    pub(crate) fn is_below(place: Place, above: Place) -> bool = tree;
     pub(crate) fn places_up(place: Place) -> impl Iterator<Item = Place> = tree;
     pub(crate) fn resources_held_within(scope: ScopeId) -> BTreeSet<ResourceId> = holds(tree);
     pub(crate) fn holds_within(scope: ScopeId) -> impl Iterator<Item = &PackedHold> = holds(tree);
@@ -199,8 +200,7 @@ delegate! { impl:
     pub(crate) fn priced_through(resource: ResourceId) -> BTreeSet<ResourceId> = money(tree);
     pub(crate) fn price_steps(key: PriceKey, entry: Option<&Labels>) -> &[PriceStep] = money;
     pub(crate) fn has_price_list(resource: ResourceId) -> bool = money;
-    pub(crate) fn booked_places(scope: ScopeId, resource: ResourceId)
-        -> impl Iterator<Item = Place> = bookings(tree);
+    pub(crate) fn booked_places(line: Place) -> impl Iterator<Item = Place> = bookings(tree);
     pub(crate) fn relief(hold: &PlannedHold<'_>, booking: Option<&Booking>) -> Vec<Jump> = bookings(tree);
     pub(crate) fn load_at(place: Place, view: View) -> i128 = pool(tree);
     pub(crate) fn is_shared(place: Place) -> bool = pool(tree);

@@ -160,6 +160,11 @@ impl Tree {
         self.path_up(scope).find_map(|above| self.sharing_at((above.id, resource)).notice_ms)
     }
 
+    /// Whether a place is another one, or has its resource below it.
+    pub(crate) fn is_below(&self, (scope, resource): Place, (above, of): Place) -> bool {
+        resource == of && self.is_within(scope, above)
+    }
+
     /// A place and those above it.
     pub(crate) fn places_up(&self, (scope, resource): Place) -> impl Iterator<Item = Place> {
         self.path_up(scope).map(move |above| (above.id, resource))

@@ -182,8 +182,7 @@ impl Run<'_> {
         let heads: Vec<_> =
             self.state.pool.heads(root).map(|head| (head, is_safe(self.context(), head))).collect();
         let is_guarded = |waiter: &Waiter, place: &Place| {
-            let is_below =
-                |line: &HoldLine| line.resource == place.1 && self.state.is_within(line.scope, place.0);
+            let is_below = |line: &HoldLine| self.state.is_below(line.place(), *place);
             let guards = heads.iter().filter(|(head, _)| head.lines.iter().any(is_below));
             let has_safe = guards.map(|(_, is_safe)| *is_safe).max();
             has_safe.is_some_and(|has_safe| has_safe || !is_safe(self.context(), waiter))

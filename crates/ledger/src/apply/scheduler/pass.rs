@@ -144,12 +144,8 @@ impl Run<'_> {
     /// The steps of sweeping the bookings of a waiter's resources.
     pub(super) fn sweep_steps(&self, waiter: &Waiter) -> usize {
         let root = self.state.root_of(waiter.home());
-        waiter
-            .choices()
-            .iter()
-            .flatten()
-            .map(|line| 1 + firm::sweep_size(self.state, (root, line.resource)) / 2)
-            .sum()
+        let lines = waiter.choices().iter().flatten();
+        lines.map(|line| 1 + firm::sweep_size(self.state, (root, line.resource)) / 2).sum()
     }
 
     /// The steps of deciding a waiter: a firm one sweeps once more for each head.
@@ -224,11 +220,7 @@ impl Run<'_> {
     }
 
     pub(super) fn earmark(&mut self, chosen: &Waiter, earmark: Earmark) {
-        self.record(queue::event_with(
-            self.state,
-            chosen.id,
-            &chosen.lines,
-            QueueChange::Earmarked(Some(earmark)),
-        ));
+        let change = QueueChange::Earmarked(Some(earmark));
+        self.record(queue::event_with(self.state, chosen.id, &chosen.lines, change));
     }
 }

@@ -24,11 +24,10 @@ pub(crate) fn intrusions(cx: Context<'_>, step: &Step<'_>, admission: Admission)
 pub(crate) fn shared_intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     let (_, demand) = shared::growth(cx.state, step);
     let loads = firm::loads_without(cx.state, step, &demand);
+    let jumps = || firm::jumps_of(cx, step);
     let mut found = match firm::is_booked(cx.state, step) {
         _ if !step.is_firm(cx.state) => Vec::new(),
-        true => {
-            firm::sweep(cx, &loads, firm::jumps_of(cx, step), firm::bookings, step.before, &firm::overruns)
-        }
+        true => firm::sweep(cx, &loads, jumps(), firm::bookings, step.before, &firm::overruns),
         false => firm::overruns(cx, &loads.clone().with(&demand, 1), &loads, &demand),
     };
     earmarks::add_intrusions(cx, step, &demand, &mut found);
@@ -45,25 +44,18 @@ pub(crate) fn unlent(
     let (state, is_kept) = (cx.state, |place| cx.state.load_at(place, View::Kept) > 0);
     let is_guarded = |top| is_kept(top) && (is_booking || state.bookings.is_booked(top));
     jumps.retain(|jump| is_guarded(state.top_of(jump.place)));
-    firm::sweep(
-        cx,
-        &state.loads(View::Current),
-        jumps,
-        firm::bookings,
-        hold,
-        &|then, with, without, demand| {
-            let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
-                let applies =
-                    is_kept(place) && (is_booking || forecast::is_booked_at(state, place, then.now));
-                let bound = state.enforced_ceiling(place, cx.now).filter(|_| applies)?;
-                let shortfall = Some(with.at(place) - bound.max(without.at(place))).filter(|it| *it > 0)?;
-                let alone = state.loads(View::Kept).with(demand, 1);
-                let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
-                Some(shared::overrun(state, place, Rule::Booked, asked.max(shortfall), shortfall, can_fit))
-            });
-            found.collect()
-        },
-    )
+    let loads = state.loads(View::Current);
+    firm::sweep(cx, &loads, jumps, firm::bookings, hold, &|then, with, without, demand| {
+        let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
+            let applies = is_kept(place) && (is_booking || forecast::is_booked_at(state, place, then.now));
+            let bound = state.enforced_ceiling(place, cx.now).filter(|_| applies)?;
+            let shortfall = Some(with.at(place) - bound.max(without.at(place))).filter(|it| *it > 0)?;
+            let alone = state.loads(View::Kept).with(demand, 1);
+            let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;
+            Some(shared::overrun(state, place, Rule::Booked, asked.max(shortfall), shortfall, can_fit))
+        });
+        found.collect()
+    })
 }
 
 /// The deadlines of the holds of a view, among the first of all trees.

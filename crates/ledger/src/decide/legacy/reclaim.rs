@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{earmarks, unlent};
 use crate::decide::admission::Step;
-use crate::decide::pool::{booked, firm};
+use crate::decide::pool::{booked, firm, reclaim};
 use crate::decide::{Context, reserve};
 use crate::pool::{Demand, Earmark, Loads, VictimOrder, View, Waiter};
 use crate::{HoldId, HoldLine, LogTime, PackedHold, Place, ScopeId, State};
@@ -44,11 +44,7 @@ struct Search<'a> {
 }
 
 fn ceilings(cx: Context<'_>, demand: &Demand) -> Vec<(Place, i128)> {
-    cx.state
-        .spread(demand)
-        .into_keys()
-        .filter_map(|place| Some((place, cx.state.enforced_ceiling(place, cx.now)?)))
-        .collect()
+    reclaim::ceilings(cx, cx.state.spread(demand).into_keys())
 }
 
 /// Whether the end of victims lowers a load. Within an unlent guarantee that may show only with a further demand.
@@ -64,7 +60,7 @@ type Anchor = (Place, ScopeId);
 /// Whether the holds at a place yield to a shortage at `full`. Only the lines below `full` count: the anchor of a line
 /// above must not shelter a hold that blocks an inner one.
 fn is_reclaimable(state: &State, place: Place, full: Place, anchors: &[Anchor]) -> bool {
-    let is_below = |place: Place| place.1 == full.1 && state.is_within(place.0, full.0);
+    let is_below = |place| state.is_below(place, full);
     let mut anchors = anchors.iter().filter(|(line, _)| is_below(*line));
     is_below(place)
         && anchors.all(|&(_, anchor)| state.is_within(anchor, full.0) && !state.is_within(place.0, anchor))
@@ -101,11 +97,8 @@ fn projected_steps<'a>(cx: Context<'a>, waiter: &'a Waiter, is_booked: bool) -> 
         return Vec::new();
     }
     let others = state.pool.old_claimants(root).take(MAX_CANDIDATES).flat_map(|other| {
-        state
-            .victims_of(other.id)
-            .filter_map(|id| state.live_hold(id))
-            .map(end_of)
-            .chain([grant_of(cx, other)])
+        let victims = state.victims_of(other.id).filter_map(|id| state.live_hold(id));
+        victims.map(end_of).chain([grant_of(cx, other)])
     });
     others.chain([grant_of(cx, waiter)]).collect()
 }
@@ -206,12 +199,8 @@ impl<'a> Search<'a> {
     /// The places at which the victims so far make too little room.
     fn short(&self) -> Vec<Place> {
         let state = self.cx.state;
-        let mut short: Vec<Place> = self
-            .ceilings
-            .iter()
-            .filter(|(place, ceiling)| self.loads.at(*place) > *ceiling)
-            .map(|(place, _)| *place)
-            .collect();
+        let full = self.ceilings.iter().filter(|(place, ceiling)| self.loads.at(*place) > *ceiling);
+        let mut short: Vec<Place> = full.map(|(place, _)| *place).collect();
         // A scope that borrowed more by priority would be reclaimed from, in a loop.
         if self.victims.last().is_some_and(|(candidate, _)| candidate.is_own) {
             let borrows_more = |place: &Place| {
@@ -235,12 +224,10 @@ impl<'a> Search<'a> {
     }
 
     /// The path of a place, below its common ancestor with the waiter.
-    fn side(&self, (scope, resource): Place) -> impl Iterator<Item = Place> {
+    fn side(&self, place: Place) -> impl Iterator<Item = Place> {
         let state = self.cx.state;
-        let is_foreign = move |above: &Place| {
-            !self.demand.iter().any(|(line, _)| line.1 == resource && state.is_within(line.0, above.0))
-        };
-        state.path_up(scope).map(move |above| (above.id, resource)).take_while(is_foreign)
+        let is_foreign = |above: &Place| !self.demand.iter().any(|(line, _)| state.is_below(*line, *above));
+        state.places_up(place).take_while(is_foreign)
     }
 
     fn candidate(&self, place: Place, is_own: bool, after: Option<VictimOrder>) -> Option<Candidate> {

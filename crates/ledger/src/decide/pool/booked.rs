@@ -69,15 +69,8 @@ impl<'a> Outlook<'a> {
         let (timeline, is_firm) = (state.timeline(place), state.has(rules::BOOKINGS_PREEMPT));
         // A borrower can keep a loan from coming back, so nothing is promised on it.
         let returns = returns.filter(|(_, change)| *change < 0);
-        let taken = state.account(place.0, place.1).map_or(0, |account| account.taken().units());
-        Self {
-            place,
-            timeline,
-            taken,
-            limits: coming_limits(state, now, quota, zero, returns),
-            zero,
-            is_firm,
-        }
+        let limits = coming_limits(state, now, quota, zero, returns);
+        Self { place, timeline, taken: state.taken_at(place), limits, zero, is_firm }
     }
 
     fn load(&self) -> &Steps {
@@ -112,12 +105,8 @@ impl<'a> Outlook<'a> {
                 let at = load.first_above(from, limit - self.taken - more).filter(|at| *at < end)?;
                 let booked_then = booked.at(at);
                 if booked_then > 0 || !if_booked {
-                    return Some(Excess {
-                        at,
-                        limit,
-                        booked: booked_then,
-                        holds: self.taken + load.at(at) - booked_then,
-                    });
+                    let holds = self.taken + load.at(at) - booked_then;
+                    return Some(Excess { at, limit, booked: booked_then, holds });
                 }
                 from = booked.first_above(at, 0)?;
             }
@@ -131,9 +120,8 @@ impl<'a> Outlook<'a> {
         windows: &[Window],
         jumps: &[Jump],
     ) -> Option<Excess> {
-        let (scope, resource) = self.place;
         let mut changes = BTreeMap::<LogTime, i128>::new();
-        for jump in jumps.iter().filter(|it| it.place.1 == resource && state.is_within(it.place.0, scope)) {
+        for jump in jumps.iter().filter(|it| state.is_below(it.place, self.place)) {
             *changes.entry(jump.time).or_default() += jump.units;
         }
         levels(&changes).find_map(|(Window { start, end }, more)| {
@@ -160,13 +148,13 @@ impl<'a> Outlook<'a> {
 
     /// The units of the borrowers that are in the way of bookings, and the end of a notice that they get now.
     fn borrowers(&self, Context { state, now, .. }: Context<'_>) -> (i128, LogTime) {
-        let ((scope, resource), lent) = (self.place, self.timeline.load.at(now) - self.load().at(now));
+        let ((scope, _), lent) = (self.place, self.timeline.load.at(now) - self.load().at(now));
         let pool = state.tree.coming_pool_of(self.place).unwrap_or(self.place);
         let end = now
             .saturating_add(booking::notice(state, pool).max(state.pool.longest_notice(&state.tree, pool)));
         let Some(excess) = self.first_excess(Window { start: now, end }, lent, true) else { return (0, end) };
         let evicted = forecast::evicted_by(state, state.root_of(scope), excess.at)
-            .filter(|(line, _)| line.1 == resource && state.is_within(line.0, scope));
+            .filter(|(line, _)| state.is_below(*line, self.place));
         ((lent - evicted.map(|(_, units)| units).sum::<i128>()).max(0), end)
     }
 
@@ -235,8 +223,7 @@ pub(crate) fn jumps_of(state: &State, step: &Step<'_>) -> Vec<Jump> {
     let weight = |hold: PlannedHold<'_>| {
         let mut jumps = state.relief(&hold, step.booking);
         for line in hold.lines.iter() {
-            let places = state.booked_places(line.scope, line.resource);
-            jumps.extend(places.map(|place| jump(place, 0, line.live().units())));
+            jumps.extend(state.booked_places(line.place()).map(|place| jump(place, 0, line.live().units())));
         }
         jumps
     };

@@ -67,10 +67,8 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
 
 pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decided {
     let (state, added) = (cx.state, added_window(booking, end).map_err(Rejection::Malformed)?);
-    let charged = charges(
-        state,
-        booking.lines.iter().map(|line| (line.scope, line.resource, Change::held(line.amount))),
-    );
+    let charged =
+        charges(state, booking.lines.iter().map(|it| (it.scope, it.resource, Change::held(it.amount))));
     check_locks(state, &charged)?;
     let [booked, firm] = added_load(state, booking, added);
     let demand =
@@ -163,12 +161,8 @@ fn borrowed(until: LogTime) -> Rejection {
 pub(super) fn notice(state: &State, line: Place) -> u64 {
     let (tree, present) = (&state.tree, state.tree.pool_of(line));
     // Until a place has a limit, it does not bound the notices of the pools below it.
-    let below = state
-        .bookings
-        .timeline(line)
-        .filter(|_| present.is_none())
-        .into_iter()
-        .flat_map(|it| it.scopes.keys());
+    let unlimited = state.bookings.timeline(line).filter(|_| present.is_none());
+    let below = unlimited.into_iter().flat_map(|it| it.scopes.keys());
     let pools = below.filter_map(|scope| tree.pool_of((*scope, line.1))).chain(present);
     let coming = tree.coming_pool_of(line).filter(|it| Some(*it) != present);
     pools.chain(coming).map(|pool| state.pool.longest_notice(tree, pool)).max().unwrap_or(0)
@@ -205,12 +199,10 @@ fn added_load(state: &State, booking: &Booking, added: Window) -> [Vec<Jump>; 2]
 }
 
 fn conflict(state: &State, charge: &Charge<'_>, outlook: &Outlook<'_>, excess: &Excess) -> BookingConflict {
+    let place = (charge.scope.id, charge.resource);
     let alive = state.holds_within(charge.scope.id).filter_map(|hold| {
         let planned = state.planned(hold);
-        let here = planned
-            .lines
-            .iter()
-            .filter(|line| line.resource == charge.resource && state.is_within(line.scope, charge.scope.id));
+        let here = planned.lines.iter().filter(|line| state.is_below(line.place(), place));
         let has_ended = planned.end.is_some_and(|end| end.get() <= excess.at);
         let units: i128 = here.map(|line| if has_ended { line.used } else { line.live() }.units()).sum();
         (units > 0 && !(outlook.is_firm && state.preemptible(hold.id).is_some()))

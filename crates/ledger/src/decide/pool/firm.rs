@@ -8,7 +8,7 @@ use crate::decide::admission::explain::{coming_limits, returns};
 use crate::decide::{Context, legacy};
 use crate::event::Overrun;
 use crate::hold::PlannedHold;
-use crate::pool::{BookedWindow, Booking, Demand, Jump, Loads, Timeline, View, Waiter, during, jump};
+use crate::pool::{Booking, Demand, Jump, Loads, Timeline, View, Waiter, during, jump};
 use crate::tree::{Planned, Rule};
 use crate::value::Window;
 use crate::{LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal, rules};
@@ -73,7 +73,7 @@ pub(crate) fn loads_without<'a>(state: &'a State, step: &Step<'_>, demand: &Dema
 }
 
 pub(crate) fn is_booked(state: &State, step: &Step<'_>) -> bool {
-    step.after.iter().any(|line| state.bookings.is_booked((state.root_of(line.scope), line.resource)))
+    step.after.iter().any(|line| state.bookings.is_booked(state.top_of(line.place())))
 }
 
 /// A place at which a demand raises a load beyond its bound, beside the bookings before a time; and its shortfall.
@@ -110,12 +110,11 @@ pub(crate) fn sweep_size(state: &State, top: Place) -> usize {
 /// As [`bookings`], without the repeats that cannot bind a request from now on.
 fn binding_bookings(cx: Context<'_>, top: Place, until: LogTime) -> Vec<Jump> {
     let windows = cx.state.bookings.binding_windows(top).iter().take_while(|window| window.start < until);
-    let jumps = windows.filter(|window| window.end > cx.now).flat_map(
-        |&window @ BookedWindow { start, end, .. }| {
-            let lines = cx.state.bookings.undrawn(window).filter(move |(line, _)| line.1 == top.1);
-            lines.flat_map(move |(line, units)| during(line, Window { start: start.max(cx.now), end }, units))
-        },
-    );
+    let jumps = windows.filter(|window| window.end > cx.now).flat_map(|&window| {
+        let rest = Window { start: window.start.max(cx.now), end: window.end };
+        let lines = cx.state.bookings.undrawn(window).filter(move |(line, _)| line.1 == top.1);
+        lines.flat_map(move |(line, units)| during(line, rest, units))
+    });
     jumps.collect()
 }
 
@@ -130,8 +129,8 @@ pub(crate) fn jumps_of(cx: Context<'_>, step: &Step<'_>) -> Vec<Jump> {
 pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usize) -> Result<(), Rejection> {
     let state = cx.state;
     let mut added = BTreeMap::<Place, usize>::new();
-    for ((scope, resource), _) in demand.iter().filter(|(place, _)| state.is_shared(*place)) {
-        *added.entry((state.root_of(*scope), *resource)).or_default() += windows;
+    for (line, _) in demand.iter().filter(|(place, _)| state.is_shared(*place)) {
+        *added.entry(state.top_of(*line)).or_default() += windows;
     }
     let booked = |top: &Place| -> usize {
         let lines = state.bookings.timeline(*top).into_iter().flat_map(|timeline| &timeline.lines);
@@ -162,8 +161,7 @@ pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rej
 fn span(cx: Context<'_>, hold: PlannedHold<'_>, booking: Option<&Booking>) -> std::vec::IntoIter<Jump> {
     let jumps = hold.lines.iter().flat_map(|line| {
         let drawn = booking.filter(|booking| cx.state.tree.line_drawn_on(booking, line).is_some());
-        let (place, start) =
-            ((line.scope, line.resource), drawn.map_or(cx.now, |booking| booking.windows[0].end));
+        let (place, start) = (line.place(), drawn.map_or(cx.now, |booking| booking.windows[0].end));
         let end = hold.end.map(|end| jump(place, end.get().max(start), -line.held.units()));
         std::iter::once(jump(place, start, line.live().units())).chain(end)
     });

@@ -49,9 +49,8 @@ impl Opening {
         let leaves =
             |id: &HoldId| state.preemptible(*id).is_some_and(|it| it.notice.is_none() && !it.confirm_release);
         self.ended = ends.map(|(_, id)| id).filter(leaves).collect();
-        self.change.extend(
-            self.ended.iter().flat_map(|id| state.demand_of(*id)).map(|(place, units)| (place, -units)),
-        );
+        let freed = self.ended.iter().flat_map(|id| state.demand_of(*id));
+        self.change.extend(freed.map(|(place, units)| (place, -units)));
     }
 
     pub(super) fn end_notices(&mut self, state: &State, root: ScopeId) {
@@ -115,15 +114,8 @@ fn limits_above(cx: Context<'_>, lines: impl Iterator<Item = Place>) -> Vec<Comi
 }
 
 /// The undrawn lines of a window in one pool.
-fn lines_in(
-    state: &State,
-    window: BookedWindow,
-    (pool, resource): Place,
-) -> impl Iterator<Item = (Place, i128)> {
-    state
-        .bookings
-        .undrawn(window)
-        .filter(move |((scope, of), _)| *of == resource && state.is_within(*scope, pool))
+fn lines_in(state: &State, window: BookedWindow, pool: Place) -> impl Iterator<Item = (Place, i128)> {
+    state.bookings.undrawn(window).filter(move |(line, _)| state.is_below(*line, pool))
 }
 
 pub(crate) fn is_booked_at(state: &State, place: Place, time: LogTime) -> bool {
@@ -140,9 +132,8 @@ pub(crate) fn next_due(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
         let beyond = cx.now.checked_add(notice + 1)?;
         let close = windows(state, pool, 0).take_while(|it| it.start < beyond);
         let limits = limits_above(cx, close.flat_map(|it| lines_in(state, it, pool)).map(|(line, _)| line));
-        let changes = limits
-            .iter()
-            .filter(|it| it.period.start >= beyond && is_booked_at(state, it.place, it.period.start));
+        let later = limits.iter().filter(|it| it.period.start >= beyond);
+        let changes = later.filter(|it| is_booked_at(state, it.place, it.period.start));
         let next = windows(state, pool, beyond).next().map(|it| it.start);
         Some(changes.map(|it| it.period.start).chain(next).min()? - notice)
     });
@@ -207,8 +198,7 @@ fn openings_in(
             at < it.end && applies && counts(*place, it.start.max(at))
         });
         let limits = limits.map(|it| (it.place, it.limit)).collect();
-        let change =
-            open.clone().filter(|(window, _)| window.booking < made_before).flat_map(lines).collect();
+        let change = open.clone().filter(|(it, _)| it.booking < made_before).flat_map(lines).collect();
         let mut opening = Opening { at, change, ended: BTreeSet::new(), limits };
         if at > cx.now {
             // Later bookings deny renewals too.
@@ -223,7 +213,7 @@ fn openings_in(
 
 /// Whether a hold was made after the notices of an opening were due.
 pub(super) fn is_late(state: &State, lines: &[HoldLine], created_at: LogTime, opening: LogTime) -> bool {
-    let notices = lines.iter().map(|line| booking::notice(state, (line.scope, line.resource)));
+    let notices = lines.iter().map(|line| booking::notice(state, line.place()));
     created_at.saturating_add(notices.max().unwrap_or(0)) > opening
 }
 
@@ -244,11 +234,8 @@ fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, c
     ending.sort_unstable();
     let mut firm = state.loads(View::Firm).with(booked, 1);
     for (is_renewable, hold) in ending.into_iter().filter_map(|(it, id)| Some((it, state.live_hold(id)?))) {
-        let planned = state.planned(hold);
-        for line in
-            planned.lines.iter().filter(|it| it.resource == pool.1 && state.is_within(it.scope, pool.0))
-        {
-            let (place, mut units) = ((line.scope, line.resource), line.held.units());
+        for line in state.planned(hold).lines.iter().filter(|line| state.is_below(line.place(), pool)) {
+            let (place, mut units) = (line.place(), line.held.units());
             if is_renewable {
                 let without = firm.clone().with(&vec![(place, units)], -1);
                 let excess = |above| Some(firm.at(above) - firm::bound(state, above)?.max(without.at(above)));
@@ -297,11 +284,9 @@ impl<'a> Forecast<'a> {
 
     /// The least room under the present ceiling, or under the limit that replaces it.
     pub(crate) fn room(&self, place: Place, ceiling: i128) -> i128 {
-        let rooms = self
-            .0
-            .iter()
-            .map(|(loads, limits)| bound(limits, place, ceiling).saturating_sub(loads.at(place)));
-        rooms.min().unwrap_or(ceiling)
+        let room =
+            |(loads, limits): &(Loads<'_>, _)| bound(limits, place, ceiling).saturating_sub(loads.at(place));
+        self.0.iter().map(room).min().unwrap_or(ceiling)
     }
 
     pub(crate) fn exceeds(&self, place: Place, ceiling: i128) -> bool {

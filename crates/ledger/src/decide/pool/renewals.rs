@@ -66,10 +66,7 @@ fn at_risk(
     let state = cx.state;
     let mut found = BTreeMap::<Place, (LogTime, BTreeSet<HoldId>)>::new();
     let (mut visited, mut contested) = (BTreeSet::new(), BTreeSet::new());
-    let paths = booking
-        .lines
-        .iter()
-        .flat_map(|line| state.path_up(line.scope).map(|above| (above.id, line.resource)));
+    let paths = booking.lines.iter().flat_map(|line| state.places_up((line.scope, line.resource)));
     for place in paths.filter(|place| visited.insert(*place)) {
         // The deepest conflict with a guarantee would show again at each scope above.
         let by_guarantee =
@@ -106,8 +103,8 @@ fn over_guarantee(
 ) -> Option<(LogTime, Vec<Renewal>)> {
     let state = cx.state;
     firm::ceiling(state, place)?;
-    let is_guaranteed = |(scope, resource): Place| {
-        let mut unbooked = state.path_up(scope).map(|above| (above.id, resource)).take_while(|above| {
+    let is_guaranteed = |line| {
+        let mut unbooked = state.places_up(line).take_while(|above| {
             state.bookings.timeline(*above).is_none_or(|timeline| !timeline.lines.contains_key(&booking.id))
         });
         unbooked.any(|above| state.load_at(above, View::Firm) <= state.sharing_at(above).guaranteed())
@@ -123,20 +120,17 @@ fn over_guarantee(
 }
 
 /// Draws, victims and run times are expected to end. From cluster version 15 on, borrowers are preempted instead.
-fn renewals(cx: Context<'_>, (scope, resource): Place) -> Vec<Renewal> {
-    let (state, mut renewals) = (cx.state, Vec::new());
+fn renewals(cx: Context<'_>, place @ (scope, resource): Place) -> Vec<Renewal> {
+    let (state, preempts, mut renewals) = (cx.state, cx.state.has(rules::BOOKINGS_PREEMPT), Vec::new());
     for hold in state.holds_with(Some(scope), |id| id == resource, |_| true) {
         let is_ending = hold.is_expired(cx.now)
             || state.booking_of(hold.id).is_some()
-            || state
-                .preemptible(hold.id)
-                .is_some_and(|terms| terms.notice.is_some() || state.has(rules::BOOKINGS_PREEMPT))
+            || state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some() || preempts)
             || state.job_terms(hold.id).run.is_some_and(|run| run.is_declared);
         let Some(expiry) = state.planned(hold).end.filter(|_| !is_ending) else { continue };
-        let lines = hold.lines.iter().filter(|line| {
-            line.resource == resource && !line.held.is_zero() && state.is_within(line.scope, scope)
-        });
-        renewals.extend(lines.map(|it| (hold.id, jump((it.scope, resource), expiry.get(), it.held.units()))));
+        let lines =
+            hold.lines.iter().filter(|line| !line.held.is_zero() && state.is_below(line.place(), place));
+        renewals.extend(lines.map(|it| (hold.id, jump(it.place(), expiry.get(), it.held.units()))));
     }
     renewals
 }

@@ -17,11 +17,8 @@ use crate::{Amount, HoldLine, Place, ResourceKind, Revision, ScopeId, State, rul
 
 /// The growth of a step's capacities: the part that its booking covers, and the rest.
 pub(crate) fn growth(state: &State, step: &Step<'_>) -> (Demand, Demand) {
-    let is_drawn = |(scope, resource): Place| {
-        step.booking.is_some_and(|booking| {
-            booking.lines.iter().any(|line| line.resource == resource && state.is_within(scope, line.scope))
-        })
-    };
+    let booked = || step.booking.into_iter().flat_map(|booking| &booking.lines);
+    let is_drawn = |place| booked().any(|line| state.is_below(place, (line.scope, line.resource)));
     let changes = step.changes.iter().map(|(scope, resource, change)| ((*scope, *resource), change.growth()));
     let (drawn, mut demand): (Demand, Demand) = changes
         .filter(|(place, units)| *units != 0 && state.resource(place.1).kind == ResourceKind::Capacity)
@@ -170,18 +167,14 @@ pub(crate) fn deepest_excess(cx: Context<'_>, demand: &Demand, view: View) -> Op
 pub(crate) fn has_firm_room(cx: Context<'_>, scope: ScopeId, need: &Need, priority: i32) -> bool {
     let state = cx.state;
     let lines = need.units.iter().map(|units| (scope, units.0));
-    let ends_at = cx
-        .now
-        .saturating_add(state.tree.default_spans(lines).into_iter().flatten().fold(need.span_ms, u64::min));
+    let span_ms = state.tree.default_spans(lines).into_iter().flatten().fold(need.span_ms, u64::min);
     let line = |&(resource, units): &(_, _)| {
-        let used = state.zero(resource);
-        (
-            HoldLine { scope, resource, held: used.clamped(units), used },
-            (scope, resource, Change::of(0, units)),
-        )
+        let (used, change) = (state.zero(resource), Change::of(0, units));
+        (HoldLine { scope, resource, held: used.clamped(units), used }, (scope, resource, change))
     };
     let (after, changes): (Vec<_>, Vec<_>) = need.units.iter().map(line).unzip();
-    let new_run = Some(RunTime { ends_at, notice_at: None, is_declared: true });
+    let new_run =
+        Some(RunTime { ends_at: cx.now.saturating_add(span_ms), notice_at: None, is_declared: true });
     let step =
         Step { after: &after, changes: &changes, new_run, priority, starts_in: Some(0), ..Step::default() };
     booked::of_step(cx, &step).is_empty() && intrusions(cx, &step).is_empty()
@@ -225,10 +218,9 @@ pub(crate) fn room(
     is_visible: &dyn Fn(ScopeId) -> bool,
 ) -> Option<Amount> {
     let (state, zero) = (cx.state, cx.state.zero(resource));
-    let places = state.path_up(scope).filter(|above| is_visible(above.id)).map(|above| (above.id, resource));
-    let free = places
-        .filter_map(|place| Some(state.enforced_ceiling(place, cx.now)? - state.taken_at(place)))
-        .min()?;
+    let places = state.places_up((scope, resource)).filter(|(above, _)| is_visible(*above));
+    let free =
+        places.filter_map(|it| Some(state.enforced_ceiling(it, cx.now)? - state.taken_at(it))).min()?;
     let intrusions = if state.has(rules::FAIR_SHARING) { intrusions } else { legacy::shared_intrusions };
     let fits = |units| {
         let after = &[HoldLine { scope, resource, held: zero.clamped(units), used: zero }];

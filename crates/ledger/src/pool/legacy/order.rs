@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ethnum::I256;
 use smallvec::SmallVec;
 
-use crate::pool::{Earmark, First, Pool, Turn, View, Waiter, shape, toggle};
-use crate::{HoldId, ResourceId, ResourceKind, ScopeId, Tree};
+use crate::pool::{Earmark, First, Pool, Turn, View, Waiter, capacities, shape, toggle};
+use crate::{HoldId, ResourceId, ScopeId, Tree};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Item {
@@ -95,11 +95,8 @@ impl Pool {
         self.index_old_claim(tree, waiter.id, sign > 0);
         let (home, First { old, new }) = (waiter.home(), first);
         let demand = tree.demand(&waiter.lines);
-        let mut needs: Units = demand
-            .iter()
-            .filter(|(place, _)| place.0 == home)
-            .map(|(place, units)| (place.1, *units))
-            .collect();
+        let own = demand.iter().filter(|((scope, _), _)| *scope == home);
+        let mut needs: Units = own.map(|&((_, resource), units)| (resource, units)).collect();
         // The guarantees of lines at other scopes are not indexed.
         let is_entitled = needs.len() < demand.len();
         // Their resources count for the share all the same, or a first line of something else would dodge it.
@@ -135,11 +132,8 @@ impl Pool {
         scope: ScopeId,
         node: &'a QueueNode,
     ) -> impl Iterator<Item = Item> + use<'a> {
-        let lowest = node
-            .needs
-            .keys()
-            .filter_map(|resource| Some(self.next_victim((scope, *resource), None)?.priority));
-        let lowest = lowest.min().unwrap_or(i32::MAX);
+        let victims = node.needs.keys().filter_map(|resource| self.next_victim((scope, *resource), None));
+        let lowest = victims.map(|victim| victim.priority).min().unwrap_or(i32::MAX);
         node.own.iter().take_while(move |turn| turn.priority.0 > lowest).map(|turn| Item::Waiter(turn.id))
     }
 
@@ -156,15 +150,8 @@ impl Pool {
             }
         });
         let new = Listing { parent, depth: node.depth, entry };
-        let capacities = tree
-            .accounts(scope)
-            .iter()
-            .filter(|account| tree.resource(account.resource).kind == ResourceKind::Capacity);
-        let limits: Units = capacities
-            .filter_map(|account| {
-                Some((account.resource, account.quota.as_ref()?.policy.effective()?.units()))
-            })
-            .collect();
+        let limit = |it| Some((it, tree.quota_at((scope, it))?.policy.effective()?.units()));
+        let limits: Units = capacities(tree, scope).filter_map(limit).collect();
         if limits != node.limits || parent != node.listing.parent {
             self.invalidate_shares_below(scope);
         }
@@ -211,11 +198,8 @@ impl Pool {
     ) -> Vec<HoldId> {
         let firsts = self.scanned.range((root, 0)..=(root, HoldId::MAX)).map(|(_, id)| &*self.waiters[id]);
         let ranked = firsts.filter(|first| !first.is_claimant()).map(|first| {
-            let shares = tree
-                .path_up(first.home())
-                .filter_map(|above| self.legacy.queues.get(&above.id))
-                .map(QueueNode::share);
-            let mut shares: Vec<I256> = shares.skip_while(|share| *share == 0).collect();
+            let nodes = tree.path_up(first.home()).filter_map(|above| self.legacy.queues.get(&above.id));
+            let mut shares: Vec<I256> = nodes.map(QueueNode::share).skip_while(|share| *share == 0).collect();
             shares.reverse();
             (first, !is_entitled(first), shares)
         });

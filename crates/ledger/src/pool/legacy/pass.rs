@@ -131,8 +131,7 @@ impl Walk<'_> {
         matches!(stage, Ageing | Backfill)
             && node.needs().filter(|(_, least)| *least > 0).any(|(resource, least)| {
                 let least = if stage == Ageing { 1 } else { least };
-                tree.path_up(scope)
-                    .map(|above| (above.id, resource))
+                tree.places_up((scope, resource))
                     .any(|place| ceiling(place).is_some_and(|ceiling| tree.taken_at(place) + least > ceiling))
             })
     }

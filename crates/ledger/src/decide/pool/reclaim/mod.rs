@@ -118,14 +118,10 @@ fn check_affordable(
         ResourceKind::Budget => {
             reserve::rooms(cx, scope, resource).next().filter(|it| it.0 == scope).map(|it| it.1)
         }
-        ResourceKind::Capacity => Some(
-            state
-                .quota_at((scope, resource))
-                .filter(|it| it.is_enforced())?
-                .tokens_at(cx.now)?
-                .available()
-                .units(),
-        ),
+        ResourceKind::Capacity => {
+            let quota = state.quota_at((scope, resource)).filter(|it| it.is_enforced())?;
+            Some(quota.tokens_at(cx.now)?.available().units())
+        }
     };
     let rooms =
         touched.iter().filter_map(|it| Some(((it.scope, it.resource), (room(it)?, growth(state, it)))));

@@ -72,10 +72,7 @@ impl<'a> Search<'a> {
     pub(super) fn run(&mut self) -> Result<Vec<Victim>, NoReclaim> {
         while !self.is_done() {
             let Some(victim) = self.next() else {
-                if self.is_rest_borrowed() {
-                    return Ok(self.victims.iter().map(|it| Victim { id: it.id, cause: it.cause }).collect());
-                }
-                return Err(self.reason());
+                return if self.is_rest_borrowed() { Ok(self.chosen()) } else { Err(self.reason()) };
             };
             self.candidates.take(victim.id);
             self.victims.push(victim);
@@ -92,18 +89,20 @@ impl<'a> Search<'a> {
                 self.victims.insert(position, spared);
             }
         }
-        Ok(self.victims.iter().map(|it| Victim { id: it.id, cause: it.cause }).collect())
+        Ok(self.chosen())
+    }
+
+    fn chosen(&self) -> Vec<Victim> {
+        self.victims.iter().map(|it| Victim { id: it.id, cause: it.cause }).collect()
     }
 
     fn full(&self) -> impl Iterator<Item = Place> {
-        self.ceilings
-            .iter()
-            .filter(|(place, ceiling)| self.candidates.loads.exceeds(*place, *ceiling))
-            .map(|it| it.0)
+        let full = self.ceilings.iter().filter(|(at, ceiling)| self.candidates.loads.exceeds(*at, *ceiling));
+        full.map(|(place, _)| *place)
     }
 
-    fn is_below_full(&self, (scope, resource): Place) -> bool {
-        self.full().any(|full| full.1 == resource && self.state.is_within(scope, full.0))
+    fn is_below_full(&self, place: Place) -> bool {
+        self.full().any(|full| self.state.is_below(place, full))
     }
 
     fn is_done(&self) -> bool {
@@ -223,10 +222,8 @@ impl<'a> Search<'a> {
         self.beside(level, filter, &|_, _| true).or_else(|| {
             let is_own =
                 self.demand.iter().any(|(line, _)| *line == level) && self.candidates.borrowed(level) > 0;
-            self.own(
-                is_own.then_some(level)?,
-                Filter { max_priority: self.waiter.priority().into(), ..filter },
-            )
+            let max_priority = self.waiter.priority().into();
+            self.own(is_own.then_some(level)?, Filter { max_priority, ..filter })
         })
     }
 
