@@ -120,3 +120,37 @@ fn rules_see_no_wrapper_and_compare_no_version() {
         assert!(found.is_empty(), "use an Operation, a Decision, a FlatEvent or a named rule: {found:#?}");
     }
 }
+
+/// The lots of cluster version 14 outlive an upgrade, so these serve every version.
+const OF_STORED_LOTS: [&str; 6] =
+    ["live_claims", "lots_at", "old_lots", "reversal", "set_lots", "still_counts"];
+
+/// They declare a legacy or hold its data, and run none of it.
+const DECLARATIONS: [&str; 3] =
+    ["use self::legacy::{OldClaim, OldLot, Paid, UNITS}", "legacy: legacy::Indexes", "self.legacy) = "];
+
+#[test]
+fn a_legacy_is_entered_only_after_the_test_of_a_named_rule() {
+    let (old, new): (Vec<_>, Vec<_>) =
+        sources(Path::new(LEDGER)).into_iter().partition(|(path, _)| path.iter().any(|it| it == "legacy"));
+    let old: String = old.into_iter().map(|(_, code)| code).collect();
+    // A method that a legacy gives to one of today's types needs no path.
+    let own_types: Vec<_> = names_after(&old, "struct ").collect();
+    let blocks = old.split("\nimpl ").skip(1).flat_map(|rest| rest.split("\n}").next());
+    let blocks = blocks.filter(|block| words(block).next().is_some_and(|name| !own_types.contains(&name)));
+    let methods = blocks.flat_map(|block| names_after(block, ") fn ").chain(names_after(block, "pub fn ")));
+    let calls = methods
+        .filter(|it| !OF_STORED_LOTS.contains(it))
+        .flat_map(|it| [format!(".{it}("), format!("::{it} "), format!("::{it}("), format!("::{it})")]);
+    let entrances: Vec<_> = calls.chain(["legacy::", ".legacy", "legacy as "].map(String::from)).collect();
+    let mut unguarded = Vec::new();
+    for (path, code) in new {
+        let code = DECLARATIONS.iter().fold(code, |code, it| code.replace(it, ""));
+        for function in code.split("fn ").flat_map(|rest| rest.split("\n}")) {
+            let before_rule = function.split(".has(rules::").next().expect("a first part");
+            let found = entrances.iter().filter(|it| before_rule.contains(*it));
+            unguarded.extend(found.map(|it| format!("{path:?}: {it} in {:?}", words(function).next())));
+        }
+    }
+    assert!(unguarded.is_empty(), "{unguarded:#?}");
+}
