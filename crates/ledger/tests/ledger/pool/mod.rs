@@ -4,7 +4,9 @@
 //! |---|---|
 //! | `model` | loads, admission and victims, computed from the rows alone |
 //! | `laws` | the checks of each event and of a queue at rest, with the exact rules of version 14 |
-//! | `trial` | runs a script under the laws, and shrinks one that fails |
+//! | `trial` | runs a script under the laws |
+//! | `shrink` | shortens a script that fails |
+//! | `cases` | the shrunk scripts of past bugs |
 //! | `random` | random trees and commands |
 //! | `promises` | the promises of docs/reference/sharing.md, under endless arrivals |
 //! | `replay` | the waits of a load, in virtual time |
@@ -22,6 +24,7 @@ macro_rules! ensure {
     };
 }
 
+mod cases;
 mod fairness;
 mod kueue;
 mod laws;
@@ -30,6 +33,7 @@ mod promises;
 mod random;
 mod replay;
 mod scale;
+mod shrink;
 mod trial;
 mod work;
 

@@ -372,16 +372,6 @@ fn the_laws_of_version_14_hold_in_random_trees() {
     check_trees(14, 2_000);
 }
 
-/// A claim that depends on an overdue victim; claims that compete for the room beside a booking; nested lines;
-/// two claims on one unlent guarantee; a first preemptible hold behind a waiter that outranks it; a price cut;
-/// a hold that blocks an inner line from within the guarantee of an outer one.
-#[test]
-fn the_laws_hold_in_rare_trees() {
-    search(14, [9376, 8390, 3056, 29629, 71253, 127_931, 62197, 285_927, 743_278_840].into_iter());
-    // A rate that refills for a second claim; three claimants that displace each other in turn.
-    search(NEWEST, [601_414, 709_156].into_iter());
-}
-
 #[test]
 #[ignore = "takes minutes"]
 fn the_laws_hold_in_100_000_random_trees() {

@@ -6,6 +6,7 @@ use quorate_ledger::command::Batch;
 use quorate_ledger::{Command, HoldId, LogTime, Request, State, apply, preview};
 
 use super::laws::Laws;
+use super::shrink::Broken;
 use super::{Checked, RESOURCES};
 use crate::arguments::{Arguments, duration};
 use crate::parse;
@@ -123,20 +124,16 @@ impl Trial {
         Ok(applied.outcomes.first().map(|outcome| outcome.revision))
     }
 
+    pub fn replay(empty: &State, is_thorough: bool, steps: &[String]) -> Option<Broken> {
+        let mut trial = Self::new(empty, is_thorough);
+        let failure = steps.iter().try_for_each(|step| trial.step(step)).err()?;
+        Some(Broken { steps: trial.steps, failure })
+    }
+
     /// The failure, with a shortest script that breaks the same law.
-    pub fn report(self, empty: &State, mut failure: String) -> String {
-        let (mut steps, mut position) = (self.steps, 0);
-        while position < steps.len() {
-            let (mut trial, skipped) = (Self::new(empty, self.is_thorough), steps.len() - 1 - position);
-            match steps[..skipped].iter().chain(&steps[skipped + 1..]).try_for_each(|step| trial.step(step)) {
-                Err(found)
-                    if found.lines().next() == failure.lines().next() && trial.steps.len() < steps.len() =>
-                {
-                    (steps, failure) = (trial.steps, found);
-                }
-                _ => position += 1,
-            }
-        }
+    pub fn report(self, empty: &State, failure: String) -> String {
+        let Broken { steps, failure } = Broken { steps: self.steps, failure }
+            .shrink(|steps| Self::replay(empty, self.is_thorough, steps));
         let resources =
             RESOURCES.map(|name| format!("(resource {name} unit=unit decimals=0 kind=capacity)\n")).concat();
         let script = format!(

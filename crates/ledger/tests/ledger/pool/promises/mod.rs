@@ -3,45 +3,40 @@
 //! `QUORATE_POOL_SEED` sets the first seed, and `QUORATE_POOL_TREES` the number of runs.
 
 mod judge;
+pub mod trial;
 mod view;
 mod world;
 
-use quorate_ledger::value::version::NEWEST;
-
+use self::trial::Trial;
 use self::world::World;
+use super::Checked;
 use super::laws::Tally;
-use super::{Checked, ledger};
 
 /// Every so many runs are repeated with a resource that is never contended.
 const TWIN_EVERY: u64 = 4;
 
 fn run(world: &mut World, seed: u64) -> Checked {
     world.run()?;
-    if !seed.is_multiple_of(TWIN_EVERY) {
-        return Ok(());
-    }
-    let mut twin = World::new(&ledger(NEWEST, 0).state, seed, true);
-    twin.run()?;
-    if world.judge.trace != twin.judge.trace {
-        println!("{}", world.rewind_to_difference(&mut twin));
-    }
-    let (trace, other) = (&world.judge.trace, &twin.judge.trace);
-    ensure!(
-        trace == other,
-        "2. a resource that is never contended changes nothing",
-        trace.iter().zip(other).find(|it| it.0 != it.1)
-    );
-    Ok(())
+    if seed.is_multiple_of(TWIN_EVERY) { world.trial.check_twin() } else { Ok(()) }
 }
 
 fn search(seeds: impl Iterator<Item = u64>) -> Tally {
     let mut tally = Tally::new();
     for seed in seeds {
-        let mut world = World::new(&ledger(NEWEST, 0).state, seed, false);
+        let mut world = World::new(seed);
         if let Err(failure) = run(&mut world, seed) {
-            panic!("{}\nQUORATE_POOL_SEED={seed} breaks: {failure}", world.report());
+            println!("{}\nQUORATE_POOL_SEED={seed} breaks: {failure}", world.report());
+            // A promise about "eventually" needs endless arrivals, which no script has.
+            let can_replay = Trial::replay(true, &world.trial.steps).is_some();
+            let script = can_replay.then(|| world.trial.shrink(failure).steps.join("\n"));
+            panic!("QUORATE_POOL_SEED={seed}\n{}", script.unwrap_or_default());
         }
-        world.judge.tally.iter().for_each(|(situation, count)| *tally.entry(situation).or_default() += count);
+        world
+            .trial
+            .judge
+            .tally
+            .iter()
+            .for_each(|(situation, count)| *tally.entry(situation).or_default() += count);
     }
     tally
 }
@@ -58,14 +53,6 @@ fn check_runs(usual: u64) {
 #[test]
 fn the_promises_hold() {
     check_runs(100);
-}
-
-/// A head appointed through an idle resource; a guarantee that is unlent just before a booking opens; use that
-/// was remembered only beside a guarantee; a renewal that only a later booking denies; a lasting guest; a
-/// sub-team whose parent borrows a second resource; a draw just before another booking opens.
-#[test]
-fn the_promises_hold_in_rare_runs() {
-    search([152, 447, 636, 8243, 550_370, 554_630, 703_930].into_iter());
 }
 
 #[test]

@@ -2,21 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::pool::NoticeCause;
-use quorate_ledger::{Body, Event, HoldId, LogTime, Request, State, apply, preview};
+use quorate_ledger::{Body, HoldId};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use super::super::{Checked, RESOURCES};
-use super::judge::Judge;
-use crate::arguments::Arguments;
-use crate::parse;
-use crate::print::{self, BEGIN_MS};
-use crate::requests::{request, request_id};
+use super::trial::{TENANT, Trial};
+use crate::print;
 
 const STEP_MS: u64 = 60_000;
-const TENANT: &str = "cert:tenant";
 
 /// The steps that stand for "eventually".
 const PATIENCE: usize = 1500;
@@ -43,13 +38,7 @@ struct Task {
 
 pub struct World {
     rng: SmallRng,
-    state: State,
-    now: LogTime,
-    pub judge: Judge,
-    /// Every job also takes `air`, of which there is plenty.
-    has_air: bool,
-    /// Each entry is also previewed, and decided by a reloaded state.
-    is_thorough: bool,
+    pub trial: Trial,
     extends_bookings: bool,
     resources: usize,
     scopes: Vec<String>,
@@ -59,19 +48,13 @@ pub struct World {
     bookings: BTreeMap<u64, String>,
     booking_percent: u32,
     trick_percent: u32,
-    log: Vec<(LogTime, String, Vec<Event>)>,
 }
 
 impl World {
-    pub fn new(empty: &State, seed: u64, has_air: bool) -> Self {
-        let (mut rng, mut judge) = (SmallRng::seed_from_u64(seed), Judge::default());
-        judge.state = empty.clone();
+    pub fn new(seed: u64) -> Self {
+        let mut rng = SmallRng::seed_from_u64(seed);
         Self {
-            state: empty.clone(),
-            now: BEGIN_MS,
-            judge,
-            has_air,
-            is_thorough: seed % 32 == 1,
+            trial: Trial::new(seed % 32 == 1),
             extends_bookings: seed % 3 == 1,
             resources: rng.random_range(1..=3).min(2),
             scopes: Vec::new(),
@@ -80,7 +63,6 @@ impl World {
             bookings: BTreeMap::new(),
             booking_percent: rng.random_range(0..2) * 30,
             trick_percent: rng.random_range(0..2) * 50,
-            log: Vec::new(),
             rng,
         }
     }
@@ -98,41 +80,17 @@ impl World {
     }
 
     /// The revision of a grant.
-    fn enter(&mut self, line: &str, requests: &[Request]) -> Checked<Option<u64>> {
-        let reloaded = self.is_thorough.then(|| State::from_rows(self.state.rows()).unwrap());
-        requests
-            .iter()
-            .filter(|_| self.is_thorough)
-            .for_each(|it| drop(preview(&mut self.state, self.now, it)));
-        let applied = crate::recording::apply(&mut self.state, self.now, requests);
-        self.log.push((self.now, line.into(), applied.events.clone()));
-        ensure!(applied.events.len() < 500, "an entry comes to rest", line);
-        let is_same = reloaded.is_none_or(|mut other| apply(&mut other, self.now, requests) == applied);
-        ensure!(is_same, "a reloaded state decides the same", line);
-        for event in &applied.events {
-            self.judge.follow(event)?;
+    fn send(&mut self, line: &str) -> Checked<Option<u64>> {
+        let first = self.trial.log.len();
+        let revision = self.trial.step(line)?;
+        for event in self.trial.log[first..].iter().flat_map(|(.., events)| events) {
             if let Body::Queue(it) = &event.body
                 && it.change.is_preemption()
             {
                 self.tasks.entry(it.hold).and_modify(|task| task.was_preempted = true);
             }
         }
-        if !self.streams.is_empty() {
-            self.judge.check_rest(self.now)?;
-        }
-        Ok(applied.outcomes.first().filter(|it| it.verdict.is_ok()).map(|it| it.revision))
-    }
-
-    fn send_as(&mut self, principal: &str, line: &str) -> Checked<Option<u64>> {
-        let (verb, rest) = line.split_once(' ').unwrap();
-        let command = parse::command(verb, &Arguments::of_text(rest), self.now).unwrap().unwrap();
-        let actor = Identity::named(if self.state.has_auth() { principal } else { "" }).sign("");
-        let id = request_id(self.now, self.log.len() as u64 + 100);
-        self.enter(line, &[Request { actor, ..request(id, "", command) }])
-    }
-
-    fn send(&mut self, line: &str) -> Checked<Option<u64>> {
-        self.send_as(SYSTEM, line)
+        Ok(revision)
     }
 
     fn set_up(&mut self, line: &str) -> Checked {
@@ -142,8 +100,7 @@ impl World {
 
     fn plant(&mut self) -> Checked {
         let (sizes, notice) =
-            ([(); 2].map(|()| self.rng.random_range(6..=16u32)), self.rng.random_range(0..3));
-        self.judge.notice_ms = notice * STEP_MS;
+            ([(); 2].map(|()| self.rng.random_range(6..=16u32)), self.rng.random_range(0..3u64));
         let window = self.pick(&["0s", "0s", "3m"]);
         self.set_up(&format!("settings backfill_window={window}"))?;
         self.set_up("resource air unit=unit decimals=0 kind=capacity")?;
@@ -169,9 +126,6 @@ impl World {
                     limit = limits[index].to_string();
                 }
                 let term = self.maybe(25, &["lend=0", "lend=2", "weight=3", "weight=3", "notice=3m"]);
-                if term == "notice=3m" && parent == 0 {
-                    self.judge.notice_ms = 3 * STEP_MS;
-                }
                 self.set_up(&format!("quota {path} {resource} {limit} guarantee={guarantee} {term}"))?;
             }
             scopes.push((path, guarantees, limits));
@@ -216,8 +170,10 @@ impl World {
         for (stream, Stream { scope, sizes, is_either, terms, backlog, percent }) in
             self.streams.clone().into_iter().enumerate()
         {
-            let waiting =
-                self.tasks.iter().filter(|(id, it)| it.stream == stream && self.state.waiter(**id).is_some());
+            let waiting = self
+                .tasks
+                .iter()
+                .filter(|(id, it)| it.stream == stream && self.trial.state.waiter(**id).is_some());
             if waiting.count() >= backlog || !self.chance(percent) {
                 continue;
             }
@@ -227,14 +183,13 @@ impl World {
                     format!("{scope}@{name}={}", self.rng.random_range(size.div_ceil(2)..=size))
                 })
                 .collect();
-            let air = if self.has_air { format!("{scope}@air=2") } else { String::new() };
             if let [_, other] = &mut lines[..]
                 && is_either
             {
-                *other = format!("or={other},{air}");
+                *other = format!("or={other}");
             }
             let (command, steps_left) =
-                (format!("reserve {} {air} {terms}", lines.join(" ")), self.rng.random_range(1..10));
+                (format!("reserve {} {terms}", lines.join(" ")), self.rng.random_range(1..10));
             self.submit(Task { stream, command, steps_left, was_preempted: false })?;
         }
         Ok(())
@@ -243,32 +198,34 @@ impl World {
     /// Victims leave early, shrink or stay to the end, and queue again.
     fn work(&mut self, progresses: bool) -> Checked {
         for (id, mut task) in self.tasks.clone() {
-            let Some(hold) = self.state.live_hold(id) else {
-                if self.state.waiter(id).is_none() && self.tasks.remove(&id).unwrap().was_preempted {
+            let Some(hold) = self.trial.state.live_hold(id) else {
+                if self.trial.state.waiter(id).is_none() && self.tasks.remove(&id).unwrap().was_preempted {
                     self.submit(task)?;
                 }
                 continue;
             };
-            let (line, notice) = (hold.lines[0], self.state.preemptible(id).and_then(|it| it.notice));
-            let place =
-                format!("{}@{}", self.state.scope(line.scope).path, self.state.resource(line.resource).name);
+            let (line, notice) = (hold.lines[0], self.trial.state.preemptible(id).and_then(|it| it.notice));
+            let place = format!(
+                "{}@{}",
+                self.trial.state.scope(line.scope).path,
+                self.trial.state.resource(line.resource).name
+            );
             task.steps_left -= u32::from(progresses);
             task.was_preempted =
                 task.steps_left > 0 && notice.is_some_and(|it| it.cause != Some(NoticeCause::RunTime));
             self.tasks.insert(id, task.clone());
             if task.steps_left == 0 || task.was_preempted && self.chance(30) {
-                self.send(&format!("release {id}"))?;
+                self.send(&format!("release h{id}"))?;
                 continue;
             }
             if progresses && self.chance(if task.was_preempted { 20 } else { 3 }) {
                 self.send(&format!(
-                    "resize {id} {place}={}",
+                    "resize h{id} {place}={}",
                     if task.was_preempted { 1 } else { line.held.units() + 1 }
                 ))?;
             }
-            let renews = task.command.contains("ttl=") && self.state.live_hold(id).is_some();
-            if renews && self.send(&format!("renew {id} 2m"))?.is_none() {
-                self.judge.check_renewal(id, self.now)?;
+            if task.command.contains("ttl=") && self.trial.state.live_hold(id).is_some() {
+                self.send(&format!("renew h{id} 2m"))?;
             }
         }
         Ok(())
@@ -277,37 +234,28 @@ impl World {
     fn book(&mut self) -> Checked {
         let (scope, resource) = (self.pick(&self.scopes.clone()), self.pick(&RESOURCES[..self.resources]));
         let (line, start) =
-            (format!("{scope}@{resource}={}", self.rng.random_range(1..=5)), self.rng.random_range(0..7));
+            (format!("{scope}@{resource}={}", self.rng.random_range(1..=5)), self.rng.random_range(0..7u64));
         let end = start + self.rng.random_range(1..7);
         let id = self.send(&format!("book {line} start_in={start}m end_in={end}m"))?;
-        let Some(id) = id else { return Ok(()) };
-        let latest = self.now + self.judge.notice_ms.max(start * STEP_MS);
-        ensure!(
-            self.state.booking(id).unwrap().windows[0].start <= latest,
-            "a booking waits one notice at most",
-            id
-        );
-        self.bookings.insert(id, line);
+        self.bookings.extend(id.map(|id| (id, line)));
         Ok(())
     }
 
     fn extend(&mut self) -> Checked {
-        let ends: Vec<_> = self.state.bookings_from(0).map(|it| (it.id, it.windows[0].end)).collect();
+        let ends: Vec<_> = self.trial.state.bookings_from(0).map(|it| (it.id, it.windows[0].end)).collect();
         for (id, end) in ends {
             if self.chance(20) {
-                self.send(&format!("extend_booking {id} end_in={}m", (end - self.now) / STEP_MS + 2))?;
+                self.send(&format!("extend_booking h{id} end_in={}m", (end - self.trial.now) / STEP_MS + 2))?;
             }
         }
         Ok(())
     }
 
     fn draw(&mut self) -> Checked {
-        self.bookings.retain(|id, _| self.state.booking(*id).is_ok_and(|booking| !booking.claimed));
+        self.bookings.retain(|id, _| self.trial.state.booking(*id).is_ok_and(|booking| !booking.claimed));
         for (id, line) in self.bookings.clone() {
-            if self.state.booking(id).unwrap().windows[0].start <= self.now && self.chance(70) {
-                let drawn = self.send(&format!("reserve {line} booking={id}"))?;
-                ensure!(drawn.is_some(), "an open booking has its room", id);
-                self.judge.count("a draw");
+            if self.trial.state.booking(id).unwrap().windows[0].start <= self.trial.now && self.chance(70) {
+                self.send(&format!("reserve {line} booking=h{id}"))?;
             }
         }
         Ok(())
@@ -327,20 +275,14 @@ impl World {
             ],
         };
         for line in lines {
-            let is_granted = self.send_as(TENANT, &line)?.is_some();
-            self.judge.count(if is_granted { "a change by the tenant" } else { "a refused change" });
+            let is_granted = self.send(&format!("tenant {line}"))?.is_some();
+            self.trial.judge.count(if is_granted { "a change by the tenant" } else { "a refused change" });
         }
         Ok(())
     }
 
     fn step(&mut self, is_busy: bool) -> Checked {
-        let (end, mut ticks) = (self.now + STEP_MS, 0..50);
-        while let Some(due) = self.state.next_deadline().filter(|due| *due <= end) {
-            ensure!(ticks.next().is_some(), "ticks come to rest", due);
-            self.now = self.now.max(due);
-            self.enter("tick", &[])?;
-        }
-        self.now = end;
+        self.send("wait 1m")?;
         self.draw()?;
         self.work(is_busy)?;
         if is_busy && self.chance(self.booking_percent) {
@@ -358,59 +300,41 @@ impl World {
     pub fn run(&mut self) -> Checked {
         self.plant()?;
         (0..20).try_for_each(|_| self.step(true))?;
-        self.judge.await_safe_waiters();
+        self.trial.judge.await_safe_waiters();
         for step in 0.. {
-            self.judge.check_rest(self.now)?;
-            if self.judge.awaited.is_empty() {
+            self.trial.judge.check_rest(self.trial.now)?;
+            if self.trial.judge.awaited.is_empty() {
                 break;
             }
             ensure!(
                 step < PATIENCE,
                 "4. a safe waiter of top priority is eventually admitted",
-                self.judge.awaited
+                self.trial.judge.awaited
             );
-            self.judge.count("a safe waiter");
+            self.trial.judge.count("a safe waiter");
             self.step(true)?;
         }
         let (mut quiet, mut steps) = (0, 0..200);
         while quiet < 5 {
-            ensure!(steps.next().is_some(), "6. without new jobs or releases, preemption stops", self.now);
-            let before = self.judge.trace.len();
+            ensure!(
+                steps.next().is_some(),
+                "6. without new jobs or releases, preemption stops",
+                self.trial.now
+            );
+            let before = self.trial.judge.trace.len();
             self.step(false)?;
-            quiet = if self.judge.trace.len() == before { quiet + 1 } else { 0 };
+            quiet = if self.trial.judge.trace.len() == before { quiet + 1 } else { 0 };
         }
         Ok(())
-    }
-
-    /// Cuts both logs after their first difference, and reports the other.
-    pub fn rewind_to_difference(&mut self, other: &mut Self) -> String {
-        let kinds = |events: &[Event]| {
-            Vec::from_iter(events.iter().map(|event| match event.body.plain() {
-                Body::Queue(it) => it.hold,
-                Body::Reserved(it) => it.hold,
-                _ => 0,
-            }))
-        };
-        let same = self
-            .log
-            .iter()
-            .zip(&other.log)
-            .take_while(|(own, theirs)| kinds(&own.2) == kinds(&theirs.2))
-            .count();
-        for world in [self, other] {
-            world.log.truncate(same + 1);
-            world.tasks.clear();
-        }
-        other.report()
     }
 
     /// The policies, the last entries, and the present holds and waiters.
     pub fn report(&self) -> String {
         let mut text = String::new();
-        for (position, (time, line, events)) in self.log.iter().enumerate() {
+        for (position, (time, line, events)) in self.trial.log.iter().enumerate() {
             let is_policy =
                 events.iter().any(|it| matches!(it.body, Body::QuotaSet { .. })) && !line.contains("air");
-            if is_policy && position < 300 || position + 40 >= self.log.len() {
+            if is_policy && position < 300 || position + 40 >= self.trial.log.len() {
                 text += &format!(
                     "{} {line} #{}\n",
                     print::time(*time),
@@ -427,16 +351,19 @@ impl World {
                 }));
             }
         }
-        for (id, task) in self.tasks.iter().filter(|(id, _)| self.state.lines_named(**id).is_some()) {
-            let waiter =
-                self.state.waiter(*id).map(|it| (it.earmark, self.state.why_no_reclaim(it, self.now)));
+        for (id, task) in self.tasks.iter().filter(|(id, _)| self.trial.state.lines_named(**id).is_some()) {
+            let waiter = self
+                .trial
+                .state
+                .waiter(*id)
+                .map(|it| (it.earmark, self.trial.state.why_no_reclaim(it, self.trial.now)));
             text += &format!(
                 "{id}: {} {waiter:?} {:?}\n",
                 task.command,
-                self.state.notice_end(*id).map(print::time)
+                self.trial.state.notice_end(*id).map(print::time)
             );
         }
-        text.extend(self.state.bookings_from(0).map(|it| {
+        text.extend(self.trial.state.bookings_from(0).map(|it| {
             format!("booking {}: {:?} from {}\n", it.id, it.lines, print::time(it.windows[0].start))
         }));
         text
