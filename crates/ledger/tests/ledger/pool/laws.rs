@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use quorate_ledger::event::{QueueChange, QueueEvent, Reserved};
-use quorate_ledger::pool::Earmark;
+use quorate_ledger::pool::{Earmark, NoticeCause, Waiter};
 use quorate_ledger::tree::Rule;
 use quorate_ledger::{Body, Event, HoldId, LogTime, Rejection, ResourceId, State};
 
@@ -128,7 +128,35 @@ impl Laws {
         Ok(())
     }
 
+    fn count_change(&mut self, change: &QueueChange) {
+        let situation = match change {
+            QueueChange::Earmarked(Some(Earmark::Claim)) => "a claim",
+            QueueChange::Earmarked(Some(Earmark::DependentClaim)) => "a dependent claim",
+            QueueChange::Earmarked(Some(Earmark::Head)) => "a head",
+            QueueChange::Earmarked(None) => "a lost earmark",
+            QueueChange::Overdue => "an overdue victim",
+            QueueChange::Withdrawn => "a withdrawn notice",
+            QueueChange::Preempted { cause: Some(cause), .. } => match cause {
+                NoticeCause::Guarantee => "a reclaim",
+                NoticeCause::Guest => "an evicted guest",
+                NoticeCause::Priority => "a victim by priority",
+                NoticeCause::Booking => "a victim of a booking",
+                NoticeCause::Cut => "a victim of a cut",
+                NoticeCause::RunTime => "the end of a run time",
+            },
+            _ => return,
+        };
+        self.count(situation, true);
+    }
+
     fn check_change(&mut self, &QueueEvent { hold, ref change, .. }: &QueueEvent, now: LogTime) -> Checked {
+        self.count_change(change);
+        if let QueueChange::Earmarked(Some(Earmark::Claim | Earmark::DependentClaim)) = change {
+            let has_others = self.state.waiters_from(0).any(Waiter::is_claimant);
+            self.count("several claimants", has_others);
+            self.count("several victims", self.state.victims_of(hold).count() > 1);
+            self.count("a claim of several lines", self.state.waiter(hold).unwrap().lines.len() > 1);
+        }
         match *change {
             _ if !self.is_old() => {}
             QueueChange::Preempted { claimant, .. } => {
@@ -141,9 +169,6 @@ impl Laws {
                 if self.expected.is_none() && !has_bookings(&self.state) {
                     let model = self.model(now);
                     let victims = model.victims(model.waiter(claimant)).unwrap_or_default();
-                    self.count("several victims", victims.len() > 1);
-                    self.count("several claimants", model.waiters.iter().any(Job::is_claimant));
-                    self.count("a claim of several lines", model.waiter(claimant).lines.len() > 1);
                     self.expected = Some(victims);
                 }
                 if let Some(expected) = &mut self.expected {
@@ -155,7 +180,7 @@ impl Laws {
                     expected.retain(|other| *other != hold);
                 }
             }
-            QueueChange::Earmarked(earmark) => {
+            QueueChange::Earmarked(_) => {
                 let missing = self.expected.take().unwrap_or_default();
                 ensure!(missing.is_empty(), "the victims suffice", missing);
                 ensure!(
@@ -163,12 +188,8 @@ impl Laws {
                     "a claim stands",
                     hold
                 );
-                self.count("a claim", earmark == Some(Earmark::Claim));
-                self.count("a dependent claim", earmark == Some(Earmark::DependentClaim));
-                self.count("a head", earmark == Some(Earmark::Head));
-                self.count("a lost earmark", earmark.is_none());
             }
-            _ => self.count("an overdue victim", *change == QueueChange::Overdue),
+            _ => {}
         }
         Ok(())
     }

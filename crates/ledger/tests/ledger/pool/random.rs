@@ -15,6 +15,29 @@ use super::{Checked, RESOURCES, ledger};
 const THREADS: usize = 2;
 const MAX_ROUNDS: usize = 100;
 
+/// The situations that a search must reach.
+const COMMON: &[&str] = &[
+    "a claim",
+    "a claim of several lines",
+    "a dependent claim",
+    "a draw",
+    "a head",
+    "a lost earmark",
+    "a move of waiters",
+    "an overdue victim",
+    "several claimants",
+    "several victims",
+];
+const SINCE_15: &[&str] = &[
+    "a reclaim",
+    "a victim by priority",
+    "a victim of a booking",
+    "a victim of a cut",
+    "a withdrawn notice",
+    "an evicted guest",
+    "the end of a run time",
+];
+
 /// Swarm testing: each tree has its own mix of features.
 struct Random {
     rng: SmallRng,
@@ -266,6 +289,15 @@ impl Random {
             };
             self.trial.step(&step)?;
         }
+        // Draws and the victims of a cut each take two steps, which seldom meet by chance.
+        if let Some(command) = self.booking() {
+            self.send(&command)?;
+        }
+        if self.is_new() && self.may_force && self.chance(30) {
+            let (resource, limit) = (self.pick(self.resources), self.rng.random_range(1..=5));
+            self.trial.step(&format!("patch acme {resource} limit={limit} force"))?;
+            self.trial.step(&format!("reclaim acme {resource}"))?;
+        }
         Ok(())
     }
 
@@ -309,7 +341,7 @@ impl Random {
     fn run(&mut self) -> Checked {
         self.plant()?;
         self.churn()?;
-        if !self.is_new() && self.chance(10) {
+        if !self.is_new() && self.chance(50) {
             self.trial.step(&format!("preview upgrade {NEWEST}"))?;
             self.trial.step(&format!("upgrade {NEWEST}"))?;
             self.churn()?;
@@ -341,7 +373,7 @@ fn search(version: u32, seeds: impl Iterator<Item = u64>) -> Tally {
     tally
 }
 
-fn check_trees(version: u32, usual: u64) {
+fn check_trees(version: u32, usual: u64, situations: &[&str]) {
     let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let (first, trees) =
         (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
@@ -354,26 +386,25 @@ fn check_trees(version: u32, usual: u64) {
         });
         threads.map(|thread| thread.join().unwrap())
     });
-    for tally in tallies {
-        assert!(
-            trees < usual || version > 14 || tally.len() == 10 && tally.values().all(|count| *count > 0),
-            "{tally:?}"
-        );
-    }
+    println!("{tallies:?}");
+    let is_met = |situation: &str| tallies.iter().any(|tally| tally.get(situation) > Some(&0));
+    let missed: Vec<_> = situations.iter().filter(|situation| !is_met(situation)).collect();
+    assert!(trees < usual || missed.is_empty(), "no tree has {missed:?}");
 }
 
 #[test]
 fn the_laws_hold_in_random_trees() {
-    check_trees(NEWEST, 1_000);
+    check_trees(NEWEST, 2_000, &[COMMON, SINCE_15].concat());
 }
 
+/// The replay guards the rules of version 14. These trees check its reads, and the newest rules on its state.
 #[test]
-fn the_laws_of_version_14_hold_in_random_trees() {
-    check_trees(14, 2_000);
+fn the_laws_hold_in_random_trees_of_version_14_and_after_their_upgrade() {
+    check_trees(14, 400, COMMON);
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn the_laws_hold_in_100_000_random_trees() {
-    check_trees(NEWEST, 100_000);
+    check_trees(NEWEST, 100_000, &[COMMON, SINCE_15].concat());
 }
