@@ -11,7 +11,7 @@ SOURCES = (
     "crates/ledger/src/**/*.rs",
     "crates/node/src/**/*.rs",
     "crates/server/src/**/*.rs",
-    "crates/cli/src/failure.rs",
+    "crates/cli/src/call/failure.rs",
     "clients/python/src/**/*.py",
     "clients/typescript/src/*.ts",
 )

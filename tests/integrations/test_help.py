@@ -9,7 +9,7 @@ from guide import run_script
 from harness import ROOT
 from nodes import Nodes
 
-SESSION = (ROOT / "crates/cli/src/help/examples.txt").read_text().replace("\n\n", "\n").splitlines()
+SESSION = (ROOT / "crates/cli/src/program/help/examples.txt").read_text().replace("\n\n", "\n").splitlines()
 BENCHES = [line for line in SESSION if line.startswith("quorate bench")]
 
 

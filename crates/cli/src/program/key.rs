@@ -1,0 +1,57 @@
+//! The flags `--key` and `--hold-key`.
+//!
+//! `--key` cannot be a global option, since `verify` and others have a `--key` of their own. It is added to the
+//! definition of every verb that changes the ledger.
+
+use clap::{Arg, ArgMatches};
+
+use crate::args::key::parse;
+
+const ID: &str = "idempotency_key";
+
+fn flag() -> Arg {
+    let help =
+        "Idempotency key, such as an order's id: a repeat of this command with it gets the first outcome";
+    Arg::new(ID).long("key").value_name("TEXT").value_parser(parse).help(help)
+}
+
+/// Adds `--key` in front of the verb, and to each verb that changes the ledger.
+pub(crate) fn with_flag(program: clap::Command) -> clap::Command {
+    each_verb(program.arg(flag().help_heading(crate::args::global::GLOBAL_OPTIONS)), &|verb| {
+        // Each has a dry run; that of `apply` is another verb.
+        let has_dry_run =
+            verb.get_arguments().any(|flag| matches!(flag.get_long(), Some("preview" | "check")));
+        let has_own = verb.get_arguments().any(|flag| flag.get_long() == Some("key"));
+        if (has_dry_run || verb.get_name() == "apply") && !has_own { verb.arg(flag()) } else { verb }
+    })
+}
+
+/// `--hold-key` or `--name` stands in place of the first positional argument, so the others move up.
+pub(crate) fn with_hold_key(program: clap::Command, words: &[String]) -> clap::Command {
+    if !words.iter().any(|word| matches!(word.split('=').next(), Some("--hold-key" | "--name"))) {
+        return program;
+    }
+    each_verb(program, &|verb| {
+        if !verb.get_arguments().any(|flag| flag.get_id() == "hold_key") {
+            return verb;
+        }
+        verb.mut_arg("hold", |hold| {
+            hold.long("hold").required(false).hide(true).conflicts_with_all(["hold_key", "hold_name"])
+        })
+    })
+}
+
+fn each_verb(command: clap::Command, change: &impl Fn(clap::Command) -> clap::Command) -> clap::Command {
+    if command.has_subcommands() {
+        command.mut_subcommands(|below| each_verb(below, change))
+    } else {
+        change(command)
+    }
+}
+
+/// Each key that was given, before or behind the verb.
+pub(crate) fn given(matches: &ArgMatches) -> Vec<String> {
+    let levels = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1));
+    let has_key = |level: &&ArgMatches| level.ids().any(|id| id == ID);
+    levels.filter(has_key).filter_map(|level| level.get_one::<String>(ID).cloned()).collect()
+}

@@ -1,0 +1,159 @@
+//! The verbs of backups: making one online, and verifying one offline.
+
+use std::fs::File;
+use std::io::{IsTerminal as _, Write};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use clap::{Args, Subcommand};
+use quorate_client::Backup;
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_describe::utc;
+use quorate_engine::backup::verify::{Verified, verify};
+use serde_json::json;
+
+use super::restore::RestoreArgs;
+use crate::call::context::Context;
+use crate::call::event_source::open;
+use crate::call::failure::Failure;
+use crate::render::output::{Output, fields};
+use crate::verbs::observe::audit::named;
+
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Write a backup of the running cluster, consistent at one revision
+    Create(CreateArgs),
+    /// Check a backup, without any node
+    Verify(VerifyArgs),
+    /// Fill the empty data directory of a node of a new cluster from a backup or an archive
+    Restore(Box<RestoreArgs>),
+}
+
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    /// Where to; it appears when it is complete and verified. - for standard output
+    #[arg(long, short = 'o', value_name = "FILE")]
+    out: PathBuf,
+    /// Back up what the node asked has applied: needs no quorum, and may lack acknowledged commands
+    #[arg(long)]
+    local: bool,
+}
+
+const VERIFY_HELP: &str = "\
+Every frame must match its checksum, and the state and the events must be those of the signed
+checkpoint. Without --key the key in the backup is believed: it may then be whole and still be
+somebody else's.
+
+Exit codes: 0 it verifies, 1 it does not.";
+
+#[derive(Debug, Args)]
+#[command(after_help = VERIFY_HELP)]
+pub struct VerifyArgs {
+    /// What `quorate backup create` wrote; - for standard input
+    file: String,
+    /// The verifier key of a node whose signature is believed; may be given more than once
+    #[arg(long, value_name = "KEY")]
+    key: Vec<NoteVerifier>,
+}
+
+impl CreateArgs {
+    pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
+        if self.out == Path::new("-") {
+            if io::stdout().is_terminal() {
+                return Err(Failure::Usage("a backup is binary: pipe it, or name a file with -o".to_owned()));
+            }
+            return copy(context.client.create_backup(self.local).await?, io::stdout()).await.map(drop);
+        }
+        // Renaming would put a file in the place of a device or a pipe.
+        if fs::metadata(&self.out).is_ok_and(|metadata| !metadata.is_file()) {
+            let problem = format!("{} is no regular file; name one, or stream with -o -", self.out.display());
+            return Err(Failure::Usage(problem));
+        }
+        // Under another name until it is whole, so that an older backup of this name survives a failure.
+        let mut part = self.out.clone().into_os_string();
+        part.push(".part");
+        let file = File::create(&part).map_err(|error| named(&part, &error))?;
+        let verified = match self.write(context, file, Path::new(&part)).await {
+            Ok(verified) => verified,
+            Err(failure) => {
+                if let Err(error) = fs::remove_file(&part) {
+                    context.output.note(&format!("{} stays behind: {error}", part.to_string_lossy()));
+                }
+                return Err(failure);
+            }
+        };
+        let folder = self.out.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
+        File::open(folder)
+            .and_then(|folder| folder.sync_all())
+            .map_err(|error| named(folder.as_os_str(), &error))?;
+        show(context.output, &format!("backed up to {}", self.out.display()), &verified)
+    }
+
+    async fn write(&self, context: &Context<'_>, file: File, part: &Path) -> Result<Verified, Failure> {
+        let file = copy(context.client.create_backup(self.local).await?, file).await?;
+        let failed = |error| named(self.out.as_os_str(), &error);
+        file.sync_all().map_err(failed)?;
+        let verified = verify(File::open(part).map_err(failed)?, &[])?;
+        fs::rename(part, &self.out).map_err(failed)?;
+        Ok(verified)
+    }
+}
+
+/// Writes on another thread: behind a slow pipe this one must still answer the node's keepalive pings.
+#[expect(clippy::disallowed_methods, reason = "this is the program of a client: no simulation runs it")]
+async fn copy<W: Write + Send + 'static>(mut backup: Backup, mut sink: W) -> Result<W, Failure> {
+    let mut bytes = 0;
+    while let Some(chunk) = backup.next().await? {
+        bytes += chunk.len() as u64;
+        crate::render::progress::tell(format_args!("{} received", indicatif::HumanBytes(bytes)));
+        let written = tokio::task::spawn_blocking(move || sink.write_all(&chunk).map(|()| sink));
+        sink = written.await.map_err(io::Error::other)??;
+    }
+    sink.flush()?;
+    Ok(sink)
+}
+
+impl VerifyArgs {
+    pub(crate) fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        show(output, "it verifies", &verify(open(&self.file)?, &self.key)?)
+    }
+}
+
+fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Failure> {
+    let checkpoint = &backup.checkpoint;
+    if output.is_json() {
+        let shown = json!({
+            "verifies": true,
+            "origin": checkpoint.origin,
+            "revision": checkpoint.size,
+            "log_time_ms": checkpoint.time,
+            "epoch": backup.epoch,
+            "lineage": backup.lineage,
+            "cluster_version": backup.version,
+            "removed_through": backup.removed_through,
+            "root": checkpoint.root.to_string(),
+            "state_digest": checkpoint.state.to_string(),
+            "signed_by": backup.signer.name(),
+            "verifier_key": backup.signer.to_string(),
+            "key_was_given": backup.is_trusted,
+            "checkpoint": backup.note,
+            "bytes": backup.bytes,
+        });
+        return Ok(output.line(&shown.to_string())?);
+    }
+    let key = if backup.is_trusted { "the key that was given" } else { "the key in the backup" };
+    let events = match backup.removed_through {
+        removed if removed == checkpoint.size => "none".to_owned(),
+        removed => format!("{} to {}", removed + 1, checkpoint.size),
+    };
+    let rows = [
+        ("ledger", format!("{}, epoch {}", checkpoint.origin, backup.epoch)),
+        ("revision", format!("{} at {}", checkpoint.size, utc(checkpoint.time))),
+        ("lineage", backup.lineage.to_string()),
+        ("events", events),
+        ("state", checkpoint.state.to_string()),
+        ("signed by", format!("{}, by {key}", backup.signer.name())),
+        ("bytes", backup.bytes.to_string()),
+    ];
+    Ok(output.raw(format!("{headline}\n{}", fields(&rows)).as_bytes())?)
+}

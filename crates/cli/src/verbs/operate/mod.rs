@@ -1,0 +1,10 @@
+//! The verbs that operate a cluster.
+
+pub(crate) mod auth;
+pub(crate) mod backup;
+pub(crate) mod bench;
+pub(crate) mod cluster;
+pub(crate) mod provision;
+pub(crate) mod recover;
+pub(crate) mod restore;
+pub(crate) mod settings;

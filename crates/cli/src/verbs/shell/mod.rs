@@ -1,0 +1,4 @@
+//! The verbs that set up the shell.
+
+pub(crate) mod contexts;
+pub(crate) mod man;
