@@ -1,10 +1,10 @@
 //! The layers within the ledger: a folder uses only those below it, and released shapes stay at the edge.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use super::{LEDGER, code, violations};
+use super::layers::{names_after, sources, upward_imports, words};
+use super::{LEDGER, violations};
 
 /// From the bottom up.
 const LAYERS: [&str; 16] = [
@@ -26,31 +26,6 @@ const LAYERS: [&str; 16] = [
     "query",
 ];
 
-/// The files of a folder, each with its code.
-fn sources(path: &Path) -> Vec<(PathBuf, String)> {
-    if path.ends_with("tests.rs") {
-        return Vec::new();
-    }
-    if path.is_dir() {
-        let entries = fs::read_dir(path).expect("a folder");
-        return entries.flat_map(|entry| sources(&entry.expect("an entry").path())).collect();
-    }
-    let source = fs::read_to_string(path).expect("a source file");
-    vec![(path.to_owned(), code(&source).flat_map(|(_, line)| [line, "\n"]).collect())]
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty())
-}
-
-/// The name after each prefix, or all names of the group there.
-fn names_after<'a>(text: &'a str, prefix: &'a str) -> impl Iterator<Item = &'a str> {
-    text.split(prefix).skip(1).flat_map(|rest| match rest.strip_prefix('{') {
-        Some(group) => words(group.split(';').next().expect("a first part")).take(usize::MAX),
-        None => words(rest).take(1),
-    })
-}
-
 fn blocks_of_state(code: &str) -> impl Iterator<Item = &str> {
     code.split("\nimpl State {").skip(1).map(|rest| rest.split("\n}").next().expect("a first part"))
 }
@@ -70,25 +45,7 @@ fn the_top_of_the_crate_has_only_its_layers() {
 
 #[test]
 fn a_folder_imports_only_from_those_below_it() {
-    let root = sources(&Path::new(LEDGER).join("lib.rs")).remove(0).1;
-    let prefixes = LAYERS.map(|folder| format!("use {folder}::"));
-    let mut layer_of: BTreeMap<&str, usize> = LAYERS.into_iter().zip(0..).collect();
-    for (layer, prefix) in prefixes.iter().enumerate() {
-        let imports = root.split(prefix).skip(1).flat_map(|rest| rest.split(';').next());
-        layer_of.extend(imports.flat_map(words).map(|name| (name, layer)));
-    }
-    let mut upward = Vec::new();
-    for (layer, folder) in LAYERS.iter().enumerate() {
-        let folder = Path::new(LEDGER).join(folder);
-        for (path, code) in sources(&folder) {
-            let depth = path.iter().count() - folder.iter().count() + usize::from(!path.ends_with("mod.rs"));
-            let to_root = "super::".repeat(depth);
-            assert!(!code.contains(&to_root) && !code.contains("crate::*"), "{path:?} hides its imports");
-            let is_upward = |name: &&str| layer_of.get(name).is_some_and(|used| !may_use(layer, *used));
-            upward
-                .extend(names_after(&code, "crate::").filter(is_upward).map(|it| format!("{path:?}: {it}")));
-        }
-    }
+    let upward = upward_imports(Path::new(LEDGER), "crate::", &LAYERS, may_use);
     assert!(upward.is_empty(), "{upward:#?}");
 }
 

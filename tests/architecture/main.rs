@@ -1,6 +1,7 @@
 //! The layering that the compiler cannot check: the purity of the ledger, and the direction of imports within a crate.
 //! Between crates, their manifests decide.
 
+mod layers;
 mod ledger;
 
 use std::fs;
