@@ -43,7 +43,7 @@ def reasons_in_sources() -> dict[str, Path]:
     found = {}
     for path in (path for pattern in SOURCES for path in ROOT.glob(pattern)):
         if "tests" not in path.relative_to(ROOT).with_suffix("").parts and "_pb2" not in path.name:
-            code = re.sub(r"(?ms)^#\[cfg\(test\)\]\nmod \w+ \{.*?^\}", "", path.read_text())
+            code = re.sub(r"(?ms)^#\[cfg\(test\)\]\n(pub\S* )?mod \w+ \{.*?^\}", "", path.read_text())
             for name in re.findall(r'"([A-Z][A-Z_]{3}[A-Z0-9_]*)"', code):
                 if not OTHER_STRINGS.fullmatch(name):
                     found[name] = path.relative_to(ROOT)
