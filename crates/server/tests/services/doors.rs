@@ -229,3 +229,46 @@ fn the_script_has_every_command_of_a_client() {
         assert_eq!(names.contains(name), request.get_field_by_name("request_id").is_some(), "{name}");
     }
 }
+
+#[tokio::test]
+async fn a_report_and_its_retry_keep_the_unit_of_their_lease_when_its_name_is_reused() {
+    let mut bench = Bench::new().await;
+    for (name, unit) in [("fine", "MB"), ("coarse", "GB")] {
+        let kind = v1::ResourceKind::Budget.into();
+        let resource =
+            Some(v1::Resource { name: name.into(), unit: unit.into(), kind, ..Default::default() });
+        let request = v1::RegisterResourceRequest { request_id: id(), resource, ..Default::default() };
+        bench.quotas.register_resource(request).await.expect("a resource");
+        let quota = set_quota("acme", v1::Policy { limit: limit("9000"), ..Default::default() });
+        bench
+            .quotas
+            .set_quota(v1::SetQuotaRequest { resource: name.into(), ..quota })
+            .await
+            .expect("a quota");
+    }
+    let lease = |resource: &str| {
+        let mut request =
+            v1::ReserveRequest { lease: true, ttl_ms: Some(600_000), name: "edge".into(), ..reserve("5000") };
+        request.lines[0].resource = resource.into();
+        request
+    };
+    let report = || v1::ReportLeaseRequest {
+        request_id: id(),
+        hold_scope: "acme/ml".into(),
+        hold_name: "edge".into(),
+        used: "2GB".into(),
+        close: true,
+        ..Default::default()
+    };
+    bench.ledger.reserve(lease("fine")).await.expect("a lease");
+    let first = report();
+    let commands = [
+        Command::ReportLease(first.clone()),
+        Command::Reserve(lease("coarse")),
+        Command::ReportLease(report()),
+    ];
+    let batch = v1::BatchRequest { commands: commands.map(|it| command(0, it)).into(), ..Default::default() };
+    let results = bench.ledger.batch(batch).await.expect("results").into_inner().results;
+    assert_eq!(Vec::from_iter(results.iter().map(|it| it.reason.as_str())), ["", "", "MALFORMED"]);
+    assert!(bench.ledger.report_lease(first).await.expect("a replay").into_inner().replayed);
+}

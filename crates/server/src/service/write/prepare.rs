@@ -53,6 +53,8 @@ pub(super) struct Envelope {
     pub holders: usize,
     pub asking: Asking,
     pub key: Option<Box<IssuedKey>>,
+    /// Under that name the state may still show an earlier lease, of another resource.
+    pub names_new_lease: bool,
 }
 
 pub(super) struct Draft {
@@ -67,8 +69,8 @@ pub(super) struct Preparation<'a> {
     pub caller: &'a Caller,
     pub door: Door,
     units: Units,
-    /// Under these names the state may still show an earlier lease, of another resource.
-    new_lease_names: Vec<String>,
+    /// The scopes and names of the leases that the call has opened so far.
+    new_leases: Vec<(String, String)>,
     /// The commands from the first whose amounts need the state.
     deferred: Vec<Draft>,
 }
@@ -77,7 +79,7 @@ impl<'a> Preparation<'a> {
     pub(super) fn new(service: &'a Service, caller: &'a Caller, door: Door) -> Self {
         let units =
             if matches!(door, Door::Single | Door::Atomic) { Units::atomic() } else { Units::default() };
-        Self { service, caller, door, units, new_lease_names: Vec::new(), deferred: Vec::new() }
+        Self { service, caller, door, units, new_leases: Vec::new(), deferred: Vec::new() }
     }
 
     /// Returns the prepared command, unless it is deferred to [`Self::rest`].
@@ -119,8 +121,13 @@ impl<'a> Preparation<'a> {
         envelope.asking = Asking::of(message);
         if let Message::Reserve(reserve) = message {
             envelope.holders = reserve.largest_holders as usize;
-            self.new_lease_names
-                .extend((reserve.lease && !reserve.name.is_empty()).then(|| reserve.name.clone()));
+            let line = reserve.lines.first().filter(|_| reserve.lease && !reserve.name.is_empty());
+            self.new_leases.extend(line.map(|line| (line.scope.clone(), reserve.name.clone())));
+        } else if let Message::ReportLease(report) = message {
+            envelope.names_new_lease = self
+                .new_leases
+                .iter()
+                .any(|(scope, name)| *scope == report.hold_scope && *name == report.hold_name);
         }
         let needs_units = amounts::spell_out(message)?;
         if !needs_units && self.deferred.is_empty() {
@@ -150,17 +157,16 @@ impl<'a> Preparation<'a> {
             } else if let Sent::Message(sent) = &mut draft.sent
                 && let Some(message) = &mut sent.command
             {
-                draft.checked = self.convert(message, &draft.envelope.asking);
+                draft.checked = self.convert(message, &draft.envelope);
             }
         }
         deferred
     }
 
-    fn convert(&mut self, message: &mut Message, asking: &Asking) -> Result<(), Failure> {
+    fn convert(&mut self, message: &mut Message, envelope: &Envelope) -> Result<(), Failure> {
         if let Message::ReportLease(report) = message {
-            let resource = self.service.lease_resource(self.caller, &report.request_id, asking)?;
-            self.units.lease_resource =
-                resource.filter(|_| !self.new_lease_names.contains(&report.hold_name));
+            let resource = self.service.lease_resource(self.caller, &report.request_id, &envelope.asking)?;
+            self.units.lease_resource = resource.filter(|_| !envelope.names_new_lease);
         }
         self.units.convert(&self.service.node.state(), message)
     }
