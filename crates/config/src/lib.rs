@@ -1,8 +1,8 @@
 //! The settings of one node: a TOML file, over which the environment wins, over which flags win.
 //!
 //! Settings are validated once, here, and are plain data afterwards; `docs/operations/configuration.md` describes every
-//! key. Start with [`load`]. Three modules turn settings into parts of a process: `tls`, `auth` and `telemetry`. The
-//! crate uses the names of the ledger and the codec's keys, and knows nothing of stores or Raft.
+//! key. Start with [`load`]. `auth` checks proofs of identity. The crate uses the names of the ledger and the codec's
+//! keys, and knows nothing of stores or Raft.
 
 #![forbid(unsafe_code)]
 #![warn(unreachable_pub, clippy::unwrap_used)]
@@ -18,23 +18,21 @@ pub mod envoy;
 mod http;
 pub mod proxy;
 mod security;
-pub mod source;
-pub mod telemetry;
-pub mod tls;
 mod usage;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+pub use quorate_process::telemetry::{self, LogFormat, LogSettings};
+pub use quorate_process::tls::{self, TlsMode, TlsSettings};
+pub use quorate_process::{is_loopback, is_secure_url, source};
 use serde::Deserialize;
 
 pub use self::backup::BackupSettings;
 pub use self::dev::DevArgs;
 pub use self::http::{HttpSettings, MetricsSettings};
-pub use self::security::{
-    AuthSettings, OidcSettings, Security, TlsMode, TlsSettings, is_loopback, is_secure_url,
-};
+pub use self::security::{AuthSettings, OidcSettings, Security};
 pub use self::usage::{CostSettings, UsageSettings};
 
 /// Flags of `quorate start`. Each can also come from the environment; a flag wins.
@@ -240,39 +238,6 @@ impl Default for RaftSettings {
             checkpoint_interval_ms: 5_000,
             keyframe_after_events: 50_000,
         }
-    }
-}
-
-/// What is logged, and how.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct LogSettings {
-    /// A level (`info`) or directives (`info,quorate::raft=debug`).
-    pub level: String,
-    /// For people or for machines.
-    pub format: LogFormat,
-}
-
-impl Default for LogSettings {
-    fn default() -> Self {
-        Self { level: "info".to_owned(), format: LogFormat::Text }
-    }
-}
-
-/// How a line of the log is written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum LogFormat {
-    /// One line of text for people.
-    Text,
-    /// One JSON object a line for machines.
-    Json,
-}
-
-impl<'de> Deserialize<'de> for LogFormat {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let word = String::deserialize(deserializer)?;
-        clap::ValueEnum::from_str(&word, true)
-            .map_err(|_| serde::de::Error::unknown_variant(&word, &["text", "json"]))
     }
 }
 

@@ -1,10 +1,11 @@
 //! The sections `[tls]`, `[auth]`, `[oidc]` and `[oidc_issuers]`.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use quorate_ledger::access::PrincipalName;
+use quorate_process::is_secure_url;
+use quorate_process::tls::{TlsMode, TlsSettings};
 use serde::Deserialize;
 
 type Problems = Vec<(String, String)>;
@@ -12,65 +13,6 @@ type Problems = Vec<(String, String)>;
 /// Asymmetric ones only: a provider's public key must never serve as a shared secret.
 const ALGORITHMS: [&str; 9] =
     ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA"];
-
-/// Whether a port speaks TLS.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum TlsMode {
-    /// Plaintext only.
-    Off,
-    /// Both, while a cluster or its clients move to TLS.
-    Optional,
-    /// TLS only.
-    #[default]
-    Required,
-}
-
-/// Certificates, as PEM files that are read again when they change.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct TlsSettings {
-    /// Of this node, with its chain.
-    pub certificate: PathBuf,
-    /// Its private key.
-    pub key: PathBuf,
-    /// The authorities of the other nodes.
-    pub ca: Option<PathBuf>,
-    /// Between nodes.
-    #[serde(default)]
-    pub peers: TlsMode,
-    /// On the gRPC and the HTTP port.
-    #[serde(default)]
-    pub clients: TlsMode,
-    /// What clients are shown instead of `certificate`.
-    pub public_certificate: Option<PathBuf>,
-    /// Its private key.
-    pub public_key: Option<PathBuf>,
-    /// The authorities of client certificates; without it none is asked for.
-    pub client_ca: Option<PathBuf>,
-    /// Whether a client without a certificate is refused.
-    #[serde(default)]
-    pub require_client_certificate: bool,
-}
-
-impl TlsSettings {
-    /// Of a server that requires TLS of its clients, and has no peers.
-    #[doc(hidden)]
-    pub fn for_clients(certificate: PathBuf, key: PathBuf) -> Self {
-        Self {
-            certificate,
-            key,
-            ca: None,
-            peers: TlsMode::Off,
-            clients: TlsMode::Required,
-            public_certificate: None,
-            public_key: None,
-            client_ca: None,
-            require_client_certificate: false,
-        }
-    }
-}
 
 /// What this node allows of principals.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -159,23 +101,6 @@ pub struct Security {
 /// The section that configures an issuer.
 pub(crate) fn oidc_section(name: Option<&str>) -> String {
     name.map_or_else(|| "oidc".to_owned(), |name| format!("oidc_issuers.{name}"))
-}
-
-/// Whether a `host:port` can be reached from this machine only.
-pub fn is_loopback(address: &str) -> bool {
-    let host =
-        address.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(address, |(host, _)| host);
-    let host = host.trim_matches(['[', ']']);
-    host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
-}
-
-/// Whether nobody can change what comes from a URL on its way.
-pub fn is_secure_url(url: &str) -> bool {
-    let is_local = |rest: &str| {
-        rest.split(['/', '?', '#']).next().is_some_and(|host| !host.contains('@') && is_loopback(host))
-    };
-    url.strip_prefix("https://").is_some_and(|rest| !rest.is_empty())
-        || url.strip_prefix("http://").is_some_and(is_local)
 }
 
 impl Security {

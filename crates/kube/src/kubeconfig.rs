@@ -8,7 +8,7 @@ use hyper::Uri;
 use hyper::header::{HeaderValue, USER_AGENT};
 use kube::Config;
 use kube::config::{ExecInteractiveMode, Kubeconfig};
-use quorate_config::is_secure_url;
+use quorate_process::is_secure_url;
 use serde_json::Value;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -53,7 +53,7 @@ impl Session {
             return Err("the CA of the API server is no certificate in PEM".to_owned());
         }
         // An error means that it is installed already.
-        drop(Arc::unwrap_or_clone(quorate_config::tls::provider()).install_default());
+        drop(Arc::unwrap_or_clone(quorate_process::tls::provider()).install_default());
         let token_file = config.auth_info.token_file.take();
         if token_file.is_some() {
             config.auth_info.token = None;

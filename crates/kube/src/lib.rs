@@ -66,7 +66,7 @@ use std::time::Duration;
 
 use quorate_base::net::Listener;
 use quorate_client::{Client, ClientError, v1};
-use quorate_config::tls::Tls;
+use quorate_process::tls::Tls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 

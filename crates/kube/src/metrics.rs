@@ -4,7 +4,7 @@ use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, Registry, TextEncoder,
 };
 use quorate_client::v1;
-use quorate_config::tls::Tls;
+use quorate_process::tls::Tls;
 
 const OUTCOMES: [&str; 8] = [
     "admitted",

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_base::values::kubernetes;
-use quorate_config::{LogSettings, source};
+use quorate_process::source;
+use quorate_process::telemetry::LogSettings;
 use serde::Deserialize;
 
 pub struct Settings {

@@ -14,7 +14,7 @@ use hyper::{Request, Response, Uri};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::net::{Connection, Listener, Origin};
 use quorate_base::values::duration;
-use quorate_config::tls::{Port, Tls};
+use quorate_process::tls::{Port, Tls};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 

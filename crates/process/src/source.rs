@@ -25,7 +25,7 @@ pub fn explain(error: &toml::de::Error) -> String {
 }
 
 /// The line of a key such as `members[0].peer_address`, if the file has it.
-pub(super) fn line(text: &str, key: &str) -> Option<usize> {
+pub fn line(text: &str, key: &str) -> Option<usize> {
     let table = DeTable::parse(text).ok()?;
     let mut steps = key.split(['.', '[', ']']).filter(|step| !step.is_empty());
     let mut value = table.get_ref().get(steps.next()?)?;

@@ -7,14 +7,13 @@ use std::io::IsTerminal;
 use std::{fmt, io};
 
 use quorate_describe::escape;
+use serde::Deserialize;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::ParseError;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
-
-use crate::{LogFormat, LogSettings};
 
 /// Libraries whose `info` is about their own insides. They are heard from `warn` on unless the
 /// settings name them.
@@ -35,8 +34,41 @@ const TARGETS: [(&str, &str); 14] = [
     ("quorate::server", "quorate_server::server"),
     ("quorate::service", "quorate_server::service"),
     ("quorate::store", "quorate_store"),
-    ("quorate::tls", "quorate_config::tls"),
+    ("quorate::tls", "quorate_process::tls"),
 ];
+
+/// What is logged, and how.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct LogSettings {
+    /// A level (`info`) or directives (`info,quorate::raft=debug`).
+    pub level: String,
+    /// For people or for machines.
+    pub format: LogFormat,
+}
+
+impl Default for LogSettings {
+    fn default() -> Self {
+        Self { level: "info".to_owned(), format: LogFormat::Text }
+    }
+}
+
+/// How a line of the log is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum LogFormat {
+    /// One line of text for people.
+    Text,
+    /// One JSON object a line for machines.
+    Json,
+}
+
+impl<'de> Deserialize<'de> for LogFormat {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let word = String::deserialize(deserializer)?;
+        clap::ValueEnum::from_str(&word, true)
+            .map_err(|_| serde::de::Error::unknown_variant(&word, &["text", "json"]))
+    }
+}
 
 /// Why logging could not be set up.
 #[derive(Debug, thiserror::Error)]

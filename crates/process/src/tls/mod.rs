@@ -12,6 +12,7 @@ pub mod authority;
 mod handshake;
 mod material;
 mod renewal;
+mod settings;
 mod verify;
 
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -22,7 +23,7 @@ use tokio::time::Instant;
 pub use self::handshake::{PeerNet, Port};
 pub use self::material::provider;
 use self::material::{Files, Material};
-use crate::TlsSettings;
+pub use self::settings::{TlsMode, TlsSettings};
 
 /// The name in the certificate of a node, which binds it to its cluster and its id.
 fn node_name(cluster: &str, node_id: u64) -> String {

@@ -12,8 +12,7 @@ use tokio::time::Instant;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::{Tls, material, node_name};
-use crate::TlsMode;
+use super::{Tls, TlsMode, material, node_name};
 
 /// The first byte of a TLS connection, and of no HTTP request.
 const HANDSHAKE_RECORD: u8 = 0x16;

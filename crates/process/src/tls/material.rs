@@ -13,8 +13,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 
-use super::{node_in, node_name, verify};
-use crate::{TlsMode, TlsSettings};
+use super::{TlsMode, TlsSettings, node_in, node_name, verify};
 
 const NOTICE_MS: u64 = 30 * 24 * 3_600_000;
 
