@@ -9,10 +9,12 @@ pub use quorate_ledger::{
 };
 
 pub mod access {
+    pub use quorate_base::reason::{
+        API_KEY_EXISTS, PERMISSION_DENIED, UNAUTHENTICATED, UNKNOWN_API_KEY, UNKNOWN_GRANT, UNKNOWN_ROLE,
+    };
     pub use quorate_ledger::access::{
-        ADMIN, ANONYMOUS, API_KEY_EXISTS, ApiKey, Identity, PERMISSION_DENIED, Permission, Permissions,
-        Principal, PrincipalId, PrincipalName, Rights, SHIPPED_ROLES, SYSTEM, TokenHash, UNAUTHENTICATED,
-        UNKNOWN_API_KEY, UNKNOWN_GRANT, UNKNOWN_ROLE, credential_of, permission_denied, unauthenticated,
+        ADMIN, ANONYMOUS, ApiKey, Identity, Permission, Permissions, Principal, PrincipalId, PrincipalName,
+        Rights, SHIPPED_ROLES, SYSTEM, TokenHash, credential_of, permission_denied, unauthenticated,
     };
     pub use quorate_ledger::command::{AccessChange, Assignment, NewKey, PlanWithGrants};
 }
@@ -38,10 +40,9 @@ pub mod billing {
     pub use quorate_ledger::money::{Billing, BillingLine, Charged, CostKey, Costing};
 }
 pub mod booking {
+    pub use quorate_base::reason::UNKNOWN_BOOKING;
     pub use quorate_ledger::hold::BookingId;
-    pub use quorate_ledger::pool::{
-        BookedLine, Booking, BookingEnd, MAX_DRAWS, MAX_WINDOWS, UNKNOWN_BOOKING,
-    };
+    pub use quorate_ledger::pool::{BookedLine, Booking, BookingEnd, MAX_DRAWS, MAX_WINDOWS};
 }
 pub mod calendar {
     pub use quorate_ledger::value::{Anchor, Calendar, Every, Window, Zone};
@@ -105,10 +106,10 @@ pub mod holders {
     pub use quorate_ledger::query::Holder;
 }
 pub mod key {
+    pub use quorate_base::reason::{KEY_REUSED, KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
     pub use quorate_ledger::event::KeyedCause;
     pub use quorate_ledger::retry::{
-        HoldKey, KEY_REUSED, KEY_TABLE_FULL, Key, KeyFingerprint, KeyHash, KeyOutcome, KeySlot, KeyUsage,
-        MAX_KEY_BYTES, UNKNOWN_HOLD_KEY,
+        HoldKey, Key, KeyFingerprint, KeyHash, KeyOutcome, KeySlot, KeyUsage, MAX_KEY_BYTES,
     };
 }
 pub mod labels {

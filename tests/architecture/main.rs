@@ -53,7 +53,7 @@ const LEDGER: &str = "crates/ledger/src";
 /// The beginnings of grouped imports, whose members are checked one by one.
 const GROUPS: [&str; 3] = ["std::{", "crate::{", "quorate_engine::{"];
 
-const EXCEPTIONS: [&str; 2] = ["quorate_base::planted", "tonic::Code"];
+const EXCEPTIONS: [&str; 3] = ["quorate_base::planted", "quorate_base::reason", "tonic::Code"];
 
 /// Everything that the rules may link to.
 const LEDGER_DEPENDENCIES: [&str; 10] = [

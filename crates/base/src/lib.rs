@@ -1,4 +1,4 @@
-//! Small parts that several crates share. They know nothing of quotas, and use no other crate of the workspace.
+//! Small parts that several crates share. They know no rule of the ledger, and use no other crate of the workspace.
 //!
 //! `clock`, `rng` and `net` are the seams where the simulation plugs in: start there. `long_work` keeps CPU-heavy work
 //! from delaying heartbeats, and `panics` keeps a bug in a read from ending the node. `text_file`, `table` and `values`
@@ -10,6 +10,11 @@
 
 pub mod build_info;
 pub mod planted;
+
+/// The error reasons of `reasons.toml`.
+pub mod reason {
+    include!(concat!(env!("OUT_DIR"), "/reason.rs"));
+}
 
 #[cfg(feature = "runtime")]
 pub mod clock;

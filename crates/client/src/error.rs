@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use prost::Message;
+use quorate_base::reason;
 use quorate_proto::v1::rejection::Reason;
 use quorate_proto::v1::{ERROR_DOMAIN as DOMAIN, Rejection};
 use thiserror::Error;
@@ -13,8 +14,7 @@ use tonic_types::pb;
 use uuid::Uuid;
 
 /// The reasons of a node that had too much to do to try it, and of one where its turn did not come in time.
-const UNTRIED: [&str; 2] = [OVERLOADED, "NOT_TRIED"];
-const OVERLOADED: &str = "OVERLOADED";
+const UNTRIED: [&str; 2] = [reason::OVERLOADED, reason::NOT_TRIED];
 
 /// The end of the type URL under which a rejection lies in the details of a status.
 const REJECTION_TYPE: &str = "/quorate.v1.Rejection";
@@ -127,12 +127,12 @@ impl Details {
 
     /// Whether a bug has failed a read or a dry run, as it would on any node.
     pub(super) fn say_panicked(&self) -> bool {
-        self.reason.as_deref() == Some("PANICKED")
+        self.reason.as_deref() == Some(reason::PANICKED)
     }
 
     /// Whether a node had too much to do to try it.
     pub(super) fn say_overloaded(&self) -> bool {
-        self.reason.as_deref() == Some(OVERLOADED)
+        self.reason.as_deref() == Some(reason::OVERLOADED)
     }
 }
 
@@ -152,15 +152,15 @@ pub fn code_name(code: Code) -> &'static str {
         Code::DeadlineExceeded => "DEADLINE_EXCEEDED",
         Code::NotFound => "NOT_FOUND",
         Code::AlreadyExists => "ALREADY_EXISTS",
-        Code::PermissionDenied => "PERMISSION_DENIED",
+        Code::PermissionDenied => reason::PERMISSION_DENIED,
         Code::ResourceExhausted => "RESOURCE_EXHAUSTED",
         Code::FailedPrecondition => "FAILED_PRECONDITION",
         Code::Aborted => "ABORTED",
         Code::OutOfRange => "OUT_OF_RANGE",
-        Code::Unimplemented => "UNIMPLEMENTED",
+        Code::Unimplemented => reason::UNIMPLEMENTED,
         Code::Internal => "INTERNAL",
-        Code::Unavailable => "UNAVAILABLE",
+        Code::Unavailable => reason::UNAVAILABLE,
         Code::DataLoss => "DATA_LOSS",
-        Code::Unauthenticated => "UNAUTHENTICATED",
+        Code::Unauthenticated => reason::UNAUTHENTICATED,
     }
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use prost::{DecodeError, Message, Name};
+use quorate_base::reason;
 use quorate_proto::unreadable;
 use quorate_proto::v1::rejection::Reason;
 use tokio::time::Instant;
@@ -344,7 +345,7 @@ impl Failure {
                 // Not recorded either: the cluster may be upgraded, have room or forget the key while an earlier try
                 // is on its way.
                 Some(Some(Reason::PreconditionFailed(failed)))
-                    if ["UPGRADE_REQUIRED", "KEY_TABLE_FULL", "KEY_REUSED"]
+                    if [reason::UPGRADE_REQUIRED, reason::KEY_TABLE_FULL, reason::KEY_REUSED]
                         .contains(&failed.reason.as_str()) =>
                 {
                     Self::Refused

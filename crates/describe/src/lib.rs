@@ -15,6 +15,7 @@ mod replay;
 mod samples;
 mod time;
 
+use quorate_base::reason;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
 
@@ -29,49 +30,44 @@ pub fn sentence(rejection: &v1::Rejection) -> String {
 
 /// What kind of refusal it is, in a word or two: "denied", "locked".
 pub fn label(rejection: &v1::Rejection) -> &'static str {
-    let Some(reason) = &rejection.reason else { return "rejected" };
-    match reason {
-        Reason::Malformed(_) => "malformed",
-        Reason::UnknownScopes(_)
-        | Reason::UnknownResources(_)
-        | Reason::UnknownQuotas(_)
-        | Reason::UnknownHold(_)
-        | Reason::UnknownTemplate(_)
-        | Reason::UnknownSchedule(_) => "not found",
-        Reason::Exists(_) => "exists already",
-        Reason::HoldClosed(_) => "closed",
-        Reason::HoldTooSmall(_) => "too small",
-        Reason::HasChildren(_) => "not empty",
-        Reason::InUse(_) => "in use",
-        Reason::OnLoan(_) => "on loan",
-        Reason::Locked(_) => "locked",
-        Reason::VersionMismatch(_) | Reason::TemplateVersionMismatch(_) => "version mismatch",
-        Reason::SequenceMismatch(_) => "sequence mismatch",
-        Reason::SchemaConflict(_) => "schema conflict",
-        Reason::ScheduleConflict(_) => "schedule conflict",
-        Reason::TransferNotAllowed(_) => "transfer not allowed",
-        Reason::TtlTooLong(_) => "ttl too long",
-        Reason::LimitConflict(_) => "limit conflict",
-        Reason::BelowUse(_) => "below use",
-        Reason::Denied(_) => "denied",
-        Reason::Unbookable(_) => "cannot be booked",
-        Reason::Uncountable(_) => "too many digits",
-        Reason::RequestIdReused(_) => "request id reused",
-        Reason::RequestIdExpired(_) => "request id expired",
-        Reason::PreconditionFailed(failed) => match failed.reason.as_str() {
-            "KEY_REUSED" => "key reused",
-            "KEY_TABLE_FULL" => "no room for the key",
-            "GUARANTEE_CONFLICT" => "guarantee conflict",
-            "UNAUTHENTICATED" => "unauthenticated",
-            "PERMISSION_DENIED" => "permission denied",
-            "API_KEY_EXISTS" | "CREDIT_EXISTS" | "HOLD_NAME_TAKEN" => "exists already",
-            "UNKNOWN_HOLD_KEY" | "UNKNOWN_HOLD_NAME" | "UNKNOWN_BOOKING" | "UNKNOWN_API_KEY"
-            | "UNKNOWN_ROLE" | "UNKNOWN_GRANT" | "UNKNOWN_RULE" | "UNKNOWN_ALERT" | "UNKNOWN_CREDIT"
-            | "UNKNOWN_INCREASE" | "UNKNOWN_CHARGE" | "UNKNOWN_STATEMENT" => "not found",
-            _ => "precondition failed",
-        },
-        Reason::PartFailed(part) => part.rejection.as_deref().map_or("rejected", label),
-    }
+    reason_of(rejection).map_or("rejected", reason::label)
+}
+
+/// The error reason, for programs. `None` for a rejection that only a later release knows.
+pub fn reason_of(rejection: &v1::Rejection) -> Option<&str> {
+    Some(match rejection.reason.as_ref()? {
+        Reason::Malformed(_) => reason::MALFORMED,
+        Reason::UnknownScopes(_) => reason::UNKNOWN_SCOPE,
+        Reason::UnknownResources(_) => reason::UNKNOWN_RESOURCE,
+        Reason::UnknownQuotas(_) => reason::UNKNOWN_QUOTA,
+        Reason::UnknownHold(_) => reason::UNKNOWN_HOLD,
+        Reason::UnknownTemplate(_) => reason::UNKNOWN_TEMPLATE,
+        Reason::UnknownSchedule(_) => reason::UNKNOWN_SCHEDULE,
+        Reason::Exists(exists) if exists.what == "resource" => reason::RESOURCE_EXISTS,
+        Reason::Exists(_) => reason::SCOPE_EXISTS,
+        Reason::HoldClosed(_) => reason::HOLD_CLOSED,
+        Reason::HoldTooSmall(_) => reason::HOLD_TOO_SMALL,
+        Reason::HasChildren(_) => reason::HAS_CHILDREN,
+        Reason::InUse(_) => reason::IN_USE,
+        Reason::OnLoan(_) => reason::ON_LOAN,
+        Reason::Locked(_) => reason::LOCKED,
+        Reason::VersionMismatch(_) => reason::VERSION_MISMATCH,
+        Reason::TemplateVersionMismatch(_) => reason::TEMPLATE_VERSION_MISMATCH,
+        Reason::SequenceMismatch(_) => reason::SEQUENCE_MISMATCH,
+        Reason::SchemaConflict(_) => reason::SCHEMA_CONFLICT,
+        Reason::ScheduleConflict(_) => reason::SCHEDULE_CONFLICT,
+        Reason::TransferNotAllowed(_) => reason::TRANSFER_NOT_ALLOWED,
+        Reason::TtlTooLong(_) => reason::TTL_TOO_LONG,
+        Reason::LimitConflict(_) => reason::LIMIT_CONFLICT,
+        Reason::BelowUse(_) => reason::BELOW_USE,
+        Reason::Denied(_) => reason::DENIED,
+        Reason::Unbookable(_) => reason::UNBOOKABLE,
+        Reason::Uncountable(_) => reason::UNCOUNTABLE,
+        Reason::RequestIdReused(_) => reason::REQUEST_ID_REUSED,
+        Reason::RequestIdExpired(_) => reason::REQUEST_ID_EXPIRED,
+        Reason::PreconditionFailed(failed) => &failed.reason,
+        Reason::PartFailed(part) => return reason_of(part.rejection.as_deref()?),
+    })
 }
 
 /// Whether it says that there is no room, or that somebody locked it.

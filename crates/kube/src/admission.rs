@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, v1};
 use quorate_describe as describe;
@@ -236,7 +237,7 @@ pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -
                 }
                 _ if matches!(
                     error.precondition(),
-                    "BOOKING_EXCEEDED" | "BOOKING_NOT_OPEN" | "TOO_MANY_HOLDS"
+                    reason::BOOKING_EXCEEDED | reason::BOOKING_NOT_OPEN | reason::TOO_MANY_HOLDS
                 ) =>
                 {
                     format!("{} ({EXCEEDED})", describe::sentence(rejection))

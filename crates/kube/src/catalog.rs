@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, v1};
 use rust_decimal::Decimal;
@@ -232,7 +233,7 @@ async fn ungoverned(client: &Client, mut lines: Vec<v1::Line>) -> Result<Vec<Str
                 absent.extend(unknown.quotas.iter().map(|quota| quota.resource.clone()));
             }
             Some(Reason::Denied(_) | Reason::Locked(_)) => return Ok(absent),
-            _ if error.precondition() == "TOO_MANY_HOLDS" => return Ok(absent),
+            _ if error.precondition() == reason::TOO_MANY_HOLDS => return Ok(absent),
             _ => return Err(error),
         }
         if rejection.omitted == 0 {

@@ -1,5 +1,6 @@
 //! Why an object could not be counted.
 
+use quorate_base::reason;
 use quorate_client::ClientError;
 use quorate_client::v1::rejection::Reason;
 
@@ -52,7 +53,7 @@ impl Error {
         matches!(
             self.reason(),
             Some(Reason::HoldClosed(_) | Reason::UnknownHold(_) | Reason::HoldTooSmall(_))
-        ) || matches!(self.precondition(), "HOLD_CHANGED" | "KEY_REUSED")
+        ) || matches!(self.precondition(), reason::HOLD_CHANGED | reason::KEY_REUSED)
     }
 
     /// The name of the precondition that failed, or "".

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::MutexGuard;
 
+use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, v1};
 use tokio::time::Instant;
@@ -59,7 +60,7 @@ impl Kube {
                     self.max_ttls().insert(demand.scope.clone(), limit.maximum_ms);
                 }
                 // A role without `force` may not defer a cost.
-                _ if error.precondition() == "PERMISSION_DENIED" && demand.defer_cost => {
+                _ if error.precondition() == reason::PERMISSION_DENIED && demand.defer_cost => {
                     demand.defer_cost = false;
                 }
                 _ => return Err(error),

@@ -5,6 +5,7 @@
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use quorate_base::reason;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::limit::Limit;
 use quorate_client::{Client, WaitOutcome, new_request_id, v1};
@@ -100,7 +101,7 @@ impl Workload for Pool {
         let (scope, client) = &self.teams[random.below(self.teams.len())];
         let jobs: Vec<_> = (0..size).map(|_| self.job(scope, random)).collect();
         let reserves = jobs.iter().map(|(_, job)| Command::Reserve(job.clone())).collect();
-        let results = send_batch(client, reserves, Some("DENIED")).await?;
+        let results = send_batch(client, reserves, Some(reason::DENIED)).await?;
         let granted: Vec<_> = jobs.iter().zip(results).filter(|(_, result)| result.code == 0).collect();
         let releases = granted.iter().map(|((_, job), _)| Command::Release(release(job))).collect();
         let ends = send_batch(client, releases, None).await?;

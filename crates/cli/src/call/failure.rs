@@ -5,6 +5,7 @@
 use std::io;
 
 use quorate_audit::AuditError;
+use quorate_base::reason;
 use quorate_bench::BenchError;
 use quorate_client::{ClientError, code_name, v1};
 use quorate_describe as describe;
@@ -155,18 +156,18 @@ impl Failure {
     fn code(&self) -> &'static str {
         match self {
             Self::Client(ClientError::Rejected { status, .. }) => code_name(status.code()),
-            Self::Client(ClientError::Unknown { .. }) | Self::UnknownToken { .. } => "UNKNOWN_OUTCOME",
+            Self::Client(ClientError::Unknown { .. }) | Self::UnknownToken { .. } => reason::UNKNOWN_OUTCOME,
             Self::Client(ClientError::Unavailable { .. }) => code_name(Code::Unavailable),
             Self::Client(ClientError::Invalid { .. }) | Self::Usage(_) | Self::BadFile(_) => {
                 code_name(Code::InvalidArgument)
             }
             Self::Audit(_) | Self::Backup(BackupError::Damaged(_) | BackupError::Export(_)) => {
-                "DOES_NOT_VERIFY"
+                reason::DOES_NOT_VERIFY
             }
             Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
-            Self::Untried { .. } => "NOT_TRIED",
-            Self::WaitTimedOut(_) | Self::WaitEnded(_, v1::HoldState::Expired) => "WAIT_EXPIRED",
-            Self::WaitCancelled(_) | Self::WaitEnded(..) => "HOLD_CLOSED",
+            Self::Untried { .. } => reason::NOT_TRIED,
+            Self::WaitTimedOut(_) | Self::WaitEnded(_, v1::HoldState::Expired) => reason::WAIT_EXPIRED,
+            Self::WaitCancelled(_) | Self::WaitEnded(..) => reason::HOLD_CLOSED,
             Self::Interrupted { cause, .. } => cause.code(),
             Self::Located { failure, .. } => failure.code(),
             Self::Output(_)

@@ -1,5 +1,6 @@
 //! A failure in words, in terms of the command line that caused it.
 
+use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{ClientError, v1};
 use quorate_describe as describe;
@@ -50,7 +51,7 @@ fn hint(reason: &Reason, invocation: &[String]) -> Option<&'static str> {
         {
             "to record budget that was used all the same, commit its lines with --actual"
         }
-        Reason::PreconditionFailed(failed) if failed.reason == "UNKNOWN_HOLD_KEY" => {
+        Reason::PreconditionFailed(failed) if failed.reason == reason::UNKNOWN_HOLD_KEY => {
             "keys are per principal: name another's hold by its id, or reserve with --name"
         }
         _ => return None,

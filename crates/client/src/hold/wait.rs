@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_base::reason;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
@@ -196,10 +197,10 @@ fn rejected(rejection: v1::Rejection) -> ClientError {
         Some(Reason::UnknownScopes(_) | Reason::UnknownResources(_) | Reason::UnknownQuotas(_)) => {
             Code::NotFound
         }
-        Some(Reason::PreconditionFailed(failed)) if failed.reason == "PERMISSION_DENIED" => {
+        Some(Reason::PreconditionFailed(failed)) if failed.reason == reason::PERMISSION_DENIED => {
             Code::PermissionDenied
         }
-        Some(Reason::PreconditionFailed(failed)) if failed.reason == "UNAUTHENTICATED" => {
+        Some(Reason::PreconditionFailed(failed)) if failed.reason == reason::UNAUTHENTICATED => {
             Code::Unauthenticated
         }
         _ => Code::FailedPrecondition,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::stream;
 use prost::Message as _;
+use quorate_base::reason;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 use uuid::Uuid;
@@ -203,7 +204,7 @@ impl Client {
         let results = self.batch(id, message).await?.results;
         let mut failed = results.iter().filter(|result| result.code != i32::from(Code::Ok));
         let Some(failed) =
-            failed.clone().find(|result| result.reason != "NOT_APPLIED").or_else(|| failed.next())
+            failed.clone().find(|result| result.reason != reason::NOT_APPLIED).or_else(|| failed.next())
         else {
             let revision = results.iter().map(|result| result.revision).max().unwrap_or_default();
             return Ok(v1::ApplyPlanResponse { changed: part.changed, revision, ..Default::default() });
@@ -292,7 +293,7 @@ fn needs_parts(error: &ClientError) -> bool {
     let ClientError::Rejected { status, rejection } = error else { return false };
     match rejection.as_ref().and_then(|rejection| rejection.reason.as_ref()) {
         Some(Reason::Malformed(malformed)) => ["plan", "message"].contains(&malformed.field.as_str()),
-        Some(Reason::PreconditionFailed(failed)) => failed.reason == "UPGRADE_REQUIRED",
+        Some(Reason::PreconditionFailed(failed)) => failed.reason == reason::UPGRADE_REQUIRED,
         Some(_) => false,
         // No log entry has room for it.
         None => status.code() == Code::InvalidArgument,

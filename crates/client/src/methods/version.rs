@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either, Ready, ok};
+use quorate_base::reason;
 use tonic::Status;
 
 use super::call;
@@ -76,7 +77,8 @@ fn upgrade_required(what: &str, since: u32, version: u32) -> ClientError {
          release that supports it, run: quorate cluster upgrade"
     );
     let status = Status::failed_precondition(violation.clone());
-    let failed = PreconditionFailed { reason: "UPGRADE_REQUIRED".to_owned(), violations: vec![violation] };
+    let failed =
+        PreconditionFailed { reason: reason::UPGRADE_REQUIRED.to_owned(), violations: vec![violation] };
     let rejection = v1::Rejection { reason: Some(Reason::PreconditionFailed(failed)), ..Default::default() };
     ClientError::Rejected { status, rejection: Some(Box::new(rejection)) }
 }

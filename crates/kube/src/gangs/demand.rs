@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_base::reason;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 
@@ -136,7 +137,7 @@ impl Gang<'_> {
         loop {
             match Box::pin(self.kube.client.check(request.clone())).await.map_err(Error::from) {
                 // A deadline is only an upper bound, so the quota's max-run takes its place.
-                Err(error) if error.precondition() == "RUN_TOO_LONG" && request.run_ms.is_some() => {
+                Err(error) if error.precondition() == reason::RUN_TOO_LONG && request.run_ms.is_some() => {
                     request.run_ms = None;
                 }
                 checked => return checked.map(|_| request),

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_base::reason;
+
 use super::Recorder;
 use crate::automation::{Assignment, Named, Source};
 use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reservation};
@@ -24,7 +26,7 @@ impl State {
             .map(|touched| self.scope(touched.scope))
             .chain(booked.iter().flat_map(|line| self.path_up(line.scope)));
         scopes.find(|scope| self.is_rule_pending(scope)).map_or(Ok(()), |Scope { path, .. }| {
-            Err(refusal("RULE_PENDING", format!("a rule assigns the quotas of {path} when this batch ends; take from it in a later request")))
+            Err(refusal(reason::RULE_PENDING, format!("a rule assigns the quotas of {path} when this batch ends; take from it in a later request")))
         })
     }
 
@@ -202,7 +204,7 @@ impl Recorder<'_> {
                 let violation = format!(
                     "{parent} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule"
                 );
-                return Err(refusal("AUTO_CREATE_LIMIT", violation));
+                return Err(refusal(reason::AUTO_CREATE_LIMIT, violation));
             }
         }
         for path in new.keys() {

@@ -1,11 +1,13 @@
 //! Answers without an event: repeats, and requests that cannot be taken.
 
+use quorate_base::reason;
+
 use super::Asked;
 use crate::access::Asker;
 use crate::command::{Action, Keyed, Operation};
 use crate::decide::lines::hold_named;
 use crate::money::unknown_charge;
-use crate::retry::{AHEAD_MS, KEY_REUSED, KEY_TABLE_FULL, KeyOutcome, Remembered};
+use crate::retry::{AHEAD_MS, KeyOutcome, Remembered};
 use crate::value::Setting;
 use crate::{Command, LogTime, Outcome, Rejection, State, malformed, refusal};
 
@@ -30,7 +32,11 @@ impl State {
              a new key",
             keyed.key.text
         );
-        Some(Outcome { revision, replayed: false, verdict: Err(Box::new(refusal(KEY_REUSED, violation))) })
+        Some(Outcome {
+            revision,
+            replayed: false,
+            verdict: Err(Box::new(refusal(reason::KEY_REUSED, violation))),
+        })
     }
 
     /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
@@ -52,7 +58,7 @@ impl State {
             {
                 let violation = "this principal has used its share of the table of idempotency keys, so nothing was \
                      done or recorded; retry when its older keys have expired";
-                Err(refusal(KEY_TABLE_FULL, violation.to_owned()))
+                Err(refusal(reason::KEY_TABLE_FULL, violation.to_owned()))
             }
             Some(until) if takes() => {
                 let violation = format!(
@@ -60,7 +66,7 @@ impl State {
                      retry in {}, when its oldest key expires, or make room: quorate cluster settings --key-capacity N",
                     wait_text(until - now)
                 );
-                Err(refusal(KEY_TABLE_FULL, violation))
+                Err(refusal(reason::KEY_TABLE_FULL, violation))
             }
             _ => Ok(()),
         }

@@ -19,9 +19,6 @@ use crate::{LogTime, Place};
 
 pub use self::{alert::*, assignment::*, notice::*, outbox::*, rule::*, scan::*, selector::*, store::*};
 
-pub const UNKNOWN_RULE: &str = "UNKNOWN_RULE";
-pub const UNKNOWN_ALERT: &str = "UNKNOWN_ALERT";
-
 /// With one decimal, cut toward zero. `whole` is above 0.
 pub(crate) fn percent_text(part: i128, whole: i128) -> String {
     match part * 1000 / whole {

@@ -1,5 +1,7 @@
 //! A command that takes effect only if holds are as its sender has read them.
 
+use quorate_base::reason;
+
 use super::Command;
 use crate::retry::Key;
 use crate::{HoldId, Malformed, Revision};
@@ -20,7 +22,7 @@ pub struct Conditional {
 
 impl Conditional {
     /// The reason of the rejection.
-    pub const FAILED: &str = "HOLD_CHANGED";
+    pub const FAILED: &str = reason::HOLD_CHANGED;
     pub const MAX_HOLDS: usize = 64;
 
     pub fn new(

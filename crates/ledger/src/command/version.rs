@@ -1,5 +1,7 @@
 //! The cluster version that a request needs, for its command and its texts; and raising that version.
 
+use quorate_base::reason;
+
 use super::{AccessChange, AutomationChange, Command, PlannedScope, PutTemplate, Request, Subject};
 use crate::access::{Permission, Permissions};
 use crate::automation::{Alert, AlertKind};
@@ -275,7 +277,7 @@ fn upgrade_required(name: &str, since: Version, version: Version) -> Rejection {
         "{name} needs cluster version {since} and the cluster is at {version}; when every member runs a release that \
          supports it, run: quorate cluster upgrade"
     );
-    Rejection::PreconditionFailed { reason: "UPGRADE_REQUIRED".into(), violations: vec![violation] }
+    Rejection::PreconditionFailed { reason: reason::UPGRADE_REQUIRED.into(), violations: vec![violation] }
 }
 
 /// The first cluster version with *extended* names: those beyond the *basic* ones, which are short and mostly ASCII.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::reason;
+
 use super::permit::Allowed;
 use super::{Context, Decided};
-use crate::access::{
-    ADMIN, API_KEY_EXISTS, Principal, PrincipalName, UNKNOWN_API_KEY, UNKNOWN_GRANT, UNKNOWN_ROLE, shipped,
-};
+use crate::access::{ADMIN, Principal, PrincipalName, shipped};
 use crate::command::{AccessChange, Assignment, NewKey};
 use crate::{Body, Decision, Name, Path, Rejection, ScopeId, State, decide, malformed, refusal};
 
@@ -17,7 +17,7 @@ const MAX_ROLES: usize = 256;
 
 pub(super) fn unknown_key(name: &PrincipalName) -> Rejection {
     refusal(
-        UNKNOWN_API_KEY,
+        reason::UNKNOWN_API_KEY,
         format!("there is no API key {name}; for the full names see: quorate auth key list"),
     )
 }
@@ -27,13 +27,13 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
     match (change, state.has_auth()) {
         (AccessChange::Init { .. }, true) => {
             return Err(refusal(
-                "AUTH_IS_ON",
+                reason::AUTH_IS_ON,
                 "authentication is on already; for a lost key: quorate auth recover",
             ));
         }
         (AccessChange::Init { .. }, false) | (_, true) => {}
         (_, false) => {
-            return Err(refusal("AUTH_IS_OFF", "authentication is off; first run: quorate auth init"));
+            return Err(refusal(reason::AUTH_IS_OFF, "authentication is off; first run: quorate auth init"));
         }
     }
     let changes = match change {
@@ -41,7 +41,10 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
         AccessChange::CreateKey(key, role, scope) => {
             grant_of(state, role, scope.as_ref())?;
             if state.principal(key.name.as_str()).is_some() {
-                return Err(refusal(API_KEY_EXISTS, format!("the API key {} is there already", key.name)));
+                return Err(refusal(
+                    reason::API_KEY_EXISTS,
+                    format!("the API key {} is there already", key.name),
+                ));
             }
             check_token(cx, key).map(|()| true)?
         }
@@ -63,7 +66,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
                 // A mistyped revocation must not pass for a done one.
                 let place = grant.scope.as_ref().map_or("/", Path::as_str);
                 let violation = format!("{} has no grant of {} at {place}", grant.principal, grant.role);
-                return Err(refusal(UNKNOWN_GRANT, violation));
+                return Err(refusal(reason::UNKNOWN_GRANT, violation));
             }
             if grant.scope.is_none() && grant.role.as_str() == ADMIN {
                 keep_an_administrator(cx, |other| *other == grant.principal)?;
@@ -74,7 +77,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
             check_custom(name)?;
             if state.role(name).is_none() && state.custom_roles().count() >= MAX_ROLES {
                 return Err(refusal(
-                    "TOO_MANY_ROLES",
+                    reason::TOO_MANY_ROLES,
                     format!("there are {MAX_ROLES} custom roles, which is the most"),
                 ));
             }
@@ -89,7 +92,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AccessChange) -> Decided {
             grant_of(state, name, None)?;
             if state.custom_roles().all(|(custom, _)| custom != name) {
                 return Err(refusal(
-                    "ROLE_IS_SHIPPED",
+                    reason::ROLE_IS_SHIPPED,
                     format!("the role {name} is shipped, and cannot be deleted"),
                 ));
             }
@@ -109,14 +112,14 @@ fn check_rotation(cx: Context<'_>, key: &NewKey) -> Allowed {
     let old = old.ok_or_else(|| unknown_key(&key.name))?;
     if key.expires_at.is_none() && old.expires_at.is_some_and(|end| end <= cx.now) {
         let violation = format!("the API key {} has expired; give it a new expiry with --expires", key.name);
-        return Err(refusal("API_KEY_EXPIRED", violation));
+        return Err(refusal(reason::API_KEY_EXPIRED, violation));
     }
     check_token(cx, key)
 }
 
 fn check_token(cx: Context<'_>, key: &NewKey) -> Allowed {
     if cx.state.principal_with_token(&key.hash).is_some() {
-        return Err(refusal(API_KEY_EXISTS, "an API key has this token already"));
+        return Err(refusal(reason::API_KEY_EXISTS, "an API key has this token already"));
     }
     match key.expires_at.filter(|end| *end <= cx.now) {
         Some(_) => Err(malformed("expires_at_ms", "is in the past")),
@@ -127,15 +130,16 @@ fn check_token(cx: Context<'_>, key: &NewKey) -> Allowed {
 fn check_unused(state: &State, name: &Name) -> Allowed {
     let has_it = |principal: &&Principal| state.grants_of(principal).any(|(_, role)| role == name);
     state.directory.iter().find(has_it).map_or(Ok(()), |principal| {
-        Err(refusal("ROLE_IN_USE", format!("{} still has the role {name}", principal.name)))
+        Err(refusal(reason::ROLE_IN_USE, format!("{} still has the role {name}", principal.name)))
     })
 }
 
 fn check_custom(name: &Name) -> Allowed {
     match shipped(name) {
-        Some(_) => {
-            Err(refusal("ROLE_IS_SHIPPED", format!("the role {name} is shipped, and cannot be changed")))
-        }
+        Some(_) => Err(refusal(
+            reason::ROLE_IS_SHIPPED,
+            format!("the role {name} is shipped, and cannot be changed"),
+        )),
         None => Ok(()),
     }
 }
@@ -148,7 +152,8 @@ pub(crate) fn grant_of(
 ) -> Result<(Option<ScopeId>, Name), Rejection> {
     let find = |path: &Path| state.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]));
     let scope = scope.map(find).transpose()?.map(|scope| scope.id);
-    let unknown = || refusal(UNKNOWN_ROLE, format!("there is no role {role}; see: quorate auth role list"));
+    let unknown =
+        || refusal(reason::UNKNOWN_ROLE, format!("there is no role {role}; see: quorate auth role list"));
     state.role(role).map(|_| (scope, role.clone())).ok_or_else(unknown)
 }
 
@@ -171,7 +176,7 @@ fn keep_an_administrator(cx: Context<'_>, leaves: impl Fn(&PrincipalName) -> boo
         && administrators.all(|other| leaves(&other.name))
     {
         let violation = format!("{leaving} is the last administrator at the top; make another first");
-        return Err(refusal("LAST_ADMINISTRATOR", violation));
+        return Err(refusal(reason::LAST_ADMINISTRATOR, violation));
     }
     Ok(())
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_base::reason;
+
 use super::admission::charge::{Admission, Change};
 use super::admission::overflow::uncountable;
 use super::admission::{self, Step};
@@ -32,7 +34,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
             "hold {id} has no line at {}: actual use is charged to the scopes that were held",
             line.scope.path
         );
-        return Err(refusal("SCOPE_NOT_HELD", problem));
+        return Err(refusal(reason::SCOPE_NOT_HELD, problem));
     }
     let reported = reported::add_line(state, &mut lines, command.cost.as_deref(), Some(id), cx.now)?;
     lines.retain(|line| !line.amount.is_zero());

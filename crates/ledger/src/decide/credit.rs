@@ -1,12 +1,14 @@
 //! Issuing, voiding, starting and expiring credits.
 
+use quorate_base::reason;
+
 use super::admission::charge::touched_by_policy;
 use super::admission::overflow;
 use super::quota::existing;
 use super::{Context, Decided, find, unchanged};
 use crate::command::{AddCredit, AmendCredit, Amendment, CreditName};
 use crate::event::{CreditChange, CreditEvent};
-use crate::money::{CREDIT_EXISTS, Credit, CreditTerms, MAX_OPEN, Phase, UNKNOWN_CREDIT};
+use crate::money::{Credit, CreditTerms, MAX_OPEN, Phase};
 use crate::outcome::Rejection;
 use crate::value::{MAX_UNITS, time_text};
 use crate::{Amount, Body, Decision, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal};
@@ -26,7 +28,7 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
         Some(issued) if issued == amount => return Ok(unchanged("AddCredit", 0)),
         Some(issued) => {
             return Err(refusal(
-                CREDIT_EXISTS,
+                reason::CREDIT_EXISTS,
                 format!("{path} already has the credit \"{name}\" of {issued} {budget}; use another name"),
             ));
         }
@@ -34,7 +36,7 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     }
     if !existing(cx.state, scope, resource).is_ok_and(|quota| quota.policy.effective().is_some()) {
         return Err(refusal(
-            "CREDIT_NEEDS_LIMIT",
+            reason::CREDIT_NEEDS_LIMIT,
             format!(
                 "credits are spent above a limit, and {path} has none of {budget}; for a prepaid account: quorate quota set {path} {budget} 0"
             ),
@@ -46,7 +48,7 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let open = || cx.state.open_credits((scope.id, resource));
     if open().count() >= MAX_OPEN {
         return Err(refusal(
-            "TOO_MANY_CREDITS",
+            reason::TOO_MANY_CREDITS,
             format!("{path} has {MAX_OPEN} unspent credits of {budget}, which is the most"),
         ));
     }
@@ -64,7 +66,7 @@ pub(crate) fn named<'a>(
     CreditName { scope: path, resource: budget, name }: &CreditName,
 ) -> Result<(&'a Scope, ResourceId, &'a Credit), Rejection> {
     let (scope, resource) = find(cx.state, path, budget)?;
-    let unknown = || refusal(UNKNOWN_CREDIT, format!("{path} has no credit \"{name}\" of {budget}"));
+    let unknown = || refusal(reason::UNKNOWN_CREDIT, format!("{path} has no credit \"{name}\" of {budget}"));
     Ok((scope, resource, cx.state.money.credit_named(scope.id, resource, name).ok_or_else(unknown)?))
 }
 
@@ -82,7 +84,7 @@ pub(crate) fn amend(cx: Context<'_>, command: &AmendCredit) -> Decided {
     let (scope, resource, credit) = named(cx, &command.credit)?;
     let (mut terms, name) = (credit.terms.clone(), &credit.terms.name);
     if matches!(credit.phase, Phase::Ended(_)) {
-        return Err(refusal("CREDIT_ENDED", format!("the credit \"{name}\" has ended; issue another")));
+        return Err(refusal(reason::CREDIT_ENDED, format!("the credit \"{name}\" has ended; issue another")));
     }
     let change = match command.change {
         Amendment::Extend(until) if until == terms.until => return Ok(unchanged("AmendCredit", 0)),
@@ -103,7 +105,7 @@ pub(crate) fn amend(cx: Context<'_>, command: &AmendCredit) -> Decided {
             let left = amount.total(credit.unspent() - pinned);
             if amount > left {
                 let problem = format!("the credit \"{name}\" has {left} left, so {amount} cannot be voided");
-                return Err(refusal("CREDIT_TOO_SMALL", problem));
+                return Err(refusal(reason::CREDIT_TOO_SMALL, problem));
             }
             CreditChange::Reduced(amount)
         }

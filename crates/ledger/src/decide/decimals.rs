@@ -3,6 +3,8 @@
 //! No amount changes its value. Only an effective limit can: limit × overcommit is cut to the decimals, and less of
 //! it is cut afterwards. It rises by less than one former unit, so no use crosses it and no clock changes.
 
+use quorate_base::reason;
+
 use super::admission::overflow::{Exposure, peak_limit};
 use super::{Context, Decided, unchanged};
 use crate::command::UpdateResource;
@@ -29,7 +31,7 @@ pub(crate) fn update_resource(cx: Context<'_>, command: &UpdateResource) -> Deci
     }
     let violations = Finer { state, id, decimals }.obstacles();
     if !violations.is_empty() {
-        return Err(Rejection::PreconditionFailed { reason: "DECIMALS_CONFLICT".into(), violations });
+        return Err(Rejection::PreconditionFailed { reason: reason::DECIMALS_CONFLICT.into(), violations });
     }
     Ok(Decision::plain(Body::ResourceUpdated(Raised { id, name: name.clone(), decimals, previous })))
 }

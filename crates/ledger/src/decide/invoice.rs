@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::reason;
+
 use super::{Context, Decided, unchanged};
 use crate::command::{CloseInvoices, EnableInvoices};
 use crate::event::InvoiceEvent;
@@ -34,10 +36,13 @@ pub(crate) fn enable(cx: Context<'_>, command: &EnableInvoices) -> Decided {
         let subject = if old.each_child { "each child of " } else { "" };
         let problem =
             format!("{subject}{path} is invoiced in {old_zone}; first run: quorate invoice disable {path}");
-        return Err(refusal("INVOICES_ENABLED", problem));
+        return Err(refusal(reason::INVOICES_ENABLED, problem));
     }
     if is_enrolled_above(state, scope) {
-        return Err(refusal(NESTED, format!("{path} is invoiced already, and customers cannot nest")));
+        return Err(refusal(
+            reason::NESTED_CUSTOMER,
+            format!("{path} is invoiced already, and customers cannot nest"),
+        ));
     }
     check_no_customer(state, scope)?;
     let enrollment = Some(Enrollment { zone, each_child, since: cx.now });
@@ -49,13 +54,14 @@ pub(crate) fn disable(cx: Context<'_>, path: &Path) -> Decided {
     if cx.state.money.enrollments().contains_key(&scope.id) {
         Ok(decision(InvoiceEvent::Enabled { scope: scope.id, path: path.clone(), enrollment: None }))
     } else if is_enrolled_above(cx.state, scope) {
-        Err(refusal("INVOICES_ENABLED", format!("the invoices of {path} were enabled at a scope above it")))
+        Err(refusal(
+            reason::INVOICES_ENABLED,
+            format!("the invoices of {path} were enabled at a scope above it"),
+        ))
     } else {
         Ok(unchanged("DisableInvoices", 0))
     }
 }
-
-const NESTED: &str = "NESTED_CUSTOMER";
 
 /// Whether a child of the scope belongs to a customer.
 pub(super) fn is_enrolled_above(state: &State, scope: &Scope) -> bool {
@@ -64,9 +70,10 @@ pub(super) fn is_enrolled_above(state: &State, scope: &Scope) -> bool {
 
 pub(super) fn check_no_customer(state: &State, top: &Scope) -> Result<(), Rejection> {
     match state.subtree(top.id).find(|scope| state.money.enrollments().contains_key(&scope.id)) {
-        Some(scope) => {
-            Err(refusal(NESTED, format!("{} has invoices enabled, and customers cannot nest", scope.path)))
-        }
+        Some(scope) => Err(refusal(
+            reason::NESTED_CUSTOMER,
+            format!("{} has invoices enabled, and customers cannot nest", scope.path),
+        )),
         None => Ok(()),
     }
 }
@@ -124,10 +131,10 @@ impl Closing<'_> {
             } else if now < end {
                 let problem =
                     format!("{month} has not ended: for {} it ends at {}", statement.path, time_text(end));
-                return Err(refusal("MONTH_NOT_ENDED", problem));
+                return Err(refusal(reason::MONTH_NOT_ENDED, problem));
             } else if state.has_backlog(end) {
                 return Err(refusal(
-                    "ACCRUALS_PENDING",
+                    reason::ACCRUALS_PENDING,
                     format!("cost of {month} is still being charged: try again"),
                 ));
             } else if self.items >= MAX_ITEMS {

@@ -6,6 +6,7 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use quorate_base::reason;
 use rust_decimal::Decimal;
 
 use super::admission::charge::{Admission, Change, charges, check_locks};
@@ -91,7 +92,7 @@ impl<'a> Budget<'a> {
             return Ok(end);
         }
         let problem = format!("a period, a cap or a price ends in {left_ms} ms: spend singly until then");
-        Err(refusal("LEASE_TOO_SHORT", problem))
+        Err(refusal(reason::LEASE_TOO_SHORT, problem))
     }
 
     /// At most room ÷ (2 × leases), so that little is stranded in idle leases when the budget runs out.
@@ -132,7 +133,7 @@ pub(crate) fn report(cx: Context<'_>, id: HoldId, command: &ReportLease) -> Deci
     let state = cx.state;
     let hold = state.live_hold(id).ok_or_else(|| closed(state, id))?;
     if !state.hold_flags(id).lease {
-        return Err(refusal("NOT_A_LEASE", format!("hold {id} is no lease: commit it")));
+        return Err(refusal(reason::NOT_A_LEASE, format!("hold {id} is no lease: commit it")));
     }
     if hold.is_expired(cx.now) {
         return Err(expired(hold));
@@ -228,5 +229,5 @@ pub(super) fn refuse(state: &State, id: HoldId) -> Result<(), Rejection> {
         return Ok(());
     }
     let problem = format!("hold {id} is a lease, which takes only reports; see: quorate lease --help");
-    Err(refusal("HOLD_IS_LEASE", problem))
+    Err(refusal(reason::HOLD_IS_LEASE, problem))
 }

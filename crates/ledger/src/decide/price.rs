@@ -1,5 +1,7 @@
 //! Setting prices.
 
+use quorate_base::reason;
+
 use super::admission::{Step, overflow};
 use super::lines::check_known;
 use super::{Context, Decided, quota_name};
@@ -33,13 +35,13 @@ pub(crate) fn set(cx: Context<'_>, command: &SetPrice) -> Decided {
             "{} is past, and a price never takes effect backwards; leave the time out for now",
             time_text(step.from)
         );
-        return Err(refusal("PRICE_IN_THE_PAST", problem));
+        return Err(refusal(reason::PRICE_IN_THE_PAST, problem));
     }
     let steps = with_step(state.price_steps(key, command.entry.as_ref()), step);
     if steps.len() == MAX_STEPS && steps[0].from > cx.now {
         let problem =
             format!("{} has {} scheduled prices there, which is the most", command.resource, MAX_STEPS - 1);
-        return Err(refusal("TOO_MANY_PRICES", problem));
+        return Err(refusal(reason::TOO_MANY_PRICES, problem));
     }
 
     let names = (command.resource.clone(), command.scope.clone(), command.into.clone());
@@ -81,7 +83,7 @@ fn check_entry(
             "{} can have prices for {MAX_ENTRIES} label sets there, with {MAX_SHAPES} combinations of keys",
             names.0
         );
-        return Err(refusal("TOO_MANY_PRICES", problem));
+        return Err(refusal(reason::TOO_MANY_PRICES, problem));
     }
     let Some(rival) = step
         .amount
@@ -94,7 +96,7 @@ fn check_entry(
         labels.text(),
         rival.labels.text()
     );
-    Err(refusal("AMBIGUOUS_PRICE", problem))
+    Err(refusal(reason::AMBIGUOUS_PRICE, problem))
 }
 
 /// Rejects the growing lines that lack a required price.
@@ -123,7 +125,7 @@ pub(super) fn check_priced(
             "{name} requires a price, and has none at {path} for {request}; {or_cost}see: quorate price list {name}"
         ));
     }
-    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("PRICE_REQUIRED", violations)) }
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(reason::PRICE_REQUIRED, violations)) }
 }
 
 pub(crate) fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> Result<(), Malformed> {

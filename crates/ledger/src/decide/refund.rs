@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use quorate_base::reason;
+
 use super::admission::charge::{Admission, Change};
 use super::admission::{self, Step};
 use super::lines::{Found, find_lines_of_kind};
@@ -17,9 +19,6 @@ use crate::value::Sum;
 use crate::{
     Body, Decision, Labels, LogTime, PackedHold, Place, Rejection, ResourceKind, State, refusal, rules,
 };
-
-const FORGOTTEN: &str = "CHARGE_FORGOTTEN";
-const TOO_LARGE: &str = "REFUND_TOO_LARGE";
 
 /// The parts chosen so far, and the lots without them.
 struct Choice<'a> {
@@ -71,7 +70,11 @@ fn check_spent(state: &State, lines: &[Found<'_>]) -> Result<(), Rejection> {
             .then(|| format!("{scope} has itself spent {spent} {name}, so {amount} cannot be refunded"))
     };
     let violations: Vec<String> = lines.iter().filter_map(too_large).collect();
-    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(TOO_LARGE, violations)) }
+    if violations.is_empty() {
+        Ok(())
+    } else {
+        Err(precondition_failed(reason::REFUND_TOO_LARGE, violations))
+    }
 }
 
 /// The receipt that the node has attached, if it can still be refunded by name.
@@ -105,7 +108,7 @@ fn parts_of(
         let problem = format!(
             "the earlier refunds of charge {id} are not on record: refund its amounts without the id"
         );
-        return Err(refusal(FORGOTTEN, problem));
+        return Err(refusal(reason::CHARGE_FORGOTTEN, problem));
     }
     let mut rests = lines.clone();
     for rest in &mut rests {
@@ -133,7 +136,7 @@ fn parts_of(
             let (rest, name, path) = (Sum::from(amount) - left, &state.resource(resource).name, &scope.path);
             let problem =
                 format!("charge {id} has {rest} {name} left at {path}, so {amount} cannot be refunded");
-            return Err(refusal(TOO_LARGE, problem));
+            return Err(refusal(reason::REFUND_TOO_LARGE, problem));
         }
     }
     if choice.parts.is_empty() {
@@ -142,7 +145,7 @@ fn parts_of(
         } else {
             "is covered by refunds without an id"
         };
-        return Err(refusal("CHARGE_REFUNDED", format!("charge {id} {by}")));
+        return Err(refusal(reason::CHARGE_REFUNDED, format!("charge {id} {by}")));
     }
     Ok(choice.parts)
 }
@@ -179,7 +182,7 @@ fn unnamed(
                         "the payers of such old spends of {} are only on their receipts: refund with --charge",
                         scope.path
                     );
-                    return Err(refusal(FORGOTTEN, problem));
+                    return Err(refusal(reason::CHARGE_FORGOTTEN, problem));
                 }
                 left -= choice.take_unnamed(lot, state.is_cost(resource), left, command.spent_at);
             } else {
@@ -192,7 +195,7 @@ fn unnamed(
                         "{taken} {COST} of {} has no receipt, so no statement would show its refund: add a credit",
                         scope.path
                     );
-                    return Err(refusal(FORGOTTEN, problem));
+                    return Err(refusal(reason::CHARGE_FORGOTTEN, problem));
                 }
                 older.extend((!taken.is_zero()).then(|| (place, state.units(resource, taken))));
             }
@@ -207,7 +210,7 @@ fn unnamed(
                 "{} has spent {spent} {name} with {labels}, so {amount} cannot be refunded",
                 scope.path
             );
-            return Err(refusal(TOO_LARGE, problem));
+            return Err(refusal(reason::REFUND_TOO_LARGE, problem));
         }
     }
     let older = state.reversal(older.into_iter(), Selection::At(spent_at, &labels), cx.now);

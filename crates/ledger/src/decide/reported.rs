@@ -1,5 +1,6 @@
 //! Reported cost: under a markup it becomes a direct line of `cost_usd`, and the other lines have no price.
 
+use quorate_base::reason;
 use rust_decimal::Decimal;
 
 use super::admission::overflow::uncountable;
@@ -50,5 +51,5 @@ pub(super) fn check_settlement(
     let problem = format!(
         "hold {id} has a reported cost: commit it with --actual and --cost, or commit or release all of it"
     );
-    Err(refusal("COST_REQUIRED", problem))
+    Err(refusal(reason::COST_REQUIRED, problem))
 }

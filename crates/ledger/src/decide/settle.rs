@@ -6,6 +6,7 @@
 use std::num::NonZeroU64;
 
 use quorate_base::planted::{Bug, planted};
+use quorate_base::reason;
 use smallvec::SmallVec;
 
 use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
@@ -385,7 +386,10 @@ fn check_growth(
                 .iter()
                 .any(|(_, resource, _)| cx.state.resource(*resource).kind == ResourceKind::Capacity)
         {
-            return Err(refusal("HOLD_PREEMPTED", format!("hold {} is preempted, and cannot grow", hold.id)));
+            return Err(refusal(
+                reason::HOLD_PREEMPTED,
+                format!("hold {} is preempted, and cannot grow", hold.id),
+            ));
         }
         let lines = growing.iter().map(|(scope, resource, _)| (cx.state.scope(*scope), *resource));
         check_governed(cx.state, lines)?;

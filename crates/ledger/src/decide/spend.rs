@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_base::reason;
 use smallvec::SmallVec;
 
 use super::admission::charge::{Admission, Change, touched_by_policy};
@@ -62,7 +63,7 @@ fn check_late(
                 cx.state.resource(line.resource).name,
                 time_text(time)
             );
-            Err(refusal("PRICE_UNKNOWN", problem))
+            Err(refusal(reason::PRICE_UNKNOWN, problem))
         }
         None => Ok(time),
     }

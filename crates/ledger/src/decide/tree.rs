@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::reason;
+
 use super::admission::charge::{Admission, Change, Charge, check_locks};
 use super::admission::{self, Step, overflow};
 use super::quota::place::{check_below_another, check_tree};
@@ -282,11 +284,11 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
             "{0} has unspent credits: void them first; see: quorate credit list {0}",
             state.scope(at).path
         );
-        return Err(refusal("HAS_CREDITS", problem));
+        return Err(refusal(reason::HAS_CREDITS, problem));
     }
     if state.subtree(scope.id).any(|gone| state.pool.is_awaited(gone.id)) {
         let problem = format!("{0} has waiters: release them first; see: quorate queue list {0}", scope.path);
-        return Err(refusal("HAS_WAITERS", problem));
+        return Err(refusal(reason::HAS_WAITERS, problem));
     }
     check_unbooked(state, scope)?;
     Ok(Decision::plain(Body::ScopeDeleted {
@@ -327,7 +329,7 @@ fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
         let problem = drawing.map(|booking| {
             format!("a hold at or below {} draws on booking {}: release it first", scope.path, booking.id)
         });
-        return problem.map_or(Ok(()), |problem| Err(refusal("HAS_BOOKINGS", problem)));
+        return problem.map_or(Ok(()), |problem| Err(refusal(reason::HAS_BOOKINGS, problem)));
     }
     let here = state
         .bookings_from(0)
@@ -335,7 +337,7 @@ fn check_unbooked(state: &State, scope: &Scope) -> Result<(), Rejection> {
     let named = here
         .take(MOST_REFERENCES)
         .map(|booking| format!("booking {} is at or below {}: cancel it first", booking.id, scope.path));
-    Err(precondition_failed("HAS_BOOKINGS", named.collect()))
+    Err(precondition_failed(reason::HAS_BOOKINGS, named.collect()))
 }
 
 pub(super) fn found<'a>(state: &'a State, path: &Path) -> Result<&'a Scope, Rejection> {
@@ -389,7 +391,7 @@ pub(crate) fn delete_resource(cx: Context<'_>, name: &Name) -> Decided {
         .take(MOST_REFERENCES)
         .collect();
     if !violations.is_empty() {
-        return Err(Rejection::PreconditionFailed { reason: "RESOURCE_IN_USE".into(), violations });
+        return Err(Rejection::PreconditionFailed { reason: reason::RESOURCE_IN_USE.into(), violations });
     }
     Ok(Decision::plain(Body::ResourceDeleted { id, name: name.clone() }))
 }

@@ -6,9 +6,6 @@ use std::sync::Arc;
 use super::{HoldId, Holds};
 use crate::{LogTime, ScopeId};
 
-pub const HOLD_NAME_TAKEN: &str = "HOLD_NAME_TAKEN";
-pub const UNKNOWN_HOLD_NAME: &str = "UNKNOWN_HOLD_NAME";
-
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HoldName {
     pub scope: ScopeId,

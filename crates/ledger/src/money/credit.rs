@@ -19,9 +19,6 @@ pub const MAX_OPEN: usize = 64;
 pub(crate) const NOT_REFILLED: &str = "no credit is refilled for a spend from before a new period, a reset, a change of \
     policy or a move; if a credit paid for it, issue a new one";
 
-pub const CREDIT_EXISTS: &str = "CREDIT_EXISTS";
-pub const UNKNOWN_CREDIT: &str = "UNKNOWN_CREDIT";
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CreditTerms {
     pub name: Arc<str>,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_base::reason;
 use rust_decimal::Decimal;
 
 use super::{Billed, CreditPayment};
@@ -232,12 +233,10 @@ pub(crate) struct Accounting {
     pub(crate) still_owing: BTreeSet<Place>,
 }
 
-pub const UNKNOWN_CHARGE: &str = "UNKNOWN_CHARGE";
-
 /// The same for a charge that the caller may not see.
 pub fn unknown_charge(id: ChargeId) -> Rejection {
     refusal(
-        UNKNOWN_CHARGE,
+        reason::UNKNOWN_CHARGE,
         format!("there is no charge {id}, or its scope was deleted; see: quorate charge list"),
     )
 }

@@ -156,7 +156,7 @@ pub enum Rejection {
     /// The state does not allow it, for a reason without a variant of its own. The words are part of the event, so
     /// they stay as they are within a cluster version.
     PreconditionFailed {
-        /// For programs: "UPGRADE_REQUIRED".
+        /// For programs, such as `UPGRADE_REQUIRED`.
         reason: Arc<str>,
         /// For people: each thing that is in the way.
         violations: Vec<String>,

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_base::reason;
+
 use super::Timeline;
 use crate::hold::BookingId;
 use crate::value::Window;
@@ -14,12 +16,9 @@ pub const MAX_WINDOWS: u32 = 366;
 /// Most live holds that draw on one booking.
 pub const MAX_DRAWS: usize = 1024;
 
-/// The reason of the rejection that says there is no such booking.
-pub const UNKNOWN_BOOKING: &str = "UNKNOWN_BOOKING";
-
 pub fn unknown(id: BookingId) -> Rejection {
     let violation = format!("there is no booking {id}; one that has ended is forgotten");
-    Rejection::PreconditionFailed { reason: UNKNOWN_BOOKING.into(), violations: vec![violation] }
+    Rejection::PreconditionFailed { reason: reason::UNKNOWN_BOOKING.into(), violations: vec![violation] }
 }
 
 /// A booking that has not ended.

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use quorate_base::reason;
+
 use super::{KeyOutcome, KeySlot, KeyUsage, Retries};
 use crate::access::Identity;
 use crate::value::check_printable;
@@ -12,13 +14,6 @@ use crate::{Granted, HoldId, LogTime, Malformed, Rejection, refusal};
 
 /// Most bytes of a key.
 pub const MAX_KEY_BYTES: usize = 255;
-
-/// The reason of a rejection: the key was used for another command.
-pub const KEY_REUSED: &str = "KEY_REUSED";
-/// The reason of a rejection: there is no room for a new key.
-pub const KEY_TABLE_FULL: &str = "KEY_TABLE_FULL";
-/// The reason of a rejection: no hold was reserved under the key.
-pub const UNKNOWN_HOLD_KEY: &str = "UNKNOWN_HOLD_KEY";
 
 /// What is remembered of a key: 128 bits of a cryptographic hash.
 pub type KeyHash = [u8; 16];
@@ -88,7 +83,7 @@ impl Retries {
                 | Granted::Alternative { hold, .. },
             ) => Ok(hold),
             _ => Err(refusal(
-                UNKNOWN_HOLD_KEY,
+                reason::UNKNOWN_HOLD_KEY,
                 format!("no live hold was reserved with the key \"{}\"", key.text),
             )),
         }

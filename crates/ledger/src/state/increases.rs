@@ -1,15 +1,15 @@
 //! Finding requests for more quota by their ids, and the rights to them.
 
+use quorate_base::reason;
+
 use super::State;
 use crate::access::{ANONYMOUS, Permission, Permissions, Rights};
 use crate::tree::{Increase, IncreaseId};
 use crate::{Path, Quota, Rejection, ResourceId, Scope, refusal};
 
-pub const UNKNOWN_INCREASE: &str = "UNKNOWN_INCREASE";
-
 pub fn unknown_increase(id: IncreaseId) -> Rejection {
     refusal(
-        UNKNOWN_INCREASE,
+        reason::UNKNOWN_INCREASE,
         format!(
             "there is no increase {id} that the caller may read, or its quota no longer keeps it; see: quorate increase list"
         ),

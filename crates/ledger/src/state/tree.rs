@@ -2,8 +2,10 @@
 
 use std::borrow::Cow;
 
+use quorate_base::reason;
+
 use super::{State, legacy};
-use crate::hold::{HoldName, UNKNOWN_HOLD_NAME};
+use crate::hold::HoldName;
 use crate::pool::{Booking, Demand, Loads, Timeline, View, unbooked_timeline};
 use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
 use crate::{
@@ -151,7 +153,7 @@ impl State {
     pub fn hold_with_name(&self, path: &Path, text: &str, now: LogTime) -> Result<HoldId, Rejection> {
         let scope = self.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))?.id;
         self.holds.with_name(HoldName { scope, text: text.into() }, now).ok_or_else(|| {
-            refusal(UNKNOWN_HOLD_NAME, format!("no live hold at {path} has the name \"{text}\""))
+            refusal(reason::UNKNOWN_HOLD_NAME, format!("no live hold at {path} has the name \"{text}\""))
         })
     }
 

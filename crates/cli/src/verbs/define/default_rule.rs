@@ -1,6 +1,7 @@
 //! `scope update --default-template`: the rule "default", which matches every child.
 
 use clap::Args;
+use quorate_base::reason;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::batch_result::Result as Answer;
 use quorate_client::{Client, ClientError, v1};
@@ -106,7 +107,7 @@ fn outcome(response: v1::BatchResponse) -> Result<v1::ChangeResponse, ClientErro
         })
         .collect();
     let failures = results.into_iter().filter(|result| result.code != Code::Ok as i32);
-    let Some(failed) = failures.min_by_key(|result| result.reason == "NOT_APPLIED") else {
+    let Some(failed) = failures.min_by_key(|result| result.reason == reason::NOT_APPLIED) else {
         return Ok(v1::ChangeResponse {
             revision,
             replayed,

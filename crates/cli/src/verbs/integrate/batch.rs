@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use prost::Message as _;
+use quorate_base::reason;
 use quorate_client::v1::batch_result::Result as Answer;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, code_name, number_commands, v1};
@@ -30,11 +31,9 @@ const CHUNK: usize = 1_000;
 /// How many bytes they may take together; servers take 4 MiB unless they are told otherwise.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// What the server says of a command that was not carried out because another was not.
-const NOT_APPLIED: &str = "NOT_APPLIED";
-
 /// … and of one that it did not try, which it may take later.
-const UNTRIED: [&str; 4] = ["OVERLOADED", "NOT_TRIED", "DISK_NEARLY_FULL", "KEY_TABLE_FULL"];
+const UNTRIED: [&str; 4] =
+    [reason::OVERLOADED, reason::NOT_TRIED, reason::DISK_NEARLY_FULL, reason::KEY_TABLE_FULL];
 
 const HELP: &str = "\
 Each line of the file is one command as JSON, as in the message BatchCommand of
@@ -296,7 +295,7 @@ fn exit_code(result: &v1::BatchResult) -> u8 {
     match Code::from_i32(result.code) {
         Code::Ok => 0,
         // Why it was not is said by another result.
-        _ if result.reason == NOT_APPLIED => 0,
+        _ if result.reason == reason::NOT_APPLIED => 0,
         code => rejected_code(code, rejection),
     }
 }
@@ -348,7 +347,7 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
             };
             format!("done at revision {}{}{warnings}", result.revision, replayed(result.replayed))
         }
-        _ if result.reason == NOT_APPLIED => "not done, because of another".to_owned(),
+        _ if result.reason == reason::NOT_APPLIED => "not done, because of another".to_owned(),
         _ => {
             let code = code_name(Code::from_i32(result.code));
             let again =

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_base::reason;
+
 use crate::command::{ApplyAndPrune, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
 use crate::decide::{self, Context};
 use crate::{Command, Name, Rejection, Scope, State};
@@ -23,7 +25,7 @@ pub(crate) fn unobstructed(cx: Context<'_>, deletions: Vec<Command>) -> Result<V
     if let more @ 1.. = obstacles.count() {
         violations.push(format!("{more} more cannot be pruned"));
     }
-    Err(Rejection::PreconditionFailed { reason: "CANNOT_PRUNE".into(), violations })
+    Err(Rejection::PreconditionFailed { reason: reason::CANNOT_PRUNE.into(), violations })
 }
 
 fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) -> Vec<Command> {
@@ -98,7 +100,7 @@ fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
             format!("it has {} in use; release that", resources.join(", "))
         }
         Some(Rejection::OnLoan(loans)) => format!("loan {} is outstanding; cancel it", loans.first()?),
-        Some(Rejection::PreconditionFailed { reason, .. }) if &*reason == "HAS_WAITERS" => {
+        Some(Rejection::PreconditionFailed { reason, .. }) if &*reason == reason::HAS_WAITERS => {
             "it has waiters; release them".into()
         }
         _ => format!("{} is locked; unlock it", lock_in(cx.state, deletion)?),

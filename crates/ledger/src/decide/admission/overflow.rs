@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 
+use quorate_base::reason;
+
 use super::Step;
 use crate::decide::{Context, quota_name};
 use crate::money::{Billing, CostKey, Tariff};
@@ -197,7 +199,7 @@ pub(crate) fn check_repricing(
     if let Some((scope, budget)) = growth.excess(state) {
         violations.push(violation(format!("all that is held at {}", state.scope(scope).path), budget));
     }
-    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("COST_OVERFLOW", violations)) }
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(reason::COST_OVERFLOW, violations)) }
 }
 
 /// The greatest limit × overcommit that a quota can reach under a policy, by overrides, returning loans and

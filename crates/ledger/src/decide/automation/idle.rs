@@ -1,5 +1,7 @@
 //! Idle scopes: auto-create would make each again with the same room, so deleting one resets no limit.
 
+use quorate_base::reason;
+
 use crate::automation::{Candidate, Source};
 use crate::command::DeleteScope;
 use crate::decide::{self, Context, Decided, tree};
@@ -9,7 +11,7 @@ use crate::{Labels, LogTime, Path, Scope, State, refusal, rules};
 
 pub(crate) fn delete_idle(cx: Context<'_>, path: &Path) -> Decided {
     if let Some(reason) = cx.state.scope_at(path).and_then(|scope| cx.state.reason_to_keep(scope, cx.now)) {
-        return Err(refusal("NOT_IDLE", format!("{path} has {reason}")));
+        return Err(refusal(reason::NOT_IDLE, format!("{path} has {reason}")));
     }
     tree::delete(cx, &DeleteScope { path: path.clone(), recursive: false })
 }

@@ -5,13 +5,13 @@ pub(super) mod idle;
 mod notice;
 pub(crate) mod scaler;
 
+use quorate_base::reason;
+
 use self::notice::Occasion;
 use super::permit::{Allowed, Permit};
 use super::{Context, Decided, unchanged};
 use crate::access::Permission;
-use crate::automation::{
-    Alert, AssignmentRule, ConditionKey, Monitor, Named, Placed, Severity, UNKNOWN_ALERT, UNKNOWN_RULE,
-};
+use crate::automation::{Alert, AssignmentRule, ConditionKey, Monitor, Named, Placed, Severity};
 use crate::command::AutomationChange;
 use crate::event::AutomationEvent;
 use crate::{Rejection, ScopeId, State, malformed, refusal};
@@ -35,7 +35,7 @@ impl Named {
             .automation
             .alerts
             .named(self.scope_id(state)?, &self.name)
-            .ok_or_else(|| self.unknown(UNKNOWN_ALERT, "alert"))
+            .ok_or_else(|| self.unknown(reason::UNKNOWN_ALERT, "alert"))
     }
 
     fn unknown(&self, reason: &str, what: &str) -> Rejection {
@@ -71,7 +71,7 @@ pub(crate) fn decide(cx: Context<'_>, change: &AutomationChange) -> Decided {
                 .automation
                 .rules
                 .named(named.scope_id(state)?, &named.name)
-                .ok_or_else(|| named.unknown(UNKNOWN_RULE, "rule"))?;
+                .ok_or_else(|| named.unknown(reason::UNKNOWN_RULE, "rule"))?;
             Some(AutomationEvent::RuleDeleted(named.clone()))
         }
         AutomationChange::PutAlert(named, alert) => put_alert(state, named, alert)?,
@@ -113,7 +113,7 @@ fn put_rule(
         // Outside a plan, putting it again retries what was clamped or blocked.
         Some(present) if present.value == *rule && cx.places_later => Ok(None),
         None if cx.state.rules_at(scope).count() >= MAX_RULES => Err(refusal(
-            "TOO_MANY_RULES",
+            reason::TOO_MANY_RULES,
             format!("{} has {MAX_RULES} rules, which is the most at one scope", named.scope),
         )),
         _ => Ok(Some(AutomationEvent::RulePut(named.clone(), rule.clone()))),
@@ -133,7 +133,7 @@ fn put_alert(state: &State, named: &Named, alert: &Alert) -> Result<Option<Autom
     match state.automation.alerts.named(scope, &named.name) {
         Some(present) if present.value.alert == *alert => Ok(None),
         None if state.automation.alerts.at(scope).count() >= MAX_ALERTS => Err(refusal(
-            "TOO_MANY_ALERTS",
+            reason::TOO_MANY_ALERTS,
             format!("{} has {MAX_ALERTS} alerts, which is the most at one scope", named.scope),
         )),
         _ => Ok(Some(AutomationEvent::AlertPut(named.clone(), alert.clone()))),

@@ -1,5 +1,7 @@
 //! The permissions for changing API keys, grants and roles.
 
+use quorate_base::reason;
+
 use super::{Allowed, Permit};
 use crate::access::{ANONYMOUS, Permission, Permissions, Principal, PrincipalName, lacks, permission_denied};
 use crate::command::{AccessChange, Assignment};
@@ -51,7 +53,7 @@ impl Permit<'_> {
             .filter(|(scope, _)| self.rights.at(scope.map_or("", Path::as_str)).has(Permission::Grants));
         if grant.scope.is_some() && own.count() >= MAX_GRANTS {
             return Err(refusal(
-                "TOO_MANY_GRANTS",
+                reason::TOO_MANY_GRANTS,
                 format!("{} has {MAX_GRANTS} grants, which is the most", grant.principal),
             ));
         }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
+use quorate_base::reason;
 
 use super::{Allowed, Permit};
 use crate::access::Permission;
@@ -79,7 +80,7 @@ impl<'a> Permit<'a> {
             return Ok(());
         }
         Err(refusal(
-            "BOOKING_TOO_FAR",
+            reason::BOOKING_TOO_FAR,
             format!(
                 "a booking must end within {} h; an administrator can raise that: quorate cluster settings --booking-horizon DURATION",
                 i128::from(horizon) / HOUR
@@ -147,7 +148,7 @@ impl<'a> Permit<'a> {
         }
         let (path, name) = (&state.scope(scope).path, &state.resource(budget).name);
         Err(refusal(
-            "BOOKING_OVER_BUDGET",
+            reason::BOOKING_OVER_BUDGET,
             format!("the {name} of {path} would not cover the bookings there; book less, or cancel another"),
         ))
     }

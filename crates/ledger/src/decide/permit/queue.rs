@@ -1,5 +1,7 @@
 //! Permissions in a shared pool.
 
+use quorate_base::reason;
+
 use super::{Allowed, Permit};
 use crate::access::{Identity, Permission, credential_of, lacks, permission_denied};
 use crate::command::HoldChange;
@@ -93,7 +95,7 @@ impl Permit<'_> {
             (self.state.queue_depth(root.id), self.state.settings().get(Setting::WaiterLimit));
         if waiting as u64 >= limit {
             return Err(refusal(
-                "TOO_MANY_WAITERS",
+                reason::TOO_MANY_WAITERS,
                 format!(
                     "{} would have more than {limit} waiters; release some, or have an administrator raise that: quorate cluster settings --waiter-limit N",
                     root.path

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::reason;
+
 use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
 use crate::command::{Action, Document};
@@ -33,7 +35,7 @@ impl<'a> Permit<'a> {
                 if !fits(self.state.hold_count(root.id).unsigned_abs() + self.state.queue_depth(root.id)) =>
             {
                 Err(refusal(
-                    "TOO_MANY_HOLDS",
+                    reason::TOO_MANY_HOLDS,
                     format!(
                         "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
                         root.path
@@ -56,7 +58,7 @@ impl<'a> Permit<'a> {
             let violation = format!(
                 "{root} has {limit} rules and alerts; an administrator can raise that: quorate cluster settings --scope-limit N"
             );
-            return Err(refusal("TOO_MANY_RULES", violation));
+            return Err(refusal(reason::TOO_MANY_RULES, violation));
         }
         match event {
             AutomationEvent::RulePut(_, rule) if rule.auto_create > 0 => {
@@ -127,5 +129,5 @@ fn too_many_scopes(root: &Path, limit: u64) -> Rejection {
     let violation = format!(
         "{root} would have more than {limit} scopes; an administrator can raise that: quorate cluster settings --scope-limit N"
     );
-    refusal("TOO_MANY_SCOPES", violation)
+    refusal(reason::TOO_MANY_SCOPES, violation)
 }

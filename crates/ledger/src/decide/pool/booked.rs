@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_base::reason;
+
 use super::{booking, forecast};
 use crate::decide::admission::Step;
 use crate::decide::admission::explain::{coming_limits, returns};
@@ -344,7 +346,7 @@ pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
             time_text(excess.at)
         )
     };
-    Err(precondition_failed("BELOW_BOOKED", broken.take(MOST_NAMED).map(violation).collect()))
+    Err(precondition_failed(reason::BELOW_BOOKED, broken.take(MOST_NAMED).map(violation).collect()))
 }
 
 /// Refuses to delete the only quota that governs a booked line.
@@ -367,5 +369,5 @@ pub(crate) fn check_stays_governed(
         .take(MOST_NAMED)
         .map(|booking| format!("booking {} has no other quota: cancel it first", booking.id))
         .collect();
-    if violations.is_empty() { Ok(()) } else { Err(precondition_failed("HAS_BOOKINGS", violations)) }
+    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(reason::HAS_BOOKINGS, violations)) }
 }

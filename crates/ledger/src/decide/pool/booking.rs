@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use quorate_base::reason;
+
 use super::booked::{Excess, MOST_NAMED, Outlook};
 use super::forecast::{self, Forecast};
 use super::{firm, heads};
@@ -21,8 +23,6 @@ use crate::{
 
 /// How many conflicts a refusal looks beyond for a window that fits.
 const ROUNDS: usize = 10_000;
-
-const EXCEEDED: &str = "BOOKING_EXCEEDED";
 
 pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     let state = cx.state;
@@ -126,7 +126,7 @@ fn check_earmarks(cx: Context<'_>, demand: &Demand, windows: &[Window]) -> Resul
     let Some(name) = short.map(|place| &state.resource(place.1).name) else { return Ok(()) };
     let problem =
         format!("the {name} are earmarked for a waiter; book a later time, or try again after its grant");
-    Err(refusal("ROOM_EARMARKED", problem))
+    Err(refusal(reason::ROOM_EARMARKED, problem))
 }
 
 /// The start of a window, or the end of the notice of the borrowers in its way: an open booking must have its room.
@@ -154,7 +154,7 @@ pub(crate) fn check_borrowers(cx: Context<'_>, id: BookingId, added: Window) -> 
 fn borrowed(until: LogTime) -> Rejection {
     let problem =
         format!("borrowers have the room until their notice ends at {}; book a later time", time_text(until));
-    refusal("ROOM_BORROWED", problem)
+    refusal(reason::ROOM_BORROWED, problem)
 }
 
 /// The time that a booked line may need to send borrowers away.
@@ -260,7 +260,7 @@ pub(crate) fn opened(cx: Context<'_>, id: BookingId) -> Result<&Booking, Rejecti
     let booking = cx.state.booking(id)?;
     let start = booking.windows[0].start;
     if cx.now < start {
-        return Err(refusal("BOOKING_NOT_OPEN", format!("booking {id} opens at {}", time_text(start))));
+        return Err(refusal(reason::BOOKING_NOT_OPEN, format!("booking {id} opens at {}", time_text(start))));
     }
     Ok(booking)
 }
@@ -275,7 +275,7 @@ pub(crate) fn open<'a>(cx: Context<'a>, id: BookingId, lines: &[HoldLine]) -> Re
     } else {
         return Ok(booking);
     };
-    Err(refusal(EXCEEDED, format!("booking {id} {problem}")))
+    Err(refusal(reason::BOOKING_EXCEEDED, format!("booking {id} {problem}")))
 }
 
 /// The holds of a booking take no more than it has.
@@ -293,5 +293,9 @@ pub(crate) fn check_left(cx: Context<'_>, booking: &Booking, step: &Step<'_>) ->
         })
     });
     let violations: Vec<String> = exceeded.collect();
-    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(EXCEEDED, violations)) }
+    if violations.is_empty() {
+        Ok(())
+    } else {
+        Err(precondition_failed(reason::BOOKING_EXCEEDED, violations))
+    }
 }

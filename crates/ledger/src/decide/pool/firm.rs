@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_base::reason;
+
 use super::shared::overrun;
 use crate::decide::admission::Step;
 use crate::decide::admission::explain::{coming_limits, returns};
@@ -141,7 +143,7 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
     }
     let problem =
         format!("a pool with guarantees takes {MAX_BOOKED_WINDOWS} booked windows; book fewer repeats");
-    Err(refusal("TOO_MANY_BOOKINGS", problem))
+    Err(refusal(reason::TOO_MANY_BOOKINGS, problem))
 }
 
 pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
@@ -154,7 +156,7 @@ pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rej
         "a booking is firm, and this one would take {} guaranteed to others; book less, or another time",
         blocking.quota.resource
     );
-    Err(refusal("BOOKING_OVER_GUARANTEE", problem))
+    Err(refusal(reason::BOOKING_OVER_GUARANTEE, problem))
 }
 
 /// When the lines of a hold count. A drawn line counts as its booking until the window ends.

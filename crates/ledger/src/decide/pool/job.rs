@@ -2,6 +2,8 @@
 
 use std::num::NonZeroU64;
 
+use quorate_base::reason;
+
 use super::queue;
 use crate::command::{HoldChange, Reservation};
 use crate::decide::admission::Step;
@@ -48,7 +50,7 @@ pub(crate) fn checked_run(
             let [asked, most] = [asked, most].map(|ms| jiff::SignedDuration::from_millis(ms.cast_signed()));
             let name = &cx.state.resource(resource).name;
             Err(refusal(
-                "RUN_TOO_LONG",
+                reason::RUN_TOO_LONG,
                 format!(
                     "a hold of {name} may run for {most:#} here (max-run), and this one would run for {asked:#}"
                 ),
@@ -74,7 +76,10 @@ pub(crate) fn update(cx: Context<'_>, id: HoldId, change: HoldChange) -> Decided
         }
         (HoldChange::Priority(_), None) => {
             settle::alive(cx, id)?;
-            return Err(refusal("HOLD_NOT_WAITING", format!("hold {id} is not waiting: it is granted")));
+            return Err(refusal(
+                reason::HOLD_NOT_WAITING,
+                format!("hold {id} is not waiting: it is granted"),
+            ));
         }
         (HoldChange::Acknowledge, None) => {
             settle::alive(cx, id)?;
@@ -90,7 +95,7 @@ fn extend(cx: Context<'_>, id: HoldId, run_ms: u64) -> Decided {
     let old = state.job_terms(id);
     if state.notice_end(id).is_some() {
         return Err(refusal(
-            "HOLD_PREEMPTED",
+            reason::HOLD_PREEMPTED,
             format!("hold {id} has its notice, so its run time cannot change"),
         ));
     }

@@ -1,12 +1,14 @@
 //! Taking a place in the queue, and leaving it.
 
+use quorate_base::reason;
+
 use super::shared;
 use crate::command::{Line, Mode, Reservation, Reserve};
 use crate::decide::lines::{event_line, event_lines};
 use crate::decide::reserve::{self, held_lines};
 use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueEvent};
-use crate::hold::{HOLD_NAME_TAKEN, Origin};
+use crate::hold::Origin;
 use crate::outcome::Blocking;
 use crate::pool::{WaitTerms, Waiter};
 use crate::tree::Rule;
@@ -80,7 +82,7 @@ fn check_name(cx: Context<'_>, reserve: &Reserve) -> Result<(), Rejection> {
         && let Ok(id) = cx.state.hold_with_name(scope, name, cx.now)
     {
         return Err(refusal(
-            HOLD_NAME_TAKEN,
+            reason::HOLD_NAME_TAKEN,
             format!("hold {id} at {scope} has the name \"{name}\" until it ends"),
         ));
     }
@@ -189,7 +191,7 @@ pub(crate) fn event_with(state: &State, hold: HoldId, lines: &[HoldLine], change
 
 pub(crate) fn still_waiting(id: HoldId) -> Rejection {
     refusal(
-        "HOLD_WAITING",
+        reason::HOLD_WAITING,
         format!(
             "hold {id} is still waiting, and can only be released whole; see: quorate queue explain {id}"
         ),

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::reason;
+
 use crate::decide::Context;
 use crate::decide::pool::forecast::{self, Forecast};
 use crate::decide::pool::{booked, firm};
@@ -70,7 +72,7 @@ impl Balance {
         Some(Conflict {
             scope,
             yields_to_force,
-            rejection: refusal("GUARANTEE_CONFLICT", format!("{problem}; {advice}")),
+            rejection: refusal(reason::GUARANTEE_CONFLICT, format!("{problem}; {advice}")),
         })
     }
 }

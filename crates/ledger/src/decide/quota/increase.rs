@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_base::reason;
 use rust_decimal::Decimal;
 
 use super::place::Limits;
@@ -21,8 +22,6 @@ use crate::{
 /// Per quota, since each request may notify people.
 const MAX_ASKS_PER_DAY: u32 = 10;
 
-const NOT_AN_INCREASE: &str = "NOT_AN_INCREASE";
-
 /// No rejection depends on an ancestor, whose limit may be hidden.
 pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
@@ -32,7 +31,7 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
         let problem = format!(
             "{name} has no limit of its own to raise; `quorate usage view` names the limit that binds"
         );
-        return Err(refusal(NOT_AN_INCREASE, problem));
+        return Err(refusal(reason::NOT_AN_INCREASE, problem));
     };
     let increase = &Increase {
         id: cx.state.next_hold(),
@@ -51,12 +50,12 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
             "{name} has the open increase {}; wait for its decision, or have its asker withdraw it",
             open.id
         );
-        return Err(refusal("INCREASE_OPEN", problem));
+        return Err(refusal(reason::INCREASE_OPEN, problem));
     }
     check_raises(quota, increase.asked, cx.now)?;
     if quota.increases().is_some_and(|all| all.asks_today(cx.now) >= MAX_ASKS_PER_DAY) {
         let problem = format!("{name} has had {MAX_ASKS_PER_DAY} requests today (UTC), which is the most");
-        return Err(refusal("TOO_MANY_INCREASES", problem));
+        return Err(refusal(reason::TOO_MANY_INCREASES, problem));
     }
     let placed = PlacedIncrease { scope, resource, quota, increase };
     Ok(auto_approval(cx, placed, command.until.is_some())
@@ -143,7 +142,7 @@ fn check_raises(quota: &Quota, new: Raise, now: LogTime) -> Result<(), Rejection
         }
         _ => return Ok(()),
     };
-    Err(refusal(NOT_AN_INCREASE, problem))
+    Err(refusal(reason::NOT_AN_INCREASE, problem))
 }
 
 pub(crate) fn deny(cx: Context<'_>, command: &DenyIncrease) -> Decided {
@@ -181,7 +180,7 @@ fn open(cx: Context<'_>, id: IncreaseId) -> Result<PlacedIncrease<'_>, Rejection
     let placed = cx.state.increase(id).ok_or_else(|| unknown_increase(id))?;
     match placed.increase.state {
         IncreaseState::Open => Ok(placed),
-        _ => Err(refusal("INCREASE_CLOSED", placed.increase.text())),
+        _ => Err(refusal(reason::INCREASE_CLOSED, placed.increase.text())),
     }
 }
 

@@ -13,6 +13,8 @@ mod pack;
 
 use std::sync::Arc;
 
+use quorate_base::reason;
+
 use self::order::Removal;
 use crate::access::{Identity, SYSTEM};
 use crate::apply::bulk::{self, Carried, prune};
@@ -146,7 +148,7 @@ pub fn parts(
     match run(&mut state, time, &whole, MAX_CHANGES)?.len() {
         0 => Ok(parts),
         left => Err(Rejection::PreconditionFailed {
-            reason: "PLAN_NOT_DIVISIBLE".into(),
+            reason: reason::PLAN_NOT_DIVISIBLE.into(),
             violations: vec![format!(
                 "{left} changes of the plan fit into no part: apply it as smaller plans"
             )],

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::slice::from_ref;
 
+use quorate_base::reason;
+
 use super::report::Shift;
 use super::{Replay, queue};
 use crate::command::{Action, Batch, Line, Release, Reservation, Reserve, Subject, hold_mut};
@@ -165,7 +167,10 @@ impl Replay {
             // A scope that exists is unknown to a caller who may not see it.
             Rejection::UnknownScopes(paths) => paths.iter().all(|path| self.actual.scope_at(path).is_none()),
             Rejection::PreconditionFailed { reason, .. } => {
-                matches!(&**reason, "AUTO_CREATE_LIMIT" | "BOOKING_OVER_GUARANTEE" | "RUN_TOO_LONG")
+                matches!(
+                    &**reason,
+                    reason::AUTO_CREATE_LIMIT | reason::BOOKING_OVER_GUARANTEE | reason::RUN_TOO_LONG
+                )
             }
             _ => false,
         }

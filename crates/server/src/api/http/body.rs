@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode, header};
 use http_body::Body as _;
 use http_body_util::BodyExt as _;
+use quorate_base::reason;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
@@ -49,13 +50,17 @@ impl BodyLimits {
         }
         let Ok(received) = timeout(TIMEOUT, self.receive(body)).await else {
             let detail = format!("the body did not arrive within {} seconds", TIMEOUT.as_secs());
-            return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "BODY_TOO_SLOW", detail));
+            return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, reason::BODY_TOO_SLOW, detail));
         };
         let (bytes, permit) = received?;
         // A form of another site can send any text or none, but not under this type.
         if (!bytes.is_empty() || headers.contains_key(header::CONTENT_TYPE)) && !is_json(headers) {
             let detail = "a body must be JSON, with the header Content-Type: application/json";
-            return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "UNSUPPORTED_MEDIA_TYPE", detail));
+            return Err(Problem::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                reason::UNSUPPORTED_MEDIA_TYPE,
+                detail,
+            ));
         }
         Ok((bytes, permit))
     }
@@ -64,8 +69,9 @@ impl BodyLimits {
         let (mut bytes, mut length, mut values) = (Vec::new(), 0, 0);
         let mut permits = self.budget.try_acquire_many(0).expect("it is never closed");
         while let Some(frame) = body.frame().await {
-            let broken =
-                |error| Problem::new(StatusCode::BAD_REQUEST, "MALFORMED", format!("read the body: {error}"));
+            let broken = |error| {
+                Problem::new(StatusCode::BAD_REQUEST, reason::MALFORMED, format!("read the body: {error}"))
+            };
             let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
             length += data.len();
             if length > self.max_bytes + DRAINED_BYTES {
@@ -91,14 +97,14 @@ impl BodyLimits {
             "the body has more than {} bytes (client.max_message_bytes); send less at once",
             self.max_bytes
         );
-        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "BODY_TOO_LARGE", detail)
+        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, reason::BODY_TOO_LARGE, detail)
     }
 }
 
 fn overloaded() -> Problem {
     let detail =
         "this node has too many large requests in flight; the request was not tried, and can be retried";
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "OVERLOADED", detail)
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason::OVERLOADED, detail)
 }
 
 fn is_json(headers: &HeaderMap) -> bool {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, header};
+use quorate_base::reason;
 use quorate_config::{Config, HttpSettings};
 use tower_http::cors::{AllowHeaders, AllowMethods, CorsLayer};
 
@@ -53,7 +54,7 @@ impl Guard {
             text("host").into_iter().chain(authority).map(host_of).find(|host| !self.is_own(host))
         {
             let detail = format!("this node is not known as {host:?}; add the name to http.allowed_hosts");
-            return refuse("HOST_NOT_ALLOWED", detail);
+            return refuse(reason::HOST_NOT_ALLOWED, detail);
         }
         match text("origin") {
             Some(origin) if !self.may_call(origin, authority) => {
@@ -61,13 +62,13 @@ impl Guard {
                     "pages of {origin:?} may not call this node; add it to http.cors_origins, or have the proxy pass \
                      Host on with its port"
                 );
-                refuse("ORIGIN_NOT_ALLOWED", detail)
+                refuse(reason::ORIGIN_NOT_ALLOWED, detail)
             }
             // An image or a script is requested without an Origin. Following a link is harmless.
             None if matches!(text("sec-fetch-site"), Some("cross-site" | "same-site"))
                 && text("sec-fetch-dest") != Some("document") =>
             {
-                refuse("ORIGIN_NOT_ALLOWED", "pages of other sites may not embed this node".to_owned())
+                refuse(reason::ORIGIN_NOT_ALLOWED, "pages of other sites may not embed this node".to_owned())
             }
             _ => Ok(()),
         }

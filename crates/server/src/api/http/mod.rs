@@ -40,6 +40,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::on;
 use futures_util::future::BoxFuture;
 use quorate_base::net::Origin;
+use quorate_base::reason;
 use quorate_config::{Config, HttpSettings};
 use tokio::time::Instant;
 use tower::ServiceExt as _;
@@ -152,10 +153,10 @@ async fn no_route(request: Request) -> Problem {
         true => "write the slashes of a scope or a resource as %2F; see /swagger-ui",
         false => "see /swagger-ui",
     };
-    Problem::new(StatusCode::NOT_FOUND, "NO_ROUTE", format!("there is no route {path}; {hint}"))
+    Problem::new(StatusCode::NOT_FOUND, reason::NO_ROUTE, format!("there is no route {path}; {hint}"))
 }
 
 async fn no_method(request: Request) -> Problem {
     let detail = format!("{} has no method {}; see the Allow header", request.uri().path(), request.method());
-    Problem::new(StatusCode::METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", detail)
+    Problem::new(StatusCode::METHOD_NOT_ALLOWED, reason::METHOD_NOT_ALLOWED, detail)
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use quorate_base::panics::Panicked;
+use quorate_base::reason;
 use quorate_ledger::Malformed;
 use quorate_node::ErrorKind;
 use quorate_node::watch::NoEvents;
@@ -17,10 +18,6 @@ use crate::service::{ErrorDetail, Failure};
 
 /// Of the text for people; the rejection has everything.
 const DETAIL_CHARACTERS: usize = 4_096;
-
-/// No answer came. Of a command, that is [`OUTCOME_UNKNOWN`].
-const UNAVAILABLE: &str = "UNAVAILABLE";
-const OUTCOME_UNKNOWN: &str = "OUTCOME_UNKNOWN";
 
 /// Somebody has to make room first.
 const RETRY_FOR_ROOM: Duration = Duration::from_secs(10);
@@ -42,7 +39,7 @@ impl Problem {
 
     /// `If-Match` does not hold.
     pub(super) fn stale(detail: String) -> Self {
-        Self::new(StatusCode::PRECONDITION_FAILED, "VERSION_MISMATCH", detail)
+        Self::new(StatusCode::PRECONDITION_FAILED, reason::VERSION_MISMATCH, detail)
     }
 
     pub(super) fn reason(&self) -> &str {
@@ -62,17 +59,17 @@ impl Problem {
     /// Adds what depends on the call that has failed.
     pub(super) fn of_call(mut self, is_command: bool, has_precondition: bool, now_ms: u64) -> Self {
         match self.reason() {
-            UNAVAILABLE if is_command => {
+            reason::UNAVAILABLE if is_command => {
                 let advice =
                     "it may have taken effect, and is safe to repeat only with the same Idempotency-Key";
                 let detail = format!("{}; {advice}", self.message.detail);
-                return self.reworded(OUTCOME_UNKNOWN, detail);
+                return self.reworded(reason::OUTCOME_UNKNOWN, detail);
             }
-            "VERSION_MISMATCH" | "TEMPLATE_VERSION_MISMATCH" if has_precondition => {
+            reason::VERSION_MISMATCH | reason::TEMPLATE_VERSION_MISMATCH if has_precondition => {
                 self.status = StatusCode::PRECONDITION_FAILED;
             }
             // A retry under the same key would get the same denial after any wait.
-            "DENIED" if !self.is_replayed() => {
+            reason::DENIED if !self.is_replayed() => {
                 let fits_at = self.message.rejection.as_ref().and_then(fits_at_ms);
                 self.retry_after = fits_at.map(|ms| Duration::from_millis(ms.saturating_sub(now_ms)));
             }
@@ -101,13 +98,13 @@ fn fits_at_ms(rejection: &v1::Rejection) -> Option<u64> {
 
 fn status(code: Code, reason: &str) -> StatusCode {
     match (code, reason) {
-        (_, "DENIED") => StatusCode::TOO_MANY_REQUESTS,
+        (_, reason::DENIED) => StatusCode::TOO_MANY_REQUESTS,
         // Not for want of the node's resources, and asking again does not help.
-        (_, "UNBOOKABLE") => StatusCode::CONFLICT,
-        (_, "LOCKED") => StatusCode::LOCKED,
-        (_, "KEY_REUSED" | "REQUEST_ID_REUSED") => StatusCode::UNPROCESSABLE_ENTITY,
-        (_, "EVENTS_COMPACTED" | "HISTORY_COMPACTED" | "POSITION_LOST") => StatusCode::GONE,
-        (Code::InvalidArgument, _) | (_, "UNCOUNTABLE") => StatusCode::BAD_REQUEST,
+        (_, reason::UNBOOKABLE) => StatusCode::CONFLICT,
+        (_, reason::LOCKED) => StatusCode::LOCKED,
+        (_, reason::KEY_REUSED | reason::REQUEST_ID_REUSED) => StatusCode::UNPROCESSABLE_ENTITY,
+        (_, reason::EVENTS_COMPACTED | reason::HISTORY_COMPACTED | reason::POSITION_LOST) => StatusCode::GONE,
+        (Code::InvalidArgument, _) | (_, reason::UNCOUNTABLE) => StatusCode::BAD_REQUEST,
         (Code::NotFound, _) => StatusCode::NOT_FOUND,
         (Code::Unauthenticated, _) => StatusCode::UNAUTHORIZED,
         (Code::PermissionDenied, _) => StatusCode::FORBIDDEN,
@@ -122,8 +119,11 @@ fn status(code: Code, reason: &str) -> StatusCode {
 impl From<Failure> for Problem {
     fn from(failure: Failure) -> Self {
         let ErrorDetail { code, reason, message } = failure.detail(DETAIL_CHARACTERS);
-        let mut problem =
-            Self::new(status(code, reason), if reason.is_empty() { UNAVAILABLE } else { reason }, message);
+        let mut problem = Self::new(
+            status(code, reason),
+            if reason.is_empty() { reason::UNAVAILABLE } else { reason },
+            message,
+        );
         problem.message.rejection = failure.rejection();
         match failure {
             Failure::Rejected { revision, replayed, .. } => {

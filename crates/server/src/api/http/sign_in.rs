@@ -7,8 +7,8 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use quorate_base::net::Origin;
+use quorate_base::reason;
 use quorate_config::auth::oidc::Refusal;
-use quorate_ledger::access::UNAUTHENTICATED;
 use quorate_proto::rest::v1 as rest;
 
 use super::call::{Answer, Call};
@@ -31,7 +31,7 @@ pub(super) fn redirect_to_tls(request: &Request) -> Option<Response> {
     if forwarded::may_loop(request.headers()) {
         let detail = "this port requires TLS; a proxy must connect with TLS, or be in proxy.trusted and send \
                       X-Forwarded-Proto: https; see docs/operations/proxy.md";
-        return Some(Problem::new(StatusCode::FORBIDDEN, "TLS_REQUIRED", detail).into_response());
+        return Some(Problem::new(StatusCode::FORBIDDEN, reason::TLS_REQUIRED, detail).into_response());
     }
     let host = super::guard::authority(request).unwrap_or("localhost");
     Some(Redirect::temporary(&format!("https://{host}{path}")).into_response())
@@ -69,7 +69,7 @@ pub(super) async fn exchange(call: Call) -> Answer {
         None => {
             return Err(Problem::new(
                 StatusCode::NOT_FOUND,
-                "NO_PROVIDER",
+                reason::NO_PROVIDER,
                 "this node has no [oidc] provider",
             ));
         }
@@ -81,14 +81,14 @@ pub(super) async fn exchange(call: Call) -> Answer {
         Ok(token) => Ok(write::response(&rest::ExchangedCode { token })),
         Err(Refusal::Unavailable(problem)) => Err(Problem::new(
             StatusCode::SERVICE_UNAVAILABLE,
-            "PROVIDER_UNAVAILABLE",
+            reason::PROVIDER_UNAVAILABLE,
             format!("the provider gave no token: {problem}"),
         )),
         Err(Refusal::Invalid(problem)) => {
             service.metrics().note_failed_sign_in(true);
             Err(Problem::new(
                 StatusCode::UNAUTHORIZED,
-                UNAUTHENTICATED,
+                reason::UNAUTHENTICATED,
                 format!("the code was not redeemed: {problem}"),
             ))
         }

@@ -3,22 +3,15 @@
 //! Codes are those of `google.rpc.Code`, which results within a batch carry too.
 
 use quorate_base::panics::Panicked;
+use quorate_base::reason;
 use quorate_codec::rejection;
 use quorate_describe as describe;
-use quorate_ledger::hold::{HOLD_NAME_TAKEN, UNKNOWN_HOLD_NAME};
-use quorate_ledger::money::{CREDIT_EXISTS, UNKNOWN_CHARGE, UNKNOWN_CREDIT};
-use quorate_ledger::pool::UNKNOWN_BOOKING;
-use quorate_ledger::retry::{KEY_TABLE_FULL, UNKNOWN_HOLD_KEY};
-use quorate_ledger::state::UNKNOWN_INCREASE;
-use quorate_ledger::{Malformed, Rejection, Revision, access, automation};
+use quorate_ledger::{Malformed, Rejection, Revision};
 use quorate_node as node;
 use quorate_node::ErrorKind;
 use quorate_node::watch::NoEvents;
 use quorate_proto::v1;
 use tonic::Code;
-
-const MALFORMED: &str = "MALFORMED";
-pub(in crate::service) const UNKNOWN_STATEMENT: &str = "UNKNOWN_STATEMENT";
 
 #[derive(Debug)]
 pub(crate) enum Failure {
@@ -83,10 +76,10 @@ impl From<NoEvents> for Failure {
     }
 }
 
-pub(crate) struct ErrorDetail<'a> {
+pub(crate) struct ErrorDetail {
     pub code: Code,
     /// For programs; "" when the outcome of a command is unknown.
-    pub reason: &'a str,
+    pub reason: String,
     /// For people.
     pub message: String,
 }
@@ -159,36 +152,38 @@ impl Failure {
     }
 
     /// With a message of at most so many characters.
-    pub(crate) fn detail(&self, characters: usize) -> ErrorDetail<'_> {
+    pub(crate) fn detail(&self, characters: usize) -> ErrorDetail {
+        let mut encoded;
         let (code, reason, message) = match self {
             Self::Malformed(error) => {
                 let rejection = rejection::encode(&Rejection::Malformed(error.clone()));
-                (Code::InvalidArgument, MALFORMED, describe::sentence(&rejection))
+                (Code::InvalidArgument, reason::MALFORMED, describe::sentence(&rejection))
             }
             Self::Rejected { rejection, holders, replayed, .. } => {
-                let mut message = rejection::encode(rejection);
-                if let Some(v1::rejection::Reason::Denied(denied)) = &mut message.reason {
+                encoded = rejection::encode(rejection);
+                if let Some(v1::rejection::Reason::Denied(denied)) = &mut encoded.reason {
                     for (blocking, explanation) in denied.blocking.iter_mut().zip(holders) {
                         blocking.window.clone_from(&explanation.window);
                         blocking.selector.clone_from(&explanation.selector);
                     }
                 }
                 // Text is longer than the message that it describes, so the rest would be cut anyway.
-                rejection::shorten(&mut message, characters);
-                let replay = replayed.then(|| describe::replayed_denial(&message)).flatten();
-                let text = replay.map_or_else(|| describe::sentence(&message), |lines| lines.join("; "));
-                (code(rejection), reason(rejection), text)
+                rejection::shorten(&mut encoded, characters);
+                let replay = replayed.then(|| describe::replayed_denial(&encoded)).flatten();
+                let text = replay.map_or_else(|| describe::sentence(&encoded), |lines| lines.join("; "));
+                let reason = describe::reason_of(&encoded).unwrap_or_default();
+                (reason::code(reason), reason, text)
             }
             Self::Failed(error) | Self::NoEvents(NoEvents::Failed(error)) => {
                 (error.kind.code(), failure_reason(error), error.problem.clone())
             }
             Self::NoEvents(error @ NoEvents::Compacted { .. }) => {
-                (Code::OutOfRange, "EVENTS_COMPACTED", error.to_string())
+                (Code::OutOfRange, reason::EVENTS_COMPACTED, error.to_string())
             }
             Self::NoEvents(error @ NoEvents::NotReached { .. }) => {
-                (Code::OutOfRange, "REVISION_NOT_REACHED", error.to_string())
+                (Code::OutOfRange, reason::REVISION_NOT_REACHED, error.to_string())
             }
-            Self::PositionLost { problem, .. } => (Code::OutOfRange, "POSITION_LOST", problem.clone()),
+            Self::PositionLost { problem, .. } => (Code::OutOfRange, reason::POSITION_LOST, problem.clone()),
             Self::Undecodable(error) => (Code::Internal, "", error.to_string()),
             Self::Interrupted => {
                 let problem = "a command has no outcome, and those after it were not tried; send them again in \
@@ -196,7 +191,8 @@ impl Failure {
                 (Code::Unavailable, "", problem.to_owned())
             }
         };
-        ErrorDetail { code, reason, message: truncate(&describe::escape::lines(&message), characters) }
+        let message = truncate(&describe::escape::lines(&message), characters);
+        ErrorDetail { code, reason: reason.to_owned(), message }
     }
 }
 
@@ -224,117 +220,14 @@ pub(crate) fn truncate(text: &str, characters: usize) -> String {
 fn failure_reason(error: &node::Error) -> &'static str {
     match error.kind {
         ErrorKind::Unavailable => "",
-        ErrorKind::Overloaded => "OVERLOADED",
-        ErrorKind::Untried => "NOT_TRIED",
-        ErrorKind::Refused => "REFUSED",
-        ErrorKind::Invalid => "INVALID",
-        ErrorKind::Compacted { .. } => "HISTORY_COMPACTED",
-        ErrorKind::NotYet => "NOT_YET",
-        ErrorKind::NoRoom { .. } => "DISK_NEARLY_FULL",
-        ErrorKind::Fault if error.is_panic() => "PANICKED",
-        ErrorKind::Fault => "FAULT",
-    }
-}
-
-fn code(rejection: &Rejection) -> Code {
-    match rejection {
-        Rejection::Malformed(_) => Code::InvalidArgument,
-        Rejection::PreconditionFailed { reason, .. } if &**reason == access::UNAUTHENTICATED => {
-            Code::Unauthenticated
-        }
-        Rejection::PreconditionFailed { reason, .. } if &**reason == access::PERMISSION_DENIED => {
-            Code::PermissionDenied
-        }
-        Rejection::PreconditionFailed { reason, .. }
-            if matches!(&**reason, access::API_KEY_EXISTS | CREDIT_EXISTS | HOLD_NAME_TAKEN) =>
-        {
-            Code::AlreadyExists
-        }
-        Rejection::PreconditionFailed { reason, .. }
-            if matches!(
-                &**reason,
-                UNKNOWN_HOLD_KEY
-                    | UNKNOWN_HOLD_NAME
-                    | UNKNOWN_BOOKING
-                    | UNKNOWN_INCREASE
-                    | UNKNOWN_CREDIT
-                    | UNKNOWN_CHARGE
-                    | UNKNOWN_STATEMENT
-                    | access::UNKNOWN_API_KEY
-                    | access::UNKNOWN_ROLE
-                    | access::UNKNOWN_GRANT
-                    | automation::UNKNOWN_RULE
-                    | automation::UNKNOWN_ALERT
-            ) =>
-        {
-            Code::NotFound
-        }
-        Rejection::PreconditionFailed { reason, .. } if &**reason == KEY_TABLE_FULL => {
-            Code::ResourceExhausted
-        }
-        Rejection::UnknownScopes(_)
-        | Rejection::UnknownResources(_)
-        | Rejection::UnknownQuotas(_)
-        | Rejection::UnknownHold(_)
-        | Rejection::UnknownTemplate(_)
-        | Rejection::UnknownSchedule { .. } => Code::NotFound,
-        Rejection::ScopeExists(_) | Rejection::ResourceExists(_) => Code::AlreadyExists,
-        Rejection::HoldClosed { .. }
-        | Rejection::HoldTooSmall { .. }
-        | Rejection::HasChildren { .. }
-        | Rejection::InUse(_)
-        | Rejection::OnLoan(_)
-        | Rejection::Locked(_)
-        | Rejection::SchemaConflict { .. }
-        | Rejection::ScheduleConflict { .. }
-        | Rejection::TransferNotAllowed(_)
-        | Rejection::TtlTooLong { .. }
-        | Rejection::LimitConflict { .. }
-        | Rejection::BelowUse(_)
-        | Rejection::PreconditionFailed { .. }
-        | Rejection::RequestIdReused { .. }
-        | Rejection::RequestIdExpired { .. } => Code::FailedPrecondition,
-        Rejection::VersionMismatch(_)
-        | Rejection::TemplateVersionMismatch { .. }
-        | Rejection::SequenceMismatch(_) => Code::Aborted,
-        Rejection::Denied(_) | Rejection::Unbookable { .. } => Code::ResourceExhausted,
-        Rejection::Uncountable(_) => Code::OutOfRange,
-        Rejection::PartFailed { rejection, .. } => code(rejection),
-    }
-}
-
-pub(in crate::service) fn reason(rejection: &Rejection) -> &str {
-    match rejection {
-        Rejection::Malformed(_) => MALFORMED,
-        Rejection::UnknownScopes(_) => "UNKNOWN_SCOPE",
-        Rejection::UnknownResources(_) => "UNKNOWN_RESOURCE",
-        Rejection::UnknownQuotas(_) => "UNKNOWN_QUOTA",
-        Rejection::UnknownHold(_) => "UNKNOWN_HOLD",
-        Rejection::UnknownTemplate(_) => "UNKNOWN_TEMPLATE",
-        Rejection::UnknownSchedule { .. } => "UNKNOWN_SCHEDULE",
-        Rejection::ScopeExists(_) => "SCOPE_EXISTS",
-        Rejection::ResourceExists(_) => "RESOURCE_EXISTS",
-        Rejection::HoldClosed { .. } => "HOLD_CLOSED",
-        Rejection::HoldTooSmall { .. } => "HOLD_TOO_SMALL",
-        Rejection::HasChildren { .. } => "HAS_CHILDREN",
-        Rejection::InUse(_) => "IN_USE",
-        Rejection::OnLoan(_) => "ON_LOAN",
-        Rejection::Locked(_) => "LOCKED",
-        Rejection::VersionMismatch(_) => "VERSION_MISMATCH",
-        Rejection::TemplateVersionMismatch { .. } => "TEMPLATE_VERSION_MISMATCH",
-        Rejection::SequenceMismatch(_) => "SEQUENCE_MISMATCH",
-        Rejection::SchemaConflict { .. } => "SCHEMA_CONFLICT",
-        Rejection::ScheduleConflict { .. } => "SCHEDULE_CONFLICT",
-        Rejection::TransferNotAllowed(_) => "TRANSFER_NOT_ALLOWED",
-        Rejection::TtlTooLong { .. } => "TTL_TOO_LONG",
-        Rejection::LimitConflict { .. } => "LIMIT_CONFLICT",
-        Rejection::BelowUse(_) => "BELOW_USE",
-        Rejection::Denied(_) => "DENIED",
-        Rejection::Unbookable { .. } => "UNBOOKABLE",
-        Rejection::Uncountable(_) => "UNCOUNTABLE",
-        Rejection::RequestIdReused { .. } => "REQUEST_ID_REUSED",
-        Rejection::RequestIdExpired { .. } => "REQUEST_ID_EXPIRED",
-        Rejection::PreconditionFailed { reason, .. } => reason,
-        Rejection::PartFailed { rejection, .. } => reason(rejection),
+        ErrorKind::Overloaded => reason::OVERLOADED,
+        ErrorKind::Untried => reason::NOT_TRIED,
+        ErrorKind::Refused => reason::REFUSED,
+        ErrorKind::Invalid => reason::INVALID,
+        ErrorKind::Compacted { .. } => reason::HISTORY_COMPACTED,
+        ErrorKind::NotYet => reason::NOT_YET,
+        ErrorKind::NoRoom { .. } => reason::DISK_NEARLY_FULL,
+        ErrorKind::Fault if error.is_panic() => reason::PANICKED,
+        ErrorKind::Fault => reason::FAULT,
     }
 }

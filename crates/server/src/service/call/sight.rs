@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_base::reason;
 use quorate_ledger::access::{Permission, Permissions, Rights};
 use quorate_ledger::outcome::{Blocking, BookingConflict, Details, QuotaName, Verdict};
 use quorate_ledger::tree::Rule;
@@ -126,7 +127,9 @@ impl Sight {
                     *other = quota.clone();
                 }
             }
-            Rejection::PreconditionFailed { reason, violations } if &**reason == "GUARANTEE_CONFLICT" => {
+            Rejection::PreconditionFailed { reason, violations }
+                if &**reason == reason::GUARANTEE_CONFLICT =>
+            {
                 for violation in violations.iter_mut().filter(|text| !self.sees(scope_of_conflict(text))) {
                     "it does not fit the guarantees above the caller's subtree".clone_into(violation);
                 }

@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU64;
 
+use quorate_base::reason;
 use quorate_codec::{charge, increase, number, rejection};
 use quorate_ledger::{Command, Granted};
 use quorate_proto::v1;
@@ -406,7 +407,7 @@ pub(super) fn not_applied(tag: u64, failed: usize, revision: u64, replayed: bool
         tag,
         code: tonic::Code::Aborted.into(),
         message: format!("not applied: commands[{failed}] failed"),
-        reason: "NOT_APPLIED".to_owned(),
+        reason: reason::NOT_APPLIED.to_owned(),
         revision,
         replayed,
         result: None,

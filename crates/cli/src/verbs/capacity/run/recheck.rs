@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use quorate_base::reason;
 use quorate_client::v1::event::Body;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::v1::watch_request::Start;
@@ -33,7 +34,7 @@ pub(super) fn may_pass(error: &ClientError) -> bool {
 /// Whether the booking to draw on has not begun, or has too little left.
 pub(super) fn awaits_booking(error: &ClientError) -> bool {
     let Some(Reason::PreconditionFailed(failed)) = error.reason() else { return false };
-    matches!(failed.reason.as_str(), "BOOKING_NOT_OPEN" | "BOOKING_EXCEEDED")
+    matches!(failed.reason.as_str(), reason::BOOKING_NOT_OPEN | reason::BOOKING_EXCEEDED)
 }
 
 /// Returns once the request would be granted or queued.

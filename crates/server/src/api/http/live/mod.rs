@@ -20,8 +20,8 @@ use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_
 use axum::http::header;
 use axum::response::IntoResponse as _;
 use futures_util::{SinkExt as _, StreamExt as _};
+use quorate_base::reason;
 use quorate_ledger::Malformed;
-use quorate_ledger::access::{PERMISSION_DENIED, UNAUTHENTICATED};
 use quorate_proto::rest::v1 as rest;
 
 use self::feed::{Update, Updates};
@@ -94,8 +94,10 @@ async fn send_all(mut socket: WebSocket, mut updates: Updates) -> Result<(), axu
             Some(Ok(Update::Position(_))) => socket.send(Message::Ping(Default::default())).await?,
             Some(Err(failure)) => {
                 let problem = Problem::from(failure);
-                let is_refused =
-                    matches!(problem.reason(), UNAUTHENTICATED | PERMISSION_DENIED | "UNKNOWN_SCOPE");
+                let is_refused = matches!(
+                    problem.reason(),
+                    reason::UNAUTHENTICATED | reason::PERMISSION_DENIED | reason::UNKNOWN_SCOPE
+                );
                 let code = if is_refused { close_code::POLICY } else { close_code::AGAIN };
                 return socket
                     .send(Message::Close(Some(CloseFrame { code, reason: problem.reason().into() })))

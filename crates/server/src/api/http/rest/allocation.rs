@@ -1,6 +1,7 @@
 //! Allocations: holds that are committed at once unless they have a time to live.
 
 use axum::http::StatusCode;
+use quorate_base::reason;
 use quorate_ledger::Malformed;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
@@ -14,7 +15,7 @@ use crate::service::{Lines, truncate};
 fn hold_id(id: &str) -> Result<u64, Problem> {
     let detail = || format!("{:?} is no id of an allocation", truncate(id, 100));
     let found = id.parse().ok().filter(|id| *id > 0);
-    found.ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "UNKNOWN_HOLD", detail()))
+    found.ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, reason::UNKNOWN_HOLD, detail()))
 }
 
 pub(super) async fn create(call: Call) -> Answer {

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use prost_reflect::DynamicMessage;
+use quorate_base::reason;
 use quorate_ledger::Rejection;
-use quorate_ledger::retry::KEY_REUSED;
 use quorate_proto::v1;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -63,7 +63,7 @@ async fn first_revision(call: &Call, command: &v1::SetQuotaRequest) -> Result<Op
     let probe = v1::DeleteQuotaRequest { scope, resource, key, validate_only: true, ..Default::default() };
     match call.service().execute(&call.caller, probe).await {
         Err(Failure::Rejected { rejection, revision, .. }) => {
-            Ok(matches!(&*rejection, Rejection::PreconditionFailed { reason, .. } if &**reason == KEY_REUSED)
+            Ok(matches!(&*rejection, Rejection::PreconditionFailed { reason, .. } if &**reason == reason::KEY_REUSED)
                 .then_some(revision))
         }
         tried => tried.map(|_| None),

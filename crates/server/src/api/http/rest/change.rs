@@ -6,6 +6,7 @@
 
 use axum::http::header;
 use prost_reflect::{DynamicMessage, ReflectMessage as _};
+use quorate_base::reason;
 use quorate_ledger::Malformed;
 use quorate_ledger::tree::PolicyField;
 use quorate_ledger::value::rules;
@@ -127,9 +128,8 @@ pub(super) async fn create(call: Call) -> Answer {
     normalize_names(&mut request);
     let name = format!("{}:{}", request.scope, request.resource);
     let exists = |problem: Problem| match problem.reason() {
-        "VERSION_MISMATCH" => {
-            problem.reworded("QUOTA_EXISTS", format!("exists already: {name}; change it with PUT or PATCH"))
-        }
+        reason::VERSION_MISMATCH => problem
+            .reworded(reason::QUOTA_EXISTS, format!("exists already: {name}; change it with PUT or PATCH")),
         _ => problem,
     };
     let quotas =
@@ -200,7 +200,8 @@ async fn change(call: &Call, usual: v1::SetQuotaRequest, first_burst: Option<v1:
         (Some(repeated), _) => repeated,
         (None, Ok(quota)) => first_burst.filter(|_| quota.burst.is_none()).unwrap_or(usual),
         (None, Err(problem))
-            if problem.reason() == "UNKNOWN_QUOTA" && call.head.headers.contains_key(header::IF_MATCH) =>
+            if problem.reason() == reason::UNKNOWN_QUOTA
+                && call.head.headers.contains_key(header::IF_MATCH) =>
         {
             return Err(Problem::stale(format!(
                 "the quota {}:{} does not exist any more",
@@ -263,7 +264,7 @@ pub(super) async fn update(call: Call) -> Answer {
             command
         });
         match change(&call, usual, first_burst).await {
-            Err(problem) if retries > 0 && problem.reason() == "VERSION_MISMATCH" => retries -= 1,
+            Err(problem) if retries > 0 && problem.reason() == reason::VERSION_MISMATCH => retries -= 1,
             answer => return answer,
         }
     }

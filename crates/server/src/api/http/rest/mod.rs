@@ -20,6 +20,7 @@ mod scope;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
+use quorate_base::reason;
 use quorate_proto::rest::v1 as rest;
 
 use super::call::{Answer, Call, Handler};
@@ -67,7 +68,7 @@ async fn ready(call: Call) -> Answer {
     let detail =
         "this node reaches no quorum, lags behind the log, or is stopping; see: quorate cluster status";
     let is_ready = (call.shared.is_ready)().await;
-    is_ready.then(ok).ok_or_else(|| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_READY", detail))
+    is_ready.then(ok).ok_or_else(|| Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason::NOT_READY, detail))
 }
 
 /// Makes a response a 201 for what is at a path.

@@ -2,6 +2,7 @@
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
+use quorate_base::reason;
 use quorate_base::values::quota_id;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::v1;
@@ -16,7 +17,7 @@ use crate::service::{Failure, Service, percent, truncate};
 pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {
     let unknown = || {
         let detail = format!("{:?} is no id of a quota; GET /api/v1/quotas lists them", truncate(id, 100));
-        Problem::new(StatusCode::NOT_FOUND, "UNKNOWN_QUOTA", detail)
+        Problem::new(StatusCode::NOT_FOUND, reason::UNKNOWN_QUOTA, detail)
     };
     quota_id::parse(id).map(|(scope, resource)| v1::QuotaName { scope, resource }).ok_or_else(unknown)
 }
@@ -24,9 +25,9 @@ pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {
 /// Words a missing quota without the advice that is meant for reservations.
 pub(super) fn missing(failure: Failure, name: &v1::QuotaName) -> Problem {
     match Problem::from(failure) {
-        problem if problem.reason() == "UNKNOWN_QUOTA" => {
+        problem if problem.reason() == reason::UNKNOWN_QUOTA => {
             let detail = format!("not found: {} has no quota of its own on {}", name.scope, name.resource);
-            problem.reworded("UNKNOWN_QUOTA", detail)
+            problem.reworded(reason::UNKNOWN_QUOTA, detail)
         }
         problem => problem,
     }

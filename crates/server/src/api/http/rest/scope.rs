@@ -1,6 +1,7 @@
 //! Creates the scope that a new quota or a template needs.
 
 use axum::http::StatusCode;
+use quorate_base::reason;
 use quorate_proto::v1;
 
 use super::change::flat;
@@ -19,7 +20,7 @@ pub(super) async fn ensure<T>(
     let (service, caller, path, kind) =
         (call.service(), &call.caller, planned.path.clone(), planned.kind.clone());
     let before = |failure: Failure| flat(failure.before_command());
-    let is_missing = |problem: &Problem| problem.reason() == "UNKNOWN_SCOPE" && !problem.is_replayed();
+    let is_missing = |problem: &Problem| problem.reason() == reason::UNKNOWN_SCOPE && !problem.is_replayed();
     let check_kind = async || {
         let found = service.query(caller, v1::GetScopeRequest { path: path.clone(), read: None }).await;
         let found =
@@ -28,7 +29,7 @@ pub(super) async fn ensure<T>(
             return Ok(());
         };
         let detail = format!("the scope {path} exists already, of the kind {} and not {kind}", scope.kind);
-        Err(Problem::new(StatusCode::CONFLICT, "SCOPE_EXISTS", detail))
+        Err(Problem::new(StatusCode::CONFLICT, reason::SCOPE_EXISTS, detail))
     };
     match check_kind().await {
         Err(problem) if is_missing(&problem) => {}
@@ -51,7 +52,7 @@ pub(super) async fn ensure<T>(
     let create = v1::CreateScopeRequest { path: path.clone(), kind: kind.clone(), ..Default::default() };
     match service.execute(caller, create).await.map_err(Problem::from) {
         // By another request, for another quota.
-        Err(problem) if problem.reason() == "SCOPE_EXISTS" => check_kind().await.map(|()| None),
+        Err(problem) if problem.reason() == reason::SCOPE_EXISTS => check_kind().await.map(|()| None),
         made => made.map(|_| None),
     }
 }

@@ -1,5 +1,6 @@
 //! The charges of a request as one ledger command, and the charges that a rejection is about.
 
+use quorate_base::reason;
 use quorate_config::envoy::DescriptorRule;
 use quorate_ledger::command::{Batch, Consume, HoldAmount, Refund};
 use quorate_ledger::hold::Tags;
@@ -31,7 +32,7 @@ pub(super) fn action(
         Some(key) => {
             let entry = descriptor.entries.iter().find(|entry| entry.key == key.as_bytes());
             let estimate = entry.and_then(|entry| str::from_utf8(&entry.value).ok()?.parse::<u64>().ok());
-            let estimate = estimate.filter(|_| !descriptor.is_negative_hits).ok_or("MALFORMED")?;
+            let estimate = estimate.filter(|_| !descriptor.is_negative_hits).ok_or(reason::MALFORMED)?;
             let actual = own.unwrap_or(estimate);
             (actual.abs_diff(estimate), actual <= estimate)
         }
@@ -108,7 +109,7 @@ impl Denial {
         match &failure {
             Failure::Rejected { rejection, .. } => {
                 if let Rejection::Denied(blocking) = cause(rejection) {
-                    return Ok(Self { blocking: blocking.clone(), ..Self::new("DENIED") });
+                    return Ok(Self { blocking: blocking.clone(), ..Self::new(reason::DENIED) });
                 }
             }
             Failure::Malformed(_) => {}

@@ -16,6 +16,7 @@ mod rules;
 use std::sync::Arc;
 
 use quorate_base::panics::{Isolated, isolate};
+use quorate_base::reason;
 use quorate_config::envoy::{DescriptorRule, EnvoySettings};
 use quorate_ledger::command::MAX_LINES;
 use quorate_ledger::{Malformed, Name, Path, RequestId, Revision};
@@ -28,9 +29,6 @@ use crate::service::call::normalize::text::nfc;
 use crate::service::metrics::EnvoyAnswer as Answer;
 use crate::service::write::prepare::{Door, identified};
 use crate::service::{Caller, Failure, Operation, Service};
-
-const UNKNOWN_SCOPE: &str = "UNKNOWN_SCOPE";
-const AUTO_CREATE_LIMIT: &str = "AUTO_CREATE_LIMIT";
 
 /// The decision on a request so far.
 struct Decision {
@@ -49,7 +47,7 @@ impl Decision {
     }
 
     fn refuse(&mut self, position: usize, is_shadow: bool, reason: &str) {
-        self.lacks_scope |= matches!(reason, UNKNOWN_SCOPE | AUTO_CREATE_LIMIT);
+        self.lacks_scope |= matches!(reason, reason::UNKNOWN_SCOPE | reason::AUTO_CREATE_LIMIT);
         if is_shadow {
             self.statuses[position].shadow_over_limit = true;
         } else {
@@ -140,7 +138,7 @@ impl Service {
                 self.envoy.rules.iter().find(|rule| rules::matches(rule, &request.domain, entries))
             else {
                 if !self.envoy.allow_unmatched {
-                    decision.refuse(position, false, "NO_RULE");
+                    decision.refuse(position, false, reason::NO_RULE);
                 }
                 continue;
             };
@@ -172,22 +170,25 @@ impl Service {
         let state = self.node.state();
         let find = |path: Path, may_create: bool| {
             if !caller.sight.sees(path.as_str()) {
-                return Err(UNKNOWN_SCOPE);
+                return Err(reason::UNKNOWN_SCOPE);
             }
             if state.scope_at(&path).is_some() {
                 return Ok(path);
             }
             // The ledger checks the cap too, but records each rejection.
             let (parent, cap) =
-                may_create.then(|| state.auto_create_cap(&path)).flatten().ok_or(UNKNOWN_SCOPE)?;
-            if parent.children.len() < cap as usize { Ok(path) } else { Err(AUTO_CREATE_LIMIT) }
+                may_create.then(|| state.auto_create_cap(&path)).flatten().ok_or(reason::UNKNOWN_SCOPE)?;
+            if parent.children.len() < cap as usize { Ok(path) } else { Err(reason::AUTO_CREATE_LIMIT) }
         };
-        let own = rules::path(rule, entries).ok_or("MALFORMED").and_then(|path| find(path, rule.auto_create));
+        let own =
+            rules::path(rule, entries).ok_or(reason::MALFORMED).and_then(|path| find(path, rule.auto_create));
         let scope = match (own, &rule.fallback_scope) {
-            (Err(_), Some(fallback)) => find(Path::parse(&nfc(fallback)).map_err(|_| UNKNOWN_SCOPE)?, false)?,
+            (Err(_), Some(fallback)) => {
+                find(Path::parse(&nfc(fallback)).map_err(|_| reason::UNKNOWN_SCOPE)?, false)?
+            }
             (own, _) => own?,
         };
-        Ok((scope, Name::parse(&nfc(&rule.resource)).map_err(|_| "UNKNOWN_RESOURCE")?))
+        Ok((scope, Name::parse(&nfc(&rule.resource)).map_err(|_| reason::UNKNOWN_RESOURCE)?))
     }
 
     /// One command, and a second without the shadow charges if they may have caused its rejection.

@@ -6,6 +6,7 @@ mod count;
 
 use std::collections::BTreeSet;
 
+use quorate_base::reason;
 use quorate_codec::command::Message;
 use quorate_codec::headroom::Headroom;
 use quorate_codec::{command, number, rejection};
@@ -226,7 +227,7 @@ fn rejection_of_call(findings: &[Finding]) -> Option<&Rejection> {
     findings.iter().filter_map(Finding::rejection).find(|rejection| match rejection {
         Rejection::Malformed(_) | Rejection::UnknownResources(_) => true,
         Rejection::PreconditionFailed { reason, .. } => {
-            [access::PERMISSION_DENIED, access::UNAUTHENTICATED].contains(&&**reason)
+            [reason::PERMISSION_DENIED, reason::UNAUTHENTICATED].contains(&&**reason)
         }
         _ => false,
     })
@@ -249,9 +250,10 @@ fn candidate(
                 warnings.iter().map(|over| format!("warning: {}", describe::over_text(over))).collect();
             (String::new(), texts.join("; "))
         }
-        Err(refusal) => {
-            (crate::service::call::failure::reason(&refusal).to_owned(), rejection_text(&refusal))
-        }
+        Err(refusal) => (
+            describe::reason_of(&rejection::encode(&refusal)).unwrap_or_default().to_owned(),
+            rejection_text(&refusal),
+        ),
     };
     abbreviate::text(&mut explanation, EXPLANATION_BYTES);
     v1::PlacementCandidate {

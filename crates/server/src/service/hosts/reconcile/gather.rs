@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::reason;
 use quorate_codec::command::Message;
 use quorate_codec::{command, idempotency};
 use quorate_ledger::command::MAX_LINES;
@@ -189,7 +190,7 @@ impl Table<'_> {
         if self.entries.len() > MAX_KEYS {
             let problem =
                 format!("there are more than {MAX_KEYS} keys to compare: split them by scope or key_prefix");
-            return Err(refusal("TOO_MANY_HOLDS", problem, state.revision()));
+            return Err(refusal(reason::TOO_MANY_HOLDS, problem, state.revision()));
         }
         Ok(holds.next().map(|hold| hold.id))
     }

@@ -18,6 +18,7 @@ mod repair;
 mod tests;
 
 use quorate_base::panics::{Isolated, isolate};
+use quorate_base::reason;
 use quorate_codec::access::TOP;
 use quorate_codec::command;
 use quorate_ledger::access::Permission;
@@ -86,7 +87,7 @@ impl Service {
                      (allow_mass_release)",
                     response.mass_release
                 );
-                return Err(refusal("MASS_RELEASE", problem, revision));
+                return Err(refusal(reason::MASS_RELEASE, problem, revision));
             }
             self.repair_drift(caller, &mut changes, &mut drift).await?;
         }
@@ -159,7 +160,7 @@ fn refusal(reason: &str, violation: String, revision: Revision) -> Failure {
 }
 
 fn stale(cause: &str, revision: Revision) -> Failure {
-    refusal("STALE_INVENTORY", format!("the inventory is too old: {cause}; take a new one"), revision)
+    refusal(reason::STALE_INVENTORY, format!("the inventory is too old: {cause}; take a new one"), revision)
 }
 
 /// Lets commands be applied between two pages of work.

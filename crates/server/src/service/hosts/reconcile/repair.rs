@@ -4,12 +4,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use quorate_base::reason;
 use quorate_codec::batch::Prepared;
 use quorate_codec::command::{Message, condition_mut};
 use quorate_codec::idempotency;
 use quorate_ledger::access::Permission;
 use quorate_ledger::command::{Conditional, Release};
-use quorate_ledger::retry::KEY_REUSED;
 use quorate_ledger::{Command, HoldId, Malformed, Rejection, Revision, State};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
@@ -176,7 +176,9 @@ fn interrupted(failure: Failure) -> Failure {
 fn is_lost_race(rejection: &Rejection) -> bool {
     match rejection {
         Rejection::HoldClosed { .. } | Rejection::HoldTooSmall { .. } => true,
-        Rejection::PreconditionFailed { reason, .. } => matches!(&**reason, KEY_REUSED | Conditional::FAILED),
+        Rejection::PreconditionFailed { reason, .. } => {
+            matches!(&**reason, reason::KEY_REUSED | Conditional::FAILED)
+        }
         _ => false,
     }
 }

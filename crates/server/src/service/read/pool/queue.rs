@@ -1,5 +1,6 @@
 //! Reads of waiters and of their victims.
 
+use quorate_base::reason;
 use quorate_codec::view;
 use quorate_ledger::access::{Rights, permission_denied};
 use quorate_ledger::hold::HoldLine;
@@ -88,7 +89,7 @@ fn not_waiting(state: &State, id: HoldId) -> Rejection {
         (None, None) => return Rejection::UnknownHold(id),
     };
     let violations = vec![format!("hold {id} is not waiting: it {fate}")];
-    Rejection::PreconditionFailed { reason: "HOLD_NOT_WAITING".into(), violations }
+    Rejection::PreconditionFailed { reason: reason::HOLD_NOT_WAITING.into(), violations }
 }
 
 impl Service {

@@ -1,9 +1,10 @@
 //! Charges, from their events: for readers, and for the refunds that name them.
 
 use quorate_base::long_work::aside;
+use quorate_base::reason;
 use quorate_codec::batch::Prepared;
 use quorate_codec::{Corrupt, block, charge, event};
-use quorate_ledger::money::{COST, ChargeId, UNKNOWN_CHARGE, unit_hours, unknown_charge};
+use quorate_ledger::money::{COST, ChargeId, unit_hours, unknown_charge};
 use quorate_ledger::{Command, Event, Outcome, Path, Rejection, ResourceId, ResourceKind, ScopeId, State};
 use quorate_node::watch::NoEvents;
 use quorate_node::{Error, ErrorKind};
@@ -24,7 +25,7 @@ pub(in crate::service) struct Lookup(Option<Error>);
 impl Lookup {
     fn check(self, rejection: Option<&Rejection>) -> Result<(), Error> {
         let is_unknown = |rejection: &Rejection| match rejection {
-            Rejection::PreconditionFailed { reason, .. } => &**reason == UNKNOWN_CHARGE,
+            Rejection::PreconditionFailed { reason, .. } => &**reason == reason::UNKNOWN_CHARGE,
             _ => false,
         };
         match rejection {

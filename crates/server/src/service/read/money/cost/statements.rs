@@ -1,5 +1,6 @@
 //! Reads of statements, and of the months that are still open.
 
+use quorate_base::reason;
 use quorate_codec::invoice;
 use quorate_ledger::money::StatementNumber;
 use quorate_ledger::value::Month;
@@ -7,7 +8,6 @@ use quorate_ledger::{Malformed, Path, Rejection, ScopeId, State};
 use quorate_proto::v1;
 
 use super::sheet;
-use crate::service::call::failure::UNKNOWN_STATEMENT;
 use crate::service::call::{page, size};
 use crate::service::{Caller, Failure, Service};
 
@@ -41,7 +41,8 @@ impl Service {
         let stored = self.node.statement(number)?;
         let Some(statement) = stored.filter(|it| is_seen(&self.node.state(), caller, it)) else {
             let violations = vec![format!("there is no statement {number}; see: quorate invoice list")];
-            let unknown = Rejection::PreconditionFailed { reason: UNKNOWN_STATEMENT.into(), violations };
+            let unknown =
+                Rejection::PreconditionFailed { reason: reason::UNKNOWN_STATEMENT.into(), violations };
             return Err(Failure::not_found(unknown, revision));
         };
         let csv = sheet::csv(request.format(), std::slice::from_ref(&statement), true);
