@@ -12,7 +12,7 @@
 # and the functions
 #
 #   set_up                   what the build needs is there afterwards
-#   set_up_quick             likewise, for the quick profile alone: RocksDB may be a prebuilt shared library
+#   set_up_quick             likewise, for the quick profile alone: RocksDB and jemalloc may be prebuilt
 #   build_quick              builds debug/quorate in the target directory; build_release, release/quorate
 #   die MESSAGE…             says what is wrong and exits with 1
 #   config_of NODE           the configuration of a node of the local cluster, from QUORATE_ROOT
@@ -50,8 +50,8 @@ fi
 export CARGO_TARGET_DIR
 export QUORATE_TOOLS=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}/tools/bin
 
-# The packages that are in it, as Cargo.lock names them.
-rocksdb_versions() { grep -A 1 -E '^name = "(librocksdb|lz4|zstd)-sys"' "$QUORATE_ROOT/Cargo.lock"; }
+# The native libraries of its folder, as Cargo.lock names them.
+rocksdb_versions() { grep -A 1 -E '^name = "(librocksdb|lz4|tikv-jemalloc|zstd)-sys"' "$QUORATE_ROOT/Cargo.lock"; }
 
 # What it is made of is in the name of the folder, so that it is compiled when that changes, and only then.
 # One that was named with ROCKSDB_LIB_DIR is taken as it is.
@@ -67,8 +67,10 @@ use_rocksdb() { # [--quick]
     } | sha256sum)
     QUORATE_ROCKSDB=${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}/rocksdb/${made_of:0:16}
     unset ROCKSDB_LIB_DIR ROCKSDB_STATIC
+    [[ ${JEMALLOC_OVERRIDE:-} != */prebuilt/libjemalloc.so ]] || unset JEMALLOC_OVERRIDE
     if [[ ${1:-} == --quick && -f $QUORATE_ROCKSDB/prebuilt/versions ]]; then
         export ROCKSDB_LIB_DIR=$QUORATE_ROCKSDB/prebuilt
+        export JEMALLOC_OVERRIDE=${JEMALLOC_OVERRIDE:-$ROCKSDB_LIB_DIR/libjemalloc.so}
     elif [[ -f $QUORATE_ROCKSDB/librocksdb.a ]]; then
         export ROCKSDB_LIB_DIR=$QUORATE_ROCKSDB ROCKSDB_STATIC=1
     fi

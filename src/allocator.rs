@@ -14,8 +14,9 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 ///   once, and spend a tenth of its time on page faults.
 /// - Transparent huge pages would make an empty node resident with tens of megabytes that it does not use. Where
 ///   the system has none, jemalloc complains of the option at every start.
+/// - The quick profile's prebuilt jemalloc lacks the default that the feature `background_threads` compiles in.
 const SETTINGS: &CStr = if cfg!(target_os = "linux") {
-    c"narenas:2,dirty_decay_ms:4000,muzzy_decay_ms:0,thp:never"
+    c"narenas:2,dirty_decay_ms:4000,muzzy_decay_ms:0,thp:never,background_thread:true"
 } else {
     c"narenas:2,dirty_decay_ms:4000,muzzy_decay_ms:0"
 };
