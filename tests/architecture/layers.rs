@@ -30,10 +30,17 @@ fn each_part_is_in_a_layer_of_few_entries() {
             let path = entry.expect("an entry").path();
             if !["lib.rs", "mod.rs", "operation.rs"].iter().any(|root| path.ends_with(root)) {
                 assert!(layers.iter().any(|layer| path.ends_with(layer)), "{path:?} is no layer");
-                assert!(fs::read_dir(&path).expect("a folder").count() <= MAX_ENTRIES, "split {path:?}");
+                check_entries(&path);
             }
         }
     }
+}
+
+fn check_entries(folder: &Path) {
+    let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path());
+    let entries = Vec::from_iter(entries);
+    assert!(entries.len() <= MAX_ENTRIES, "split {folder:?}");
+    entries.iter().filter(|path| path.is_dir()).for_each(|path| check_entries(path));
 }
 
 #[test]

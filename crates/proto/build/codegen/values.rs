@@ -48,6 +48,12 @@ fn visitor(message: &MessageDescriptor, functions: &mut BTreeMap<String, String>
         } else if let Some(function) = nested(&field).and_then(|inner| visitor(&inner, functions)) {
             format!("{function}(value, {resource}, format_args!(\"{at}.\"), visit)")
         } else {
+            let is_amount = field.kind() == Kind::String && ["amount", "cost", "used"].contains(&name);
+            assert!(
+                !is_amount || !message.name().ends_with("Request"),
+                "{} lacks amount_form",
+                field.full_name()
+            );
             continue;
         };
         let each = if let Some(oneof) = field.containing_oneof().filter(|oneof| !oneof.is_synthetic()) {

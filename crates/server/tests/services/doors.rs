@@ -12,6 +12,8 @@ use super::*;
 enum Door {
     Single,
     Batch,
+    /// A batch with other commands, which are malformed and so take no revision.
+    Crowded,
     Stream,
     Atomic,
 }
@@ -97,6 +99,11 @@ impl Client {
             Door::Stream => self.call("Submit", &json!({field: request})).await?,
             Door::Batch => {
                 self.call("Batch", &json!({"commands": [{field: request}]})).await?["results"][0].take()
+            }
+            Door::Crowded => {
+                let other = json!({"createScope": {"path": "//"}});
+                let batch = json!({"commands": [other, {field: request}, other]});
+                self.call("Batch", &batch).await?["results"][1].take()
             }
             Door::Atomic => {
                 let [id, key] = ["request_id", "key"].map(|name| request.as_object_mut()?.remove(name));
@@ -204,7 +211,7 @@ impl Clock for SinceStart {
 #[tokio::test]
 async fn every_door_gives_the_same_answer() {
     let alone = answers(Door::Single).await;
-    for door in [Door::Batch, Door::Stream, Door::Atomic] {
+    for door in [Door::Batch, Door::Crowded, Door::Stream, Door::Atomic] {
         for ((answer, alone), line) in answers(door).await.iter().zip(&alone).zip(script()) {
             assert_eq!(answer, alone, "{door:?}: {line}");
         }

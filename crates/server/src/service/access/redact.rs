@@ -8,6 +8,7 @@ use quorate_proto::v1::access_changed::Change;
 use quorate_proto::v1::batch_command::Command;
 use quorate_proto::v1::event::Body;
 
+use crate::service::call::normalize::amounts;
 use crate::service::call::sight::Sight;
 
 /// Returns whether any line is left.
@@ -19,11 +20,9 @@ fn keep_lines(lines: &mut Vec<v1::ChargeLine>, seen: &[u32]) -> bool {
 
 /// An attached receipt has the payers above the subtree too. A reported cost and a markup show the operator's margin.
 fn redact_command(command: &mut Command) {
+    amounts::clear_costs(command);
     match command {
         Command::Refund(refund) => refund.charge = None,
-        Command::Reserve(v1::ReserveRequest { cost, .. })
-        | Command::Commit(v1::CommitRequest { cost, .. })
-        | Command::Consume(v1::ConsumeRequest { cost, .. }) => cost.clear(),
         Command::SetPrice(price) if price.resource == COST => price.amount.clear(),
         Command::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
         | Command::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. }) => {

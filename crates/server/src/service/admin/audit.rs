@@ -33,12 +33,14 @@ impl Service {
             return;
         }
         let request = Prepared::new(RequestId::default(), Arc::clone(&actor), reason, command);
-        let problem =
-            match Box::pin(self.decide_own(request, now + timeout)).await.map(|outcome| outcome.verdict) {
-                Ok(Ok(_)) => return,
-                Ok(Err(rejection)) => format!("{rejection:?}"),
-                Err(error) => error.to_string(),
-            };
+        let problem = match Box::pin(self.decide_unredacted(request, now + timeout))
+            .await
+            .map(|outcome| outcome.verdict)
+        {
+            Ok(Ok(_)) => return,
+            Ok(Err(rejection)) => format!("{rejection:?}"),
+            Err(error) => error.to_string(),
+        };
         tracing::warn!(?operation, ?actor, problem, "the audit trail may lack this operation");
     }
 

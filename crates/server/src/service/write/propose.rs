@@ -46,7 +46,7 @@ impl Service {
     }
 
     /// Has a command of this node decided. Its outcome is not redacted, and must reach no caller.
-    pub(in crate::service) async fn decide_own(
+    pub(in crate::service) async fn decide_unredacted(
         &self,
         request: Prepared,
         deadline: Instant,

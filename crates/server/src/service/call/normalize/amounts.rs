@@ -5,6 +5,7 @@
 //! applied the registration yet. A resource keeps its unit until it is deleted, so a retry is converted in the same way.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::fmt::Arguments;
 
 use quorate_base::values::quantity;
@@ -109,6 +110,15 @@ pub(in crate::service) fn spell_out(message: &mut Message) -> Result<bool, Malfo
         }
     })?;
     Ok(has_suffixes)
+}
+
+pub(in crate::service) fn clear_costs(message: &mut Message) {
+    let Ok(()) = visit_values::<Infallible>(message, &mut |value, _| {
+        if let Value::Amount(Form::Cost, text, _) = value {
+            text.clear();
+        }
+        Ok(())
+    });
 }
 
 /// What the commands of one call say of resources, which the state does not show yet.
