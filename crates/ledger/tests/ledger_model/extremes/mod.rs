@@ -2,12 +2,14 @@
 //! on nothing is capped either. There is no model here, so values need not be tame.
 //!
 //! `QUORATE_EXTREME_COMMANDS` sets how many commands are tried, and `QUORATE_EXTREME_SEED` the first seed.
-//! `QUORATE_EXTREME_TRACE` prints the events.
+//! `QUORATE_EXTREME_TRACE` prints the events. `QUORATE_EXTREME_SHRINK=FILE` writes a failed run as a script for `cases`.
 
+mod cases;
 mod commands;
 mod laws;
 mod money;
 mod run;
+mod script;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +21,7 @@ use quorate_ledger::{Amount, Body, Cause, Event, Limit, State};
 
 use self::commands::{KINDS, kind_of};
 use self::run::Run;
+use self::script::Entry;
 use crate::{encoding, recording};
 
 const GATE_COMMANDS: u64 = 150_000;
@@ -40,7 +43,11 @@ fn no_command_makes_apply_panic() {
     let commands = setting("QUORATE_EXTREME_COMMANDS").unwrap_or(GATE_COMMANDS);
     let (mut seed, mut coverage) = (setting("QUORATE_EXTREME_SEED").unwrap_or(0), Coverage::default());
     while coverage.commands < commands {
-        let passed = catch_unwind(AssertUnwindSafe(|| run(seed, &mut coverage))).is_ok();
+        let mut entries = Vec::new();
+        let passed = catch_unwind(AssertUnwindSafe(|| run(seed, &mut coverage, &mut entries))).is_ok();
+        if let Some(file) = std::env::var_os("QUORATE_EXTREME_SHRINK").filter(|_| !passed) {
+            std::fs::write(file, script::shrink(&entries)).expect("the script is written");
+        }
         assert!(passed, "repeat it with QUORATE_EXTREME_SEED={seed} QUORATE_EXTREME_COMMANDS=1");
         seed += 1;
     }
@@ -51,49 +58,57 @@ fn no_command_makes_apply_panic() {
     }
 }
 
-#[test]
-fn no_borrower_keeps_the_room_of_a_booking_untold() {
-    for seed in [551_084, 552_286, 553_114, 553_456, 562_678, 584_732] {
-        run(seed, &mut Coverage::default());
+fn run(seed: u64, coverage: &mut Coverage, entries: &mut Vec<Entry>) {
+    let mut run = Run::new(seed);
+    let mut ledger = Ledger::new(seed.is_multiple_of(2) && recording::version().is_none());
+    for number in 0..ENTRIES_PER_RUN {
+        let requests = run.next_entry(&ledger.state);
+        let is_restored = number == ENTRIES_PER_RUN / 2 && seed.is_multiple_of(7);
+        entries.push(Entry { now: run.now, requests, is_previewed: number % 8 == 7, is_restored });
+        let events = ledger.apply(&entries[entries.len() - 1], coverage);
+        run.books.follow(&ledger.state, &events);
     }
+    ledger.finish();
 }
 
-#[test]
-fn an_increase_that_ends_under_a_wide_total_reads_back() {
-    run(560_810, &mut Coverage::default());
+#[derive(Default)]
+struct Ledger {
+    state: State,
+    /// Folded from the stored events, as after a restart, under the laws.
+    restarted: Option<State>,
+    journal: laws::Journal,
+    was_capping: bool,
 }
 
-fn run(seed: u64, coverage: &mut Coverage) {
-    let (mut run, mut state) = (Run::new(seed), State::default());
-    // Some runs also keep a state that is folded from the stored events, as after a restart, and check the laws.
-    let mut restarted = (seed.is_multiple_of(2) && recording::version().is_none()).then(State::default);
-    let (mut was_capping, mut journal) = (false, laws::Journal::default());
-    for entry in 0..ENTRIES_PER_RUN {
-        state.index_holds(1);
-        let requests = run.next_entry(&state);
-        if let Some(request) = requests.first().filter(|_| entry % 8 == 7) {
-            ledger::preview(&mut state, run.now, request);
+impl Ledger {
+    fn new(has_laws: bool) -> Self {
+        Self { restarted: has_laws.then(State::default), ..Self::default() }
+    }
+
+    fn apply(&mut self, entry: &Entry, coverage: &mut Coverage) -> Vec<Event> {
+        let (Self { state, restarted, journal, was_capping }, Entry { now, requests, .. }) = (self, entry);
+        if let Some(request) = requests.first().filter(|_| entry.is_previewed) {
+            ledger::preview(state, *now, request);
         }
-        let ledger::Applied { outcomes, mut events } = recording::apply(&mut state, run.now, &requests);
+        let ledger::Applied { outcomes, mut events } = recording::apply(state, *now, requests);
         assert_eq!(outcomes.len(), requests.len());
         if std::env::var_os("QUORATE_EXTREME_TRACE").is_some() {
             events
                 .iter()
                 .for_each(|event| println!("{} at {}: {:?}", event.revision, event.time, event.body));
         }
-        run.books.follow(&state, &events);
-        was_capping |= state.version() == 13;
-        assert!(was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");
-        if state.version() >= 14 && !was_capping {
-            check_nothing_is_capped(&state);
+        *was_capping |= state.version() == 13;
+        assert!(*was_capping || !events.iter().any(reports_a_cap), "an uncountable cost was admitted");
+        if state.version() >= 14 && !*was_capping {
+            check_nothing_is_capped(state);
         }
-        if entry == ENTRIES_PER_RUN / 2 && seed.is_multiple_of(7) {
-            events.push(state.start_epoch(run.now, run.now, EpochCause::Restore));
+        if entry.is_restored {
+            events.push(state.start_epoch(*now, *now, EpochCause::Restore));
         }
-        if let Some(restarted) = &mut restarted {
+        if let Some(restarted) = restarted {
             for event in &events {
                 encoding::check_event(restarted, event).expect("an event reads back");
-                if !was_capping {
+                if !*was_capping {
                     money::check_items(restarted, event);
                 }
                 coverage.payments +=
@@ -102,12 +117,12 @@ fn run(seed: u64, coverage: &mut Coverage) {
                     laws::keeping_terms(state, event, |state| journal.follow(state, event));
                 });
             }
-            journal.check_bookings(restarted, run.now);
+            journal.check_bookings(restarted, *now);
         }
 
-        check_hold_counts(&state);
+        check_hold_counts(state);
         let has_orphan = state.live_holds_from(0).any(|hold| state.lines_of(hold).count() < hold.lines.len());
-        assert!(was_capping || !has_orphan, "the scope of a live hold was deleted");
+        assert!(*was_capping || !has_orphan, "the scope of a live hold was deleted");
         coverage.has_orphan |= has_orphan;
         coverage.has_victim |= state.victims().next().is_some();
         coverage.commands += requests.len() as u64;
@@ -115,13 +130,19 @@ fn run(seed: u64, coverage: &mut Coverage) {
         coverage.granted.extend(granted.map(|(request, _)| kind_of(&request.command)));
         let mut touched = events.iter().flat_map(|event| &event.touched);
         coverage.has_wide_total |= touched.any(|touched| touched.used.units() >= 1 << 96);
+        state.index_holds(1);
+        events
     }
-    let loaded = State::from_rows(state.rows()).expect("its rows load");
-    check_hold_counts(&loaded);
-    assert_eq!(loaded.next_deadline(), state.next_deadline());
-    if let Some(restarted) = restarted {
-        assert_eq!(restarted.rows().zip(state.rows()).find(|(folded, live)| folded != live), None);
-        state.rows().for_each(|row| encoding::check_row(&state, &row).expect("a row reads back"));
+
+    fn finish(self) {
+        let Self { state, restarted, .. } = self;
+        let loaded = State::from_rows(state.rows()).expect("its rows load");
+        check_hold_counts(&loaded);
+        assert_eq!(loaded.next_deadline(), state.next_deadline());
+        if let Some(restarted) = restarted {
+            assert_eq!(restarted.rows().zip(state.rows()).find(|(folded, live)| folded != live), None);
+            state.rows().for_each(|row| encoding::check_row(&state, &row).expect("a row reads back"));
+        }
     }
 }
 
