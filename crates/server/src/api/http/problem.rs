@@ -120,8 +120,8 @@ impl From<Failure> for Problem {
     fn from(failure: Failure) -> Self {
         let ErrorDetail { code, reason, message } = failure.detail(DETAIL_CHARACTERS);
         let mut problem = Self::new(
-            status(code, reason),
-            if reason.is_empty() { reason::UNAVAILABLE } else { reason },
+            status(code, &reason),
+            if reason.is_empty() { reason::UNAVAILABLE } else { &reason },
             message,
         );
         problem.message.rejection = failure.rejection();

@@ -117,7 +117,7 @@ impl Denial {
         }
         let detail = failure.detail(512);
         tracing::debug!(problem = detail.message.as_str(), "a request of Envoy was rejected");
-        Ok(Self::new(detail.reason))
+        Ok(Self::new(&detail.reason))
     }
 
     /// The charges at the blocking quotas; all of them if that singles out none, as with a money budget.

@@ -14,7 +14,7 @@ use quorate_describe as describe;
 use quorate_ledger::command::{Command, Line, Reserve};
 use quorate_ledger::outcome::{Rejection, Verdict};
 use quorate_ledger::value::MAX_AMOUNT;
-use quorate_ledger::{DryRun, Grant, Granted, Malformed, Revision, access};
+use quorate_ledger::{DryRun, Grant, Granted, Malformed, Revision};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
