@@ -6,7 +6,7 @@ use quorate_client::{Client, ClientError, v1};
 use tonic::Status;
 
 use super::failure::Failure;
-use super::pages::{Extent, Listing, Page};
+use super::pages::Extent;
 use crate::args::values;
 
 /// The most scopes that an error names.
@@ -26,7 +26,7 @@ impl Target {
         if let Some(scope) = &self.scope {
             return Ok(scope.clone());
         }
-        let all = rules(client, "", Extent::ALL).await?.items.into_iter().filter_map(|status| status.rule);
+        let all = rules(client, "", Extent::ALL).await?.rules.into_iter().filter_map(|status| status.rule);
         self.only("rule", all.filter(|rule| rule.name == self.name).map(|rule| rule.scope).collect())
     }
 
@@ -39,7 +39,7 @@ impl Target {
 
     pub(crate) async fn alert(&self, client: &Client) -> Result<v1::Alert, Failure> {
         let scope = self.scope.as_deref();
-        let all = alerts(client, scope.unwrap_or_default(), Extent::ALL).await?.items;
+        let all = alerts(client, scope.unwrap_or_default(), Extent::ALL).await?.alerts;
         // The node normalises the path. Within its subtree, the depth tells it from the others.
         let depth = |path: &str| path.trim_end_matches('/').matches('/').count();
         let is_meant = |alert: &v1::Alert| {
@@ -81,11 +81,10 @@ pub(crate) async fn rules(
     client: &Client,
     scope: &str,
     extent: Extent,
-) -> Result<Listing<v1::RuleStatus>, ClientError> {
-    let page = |page_size, page_token: String| async move {
-        let request = v1::ListRulesRequest { scope: scope.to_owned(), page_size, page_token, read: None };
-        let page = client.list_rules(request).await?;
-        Ok(Page { items: page.rules, next_token: page.next_page_token, revision: page.revision })
+) -> Result<v1::ListRulesResponse, ClientError> {
+    let filters = v1::ListRulesRequest { scope: scope.to_owned(), ..Default::default() };
+    let page = |page_size, page_token| {
+        client.list_rules(v1::ListRulesRequest { page_size, page_token, ..filters.clone() })
     };
     extent.collect(page).await
 }
@@ -94,11 +93,10 @@ pub(crate) async fn alerts(
     client: &Client,
     scope: &str,
     extent: Extent,
-) -> Result<Listing<v1::AlertStatus>, ClientError> {
-    let page = |page_size, page_token: String| async move {
-        let request = v1::ListAlertsRequest { scope: scope.to_owned(), page_size, page_token, read: None };
-        let page = client.list_alerts(request).await?;
-        Ok(Page { items: page.alerts, next_token: page.next_page_token, revision: page.revision })
+) -> Result<v1::ListAlertsResponse, ClientError> {
+    let filters = v1::ListAlertsRequest { scope: scope.to_owned(), ..Default::default() };
+    let page = |page_size, page_token| {
+        client.list_alerts(v1::ListAlertsRequest { page_size, page_token, ..filters.clone() })
     };
     extent.collect(page).await
 }

@@ -11,6 +11,7 @@ use tonic::Code;
 
 use super::merge::canonical;
 use super::plan_files::{LoadedPlan, Rows, note};
+use crate::call::pages::Extent;
 
 const PAGE: u32 = 1_000;
 
@@ -26,15 +27,8 @@ const POLICY: u32 = 2;
 const AUTOSCALE: u32 = 21;
 
 pub(crate) async fn resources(client: &Client) -> Result<Vec<v1::Resource>, ClientError> {
-    let (mut resources, mut token) = (Vec::new(), String::new());
-    loop {
-        let page = client.list_resources(PAGE, &token).await?;
-        resources.extend(page.resources);
-        token = page.next_page_token;
-        if token.is_empty() {
-            return Ok(resources);
-        }
-    }
+    let page = |size, token: String| async move { client.list_resources(size, &token).await };
+    Ok(Extent::ALL.collect(page).await?.resources)
 }
 
 /// Makes whole policies of the rows, and adds the ancestors that they need.

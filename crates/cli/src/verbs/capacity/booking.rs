@@ -8,7 +8,7 @@ use crate::args::times::{Moment, span};
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, show_change};
 use crate::call::read::ReadArgs;
 use crate::render::charge::lines_text;
@@ -216,24 +216,15 @@ impl ListBookingsArgs {
             ..Default::default()
         };
         let client = &read.client(context);
-        let page = |page_size, page_token: String| async move {
-            let page = client
-                .list_bookings(v1::ListBookingsRequest { page_size, page_token, ..filters.clone() })
-                .await?;
-            Ok(Page { items: page.bookings, next_token: page.next_page_token, revision: page.revision })
+        let page = |page_size, page_token| {
+            client.list_bookings(v1::ListBookingsRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListBookingsResponse {
-            bookings: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = extent.collect(page).await?;
         let headers = ["#booking", "next window", "#windows", "lines", "actor", "purpose"];
         context.output.show(&response, |response| {
             read.told(&table(&headers, response.bookings.iter().map(row)), response.revision)
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use crate::args::times::span;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, show_change};
 use crate::call::read::ReadArgs;
 use crate::render::charge::{charged, returned};
@@ -350,27 +350,15 @@ impl ListHoldsArgs {
             ..Default::default()
         };
         let client = &read.client(context);
-        let first_epoch = &std::sync::OnceLock::new();
-        let page = |page_size, page_token: String| async move {
-            let message = v1::ListHoldsRequest { page_size, page_token, ..filters.clone() };
-            let v1::ListHoldsResponse { holds, next_page_token, revision, epoch_id } =
-                client.list_holds(message).await?;
-            first_epoch.get_or_init(|| epoch_id);
-            Ok(Page { items: holds, next_token: next_page_token, revision })
+        let page = |page_size, page_token| {
+            client.list_holds(v1::ListHoldsRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListHoldsResponse {
-            holds: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-            epoch_id: first_epoch.get().copied().unwrap_or_default(),
-        };
+        let response = extent.collect(page).await?;
         let now_ms = context.now_ms();
         context
             .output
             .show(&response, |response| read.told(&holds(&response.holds, now_ms), response.revision))?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

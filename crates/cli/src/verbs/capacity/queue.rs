@@ -8,7 +8,7 @@ use crate::args::names::HoldName;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, show_change};
 use crate::call::read::ReadArgs;
 use crate::render::hold::{earmark_text, job_words, lines_text, purpose, summary};
@@ -130,21 +130,11 @@ impl ListArgs {
             resource: resource.unwrap_or_default(),
             ..Default::default()
         };
-        let (client, total) = (&read.client(context), &std::sync::OnceLock::new());
-        let page = |page_size, page_token: String| async move {
-            let page =
-                client.list_queue(v1::ListQueueRequest { page_size, page_token, ..filters.clone() }).await?;
-            total.get_or_init(|| page.total);
-            Ok(Page { items: page.waiters, next_token: page.next_page_token, revision: page.revision })
+        let client = &read.client(context);
+        let page = |page_size, page_token| {
+            client.list_queue(v1::ListQueueRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListQueueResponse {
-            waiters: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-            total: total.get().copied().unwrap_or_default(),
-        };
+        let response = extent.collect(page).await?;
         let headers =
             ["#position", "#hold", "lines", "#priority", "standing", "queued", "deadline", "actor", "for"];
         let now_ms = context.now_ms();
@@ -154,7 +144,7 @@ impl ListArgs {
                 response.revision,
             )
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ use crate::args::times::Moment;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::Preview;
 use crate::call::read::ReadArgs;
 use crate::render::increase::{last_reason, limit_text, raise_text, state_text, terms_text};
@@ -231,19 +231,10 @@ impl ListArgs {
             ..Default::default()
         };
         let client = &read.client(context);
-        let page = |page_size, page_token: String| async move {
-            let page = client
-                .list_increases(v1::ListIncreasesRequest { page_size, page_token, ..filters.clone() })
-                .await?;
-            Ok(Page { items: page.increases, next_token: page.next_page_token, revision: page.revision })
+        let page = |page_size, page_token| {
+            client.list_increases(v1::ListIncreasesRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListIncreasesResponse {
-            increases: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = extent.collect(page).await?;
         let headers =
             ["#increase", "scope", "resource", "in use", "state", "new limit", "asked by", "reason"];
         let row = |it: v1::Increase| {
@@ -254,7 +245,7 @@ impl ListArgs {
         context.output.show(&response, |response| {
             read.told(&table(&headers, response.increases.iter().cloned().map(row)), response.revision)
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

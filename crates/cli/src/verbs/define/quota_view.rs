@@ -11,7 +11,7 @@ use crate::args::names::QuotaName;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::read::ReadArgs;
 use crate::render::increase::raise_text;
 use crate::render::output::{fields, or_dash, table};
@@ -71,23 +71,13 @@ impl GetQuotaArgs {
 impl ListQuotasArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (client, scope) = (&self.read.client(context), self.scope.as_deref().unwrap_or_default());
-        let page = |size, token: String| async move {
-            let response = client.list_quotas(scope, size, &token).await?;
-            let v1::ListQuotasResponse { quotas, next_page_token, revision } = response;
-            Ok(Page { items: quotas, next_token: next_page_token, revision })
-        };
-        let listing = self.extent.collect(page).await?;
-        let cut = self.extent.cut(&listing);
-        let response = v1::ListQuotasResponse {
-            quotas: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let page = |size, token: String| async move { client.list_quotas(scope, size, &token).await };
+        let response = self.extent.collect(page).await?;
         let now_ms = context.now_ms();
         context.output.show(&response, |response| {
             self.read.told(&quotas(&response.quotas, now_ms), response.revision)
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 }

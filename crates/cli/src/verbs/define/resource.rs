@@ -7,7 +7,7 @@ use quorate_client::{Client, v1};
 
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, was_unchanged};
 use crate::call::read::ReadArgs;
 use crate::render::output::{name_warnings, table};
@@ -99,22 +99,12 @@ impl ResourceCommand {
 impl ListResourcesArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let client = &self.read.client(context);
-        let page = |size, token: String| async move {
-            let response = client.list_resources(size, &token).await?;
-            let v1::ListResourcesResponse { resources, next_page_token, revision } = response;
-            Ok(Page { items: resources, next_token: next_page_token, revision })
-        };
-        let listing = self.extent.collect(page).await?;
-        let cut = self.extent.cut(&listing);
-        let response = v1::ListResourcesResponse {
-            resources: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let page = |size, token: String| async move { client.list_resources(size, &token).await };
+        let response = self.extent.collect(page).await?;
         context
             .output
             .show(&response, |response| self.read.told(&resources(&response.resources), response.revision))?;
-        context.output.note_cut(cut);
+        context.output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 }

@@ -151,18 +151,12 @@ impl DeleteArgs {
 impl ListArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let Self { scope, extent, read } = self;
-        let listing = lookup::rules(&read.client(context), &scope.unwrap_or_default(), extent).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListRulesResponse {
-            rules: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = lookup::rules(&read.client(context), &scope.unwrap_or_default(), extent).await?;
         let headers = ["scope", "rule", "template", "matches", "#priority", "#auto-create", "state"];
         context.output.show(&response, |response| {
             read.told(&table(&headers, response.rules.iter().map(rule_row)), response.revision)
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ use super::default_rule::DefaultRuleArgs;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, was_unchanged};
 use crate::call::read::ReadArgs;
 use crate::render::event::child_policy_text;
@@ -322,21 +322,12 @@ impl ListScopesArgs {
         let labels = values::labels(labels).map_err(Failure::Usage)?;
         let filter = &v1::ListScopesRequest { path: path.unwrap_or_default(), labels, ..Default::default() };
         let client = &read.client(context);
-        let page = |page_size, page_token: String| async move {
-            let message = v1::ListScopesRequest { page_size, page_token, ..filter.clone() };
-            let response = client.list_scopes(message).await?;
-            let v1::ListScopesResponse { scopes, next_page_token, revision } = response;
-            Ok(Page { items: scopes, next_token: next_page_token, revision })
+        let page = |page_size, page_token| {
+            client.list_scopes(v1::ListScopesRequest { page_size, page_token, ..filter.clone() })
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListScopesResponse {
-            scopes: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = extent.collect(page).await?;
         context.output.show(&response, |response| read.told(&scopes(&response.scopes), response.revision))?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use quorate_client::{Client, v1};
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::{DIFFERS, Failure};
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, was_unchanged};
 use crate::call::read::ReadArgs;
 use crate::plan::document::DocumentArgs;
@@ -159,22 +159,12 @@ impl PutArgs {
 impl ListTemplatesArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let client = &self.read.client(context);
-        let page = |size, token: String| async move {
-            let response = client.list_templates(size, &token).await?;
-            let v1::ListTemplatesResponse { templates, next_page_token, revision } = response;
-            Ok(Page { items: templates, next_token: next_page_token, revision })
-        };
-        let listing = self.extent.collect(page).await?;
-        let cut = self.extent.cut(&listing);
-        let response = v1::ListTemplatesResponse {
-            templates: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let page = |size, token: String| async move { client.list_templates(size, &token).await };
+        let response = self.extent.collect(page).await?;
         context
             .output
             .show(&response, |response| self.read.told(&templates(&response.templates), response.revision))?;
-        context.output.note_cut(cut);
+        context.output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 }
@@ -207,18 +197,8 @@ impl ApplyTemplateArgs {
 impl DriftArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (client, scope) = (&self.read.client(context), self.scope.as_deref().unwrap_or_default());
-        let page = |size, token: String| async move {
-            let response = client.get_drift(scope, size, &token).await?;
-            let v1::GetDriftResponse { drifts, next_page_token, revision } = response;
-            Ok(Page { items: drifts, next_token: next_page_token, revision })
-        };
-        let listing = self.extent.collect(page).await?;
-        let cut = self.extent.cut(&listing);
-        let response = v1::GetDriftResponse {
-            drifts: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let page = |size, token: String| async move { client.get_drift(scope, size, &token).await };
+        let response = self.extent.collect(page).await?;
         context.output.show(&response, |response| match response.drifts.as_slice() {
             [] => format!("every scope is as its template says, at revision {}", response.revision),
             drifts => {
@@ -226,7 +206,7 @@ impl DriftArgs {
                 self.read.told(&text, response.revision)
             }
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(self.extent.cut(&response));
         if response.drifts.is_empty() { Ok(()) } else { Err(Failure::Answered(DIFFERS)) }
     }
 }

@@ -418,7 +418,7 @@ mod tests {
         assert!(result_text(&command, &refused, 0).starts_with("denied: acme/ml  memory_gb"));
         assert_eq!(exit_code(&refused), 3);
 
-        let other = failed(Code::Aborted, NOT_APPLIED);
+        let other = failed(Code::Aborted, reason::NOT_APPLIED);
         assert_eq!(
             (result_text(&command, &other, 0).as_str(), exit_code(&other)),
             ("not done, because of another", 0)

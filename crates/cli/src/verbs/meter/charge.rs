@@ -9,7 +9,7 @@ use quorate_describe::utc;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::read::ReadArgs;
 use crate::render::charge::payer;
 use crate::render::output::{fields, one_line, table, text_or_dash};
@@ -50,27 +50,14 @@ impl ChargeCommand {
                     ..Default::default()
                 };
                 let client = &read.client(context);
-                let page = |page_size, page_token: String| async move {
-                    let page = client
-                        .list_charges(v1::ListChargesRequest { page_size, page_token, ..filters.clone() })
-                        .await?;
-                    Ok(Page {
-                        items: page.charges,
-                        next_token: page.next_page_token,
-                        revision: page.revision,
-                    })
+                let page = |page_size, page_token| {
+                    client.list_charges(v1::ListChargesRequest { page_size, page_token, ..filters.clone() })
                 };
-                let listing = extent.collect(page).await?;
-                let (cut, revision) = (extent.cut(&listing), listing.revision);
-                let response = v1::ListChargesResponse {
-                    charges: listing.items,
-                    next_page_token: listing.next_token,
-                    revision,
-                };
+                let response = extent.collect(page).await?;
                 context.output.show(&response, |it| {
-                    read.told(&table(&HEADERS, it.charges.iter().flat_map(rows)), revision)
+                    read.told(&table(&HEADERS, it.charges.iter().flat_map(rows)), it.revision)
                 })?;
-                context.output.note_cut(cut);
+                context.output.note_cut(extent.cut(&response));
             }
         }
         Ok(())

@@ -8,7 +8,7 @@ use crate::args::times::Moment;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told};
 use crate::call::read::ReadArgs;
 use crate::render::output::{or_dash, table};
@@ -177,23 +177,15 @@ impl ExtendArgs {
 impl BalancesArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (scope, client) = (&self.scope.unwrap_or_default(), &self.read.client(context));
-        let page = |page_size, page_token: String| async move {
-            let page = client
-                .list_balances(v1::ListBalancesRequest {
-                    scope: scope.clone(),
-                    page_size,
-                    page_token,
-                    read: None,
-                })
-                .await?;
-            Ok(Page { items: page.balances, next_token: page.next_page_token, revision: page.revision })
+        let page = |page_size, page_token| {
+            client.list_balances(v1::ListBalancesRequest {
+                scope: scope.clone(),
+                page_size,
+                page_token,
+                read: None,
+            })
         };
-        let listing = Extent::up_to(u64::MAX).collect(page).await?;
-        let response = v1::ListBalancesResponse {
-            balances: listing.items,
-            revision: listing.revision,
-            ..Default::default()
-        };
+        let response = Extent::ALL.collect(page).await?;
         let row = |v1::Balance { scope, resource, balance, pinned, debt, expires_at_ms }| {
             vec![
                 scope,
@@ -251,19 +243,10 @@ impl ListArgs {
         let filters =
             &v1::ListCreditsRequest { scope, resource: resource.unwrap_or_default(), ..Default::default() };
         let client = &read.client(context);
-        let page = |page_size, page_token: String| async move {
-            let page = client
-                .list_credits(v1::ListCreditsRequest { page_size, page_token, ..filters.clone() })
-                .await?;
-            Ok(Page { items: page.credits, next_token: page.next_page_token, revision: page.revision })
+        let page = |page_size, page_token| {
+            client.list_credits(v1::ListCreditsRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListCreditsResponse {
-            credits: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = extent.collect(page).await?;
         context.output.show(&response, |response| {
             read.told(&table(&HEADERS, response.credits.iter().cloned().map(row)), response.revision)
         })?;
@@ -273,7 +256,7 @@ impl ListArgs {
                 filters.scope
             ));
         }
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

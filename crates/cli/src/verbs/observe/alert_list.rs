@@ -8,7 +8,7 @@ use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::call::lookup;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::read::ReadArgs;
 use crate::render::automation::{condition_text, severity_text, subject_text};
 use crate::render::output::{Output, or_dash, table, text_or_dash};
@@ -41,39 +41,24 @@ impl ListArgs {
     }
 
     async fn show_alerts(&self, client: &Client, scope: &str, output: &mut Output) -> Result<(), Failure> {
-        let listing = lookup::alerts(client, scope, self.extent).await?;
-        let (cut, revision) = (self.extent.cut(&listing), listing.revision);
-        let response =
-            v1::ListAlertsResponse { alerts: listing.items, next_page_token: listing.next_token, revision };
+        let response = lookup::alerts(client, scope, self.extent).await?;
         let headers = ["scope", "alert", "on", "channels", "#firing", "#undelivered", "silenced until"];
         let rows = response.alerts.iter().map(alert_row);
-        output.show(&response, |_| self.read.told(&table(&headers, rows), revision))?;
-        output.note_cut(cut);
+        output.show(&response, |_| self.read.told(&table(&headers, rows), response.revision))?;
+        output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 
     async fn show_incidents(&self, client: &Client, scope: &str, output: &mut Output) -> Result<(), Failure> {
-        let page = |page_size, page_token: String| async move {
-            let request = v1::ListIncidentsRequest {
-                scope: scope.to_owned(),
-                page_size,
-                page_token,
-                ..Default::default()
-            };
-            let page = client.list_incidents(request).await?;
-            Ok(Page { items: page.incidents, next_token: page.next_page_token, revision: page.revision })
+        let filters = v1::ListIncidentsRequest { scope: scope.to_owned(), ..Default::default() };
+        let page = |page_size, page_token| {
+            client.list_incidents(v1::ListIncidentsRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = self.extent.collect(page).await?;
-        let (cut, revision) = (self.extent.cut(&listing), listing.revision);
-        let response = v1::ListIncidentsResponse {
-            incidents: listing.items,
-            next_page_token: listing.next_token,
-            revision,
-        };
+        let response = self.extent.collect(page).await?;
         let headers = ["#incident", "since", "alert", "severity", "quota", "message"];
         let rows = response.incidents.iter().map(incident_row);
-        output.show(&response, |_| self.read.told(&table(&headers, rows), revision))?;
-        output.note_cut(cut);
+        output.show(&response, |_| self.read.told(&table(&headers, rows), response.revision))?;
+        output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 
@@ -83,27 +68,15 @@ impl ListArgs {
         scope: &str,
         output: &mut Output,
     ) -> Result<(), Failure> {
-        let page = |page_size, page_token: String| async move {
-            let request = v1::ListUndeliveredRequest {
-                scope: scope.to_owned(),
-                page_size,
-                page_token,
-                ..Default::default()
-            };
-            let page = client.list_undelivered(request).await?;
-            Ok(Page { items: page.notifications, next_token: page.next_page_token, revision: page.revision })
+        let filters = v1::ListUndeliveredRequest { scope: scope.to_owned(), ..Default::default() };
+        let page = |page_size, page_token| {
+            client.list_undelivered(v1::ListUndeliveredRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = self.extent.collect(page).await?;
-        let (cut, revision) = (self.extent.cut(&listing), listing.revision);
-        let response = v1::ListUndeliveredResponse {
-            notifications: listing.items,
-            next_page_token: listing.next_token,
-            revision,
-        };
+        let response = self.extent.collect(page).await?;
         let headers = ["#revision", "time", "alert", "state", "quota", "waits for"];
         let rows = response.notifications.iter().map(notification_row);
-        output.show(&response, |_| self.read.told(&table(&headers, rows), revision))?;
-        output.note_cut(cut);
+        output.show(&response, |_| self.read.told(&table(&headers, rows), response.revision))?;
+        output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 }

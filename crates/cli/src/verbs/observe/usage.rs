@@ -12,7 +12,7 @@ use crate::args::names::QuotaName;
 use crate::args::{times, values};
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::read::ReadArgs;
 use crate::call::spelling;
 use crate::render::event::line;
@@ -195,28 +195,12 @@ impl TreeArgs {
             ..Default::default()
         };
         let client = &read.client(context);
-        let sums = std::cell::RefCell::new(Vec::new());
-        let listing = extent
-            .collect(|page_size, page_token| {
-                let sums = &sums;
-                async move {
-                    let message = v1::GetUsageRequest { page_size, page_token, ..message.clone() };
-                    let response = client.get_usage(message).await?;
-                    sums.borrow_mut().extend(response.sums);
-                    let (items, next_token) = (response.usages, response.next_page_token);
-                    Ok(Page { items, next_token, revision: response.revision })
-                }
-            })
-            .await?;
-        let cut = extent.cut(&listing);
-        let response = v1::GetUsageResponse {
-            usages: listing.items,
-            sums: sums.into_inner(),
-            next_page_token: listing.next_token,
-            revision: listing.revision,
+        let page = |page_size, page_token| {
+            client.get_usage(v1::GetUsageRequest { page_size, page_token, ..message.clone() })
         };
+        let response = extent.collect(page).await?;
         context.output.show(&response, usage_text)?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }
@@ -325,20 +309,10 @@ impl HoldersArgs {
         let message = &v1::ListHoldersRequest { scope, resource, ..Default::default() };
         let client = &self.read.client(context);
         let extent = Extent::up_to(self.limit);
-        let listing = extent
-            .collect(|limit, page_token| async move {
-                let message = v1::ListHoldersRequest { limit, page_token, ..message.clone() };
-                let v1::ListHoldersResponse { holders, next_page_token, revision } =
-                    client.list_holders(message).await?;
-                Ok(Page { items: holders, next_token: next_page_token, revision })
-            })
-            .await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListHoldersResponse {
-            holders: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
+        let page = |limit, page_token| {
+            client.list_holders(v1::ListHoldersRequest { limit, page_token, ..message.clone() })
         };
+        let response = extent.collect(page).await?;
         context.output.show(&response, |response| {
             let rows = response.holders.iter().map(|holder| {
                 let (consumer, actor) = (text_or_dash(&holder.consumer), text_or_dash(&holder.actor));
@@ -346,7 +320,7 @@ impl HoldersArgs {
             });
             table(&["consumer", "actor", "#used", "#held"], rows)
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }
@@ -399,18 +373,14 @@ impl HistoryCommand {
         };
         let message = &v1::GetHistoryRequest { of: Some(of), newest_first, denials, ..Default::default() };
         let client = &read.client(context);
-        let listing = extent
-            .collect(|page_size, page_token| async move {
-                let message = v1::GetHistoryRequest { page_size, page_token, ..message.clone() };
-                let response = client.get_history(message).await?;
-                let (items, next_token) = (response.events, response.next_page_token);
-                Ok(Page { items, next_token, revision: response.revision })
-            })
-            .await?;
-        for event in &listing.items {
+        let page = |page_size, page_token| {
+            client.get_history(v1::GetHistoryRequest { page_size, page_token, ..message.clone() })
+        };
+        let listing = extent.collect(page).await?;
+        for event in &listing.events {
             context.output.show(event, line)?;
         }
-        match message.of.as_ref().filter(|_| listing.items.is_empty()) {
+        match message.of.as_ref().filter(|_| listing.events.is_empty()) {
             Some(Of::Job(_)) => {
                 context.output.note("no retained event names this job; see: quorate hold list");
             }

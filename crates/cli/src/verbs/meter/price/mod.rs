@@ -16,7 +16,7 @@ use crate::args::times::Moment;
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, was_unchanged};
 use crate::call::read::ReadArgs;
 use crate::plan::apply::{show_apply, show_diff};
@@ -224,15 +224,9 @@ impl ListPricesArgs {
                 .await?;
             page.prices
                 .retain(|price| labels.iter().all(|(key, value)| price.labels.get(key) == Some(value)));
-            Ok(Page { items: page.prices, next_token: page.next_page_token, revision: page.revision })
+            Ok(page)
         };
-        let listing = extent.collect(page).await?;
-        let cut = extent.cut(&listing);
-        let response = v1::ListPricesResponse {
-            prices: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = extent.collect(page).await?;
         let has_labels = response.prices.iter().any(|price| !price.labels.is_empty());
         let mut headers = vec!["resource", "scope", "#price", "per", "into", "from", "current"];
         headers.extend(has_labels.then_some("labels"));
@@ -242,7 +236,7 @@ impl ListPricesArgs {
                 response.revision,
             )
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(extent.cut(&response));
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use quorate_client::{Client, v1};
 use crate::args::values;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, show_change};
 use crate::render::output::table;
 
@@ -102,25 +102,16 @@ impl ListArgs {
         let (principal, scope) = (self.principal.unwrap_or_default(), self.scope.unwrap_or_default());
         let (client, filters) =
             (&context.client, &v1::ListGrantsRequest { principal, scope, ..Default::default() });
-        let page = |page_size, page_token: String| async move {
-            let page = client
-                .list_grants(v1::ListGrantsRequest { page_size, page_token, ..filters.clone() })
-                .await?;
-            Ok(Page { items: page.grants, next_token: page.next_page_token, revision: page.revision })
+        let page = |page_size, page_token| {
+            client.list_grants(v1::ListGrantsRequest { page_size, page_token, ..filters.clone() })
         };
-        let listing = self.extent.collect(page).await?;
-        let cut = self.extent.cut(&listing);
-        let response = v1::ListGrantsResponse {
-            grants: listing.items,
-            next_page_token: listing.next_token,
-            revision: listing.revision,
-        };
+        let response = self.extent.collect(page).await?;
         let row =
             |grant: &v1::RoleGrant| vec![grant.principal.clone(), grant.role.clone(), grant.scope.clone()];
         context.output.show(&response, |response| {
             table(&["principal", "role", "scope"], response.grants.iter().map(row))
         })?;
-        context.output.note_cut(cut);
+        context.output.note_cut(self.extent.cut(&response));
         Ok(())
     }
 }

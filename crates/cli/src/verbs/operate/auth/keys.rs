@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::args::times::{Moment, span};
 use crate::call::context::{Context, now_ms};
 use crate::call::failure::Failure;
-use crate::call::pages::{Extent, Page};
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, show_change};
 use crate::render::output::{Output, table};
 
@@ -222,17 +222,10 @@ impl KeyCommand {
 
 async fn list(context: &mut Context<'_>, extent: Extent) -> Result<(), Failure> {
     let client = &context.client;
-    let page = |page_size, page_token: String| async move {
-        let page = client.list_api_keys(v1::ListApiKeysRequest { page_size, page_token, read: None }).await?;
-        Ok(Page { items: page.keys, next_token: page.next_page_token, revision: page.revision })
+    let page = |page_size, page_token| {
+        client.list_api_keys(v1::ListApiKeysRequest { page_size, page_token, read: None })
     };
-    let listing = extent.collect(page).await?;
-    let cut = extent.cut(&listing);
-    let response = v1::ListApiKeysResponse {
-        keys: listing.items,
-        next_page_token: listing.next_token,
-        revision: listing.revision,
-    };
+    let response = extent.collect(page).await?;
     let row = |key: &v1::ApiKey| {
         let expires = match key.expires_at_ms {
             0 => "never".to_owned(),
@@ -257,7 +250,7 @@ async fn list(context: &mut Context<'_>, extent: Extent) -> Result<(), Failure> 
             response.keys.iter().map(row),
         )
     })?;
-    context.output.note_cut(cut);
+    context.output.note_cut(extent.cut(&response));
     Ok(())
 }
 
