@@ -18,6 +18,9 @@ export type Reply =
 
 const CHARACTERS_PER_TOKEN = 4;
 
+// Prices select by `model` and the guide's caps by `model_group`. This gateway has one name for both.
+const labelsOf = (model: string) => ({ model, model_group: model });
+
 export class Gateway {
   constructor(
     private readonly client: Client,
@@ -32,12 +35,12 @@ export class Gateway {
     ];
     const estimate = tokens(Math.floor(prompt.length / CHARACTERS_PER_TOKEN) + 1, maxTokens);
     try {
-      await using hold = await this.client.hold({ lines: estimate, labels: { model } });
+      await using hold = await this.client.hold({ lines: estimate, labels: labelsOf(model) });
       // The call ignores hold.signal: its use is charged even if the hold expires meanwhile.
       const { text, ...used } = await this.provider(model, prompt, maxTokens);
       if (!hold.granted) return { status: 200, text, costUsd: "0", billed: false };
       const lines = tokens(used.inputTokens, used.outputTokens);
-      const { charged } = await hold.commit({ lines, labels: { model: used.model }, actual: true });
+      const { charged } = await hold.commit({ lines, labels: labelsOf(used.model), actual: true });
       return { status: 200, text, costUsd: charged || "0", billed: true };
     } catch (error) {
       if (error instanceof RejectionError && error.reason === "DENIED")

@@ -146,6 +146,16 @@ describe("three real nodes", () => {
     assert.match((await ask()).explanation, /short by/);
   });
 
+  test("the gateway's calls count under a cap on their model group", async (t) => {
+    const { client } = await gatewayBudget(t, "capped", "1");
+    const policy = { limit: { limit: { case: "amount", value: "1" } }, labelCaps: ["0.02/month,model_group=large"] };
+    await cluster.client(t).quotas.setQuota({ scope: "capped", resource: "cost_usd", policy });
+    const gateway = new Gateway(client, async (model) => ({ text: "", model, inputTokens: 10_000, outputTokens: 0 }));
+    assert.equal((await gateway.complete("capped", "large", "ping", 10)).status, 200);
+    assert.match((await gateway.complete("capped", "large", "ping", 10)).explanation, /model_group=large/);
+    assert.equal((await gateway.complete("capped", "small", "ping", 10)).status, 200);
+  });
+
   test("the gateway charges nothing when the model fails", async (t) => {
     const { client, usage } = await gatewayBudget(t, "failing", "1");
     const gateway = new Gateway(client, () => Promise.reject(new Error("model down")));

@@ -52,4 +52,5 @@ tell "The GPUs are idle again, but 48 of them for 30 days would cost more than v
 show --exit 3 vision reserve pool/vision:concurrent_gpus=48 --preemptible --ttl 30d
 printed "no room for [0-9]+ cost_usd"
 
-hints+=("  ./submit.sh pool/vision:concurrent_gpus=48 --preemptible --wait 1h -- ./train.sh sweep")
+hints+=("  export QUORATE_TOKEN=\$(cat vision.token)"
+    "  ./submit.sh pool/vision:concurrent_gpus=48 --preemptible --wait 1h -- ./train.sh sweep")

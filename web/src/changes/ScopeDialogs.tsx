@@ -101,7 +101,7 @@ export function NewResourceDialog() {
       hint="Give a name and a unit."
     >
       <div class="fields">
-        {field("name", "Name", "such as gpus")}
+        {field("name", "Name", "such as h100_gpus")}
         {field("unit", "Unit", "such as GPU")}
         {field("decimals", "Decimals", "0")}
       </div>

@@ -31,7 +31,7 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
           {field("rollover", "Rollover up to", "none")}
           {field("tz", "Time zone", "UTC")}
           {field("anchor", "Anchor", "such as 2026-01-15")}
-          {lines("label_caps", "Label caps", "One per line, such as 5/month,model=large or 2/day,session=*")}
+          {lines("label_caps", "Label caps", "One per line, such as 5/month,model_group=large or 2/day,session=*")}
           {check("carry_overage", "Carry overage into the next period")}
         </Section>
       )}
