@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use tokio::io::copy_bidirectional;
+use tokio::io::{AsyncReadExt as _, copy, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
@@ -17,11 +17,16 @@ pub struct Forwarder {
 
 impl Forwarder {
     pub async fn to(target: &str) -> Self {
+        Self::cutting_once(target, None).await
+    }
+
+    /// Cuts the first connection after so many bytes from the target.
+    pub async fn cutting_once(target: &str, after: Option<u64>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = format!("localhost:{}", listener.local_addr().expect("bound").port());
         let target = Arc::new(Mutex::new(target.to_owned()));
         let (mut task, closed) = (JoinSet::new(), Arc::default());
-        task.spawn(forward(listener, Arc::clone(&target), Arc::clone(&closed)));
+        task.spawn(forward(listener, Arc::clone(&target), Arc::clone(&closed), after));
         Self { address, target, closed, _task: task }
     }
 
@@ -35,16 +40,31 @@ impl Forwarder {
     }
 }
 
-async fn forward(listener: TcpListener, target: Arc<Mutex<String>>, closed: Arc<AtomicUsize>) {
+async fn forward(
+    listener: TcpListener,
+    target: Arc<Mutex<String>>,
+    closed: Arc<AtomicUsize>,
+    mut cut: Option<u64>,
+) {
     let mut connections = JoinSet::new();
     while let Ok((mut near, _)) = listener.accept().await {
         let target = target.lock().expect("not poisoned").clone();
-        let closed = Arc::clone(&closed);
+        let (closed, cut) = (Arc::clone(&closed), cut.take());
         connections.spawn(async move {
             let mut far = TcpStream::connect(target).await?;
             near.set_nodelay(true)?;
             far.set_nodelay(true)?;
-            let carried = copy_bidirectional(&mut near, &mut far).await;
+            let carried = match cut {
+                None => copy_bidirectional(&mut near, &mut far).await.map(drop),
+                Some(bytes) => {
+                    let ((mut up, mut to_near), (down, mut to_far)) = (near.split(), far.split());
+                    let mut down = down.take(bytes);
+                    tokio::select! {
+                        carried = copy(&mut up, &mut to_far) => carried.map(drop),
+                        carried = copy(&mut down, &mut to_near) => carried.map(drop),
+                    }
+                }
+            };
             closed.fetch_add(1, Ordering::SeqCst);
             carried
         });

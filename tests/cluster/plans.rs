@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use quorate::client::new_request_id;
 
 use crate::command_line::Shell;
-use crate::harness::{Cluster, Settings};
+use crate::forwarder::Forwarder;
+use crate::harness::{Cluster, Settings, run};
 
 const RESOURCES: [&str; 4] = ["vcpus", "memory_gb", "storage_gb", "instances"];
 
@@ -72,6 +73,19 @@ async fn a_plan_just_beyond_one_command_goes_in_parts() {
 #[ignore = "slow"]
 async fn a_plan_of_200_000_quotas_goes_in_parts() {
     compare_apply_export_and_prune(50_000).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_whose_connection_is_cut_starts_over() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    let file = write(&shell, "plan.yaml", &tenants(1_700, 2));
+    for (verb, code, said) in [("diff", 5, "8505 to change"), ("apply", 0, "applied: 8505 changes")] {
+        let proxy = Forwarder::cutting_once(&cluster.nodes[0].client_address(), Some(100_000)).await;
+        let line = [verb, "-f", &file, "--endpoints", &proxy.address, "--timeout", "10m"];
+        let finished = run(&shell.directory, &line).await;
+        assert!(finished.code == Some(code) && finished.stdout.starts_with(said), "{finished:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

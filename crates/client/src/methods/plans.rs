@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use uuid::Uuid;
 
 use super::call;
-use crate::retry::{Repeat, words};
+use crate::retry::{Repeat, may_go_better_elsewhere, words};
 use crate::v1::rejection::Reason;
 use crate::{Client, ClientError, Read, numbered_request_id, rejection_of, v1};
 
@@ -33,6 +33,9 @@ const PIECE_BYTES: usize = 32 << 10;
 
 /// A node may check a plan for so long, or for the client's timeout if that is longer.
 const PATIENCE: Duration = Duration::from_secs(600);
+
+/// A check is a read, and starts over if its stream is cut: a pause of the node of two seconds fails the keepalive.
+const CHECK_ATTEMPTS: usize = 3;
 
 /// A plan that was checked as a whole and divided into parts, and how far it has been applied.
 #[derive(Debug, Clone)]
@@ -237,9 +240,9 @@ impl Client {
             });
             super::quotas(channel).prepare_plan(request).await
         };
-        let mut responses = self.call(Repeat::Read, pieces, upload).await?;
+        let (patience, mut attempts) = (self.inner.timeout.max(PATIENCE), 1);
+        let mut responses = self.call(Repeat::Read, Arc::clone(&pieces), upload).await?;
         let mut whole: Option<v1::PreparePlanResponse> = None;
-        let patience = self.inner.timeout.max(PATIENCE);
         let problem = loop {
             match timeout(patience, responses.message()).await {
                 Ok(Ok(Some(mut response))) => {
@@ -262,6 +265,10 @@ impl Client {
                 Ok(Err(status)) => match rejection_of(&status) {
                     Some(rejection) => {
                         return Err(ClientError::Rejected { status, rejection: Some(Box::new(rejection)) });
+                    }
+                    None if attempts < CHECK_ATTEMPTS && may_go_better_elsewhere(&status) => {
+                        (attempts, whole, *parts) = (attempts + 1, None, VecDeque::new());
+                        responses = self.call(Repeat::Read, Arc::clone(&pieces), upload).await?;
                     }
                     None => break words(&status),
                 },
