@@ -35,7 +35,7 @@ request id. If you do not know whether a command took effect, repeat it under th
 
 
 def find(pattern: str, *globs: str) -> dict[str, Path]:
-    found = {}
+    found: dict[str, Path] = {}
     for path in (path.relative_to(ROOT) for glob in globs for path in ROOT.glob(glob)):
         if "tests" not in path.with_suffix("").parts and "_pb2" not in path.name:
             code = re.sub(r"(?ms)^#\[cfg\(test\)\]\n(pub\S* )?mod \w+ \{.*?^\}", "", (ROOT / path).read_text())

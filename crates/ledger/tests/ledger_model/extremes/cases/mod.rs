@@ -9,7 +9,8 @@ fn under_laws(text: &str) {
     for version in 15..=NEWEST {
         let text = text.replace(r#""version":15"#, &format!(r#""version":{version}"#));
         let granted = script::replay(text.lines()).granted;
-        assert!(granted.contains("Reserve"), "the script does not get to its bug: {granted:?}");
+        let is_set_up = ["CreateBooking", "AskIncrease"].iter().any(|kind| granted.contains(kind));
+        assert!(is_set_up, "the script does not get to its bug: {granted:?}");
     }
 }
 
