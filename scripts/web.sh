@@ -16,7 +16,8 @@ usage: scripts/web.sh COMMAND
   types PROGRAM           rewrite web/src/api/schema.ts from the OpenAPI document of this quorate
   screenshots PROGRAM     every page of the demo into web/build/screenshots, and docs/images/dashboard.png
 
-Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium if none is on the PATH.
+Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium-headless-shell if no
+Chromium is on the PATH.
 
   CHROMIUM=PATH           the browser to use
   QUORATE_WEB_DIST=1      use the files in web/dist instead of those that PROGRAM embeds
@@ -36,17 +37,17 @@ install_packages() {
 }
 
 install_chromium() {
-    if [[ -n ${CHROMIUM:-} ]] || command -v chromium >/dev/null; then return; fi
+    if [[ -n ${CHROMIUM:-} ]] || command -v chromium-headless-shell chromium >/dev/null; then return; fi
     local as_root=(env DEBIAN_FRONTEND=noninteractive)
     ((EUID == 0)) || as_root=(sudo -n "${as_root[@]}")
     if ! command -v apt-get >/dev/null || ! "${as_root[@]}" true 2>/dev/null; then
         die "the dashboard's tests need Chromium: put chromium on the PATH or set CHROMIUM, and run this again"
     fi
-    echo "Installing for the tests: chromium"
+    echo "Installing for the tests: chromium-headless-shell"
     {
         "${as_root[@]}" apt-get update -qq &&
-            "${as_root[@]}" apt-get install -qq --yes --no-install-recommends chromium fonts-inter
-    } >/dev/null || die "apt-get could not install chromium"
+            "${as_root[@]}" apt-get install -qq --yes --no-install-recommends chromium-headless-shell fonts-inter
+    } >/dev/null || die "apt-get could not install chromium-headless-shell: put chromium on the PATH, or set CHROMIUM"
 }
 
 use_program() { # PROGRAM

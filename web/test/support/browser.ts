@@ -3,6 +3,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 
+// The headless shell needs a third less CPU time.
+const BROWSERS = ["chromium-headless-shell", "chromium"];
+
 const FLAGS = [
   "--disable-gpu",
   "--disable-quic",
@@ -13,7 +16,8 @@ const FLAGS = [
 ];
 
 export function launch(): Promise<Browser> {
-  const onPath = (process.env.PATH ?? "").split(delimiter).map((directory) => join(directory, "chromium"));
+  const directories = (process.env.PATH ?? "").split(delimiter);
+  const onPath = BROWSERS.flatMap((name) => directories.map((directory) => join(directory, name)));
   const executablePath = process.env.CHROMIUM || onPath.find((path) => existsSync(path));
   assert(executablePath, "chromium is not on the PATH, and CHROMIUM is not set");
   return chromium.launch({ executablePath, args: FLAGS });
