@@ -63,9 +63,10 @@ start_background lints
 check "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$PROGRAM"
 check "manual" scripts/manual.sh check "$PROGRAM"
 check "integrations" scripts/test-integrations.sh ${full:+--full} "$PROGRAM"
-check "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$PROGRAM"
 check "Python client" scripts/clients/python.sh ${full:+--full} "$PROGRAM"
 check "TypeScript client" scripts/clients/typescript.sh "$PROGRAM"
+# Last, since it takes both cores, which would slow the nodes of scripts/test.sh beside it.
+check "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$PROGRAM"
 check "lints" await_background
 if [[ -n $full ]]; then check "dependencies: cargo-deny" scripts/deny.sh; fi
 running=""

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by test.sh and check.sh: reads --full, seeds the tests, and runs and times steps.
+# Sourced by test.sh, check.sh and .ci/run: reads --full, seeds the tests, and runs and times steps.
 
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -21,6 +21,8 @@ readonly seed=${QUORATE_TEST_SEED:-$seed}
 export QUORATE_TEST_SEED=$seed PROPTEST_RNG_SEED=$seed QUORATE_FUZZ_SEED=$seed QUORATE_HTTP_SEED=$seed
 export QUORATE_CHAOS_SEED=$seed QUORATE_POOL_SEED=$seed
 echo "QUORATE_TEST_SEED=$seed"
+# The program names its commit, so cargo would link it again under running tests if `git status` rewrote the index.
+export GIT_OPTIONAL_LOCKS=0
 
 minutes() { printf '%3d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
