@@ -22,6 +22,7 @@ use crate::call::preview::changes;
 use crate::plan::document;
 use crate::plan::document::Commands;
 use crate::render::charge::{charged, returned};
+use crate::render::hold::warnings;
 use crate::render::output::{name_warnings, notes, one_line, replayed};
 use crate::verbs::capacity::reserve::granted;
 
@@ -329,7 +330,22 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
             )
         }
         _ if result.code == Code::Ok as i32 => {
-            let warnings = match &result.result {
+            let (over, omitted) = match &result.result {
+                Some(Answer::Commit(done)) => (&done.warnings[..], done.warnings_omitted),
+                Some(Answer::Consume(done)) => (&done.warnings[..], done.warnings_omitted),
+                Some(Answer::Resize(done)) => (&done.warnings[..], done.warnings_omitted),
+                Some(Answer::Lease(done)) => (&done.warnings[..], done.warnings_omitted),
+                _ => (&[][..], 0),
+            };
+            let details = match &result.result {
+                Some(Answer::Lease(done)) if done.closed => charged(&done.charged, done.charge_id),
+                Some(Answer::Lease(done)) => {
+                    format!(
+                        "\n  the lease has {} in all{}",
+                        done.total,
+                        charged(&done.charged, done.charge_id)
+                    )
+                }
                 Some(Answer::Scope(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
                 Some(Answer::ApplyPlan(done)) => name_warnings(&done.name_warnings) + &notes(&done.notes),
                 Some(Answer::Resource(done)) => name_warnings(&done.name_warnings),
@@ -345,7 +361,8 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
                 Some(Answer::ApplyTemplate(done)) => notes(&done.notes),
                 _ => String::new(),
             };
-            format!("done at revision {}{}{warnings}", result.revision, replayed(result.replayed))
+            let (again, over) = (replayed(result.replayed), warnings(over, omitted));
+            format!("done at revision {}{again}{details}{over}", result.revision)
         }
         _ if result.reason == reason::NOT_APPLIED => "not done, because of another".to_owned(),
         _ => {
@@ -427,6 +444,14 @@ mod tests {
         let unknown = failed(Code::Unavailable, "");
         assert!(result_text(&command, &unknown, 0).contains("unknown"));
         assert_eq!(exit_code(&unknown), 1);
+    }
+
+    #[test]
+    fn a_result_shows_the_total_of_a_lease_and_its_warnings() {
+        let report = v1::ReportLeaseResponse { total: "9".into(), warnings_omitted: 2, ..Default::default() };
+        let done = v1::BatchResult { result: Some(Answer::Lease(report)), ..Default::default() };
+        let text = result_text(&v1::BatchCommand::default(), &done, 0);
+        assert!(text.ends_with("has 9 in all\n  and 2 more warnings"), "{text}");
     }
 
     #[test]

@@ -38,6 +38,7 @@ pub enum UsageCommand {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("limit", |limit| limit.help("Show at most this many scopes [default: all]")))]
 pub struct TreeArgs {
     /// Such as acme/ml [default: all trees]
     #[arg(value_parser = values::wanted)]

@@ -23,6 +23,7 @@ pub struct GrantArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("limit", |limit| limit.help("Show the grants of at most this many principals [default: all]")))]
 pub struct ListArgs {
     /// Only those of this principal
     #[arg(value_parser = values::wanted)]
