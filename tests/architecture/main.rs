@@ -133,3 +133,15 @@ fn the_ledger_links_to_nothing_that_waits_or_encodes() {
     let dependencies = manifest["dependencies"].as_table().expect("a table");
     assert_eq!(Vec::from_iter(dependencies.keys()), LEDGER_DEPENDENCIES);
 }
+
+#[test]
+fn a_change_of_the_ledger_does_not_rebuild_the_kubernetes_controller() {
+    let mut members = vec!["kube".to_owned()];
+    while let Some(member) = members.pop() {
+        assert_ne!(member, "ledger");
+        let manifest = fs::read_to_string(format!("crates/{member}/Cargo.toml")).expect("the manifest");
+        let manifest: toml::Table = manifest.parse().expect("TOML");
+        let dependencies = manifest["dependencies"].as_table().expect("a table").keys();
+        members.extend(dependencies.filter_map(|name| name.strip_prefix("quorate-")).map(str::to_owned));
+    }
+}
