@@ -387,6 +387,55 @@ tests:
               summary: "The idempotency key table of cluster a is at least 90% full."
               runbook: docs/reference/idempotency.md#a-full-table
 
+  - name: one of two nodes stalls
+    interval: 1m
+    input_series:
+      - series: quorate_stalled{cluster="a", instance="n1"}
+        values: 0 0 1
+      - series: quorate_stalled{cluster="a", instance="n2"}
+        values: 0 0 0
+    alert_rule_test:
+      - {alertname: QuorateNodeStalled, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNodeStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a, instance: n1}
+            exp_annotations:
+              summary: "Node n1 is stalled: its disk or its apply makes no progress."
+              runbook: docs/operations/operations.md#a-node-is-stalled
+
+  - name: one of two bounds is nearly reached, and one of two clusters forgets request ids early
+    interval: 1m
+    input_series:
+      - series: quorate_bound_used{cluster="a", instance="n1", bound="keys"}
+        values: 80x20
+      - series: quorate_bound_limit{cluster="a", instance="n1", bound="keys"}
+        values: 100x20
+      - series: quorate_bound_used{cluster="a", instance="n1", bound="holds"}
+        values: 79x20
+      - series: quorate_bound_limit{cluster="a", instance="n1", bound="holds"}
+        values: 100x20
+      - series: quorate_request_window_seconds{cluster="a", instance="n1"}
+        values: 300x20
+      - series: quorate_request_window_seconds{cluster="b", instance="n2"}
+        values: 299x20
+    alert_rule_test:
+      - {alertname: QuorateBoundNearlyReached, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateBoundNearlyReached
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, bound: keys}
+            exp_annotations:
+              summary: "The bound keys of cluster a is at least 80% used."
+              runbook: docs/operations/sizing.md#bounds
+      - alertname: QuorateRequestWindowShort
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: b}
+            exp_annotations:
+              summary: "Cluster b remembers request ids for less than 5 minutes."
+              runbook: docs/operations/sizing.md#bounds
+
   - name: two nodes export a full quota and a half-full one
     interval: 1m
     input_series:

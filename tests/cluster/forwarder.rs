@@ -1,9 +1,11 @@
-//! A port-forward whose target can change. Open connections stay where they are, as when a DNS name is repointed.
+//! A port-forward that can be narrow, or change its target. Open connections stay where they are, as when a DNS name is repointed.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use tokio::io::{AsyncReadExt as _, copy, copy_bidirectional};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
@@ -22,11 +24,20 @@ impl Forwarder {
 
     /// Cuts the first connection after so many bytes from the target.
     pub async fn cutting_once(target: &str, after: Option<u64>) -> Self {
+        Self::start(target, after, None).await
+    }
+
+    /// Each connection carries so many bytes a second in each direction. The kernel's buffers queue the rest.
+    pub async fn narrow(target: &str, rate: u32) -> Self {
+        Self::start(target, None, Some(rate)).await
+    }
+
+    async fn start(target: &str, after: Option<u64>, rate: Option<u32>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = format!("localhost:{}", listener.local_addr().expect("bound").port());
         let target = Arc::new(Mutex::new(target.to_owned()));
         let (mut task, closed) = (JoinSet::new(), Arc::default());
-        task.spawn(forward(listener, Arc::clone(&target), Arc::clone(&closed), after));
+        task.spawn(forward(listener, Arc::clone(&target), Arc::clone(&closed), after, rate));
         Self { address, target, closed, _task: task }
     }
 
@@ -45,6 +56,7 @@ async fn forward(
     target: Arc<Mutex<String>>,
     closed: Arc<AtomicUsize>,
     mut cut: Option<u64>,
+    rate: Option<u32>,
 ) {
     let mut connections = JoinSet::new();
     while let Ok((mut near, _)) = listener.accept().await {
@@ -54,9 +66,13 @@ async fn forward(
             let mut far = TcpStream::connect(target).await?;
             near.set_nodelay(true)?;
             far.set_nodelay(true)?;
-            let carried = match cut {
-                None => copy_bidirectional(&mut near, &mut far).await.map(drop),
-                Some(bytes) => {
+            let carried = match (cut, rate) {
+                (None, None) => copy_bidirectional(&mut near, &mut far).await.map(drop),
+                (None, Some(rate)) => {
+                    let ((up, to_near), (down, to_far)) = (near.split(), far.split());
+                    tokio::try_join!(trickle(up, to_far, rate), trickle(down, to_near, rate)).map(drop)
+                }
+                (Some(bytes), _) => {
                     let ((mut up, mut to_near), (down, mut to_far)) = (near.split(), far.split());
                     let mut down = down.take(bytes);
                     tokio::select! {
@@ -69,4 +85,13 @@ async fn forward(
             carried
         });
     }
+}
+
+async fn trickle(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, rate: u32) -> std::io::Result<()> {
+    let mut piece = [0; 4 << 10];
+    while let length @ 1.. = from.read(&mut piece).await? {
+        to.write_all(&piece[..length]).await?;
+        tokio::time::sleep(Duration::from_secs(length as u64) / rate).await;
+    }
+    to.shutdown().await
 }

@@ -7,7 +7,7 @@
 //! | `witness` | the replay that must explain all of it |
 //! | `load` | clients that go on while something happens to the cluster |
 //! | `behind` | how a node comes to need a snapshot |
-//! | `forwarder` | a port-forward that can be repointed, like a DNS name |
+//! | `forwarder` | a port-forward that can be narrow, or repointed like a DNS name |
 //! | the others | one subject each |
 //!
 //! Nothing here sleeps to let something happen: a condition is polled until a deadline that only a
@@ -55,6 +55,7 @@ mod membership;
 mod messages;
 mod misuse;
 mod names;
+mod narrow_links;
 mod notes;
 mod over_time;
 mod overflow;
@@ -70,6 +71,7 @@ mod rules;
 mod security;
 mod sharing;
 mod snapshots;
+mod stalls;
 mod standard_clients;
 mod tools;
 mod upgrade;

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::future::pending;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::future::LocalBoxFuture;
@@ -36,7 +37,7 @@ pub type Work = LocalBoxFuture<'static, turmoil::Result>;
 /// The name of the cluster.
 pub const CLUSTER: &str = "simulated";
 
-const CLIENT_PORT: u16 = 7101;
+pub const CLIENT_PORT: u16 = 7101;
 const PEER_PORT: u16 = 7201;
 
 /// 2026-01-01; the simulation begins here whenever it is run.
@@ -95,6 +96,7 @@ enum Role {
 struct Host {
     disk: Arc<Disk>,
     clock: Arc<SettableClock>,
+    net: SimulatedNet,
     /// The peer ports of all hosts, as its configuration has them from its next start on.
     peer_ports: Rc<Cell<[u16; HOSTS.len()]>>,
     role: Role,
@@ -150,6 +152,7 @@ impl Cluster {
         let host = |node| Host {
             disk: Disk::new(part(seed, node, 0)),
             clock: Arc::default(),
+            net: SimulatedNet::default(),
             peer_ports: Rc::new(Cell::new([PEER_PORT; HOSTS.len()])),
             role: Role::Unused,
             stops: Stops::default(),
@@ -182,12 +185,12 @@ impl Cluster {
         let (seed, boots, stopped) = (self.seed, Rc::new(Cell::new(0)), Rc::clone(&self.stopped));
         let (disk, clock) = (Arc::clone(&self.hosts[node].disk), Arc::clone(&self.hosts[node].clock));
         let config = config(node, self.first, self.raft.clone());
-        let peer_ports = Rc::clone(&self.hosts[node].peer_ports);
+        let (peer_ports, net) = (Rc::clone(&self.hosts[node].peer_ports), self.hosts[node].net.clone());
         self.sim.host(HOSTS[node], move || {
             boots.set(boots.get() + 1);
             let random = part(seed, node, boots.get());
             let config = with_peer_ports(config.clone(), node, peer_ports.get());
-            run(node, random, config, Arc::clone(&disk), Arc::clone(&clock), Rc::clone(&stopped))
+            run(node, random, config, Arc::clone(&disk), Arc::clone(&clock), net.clone(), Rc::clone(&stopped))
         });
         self.hosts[node].role = Role::Node;
         let skew = part(seed, node, 0) % SKEW_MS;
@@ -355,6 +358,18 @@ impl Cluster {
         self.hosts.iter().for_each(|host| host.disk.slow_down(times));
     }
 
+    /// No sync of a disk completes, until it is healed.
+    pub fn hang_disk(&mut self, node: usize) {
+        trace::line(format_args!("the disk of {} hangs", HOSTS[node]));
+        self.hosts[node].disk.set_hung(true);
+    }
+
+    /// Other nodes reach one at so many bytes a second, until it is healed.
+    pub fn narrow_links_to(&mut self, node: usize, rate: u32) {
+        trace::line(format_args!("links to {} carry {rate} bytes a second", HOSTS[node]));
+        self.hosts[node].net.inbound_rate.store(rate, Ordering::Relaxed);
+    }
+
     /// A disk fails. Who writes to it has to stop.
     pub fn break_disk(&mut self, node: usize, defect: Defect) {
         trace::line(format_args!("the disk of {} has a defect: {defect:?}", HOSTS[node]));
@@ -482,6 +497,8 @@ impl Cluster {
             }
             let host = &mut self.hosts[node];
             host.disk.make_room();
+            host.disk.set_hung(false);
+            host.net.inbound_rate.store(0, Ordering::Relaxed);
             if host.disk.set_defect(None).is_some() {
                 host.stops.forbid(now);
                 if host.disk.errors() > host.errors && host.starts_at.is_none() {
@@ -597,12 +614,13 @@ async fn run(
     config: Config,
     disk: Arc<Disk>,
     clock: Arc<SettableClock>,
+    net: SimulatedNet,
     stopped: Stopped,
 ) -> turmoil::Result {
     let parts = server::Parts {
         store: Box::new(SimulatedStore::new(disk)),
         clock,
-        net: Arc::new(SimulatedNet),
+        net: Arc::new(net),
         rng: Arc::new(SeededRng::new(random)),
     };
     let problem = match server::run(config, parts, pending()).await {

@@ -3,8 +3,10 @@
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use quorate::client::channel_settings;
@@ -13,22 +15,30 @@ use quorate::net::{Connection, Listener, Net};
 use quorate::rng::Rng;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::time::{Sleep, sleep};
 use tonic::transport::Channel;
+use turmoil::net::tcp::OwnedReadHalf;
 use turmoil::net::{TcpListener, TcpStream};
 
-use crate::cluster::member;
+use crate::cluster::{CLIENT_PORT, member};
 
 type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// Sockets of the simulated host on which they are used.
-#[derive(Debug, Clone, Copy)]
-pub struct SimulatedNet;
+#[derive(Debug, Clone, Default)]
+pub struct SimulatedNet {
+    /// The bytes a second that each connection to the host's peer port carries; 0 for any number.
+    pub inbound_rate: Arc<AtomicU32>,
+}
 
 impl Net for SimulatedNet {
     fn bind<'a>(&'a self, address: &'a str) -> NetFuture<'a, Box<dyn Listener>> {
         Box::pin(async move {
             let listener = TcpListener::bind(address).await?;
-            Ok(Box::new(SimulatedListener(listener)) as Box<dyn Listener>)
+            let is_for_clients = listener.local_addr()?.port() == CLIENT_PORT;
+            let rate = if is_for_clients { Arc::default() } else { Arc::clone(&self.inbound_rate) };
+            Ok(Box::new(SimulatedListener(listener, rate)) as Box<dyn Listener>)
         })
     }
 
@@ -37,18 +47,49 @@ impl Net for SimulatedNet {
     }
 }
 
-struct SimulatedListener(TcpListener);
+struct SimulatedListener(TcpListener, Arc<AtomicU32>);
 
 impl Listener for SimulatedListener {
     fn accept(&mut self) -> NetFuture<'_, Connection> {
         Box::pin(async move {
             let (stream, _) = self.0.accept().await?;
-            Ok(Connection::new(stream))
+            let (reader, writer) = stream.into_split();
+            let reader = Narrow { reader, rate: Arc::clone(&self.1), pause: None };
+            Ok(Connection::new(tokio::io::join(reader, writer)))
         })
     }
 
     fn address(&self) -> io::Result<String> {
         Ok(self.0.local_addr()?.to_string())
+    }
+}
+
+/// Reads at a rate. The socket queues the rest, and a ping waits behind it as in the buffers of real TCP.
+struct Narrow {
+    reader: OwnedReadHalf,
+    rate: Arc<AtomicU32>,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl AsyncRead for Narrow {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let rate = self.rate.load(Ordering::Relaxed);
+        if rate == 0 {
+            return Pin::new(&mut self.reader).poll_read(cx, buffer);
+        }
+        if let Some(pause) = &mut self.pause {
+            ready!(pause.as_mut().poll(cx));
+        }
+        let mut packet = [0; 1_460];
+        let mut packet = ReadBuf::new(&mut packet[..buffer.remaining().min(1_460)]);
+        ready!(Pin::new(&mut self.reader).poll_read(cx, &mut packet))?;
+        buffer.put_slice(packet.filled());
+        self.pause = Some(Box::pin(sleep(Duration::from_secs(packet.filled().len() as u64) / rate)));
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -61,7 +102,7 @@ fn channel(address: String) -> Channel {
     let settings = channel_settings(&address).expect("an address of a simulated node");
     settings.connect_with_connector_lazy(tower::service_fn(move |_: tonic::transport::Uri| {
         let address = address.clone();
-        async move { SimulatedNet.connect(&address).await.map(TokioIo::new) }
+        async move { SimulatedNet::default().connect(&address).await.map(TokioIo::new) }
     }))
 }
 

@@ -45,6 +45,8 @@ pub enum Task {
     Lead(usize),
     /// A node comes to the log that its leader still has.
     CatchUp(usize),
+    /// A node gets the log that its leader has now.
+    Reach(usize),
     /// The leader removes log that a node would need next.
     LeaveBehind(usize),
     /// Messages of leaders arrive once more.
@@ -115,6 +117,17 @@ impl Operator {
                 Ok(())
             }
             Task::CatchUp(node) => self.until_log_is(true, task, node).await,
+            Task::Reach(node) => {
+                let goal = Cell::new(None);
+                let has_it = async |client: &Client| {
+                    let nodes = client.status(false, false).await?.nodes;
+                    goal.set(goal.get().or(nodes.iter().map(|status| status.last_log_index).max()));
+                    Ok(nodes
+                        .iter()
+                        .any(|status| is(status, node) && Some(status.last_log_index) >= goal.get()))
+                };
+                self.until(task, || self.present(), has_it).await
+            }
             Task::LeaveBehind(node) => self.until_log_is(false, task, node).await,
             Task::RepeatAppends => {
                 repeater.appends(&self.members).await;

@@ -16,7 +16,7 @@ use crate::archive::Archive;
 use crate::check::agreement::Observations;
 use crate::check::forward::Forward;
 use crate::check::proofs::check_proofs;
-use crate::check::{check_history, heals, linear, permission, progress, violates};
+use crate::check::{check_history, heals, linear, permission, progress, stalls, violates};
 use crate::cluster::{Cluster, HOSTS, MAX_CLOCK_STEP, Members, Restarts, Work};
 use crate::deadlines::check_time;
 use crate::deadlines::spans::{Installs, Spans};
@@ -88,6 +88,7 @@ struct Shared {
     replies: Replies,
     seen: Rc<RefCell<Observations>>,
     forward: Rc<RefCell<Forward>>,
+    looks: Rc<RefCell<Vec<stalls::Look>>>,
     done: Rc<Cell<bool>>,
 }
 
@@ -168,6 +169,7 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
     cluster.begin(clients);
     let mut faults = Faults::new(seed, FAULTS_BEGIN, &shape.faults, operator);
     let mut clocks = Clocks::new(seed, FAULTS_BEGIN);
+    let mut faults_end = Duration::ZERO;
     loop {
         let now = cluster.sim.elapsed();
         trace::set_now(now);
@@ -175,6 +177,9 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
         faults.step(now, &mut cluster, shared.leader.get());
         clocks.step(now, &mut cluster, shared.leader.get());
         shared.faults_over.set(faults.are_over() && now >= LEAST);
+        if !shared.faults_over.get() {
+            faults_end = now;
+        }
         let is_finished = cluster.sim.step()?;
         cluster.reap().map_err(violates("S8"))?;
         note_ends(&mut cluster, &shared);
@@ -186,6 +191,8 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
         }
     }
     let answered = shared.history.borrow().iter().map(|operation| operation.returned).collect::<Vec<_>>();
+    stalls::check(&answered, faults_end, &shared.looks.borrow(), faults.with_majority())
+        .map_err(violates("L4"))?;
     progress::check(answered.into_iter(), faults.with_majority()).map_err(violates("L2"))?;
     let histories = shared.histories.borrow();
     histories.iter().try_for_each(|history| linear::check(history)).map_err(violates("S1"))?;
@@ -437,5 +444,7 @@ async fn observe(nodes: &Nodes, shared: &Shared) -> Result<Vec<NodeStatus>, Box<
         }
         answers.push(node);
     }
+    let now = turmoil::sim_elapsed().expect("it runs on a simulated host");
+    shared.looks.borrow_mut().push(stalls::Look::of(now, present.len(), &answers));
     Ok(answers)
 }

@@ -18,6 +18,8 @@ pub mod reason {
 
 #[cfg(feature = "runtime")]
 pub mod clock;
+#[cfg(feature = "keepalive")]
+pub mod keepalive;
 #[cfg(feature = "runtime")]
 pub mod long_work;
 #[cfg(feature = "runtime")]

@@ -13,7 +13,7 @@ use super::{BenchError, NodeUse, Target};
 pub(super) struct Site {
     nodes: Vec<Seat>,
     leader: usize,
-    credentials: Credentials,
+    pub(super) credentials: Credentials,
 }
 
 #[derive(Debug)]

@@ -6,6 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
+use quorate_base::keepalive::{Keepalive, NO_TIMEOUT};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 use tower::ServiceExt as _;
@@ -131,17 +135,23 @@ fn connect(settings: &Endpoint, lazy: &Lazy) -> Channel {
     connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
     let is_reached = Arc::clone(&lazy.is_reached);
     // The connector says in time that there is no connection. If anybody else did, it would not be clear from that.
-    let settings = settings.clone().connect_timeout(CONNECT_TIMEOUT * 10);
+    let settings = settings.clone().connect_timeout(CONNECT_TIMEOUT * 10).keep_alive_timeout(NO_TIMEOUT);
     match lazy.tls.clone() {
         #[cfg(not(feature = "tls"))]
         Some(never) => match never {},
         #[cfg(feature = "tls")]
         Some(tls) => connect_with_tls(settings, connector, tls, is_reached),
-        None => settings.connect_with_connector_lazy(connector.map_response(move |connection| {
-            is_reached.store(true, Ordering::SeqCst);
-            connection
-        })),
+        None => settings.connect_with_connector_lazy(connector.map_response(
+            move |connection: TokioIo<TcpStream>| {
+                is_reached.store(true, Ordering::SeqCst);
+                kept_alive(connection.into_inner())
+            },
+        )),
     }
+}
+
+fn kept_alive<S: AsyncRead + AsyncWrite + Unpin>(stream: S) -> TokioIo<Keepalive<S>> {
+    TokioIo::new(Keepalive::client(stream, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT))
 }
 
 #[cfg(feature = "tls")]
@@ -161,7 +171,7 @@ fn connect_with_tls(
             let stream =
                 tokio::time::timeout(CONNECT_TIMEOUT * 3, tls.handshake(authority.host(), stream)).await??;
             is_reached.store(true, Ordering::SeqCst);
-            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(hyper_util::rt::TokioIo::new(stream))
+            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(kept_alive(stream))
         }
     }))
 }

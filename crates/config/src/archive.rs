@@ -11,7 +11,7 @@ const WEEK_MS: u64 = 7 * 24 * 3_600_000;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "toml::Table")]
 pub struct ArchiveSettings {
-    /// The keys of `[backup]`, without `keep`.
+    /// The keys of `[backup]`, without `keep` and `omit_archived`.
     pub store: BackupSettings,
     /// Of log time; 0 for no snapshots.
     pub snapshot_interval_ms: u64,
@@ -25,6 +25,9 @@ impl TryFrom<toml::Table> for ArchiveSettings {
     fn try_from(mut table: toml::Table) -> Result<Self, String> {
         if table.contains_key("keep") {
             return Err("an archive has no `keep`: no node deletes a segment".to_owned());
+        }
+        if table.contains_key("omit_archived") {
+            return Err("`omit_archived` belongs in [backup]".to_owned());
         }
         table.entry("interval_ms").or_insert(600_000.into());
         let mut take = |key: &str| {
@@ -43,7 +46,10 @@ impl TryFrom<toml::Table> for ArchiveSettings {
             return Err("`snapshot_interval_ms` must be at most half of `expire_after_ms`, or all snapshots may expire".to_owned());
         }
         let own_keys = |error: toml::de::Error| {
-            error.to_string().replace("`keep`", "`snapshot_interval_ms`, `expire_after_ms`")
+            error
+                .to_string()
+                .replace("`keep`", "`snapshot_interval_ms`, `expire_after_ms`")
+                .replace(", `omit_archived`", "")
         };
         Ok(Self { store: table.try_into().map_err(own_keys)?, snapshot_interval_ms, expire_after_ms })
     }

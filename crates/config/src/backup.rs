@@ -28,6 +28,9 @@ pub struct BackupSettings {
     /// Whether uploads carry SHA-256 checksums, as Object Lock requires.
     #[serde(default)]
     pub s3_checksum: bool,
+    /// Whether backups leave out the events that the archive has.
+    #[serde(default)]
+    pub omit_archived: bool,
 }
 
 fn default_interval_ms() -> u64 {
@@ -48,7 +51,8 @@ impl BackupSettings {
 
     /// Keys with what is wrong about them.
     pub(super) fn problems(&self, data_dir: &Path) -> Vec<(String, String)> {
-        let Self { destination, interval_ms, keep, s3_endpoint, s3_region, s3_checksum } = self;
+        let Self { destination, interval_ms, keep, s3_endpoint, s3_region, s3_checksum, omit_archived: _ } =
+            self;
         let mut problems = Vec::new();
         let mut add = |key: &str, problem: String| problems.push((format!("backup.{key}"), problem));
         let is_folder = self.bucket().is_none();

@@ -327,6 +327,9 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
 
     let mut problems = check::check(&config);
     problems.extend(backup.iter().flat_map(|backup| backup.problems(&config.data_dir)));
+    if archive.is_none() && backup.as_ref().is_some_and(|backup| backup.omit_archived) {
+        problems.push(("backup.omit_archived".to_owned(), "is set, but there is no [archive]".to_owned()));
+    }
     problems.extend(http.iter().flat_map(|http| http.problems(&config)));
     problems.extend(metrics.problems());
     problems.extend(usage.problems());

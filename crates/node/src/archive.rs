@@ -27,6 +27,8 @@ pub(crate) struct ArchiveStatus {
     /// This node has read them back up to here, and may remove them.
     pub verified: Revision,
     pub problem: Option<String>,
+    /// Describes the archive of another ledger in the destination.
+    pub foreign: Option<String>,
     /// Segments that a reader found damaged. The archiver reports them until they are repaired.
     pub damaged: BTreeSet<SegmentName>,
     pub listed: Option<(Arc<Archive>, Arc<Listing>)>,
@@ -88,7 +90,7 @@ impl ArchiveReader {
     }
 
     pub(crate) fn history(&self) -> Result<History, Error> {
-        Ok(History { settings: self.settings.store.clone(), listing: self.listed()?.1 })
+        self.listed().map(|(archive, listing)| History { settings: archive.settings().clone(), listing })
     }
 
     /// The first event of a whole export. By the ledger's record, it may be one that is missing.

@@ -1,4 +1,4 @@
-//! Backups of this node, as streams of bytes. Commands wait only while the store is copied by hard links.
+//! Backups of this node, as streams of bytes. They read a pinned view of the store, so no command waits for them.
 
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,7 +11,7 @@ use quorate_base::panics::Isolated;
 use quorate_codec::proof::signed_note;
 use quorate_codec::proof::signed_note::NoteSigner;
 use quorate_engine::backup::BackupError;
-use quorate_engine::backup::write::{Source, Witness, Writer};
+use quorate_engine::backup::write::{Witness, Writer, size_hint};
 use quorate_engine::projection::proofs;
 use quorate_ledger::{LogTime, Revision};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -19,6 +19,7 @@ use tokio::time::Instant;
 
 use super::Error;
 use super::context::Context;
+use super::destination::note_foreign;
 use super::read::ReadPath;
 use super::read::event_tree::EventTree;
 use super::read::projections::Projections;
@@ -27,7 +28,7 @@ const ACTION: &str = "make a backup";
 
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// A reader that takes nothing for so long is given up: its copy keeps deleted files on the disk.
+/// A reader that takes nothing for so long is given up: its view keeps deleted records on the disk.
 const STALLED: Duration = Duration::from_secs(300);
 
 /// The file is complete only if this ends without an error.
@@ -39,6 +40,15 @@ pub(super) struct ScheduleReport {
     /// When the newest backup was due; 0 for none.
     pub last_ms: LogTime,
     pub problem: Option<String>,
+    /// Describes the backups of another ledger in the destination.
+    pub foreign: Option<String>,
+}
+
+pub struct Backup {
+    pub revision: Revision,
+    /// About how many bytes it has.
+    pub size_hint: u64,
+    pub chunks: Chunks,
 }
 
 pub struct Backups {
@@ -74,32 +84,46 @@ impl Backups {
                 "this node is making another backup; ask another, or try again later",
             ));
         };
-        self.begin(local, Some(turn), deadline).await
+        self.begin(local, 0, Some(turn), deadline).await.map(|backup| (backup.revision, backup.chunks))
     }
 
-    pub async fn scheduled(&self, deadline: Instant) -> Result<(Revision, Chunks), Error> {
-        Isolated::new("a backup", pin!(self.begin(false, None, deadline))).await.map_err(Error::panicked)?
+    pub async fn scheduled(&self, omits_archived: bool, deadline: Instant) -> Result<Backup, Error> {
+        // The leader records a segment once it has read it back, and this node must see it too.
+        let recorded = self.context.state().archived().through;
+        let archive = self.context.archive.as_ref().filter(|_| omits_archived).map(|archive| {
+            let status = archive.status();
+            if status.problem.is_none() { status.archived.min(recorded) } else { 0 }
+        });
+        let backup = pin!(self.begin(false, archive.unwrap_or(0), None, deadline));
+        Isolated::new("a backup", backup).await.map_err(Error::panicked)?
     }
 
     /// Takes note of how a scheduled backup went: when it was due, or what kept it from being stored.
     pub fn report(&self, result: Result<LogTime, String>) {
         let mut schedule = self.schedule.lock().unwrap_or_else(PoisonError::into_inner);
         match result {
-            Ok(last_ms) => *schedule = ScheduleReport { last_ms, problem: None },
+            Ok(last_ms) => (schedule.last_ms, schedule.problem) = (last_ms, None),
             Err(problem) => schedule.problem = Some(problem),
         }
+    }
+
+    pub fn report_foreign(&self, foreign: Option<String>) {
+        note_foreign(&mut self.schedule.lock().unwrap_or_else(PoisonError::into_inner).foreign, foreign);
     }
 
     pub(super) fn schedule(&self) -> ScheduleReport {
         self.schedule.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Omits the events up to `archived`, or a few less.
     async fn begin(
         &self,
         local: bool,
+        archived: Revision,
         turn: Option<OwnedSemaphorePermit>,
         deadline: Instant,
-    ) -> Result<(Revision, Chunks), Error> {
+    ) -> Result<Backup, Error> {
+        let view_pin = Arc::clone(&self.context.view_pins);
         let _pin = Arc::clone(&self.context.tree_pins);
         if !local {
             self.reads.linearize(deadline).await?;
@@ -109,30 +133,41 @@ impl Backups {
         let frozen =
             self.context.replica.freeze().await.map_err(|error| self.context.broken(ACTION, &error))?;
         let failed = |error| failure(&self.context, &BackupError::Store(error));
-        let source = aside(|| Source::open(frozen)).map_err(failed)?;
-        let (revision, removed_through) = (source.revision(), source.removed_through().map_err(failed)?);
+        let (revision, removed_through) = (frozen.revision, frozen.removed_through().map_err(failed)?);
+        let omitted_through = frozen
+            .omissible_through(archived)
+            .map_err(|error| self.context.broken(ACTION, &error))?
+            .max(removed_through);
+        let size_hint = size_hint(&**self.context.replica.store(), omitted_through).map_err(failed)?;
         self.projections.projected(proofs::ABOUT.name, revision, deadline).await?;
-        let (removed, root) =
-            self.tree.with_tree(|tree| Ok((tree.edge(removed_through)?, tree.root(revision)?)))?;
-        let (origin, signer) = (signed_note::origin(&self.context.cluster), Arc::clone(&self.signer));
-        let writer = Writer::new(source, Witness { origin, signer, removed, root });
+        let witness = self.tree.with_tree(|tree| {
+            Ok(Witness {
+                origin: signed_note::origin(&self.context.cluster),
+                signer: Arc::clone(&self.signer),
+                first_leaf: (revision > 0).then(|| tree.root(1)).transpose()?,
+                removed: tree.edge(removed_through)?,
+                omitted: tree.edge(omitted_through)?,
+                root: tree.root(revision)?,
+            })
+        })?;
+        let writer = Writer::new(frozen, witness);
         let (sender, receiver) = mpsc::channel(1);
         let context = Arc::clone(&self.context);
         tokio::spawn(async move {
             let end = Isolated::new("a backup", pin!(produce(&context, writer, &sender))).await;
             let end = end.unwrap_or_else(|panicked| Some(Err(Error::panicked(panicked))));
             // Before the reader learns of the end: it may ask for the next at once.
-            drop(turn);
+            drop((turn, view_pin));
             if let Some(end) = end {
                 // A reader that has gone needs no end.
                 drop(sender.send_timeout(end.map(|()| None), STALLED).await);
             }
         });
-        Ok((revision, consume(receiver)))
+        Ok(Backup { revision, size_hint, chunks: consume(receiver) })
     }
 }
 
-/// The copy shares its files with the live store, so corruption is a fault. A lack of space or descriptors for the copy
+/// Corruption is a fault. A lack of descriptors
 /// is not: all nodes back up at about the same time, and must not stop together.
 fn failure(context: &Context, error: &BackupError) -> Error {
     match error {

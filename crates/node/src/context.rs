@@ -9,6 +9,7 @@ use quorate_base::clock::Clock;
 use quorate_base::read_pool::ReadPool;
 use quorate_base::rng::Rng;
 use quorate_engine::raft::peers::{MAX_MESSAGE_BYTES, PeerChannel, Purpose};
+use quorate_engine::raft::stall::Stall;
 use quorate_engine::raft::{Faults, Member, NodeId, Peers, Raft};
 use quorate_engine::replica::{Progress, Replica, StateGuard};
 use quorate_ledger::{LogTime, Revision};
@@ -40,6 +41,8 @@ pub(super) struct Context {
     pub read_pool: ReadPool,
     /// No events are removed, and the event tree is not pruned, while this has a clone.
     pub tree_pins: Arc<()>,
+    /// Has a clone while a backup reads the store, whose deleted records no compaction can then free.
+    pub view_pins: Arc<()>,
 }
 
 impl Context {
@@ -106,6 +109,11 @@ impl Context {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         metrics.state.is_leader().then_some(metrics.vote.leader_id.term)
+    }
+
+    /// A stall that the other voters do not share.
+    pub(super) fn local_stall(&self) -> Option<Stall> {
+        self.peers.stalls().current().filter(|stall| stall.is_local)
     }
 
     /// The leader this node knows of.

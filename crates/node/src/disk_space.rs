@@ -18,6 +18,9 @@ use super::{Error, ErrorKind};
 /// open and close the node with every command.
 const MORE: u64 = 8;
 
+/// The warning comes so long before the reserve is reached, and below twice the reserve.
+const WARNING_MS: u64 = 24 * 3_600_000;
+
 /// A disk, as its node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Disk {
@@ -48,6 +51,7 @@ pub(super) struct DiskStatus {
     pub is_nearly_full: bool,
     pub problem: Option<String>,
     pub full_in_ms: Option<u64>,
+    pub warning: Option<String>,
 }
 
 impl DiskSpace {
@@ -70,7 +74,18 @@ impl DiskSpace {
         };
         let trend = self.trend.lock().unwrap_or_else(PoisonError::into_inner);
         let full_in_ms = trend.time_to_take(free_bytes.saturating_sub(self.reserve_bytes));
-        DiskStatus { free_bytes, is_nearly_full: seen.is_nearly_full, problem, full_in_ms }
+        // Without a check so far, nothing is known to be free.
+        let is_low = (free_bytes > 0 && self.is_nearly_full(free_bytes / 2, false))
+            || full_in_ms.is_some_and(|left| left < WARNING_MS);
+        let warning = (is_low && !seen.is_nearly_full).then(|| {
+            format!(
+                "its disk has {} free, and growth is refused below disk.reserve_bytes ({}). Add space, or shorten \
+                 events.max_age_ms",
+                mebibytes(free_bytes),
+                mebibytes(self.reserve_bytes)
+            )
+        });
+        DiskStatus { free_bytes, is_nearly_full: seen.is_nearly_full, problem, full_in_ms, warning }
     }
 
     /// Whether so few bytes are too few, after it was so or not.
@@ -162,6 +177,20 @@ fn refusal(disk: Disk) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_warning_precedes_the_refusal() {
+        let disk = DiskSpace::new(800);
+        let warns = |free_bytes| {
+            disk.note(
+                Health { free_bytes, holds_up_writes: false },
+                disk.is_nearly_full(free_bytes, false),
+                None,
+            );
+            disk.seen().warning.is_some_and(|warning| warning.contains("disk.reserve_bytes"))
+        };
+        assert_eq!([1_600, 1_599, 800, 799].map(warns), [false, true, true, false]);
+    }
 
     #[test]
     fn room_is_lost_at_the_reserve_and_found_an_eighth_above_it() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_base::panics::Panicked;
 use quorate_engine::raft::NodeId;
+use quorate_engine::raft::stall::Stall;
 use quorate_ledger::Revision;
 use tonic::{Code, Status};
 
@@ -84,6 +85,10 @@ impl Error {
         let problem = "the deadline passed while the command was queued (the cluster is overloaded or has no quorum); \
                        it was not tried, and can be retried";
         Self::new(ErrorKind::Untried, problem)
+    }
+
+    pub(super) fn stalled(stall: &Stall) -> Self {
+        Self::new(ErrorKind::Untried, format!("this node is {stall}; ask another node"))
     }
 
     pub(super) fn unavailable(problem: impl fmt::Display) -> Self {

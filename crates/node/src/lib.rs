@@ -16,6 +16,7 @@
 //! | `watch/` | events as they come, for many readers |
 //! | `proofs` | signed checkpoints and Merkle proofs |
 //! | `signed_state` | an earlier state, signed, for audits |
+//! | `destination` | keeps backups and the archive apart from another ledger's |
 //! | `backup` | backups as streams |
 //! | `membership/` | status, membership changes, leadership transfer |
 //! | `archive` | reads from the archive |
@@ -40,6 +41,7 @@ mod backlog;
 pub(crate) mod backup;
 mod context;
 pub mod deadline;
+mod destination;
 mod disk_space;
 mod disk_trend;
 mod error;
@@ -88,10 +90,12 @@ use self::background::proposer::Proposer;
 use self::background::retention::Compactor;
 pub use self::background::retention::Retention;
 use self::background::scrub::Scrubber;
+use self::background::stall_monitor::StallMonitor;
 use self::background::tick::Ticker;
 use self::background::tree_check::TreeCheck;
 use self::backup::Backups;
 use self::context::Context;
+use self::destination::Ownership;
 use self::disk_space::DiskSpace;
 pub use self::error::{Error, ErrorKind};
 use self::membership::Membership;
@@ -167,6 +171,7 @@ pub struct Node {
     watches: Arc<Watches>,
     prover: Arc<Prover>,
     backups: Arc<Backups>,
+    ownership: Arc<Ownership>,
     membership: Membership,
     formation: Formation,
     usage_retention: usage::Retention,
@@ -201,6 +206,7 @@ impl Node {
             archive: keeping.archive.clone().map(|settings| Arc::new(ArchiveReader::new(settings))),
             read_pool: ReadPool::default(),
             tree_pins: Arc::default(),
+            view_pins: Arc::default(),
         });
         let clock = Arc::new(LeaderClock::new(context.clone(), parts.max_clock_step_ms));
         let disk = Arc::new(DiskSpace::new(parts.reserve_bytes));
@@ -233,6 +239,7 @@ impl Node {
         ));
         let prover =
             Arc::new(Prover::new(context.clone(), reads.clone(), projections.clone(), tree.clone(), signer));
+        let ownership = Arc::new(Ownership::new(context.clone(), prover.clone(), events.clone()));
         let status = ClusterStatus::new(
             context.clone(),
             clock.clone(),
@@ -267,6 +274,7 @@ impl Node {
                     settings,
                     reader,
                     backups: backups.clone(),
+                    ownership: ownership.clone(),
                     tree: tree.clone(),
                     proposer: proposer.clone(),
                     prover: prover.clone(),
@@ -282,6 +290,11 @@ impl Node {
                 membership.status.clone(),
                 membership.leadership.clone(),
             )),
+            stall_monitor: Arc::new(StallMonitor {
+                context: context.clone(),
+                status: membership.status.clone(),
+                leadership: membership.leadership.clone(),
+            }),
             joint_consensus: Arc::new(JointConsensus::new(context.clone())),
             member_keys: Arc::new(MemberKeys::new(context.clone(), membership.status.clone())),
         };
@@ -304,6 +317,7 @@ impl Node {
         tasks.spawn(background::member_keys::run(Arc::downgrade(&background.member_keys)));
         tasks.spawn(background::denial_counts::run(Arc::downgrade(&background.denial_recorder)));
         tasks.spawn(background::hold_index::run(Arc::downgrade(&context.replica)));
+        tasks.spawn(background::stall_monitor::run(Arc::downgrade(&background.stall_monitor)));
         if let Some(archiver) = &background.archiver {
             tasks.spawn(background::archiver::run(Arc::downgrade(archiver)));
         }
@@ -317,6 +331,7 @@ impl Node {
             watches,
             prover,
             backups,
+            ownership,
             membership,
             formation,
             usage_retention: keeping.usage,
@@ -619,6 +634,11 @@ impl Node {
         &self.backups
     }
 
+    #[doc(hidden)]
+    pub fn ownership(&self) -> &Ownership {
+        &self.ownership
+    }
+
     /// Readable without the lock of the state.
     #[doc(hidden)]
     pub fn epochs(&self) -> &SharedEpochs {
@@ -635,6 +655,12 @@ impl Node {
     #[doc(hidden)]
     pub fn access_generation(&self) -> u64 {
         self.context.replica.access_generation()
+    }
+
+    /// Fails while this node is stalled and others are not.
+    #[doc(hidden)]
+    pub fn check_progress(&self) -> Result<(), Error> {
+        self.context.local_stall().map_or(Ok(()), |stall| Err(Error::stalled(&stall)))
     }
 
     /// Whether it follows a leader, which may know more than it has applied.

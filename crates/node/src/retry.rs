@@ -93,7 +93,7 @@ pub(super) async fn under_one_leader<T>(
 }
 
 /// The vote of the leader that this node knows of.
-fn leader_vote(raft: &Raft) -> Option<VoteOf<TypeConfig>> {
+pub(super) fn leader_vote(raft: &Raft) -> Option<VoteOf<TypeConfig>> {
     let metrics = raft.server_metrics();
     let metrics = metrics.borrow_watched();
     metrics.current_leader.is_some().then_some(metrics.vote)

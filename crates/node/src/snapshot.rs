@@ -17,16 +17,19 @@ pub(super) async fn take(context: &Context, deadline: Instant) -> Result<u64, Er
     if wanted == 0 {
         return Err(Error::refused("this node has applied nothing that a snapshot could hold"));
     }
-    context.raft.trigger().snapshot().await.map_err(Error::stopping)?;
+    let mut is_triggered = false;
     while Instant::now() < deadline {
         let taken = {
             let metrics = context.raft.metrics();
             let metrics = metrics.borrow_watched();
             metrics.snapshot.map_or(0, |log_id| log_id.index)
         };
-        if taken >= wanted {
+        if taken >= wanted && is_triggered {
             return Ok(taken);
         }
+        // Raft ignores this while it builds an earlier snapshot.
+        context.raft.trigger().snapshot().await.map_err(Error::stopping)?;
+        is_triggered = true;
         tokio::time::sleep(POLL).await;
     }
     Err(Error::unavailable("the snapshot was not done in time; see `cluster status`"))

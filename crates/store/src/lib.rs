@@ -237,6 +237,12 @@ pub trait StateStore: Read {
         Ok(None)
     }
 
+    /// About how many bytes of the disk a space takes from a key on; 0 from a store that cannot tell.
+    #[doc(hidden)]
+    fn size_from(&self, _space: Space, _from: &[u8]) -> Result<u64, StoreError> {
+        Ok(0)
+    }
+
     /// Frees the disk space of a deleted range, if that is worth a compaction. Older snapshots still pin it.
     #[doc(hidden)]
     fn reclaim(&self, _space: Space, _range: Range<Vec<u8>>) -> Result<Option<StoreFuture<()>>, StoreError> {

@@ -48,13 +48,6 @@ async fn a_cut_or_altered_backup_is_refused_and_changes_nothing() {
     let (backup, bad) = (file(&shell, "backup"), file(&shell, "bad"));
     assert_eq!(shell.json(&format!("backup create -o {backup}")).await["revision"], 3);
     let whole = fs::read(&backup).expect("the backup");
-    // A node that cannot copy its store says so, and goes on.
-    let copies = cluster.nodes[0].data_dir.join("snapshots");
-    fs::rename(&copies, file(&shell, "copies"))
-        .and_then(|()| fs::write(&copies, "in the way"))
-        .expect("replaced");
-    shell.failure(&format!("backup create -o {backup} --timeout 2s"), 1, &["make a backup"]).await;
-    reserve(&shell, 1).await;
     shell
         .failure(&format!("backup create -o {}", text(shell.directory.path())), 2, &["no regular file"])
         .await;

@@ -4,11 +4,12 @@ mod archive;
 mod create;
 mod large;
 mod lineage;
+mod other_ledger;
 mod recover;
 mod restore;
 mod runbook;
 mod schedule;
-mod steady;
+mod thin;
 
 use std::path::Path;
 
@@ -25,6 +26,16 @@ fn text(path: &Path) -> &str {
 
 pub fn file(shell: &Shell, name: &str) -> String {
     text(&shell.directory.path().join(name)).to_owned()
+}
+
+/// The paths of the files in a folder and below it, in order.
+fn files_in(folder: impl AsRef<Path>) -> Vec<String> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut files: Vec<_> = entries
+        .flat_map(|path| if path.is_dir() { files_in(path) } else { vec![text(&path).to_owned()] })
+        .collect();
+    files.sort();
+    files
 }
 
 /// Three events with the one that formed the cluster.

@@ -140,6 +140,10 @@ pub fn http_address(node: &Node) -> String {
 }
 
 impl Api {
+    pub fn token(&self) -> &str {
+        self.token.as_deref().unwrap_or_default()
+    }
+
     /// In plaintext, without a token.
     pub fn of(node: &Node) -> Self {
         let (http, url) =

@@ -11,6 +11,7 @@
 //! | `past` | what a tenant reads of the past |
 //! | `streams` | watches and streams of commands while identities change |
 //! | `limits` | limits per principal; failed sign-ins |
+//! | `bounds` | each bound warns before it refuses, and its gauge agrees |
 //! | `provisioned` | a cluster made by `cluster new` |
 //! | `keys` | the life of a token on such a cluster; contexts |
 //! | `tls` | certificates of nodes and of clients |
@@ -19,6 +20,7 @@
 pub mod api;
 mod audit;
 mod billing;
+mod bounds;
 mod figures;
 mod insight;
 mod keys;

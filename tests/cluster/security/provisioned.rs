@@ -146,7 +146,7 @@ async fn a_closed_cluster_is_warned_until_it_has_the_backups_that_cluster_new_se
     let flags = format!("--backup {folder}/backups --archive {folder}/archive --retention 7d");
     offline(&closed.directory, &format!("cluster new --nodes 127.0.0.1 -o {folder}/other {flags}")).await;
     let other = fs::read_to_string(format!("{folder}/other/node1/quorate.toml")).unwrap();
-    assert!(other.contains("max_age_ms = 604800000"), "{other}");
+    assert!(other.contains("max_age_ms = 604800000") && other.contains("omit_archived = true"), "{other}");
     node.stop("TERM").await;
     edit(&node.config, |text| text + &other[other.find("\n[backup]").unwrap()..]);
     closed.start().await;

@@ -19,6 +19,7 @@
 //! | `automation/` | S10 rules, autoscaling and alerts do what is called for, at once and only once |
 //! | `heals` | L1 everything heals, for which `../run` waits |
 //! | `progress` | L2 a majority goes on while a fault lasts |
+//! | `stalls` | L4 the status explains every outage, and only a node at fault goes out of service |
 //!
 //! What must hold of time is in `../deadlines/`.
 
@@ -41,6 +42,7 @@ pub mod raft;
 mod rate;
 mod real_time;
 mod sharing;
+pub mod stalls;
 pub mod stops;
 mod stream;
 

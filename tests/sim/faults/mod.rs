@@ -67,6 +67,14 @@ pub enum Fault {
     /// Round trips take 300 ms and syncs 250 ms on average, and then the leader is killed. Of scenarios alone: it needs
     /// clients with the default timeouts.
     AllIsSlow,
+    /// A follower is reached at less than the others write.
+    LinkIsNarrow,
+    /// A follower that was away gets seconds' worth of log in one append. Of scenarios alone: the log must be kept.
+    CatchUpIsNarrow,
+    /// No sync completes, and none fails.
+    LeaderDiskHangs,
+    FollowerDiskHangs,
+    AllDisksHang,
     LeaderDiskIsSlow,
     FollowerDiskIsSlow,
     /// A sync fails, and what it was for may be on the disk or not.
@@ -99,7 +107,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub const ALL: [Self; 37] = [
+    pub const ALL: [Self; 41] = [
         Self::LeaderLosesPower,
         Self::FollowerLosesPower,
         Self::AllLosePower,
@@ -121,6 +129,10 @@ impl Fault {
         Self::FollowerPauses,
         Self::LinksLoseMessages,
         Self::LinksAreSlow,
+        Self::LinkIsNarrow,
+        Self::LeaderDiskHangs,
+        Self::FollowerDiskHangs,
+        Self::AllDisksHang,
         Self::LeaderDiskIsSlow,
         Self::FollowerDiskIsSlow,
         Self::LeaderSyncFails,
@@ -158,6 +170,10 @@ impl Fault {
             | Self::LeaderPauses
             | Self::FollowerPauses
             | Self::LinksAreSlow
+            | Self::LinkIsNarrow
+            | Self::CatchUpIsNarrow
+            | Self::LeaderDiskHangs
+            | Self::FollowerDiskHangs
             | Self::AllIsSlow
             | Self::LeaderDiskIsSlow
             | Self::FollowerDiskIsSlow
@@ -174,6 +190,7 @@ impl Fault {
             | Self::PowerLossDuringPartition
             | Self::PowerLossDuringCatchUp
             | Self::AllAreKilled
+            | Self::AllDisksHang
             | Self::LogTailIsLost
             | Self::AllDisksAreNearlyFull
             | Self::LinksLoseMessages

@@ -10,6 +10,7 @@ use rand::rngs::SmallRng;
 
 use super::{Fault, SLOW};
 use crate::check::progress::LONGEST_WHEN_SLOW;
+use crate::check::stalls;
 use crate::cluster::Cluster;
 use crate::operator::{Operator, Task};
 
@@ -44,6 +45,9 @@ const FAR: Duration = Duration::from_millis(180);
 /// How many times longer than usual a disk takes that cannot keep up: some seconds for each sync.
 const TOO_SLOW: u32 = 80 * SLOW;
 
+/// Bytes a second.
+const NARROW: u32 = 10_000;
+
 /// How likely it is that a link fails with a message.
 const LOSS: f64 = 0.002;
 
@@ -67,6 +71,8 @@ pub enum Action {
     SlowLinksOf(usize, Duration),
     SlowDisk(usize, u32),
     SlowDisks(u32),
+    HangDisk(usize),
+    NarrowLinksTo(usize, u32),
     Break(usize, Defect),
     NearlyFill(usize),
     FlipBit(usize),
@@ -106,6 +112,8 @@ impl Action {
             Self::SlowLinksOf(node, latency) => cluster.slow_links_of(node, latency),
             Self::SlowDisk(node, times) => cluster.slow_disk(node, times),
             Self::SlowDisks(times) => cluster.slow_disks(times),
+            Self::HangDisk(node) => cluster.hang_disk(node),
+            Self::NarrowLinksTo(node, rate) => cluster.narrow_links_to(node, rate),
             Self::Break(node, defect) => cluster.break_disk(node, defect),
             Self::NearlyFill(node) => cluster.nearly_fill(node),
             Self::FlipBit(node) => cluster.flip_bit(node),
@@ -144,6 +152,11 @@ fn all_is_slow(leader: usize) -> VecDeque<(Duration, Action)> {
         (Duration::ZERO, Action::SlowDisks(1)),
     ]
     .into()
+}
+
+fn hang(nodes: impl IntoIterator<Item = usize>) -> VecDeque<(Duration, Action)> {
+    let hangs = nodes.into_iter().map(|node| (Duration::ZERO, Action::HangDisk(node)));
+    hangs.chain([(stalls::HAND_OVER, Action::Heal)]).collect()
 }
 
 /// Writes scripts.
@@ -224,6 +237,19 @@ impl Script<'_> {
                 script
             }
             Fault::AllIsSlow => all_is_slow(leader),
+            Fault::LinkIsNarrow => self.outlasting(Action::NarrowLinksTo(follower, NARROW)),
+            Fault::CatchUpIsNarrow => [
+                (Duration::ZERO, Action::Isolate(follower)),
+                (Duration::from_secs(12), Action::Heal),
+                (Duration::ZERO, Action::NarrowLinksTo(follower, 4 * NARROW)),
+                (Duration::ZERO, Action::Ask(Task::Reach(follower))),
+                (Duration::ZERO, Action::AwaitOperator),
+                (Duration::ZERO, Action::Heal),
+            ]
+            .into(),
+            Fault::LeaderDiskHangs => hang([leader]),
+            Fault::FollowerDiskHangs => hang([follower]),
+            Fault::AllDisksHang => hang(members),
             Fault::LeaderDiskIsSlow => self.slow_disk(leader),
             Fault::FollowerDiskIsSlow => self.slow_disk(follower),
             Fault::LeaderSyncFails => self.lasting([Action::Break(leader, Defect::SyncFails)]),

@@ -211,4 +211,23 @@ pub const ALL: &[Scenario] = &[
             shape.raft.checkpoint_interval_ms = 60_000;
         },
     },
+    Scenario {
+        name: "a_follower_catches_up_over_a_narrow_link",
+        about: "the keepalive's ping queued behind a large append, which was cut and began again for ever",
+        seed: 30,
+        nodes: 3,
+        faults: &[Fault::CatchUpIsNarrow],
+        change: |shape| {
+            shape.raft.snapshot_after_entries = 100_000;
+            shape.pause_ms = 100..200;
+        },
+    },
+    Scenario {
+        name: "only_a_node_whose_own_disk_hangs_gives_up",
+        about: "a leader whose syncs hung went on sending heartbeats, while every command timed out and was charged",
+        seed: 29,
+        nodes: 3,
+        faults: &[Fault::LeaderDiskHangs, Fault::AllDisksHang],
+        change: as_it_is,
+    },
 ];

@@ -45,7 +45,8 @@ export function ClusterPage() {
 
 function problemsOf(node: NodeStatus): string[] {
   const links = node.link_problems.map(({ node_id, problem }) => `link to node ${node_id}: ${problem}`);
-  return [node.problem, ...links, ...(node.idempotency?.warnings ?? [])]
+  const warnings = new Set([...(node.idempotency?.warnings ?? []), ...node.bounds.map(({ warning }) => warning)]);
+  return [node.problem, ...links, node.disk_warning, ...warnings]
     .filter(Boolean)
     .map((problem) => `Node ${node.member?.node_id ?? "?"}: ${problem}`);
 }

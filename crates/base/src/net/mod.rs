@@ -18,6 +18,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Sleep, sleep};
 
 use self::coalesce::Coalescing;
+use crate::keepalive::Keepalive;
 
 pub type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
@@ -67,6 +68,13 @@ impl Connection {
     #[must_use]
     pub fn in_place(self, place: OwnedSemaphorePermit) -> Self {
         Self { _place: Some(place), silence: Some((Box::pin(sleep(SILENCE)), 0)), ..self }
+    }
+
+    /// For a server of HTTP/2.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_keepalive(self, interval: Duration, timeout: Duration) -> Self {
+        Self { stream: Box::new(Keepalive::server(self.stream, interval, timeout)), ..self }
     }
 }
 

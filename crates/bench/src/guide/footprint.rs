@@ -28,7 +28,7 @@ pub(crate) async fn measure(
     for users in [options.users, 1] {
         let mut node = Cluster::configure(1, program, below, false, false, "", None)?.start(None).await?;
         let site = Site::find(&node.endpoints(), Some(&node), &plan.client, node.credentials.clone()).await?;
-        let tenant = Tenant::new(&plan, &site, false)?;
+        let tenant = Tenant::new(&plan, &site)?;
         let gateway =
             Gateway::set_up(tenant, GatewayOptions { users, ..options }, plan.skew, observer).await?;
         gateway.prime(options.users, MODELS, observer).await?;

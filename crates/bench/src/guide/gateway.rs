@@ -1,4 +1,4 @@
-//! The call of `docs/guides/llm-gateway.md`: a keyed, labelled hold of two priced lines, and the commit of its actual use.
+//! The call of `docs/guides/llm-gateway.md`: a labelled hold of two priced lines, and the commit of its actual use by id.
 //!
 //! `scripts/peers/gateway.*` have the same limits, prices and amounts.
 
@@ -97,14 +97,14 @@ impl Gateway {
         self.call(self.users.pick(random), random.below(MODELS), random)
     }
 
-    /// Also adds the call to the expected totals.
+    /// Also adds the call to the expected totals. The commit lacks the id of the hold.
     fn call(
         &self,
         user: usize,
         model: usize,
         random: &mut Random,
     ) -> (v1::ReserveRequest, v1::CommitRequest) {
-        let (scope, key) = (user_scope(&self.tenant.root, user), self.tenant.idempotency_key(random));
+        let scope = user_scope(&self.tenant.root, user);
         let prompt = 100 + random.below(3_901);
         let estimate = [prompt, MAX_OUTPUT_TOKENS].map(|tokens| tokens as u64);
         let actual = [prompt - 50 + random.below(101), 1 + random.below(1_000)].map(|tokens| tokens as u64);
@@ -120,7 +120,6 @@ impl Gateway {
             lines: [0, 1].map(|at| line(&scope, TOKENS[at], estimate[at])).into(),
             labels: labels(model),
             ttl_ms: Some(TEN_MINUTES_MS),
-            key: key.clone(),
             cost: reported(estimate),
             ..Default::default()
         };
@@ -130,7 +129,6 @@ impl Gateway {
             amount: actual[at].to_string(),
         };
         let commit = v1::CommitRequest {
-            hold_key: key,
             lines: [0, 1].map(used).into(),
             actual: true,
             cost: reported(actual),
@@ -140,10 +138,16 @@ impl Gateway {
     }
 
     async fn send(&self, calls: Vec<(v1::ReserveRequest, v1::CommitRequest)>) -> Result<(), BenchError> {
-        let (holds, commits) =
-            calls.into_iter().map(|(hold, commit)| (Command::Reserve(hold), Command::Commit(commit))).unzip();
-        send_batch(&self.client, holds, None).await?;
-        send_batch(&self.client, commits, None).await.map(drop)
+        let (holds, commits): (_, Vec<_>) =
+            calls.into_iter().map(|(hold, commit)| (Command::Reserve(hold), commit)).unzip();
+        let commit = |(granted, commit): (v1::BatchResult, v1::CommitRequest)| match granted.result {
+            Some(v1::batch_result::Result::Reserve(hold)) => {
+                Ok(Command::Commit(v1::CommitRequest { hold_id: hold.hold_id, ..commit }))
+            }
+            _ => Err(BenchError::Plan("a reservation was answered without a hold".to_owned())),
+        };
+        let commits = send_batch(&self.client, holds, None).await?.into_iter().zip(commits).map(commit);
+        send_batch(&self.client, commits.collect::<Result<_, _>>()?, None).await.map(drop)
     }
 }
 
@@ -152,9 +156,13 @@ impl Workload for Gateway {
 
     async fn single(&self, random: &mut Random) -> Result<(), BenchError> {
         let (hold, commit) = self.random_call(random);
-        self.client.reserve(new_request_id(), hold).await.map_err(BenchError::client("hold an estimate"))?;
+        let hold = self
+            .client
+            .reserve(new_request_id(), hold)
+            .await
+            .map_err(BenchError::client("hold an estimate"))?;
         self.client
-            .commit(new_request_id(), commit)
+            .commit(new_request_id(), v1::CommitRequest { hold_id: hold.hold_id, ..commit })
             .await
             .map_err(BenchError::client("commit actual use"))?;
         Ok(())

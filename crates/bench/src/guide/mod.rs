@@ -66,18 +66,18 @@ struct Tenant {
 }
 
 impl Tenant {
-    fn new(plan: &Plan, site: &Site, creates_api_keys: bool) -> Result<Self, BenchError> {
+    fn new(plan: &Plan, site: &Site) -> Result<Self, BenchError> {
         let id = new_request_id();
         Ok(Self {
             root: format!("bench-{:x}", quorate_client::request_time_ms(id)),
             nonce: id.as_u64_pair().1,
             admin: site.client_of_leader(&patient(plan))?,
             client: site.client_of_leader(&plan.client)?,
-            creates_api_keys,
+            creates_api_keys: site.credentials.has_token(),
         })
     }
 
-    /// The one client of the run, with a new API key of this role if the cluster is closed and was spawned.
+    /// The one client of the run, with a new API key of this role if the cluster is closed.
     async fn caller(&self, role: &str, scope: &str) -> Result<Client, BenchError> {
         if !self.creates_api_keys {
             return Ok(self.client.clone());
@@ -116,7 +116,7 @@ pub(super) async fn run(
     cluster: Option<&Cluster>,
     observer: &dyn Observer,
 ) -> Result<Report, BenchError> {
-    let tenant = Tenant::new(plan, site, cluster.is_some_and(|cluster| cluster.credentials.has_token()))?;
+    let tenant = Tenant::new(plan, site)?;
     let (run, root) = (Run { plan, site, cluster, observer }, tenant.root.clone());
     let mut report = match guide {
         Guide::Gateway(options) => {

@@ -12,6 +12,7 @@ use quorate_engine::archive::SnapshotName;
 use quorate_engine::archive::export::Selection;
 use quorate_engine::archive::lineage::Lineages;
 use quorate_engine::backup::BackupError;
+use quorate_engine::backup::ownership::{LedgerId, locate};
 use quorate_engine::backup::roll_forward::Target;
 
 use super::failure::Failure;
@@ -36,10 +37,14 @@ pub(crate) fn archive_at(source: &str) -> Result<Option<BackupSettings>, Failure
     is_archive.then(|| Ok(ArchiveSettings::at(source).map_err(Failure::Usage)?.store)).transpose()
 }
 
-pub(crate) async fn lineages(settings: &BackupSettings) -> Result<Lineages, BackupError> {
+/// In the folder of `ledger`, if the archive has one.
+pub(crate) async fn lineages(
+    settings: &BackupSettings,
+    ledger: Option<LedgerId>,
+) -> Result<Lineages, BackupError> {
     let failed =
         |error| BackupError::Failed(format!("read the archive at {}: {error}", settings.destination));
-    Box::pin(Lineages::of(settings)).await.map_err(failed)
+    Box::pin(async { Lineages::of(&locate(settings, ledger).await?).await }).await.map_err(failed)
 }
 
 #[derive(Debug, Args)]
@@ -73,7 +78,7 @@ impl LineageArg {
             self.refuse()?;
             return Ok(Events { export: open(source)?, lineage: None, snapshot: None });
         };
-        let all = lineages(&settings).await?;
+        let all = lineages(&settings, None).await?;
         let tip =
             self.lineage.map_or_else(|| all.current(), |id| all.get(id)).map_err(BackupError::Refused)?;
         let history = Box::pin(tip.history.after_expired_gaps())

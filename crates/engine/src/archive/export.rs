@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::{io, thread};
 
 use object_store::ObjectStoreExt as _;
+use object_store::path::Path;
 use quorate_audit::state::StateWriter;
 use quorate_codec::counted::Counted;
 use quorate_codec::{block, keys};
@@ -16,12 +17,16 @@ use quorate_proto::v1::export_record::Record;
 
 use super::segment::{Segment, Writer};
 use super::{Archive, ArchiveError, Listing, SnapshotName};
+use crate::backup::destination::Destination;
 use crate::backup::roll_forward::Target;
 use crate::backup::verify;
 use crate::replica::records::WITH_REQUESTS;
 
 /// A snapshot is fetched in ranges, since one request would time out behind a slow reader.
 const RANGE_BYTES: u64 = 8 << 20;
+
+/// Some readers want only the header.
+const FIRST_RANGE_BYTES: u64 = 16 << 10;
 
 type Piece = Result<Vec<u8>, ArchiveError>;
 
@@ -69,23 +74,14 @@ impl History {
     /// A missing or altered segment is an error of the reader.
     pub fn export(&self, selection: Selection) -> io::Result<impl BufRead + use<>> {
         let history = self.clone();
-        Ok(BufReader::new(
-            self.pipe(async move |archive, sender| history.join(archive, selection, sender).await)?,
-        ))
+        Ok(BufReader::new(pipe(&self.settings, async move |archive, sender| {
+            history.join(archive, selection, sender).await
+        })?))
     }
 
     /// A snapshot, as the file of a backup.
     pub fn snapshot(&self, name: SnapshotName) -> io::Result<impl BufRead + use<>> {
-        let pieces = self.pipe(async move |Archive(destination), sender| {
-            let (store, path) = (&destination.store, destination.path(name));
-            let size = store.head(&path).await?.size;
-            for start in (0..size.div_ceil(RANGE_BYTES)).map(|range| range * RANGE_BYTES) {
-                sender
-                    .send(Ok(store.get_range(&path, start..size.min(start + RANGE_BYTES)).await?.into()))?;
-            }
-            Ok(())
-        });
-        pieces.map(BufReader::new)
+        read_file(&self.settings, Archive::open(&self.settings).map_err(io::Error::other)?.0.path(name))
     }
 
     pub fn verify_snapshot(&self, name: SnapshotName) -> Result<verify::Verified, ArchiveError> {
@@ -122,23 +118,6 @@ impl History {
         });
         let verified = verified.map_err(|error| format!("the snapshot {name}: {error}"))?;
         Ok(writer.finish(verified.checkpoint.size, verified.note, verified.signer.to_string()))
-    }
-
-    #[expect(clippy::disallowed_methods, reason = "no simulation has an archive")]
-    fn pipe(
-        &self,
-        produce: impl AsyncFnOnce(&Archive, &SyncSender<Piece>) -> Result<(), ArchiveError> + Send + 'static,
-    ) -> io::Result<Pieces> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let ((sender, pieces), settings) = (sync_channel(0), self.settings.clone());
-        thread::spawn(move || {
-            if let Err(error) = runtime.block_on(async { produce(&Archive::open(&settings)?, &sender).await })
-            {
-                // The reader may have stopped first.
-                drop(sender.send(Err(error)));
-            }
-        });
-        Ok(Pieces { pieces, current: Cursor::default() })
     }
 
     async fn join(
@@ -189,6 +168,35 @@ impl History {
             before = Some(segment);
         }
     }
+}
+
+pub(crate) fn read_file(settings: &BackupSettings, path: Path) -> io::Result<impl BufRead + use<>> {
+    let (mut offset, mut length) = (0, FIRST_RANGE_BYTES);
+    let pieces = pipe(settings, async move |Archive(Destination { store, .. }), sender| {
+        let size = store.head(&path).await?.size;
+        while offset < size {
+            sender.send(Ok(store.get_range(&path, offset..size.min(offset + length)).await?.into()))?;
+            (offset, length) = (offset + length, RANGE_BYTES.min(8 * length));
+        }
+        Ok(())
+    });
+    pieces.map(BufReader::new)
+}
+
+#[expect(clippy::disallowed_methods, reason = "no simulation has an archive")]
+fn pipe(
+    settings: &BackupSettings,
+    produce: impl AsyncFnOnce(&Archive, &SyncSender<Piece>) -> Result<(), ArchiveError> + Send + 'static,
+) -> io::Result<Pieces> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let ((sender, pieces), settings) = (sync_channel(0), settings.clone());
+    thread::spawn(move || {
+        if let Err(error) = runtime.block_on(async { produce(&Archive::open(&settings)?, &sender).await }) {
+            // The reader may have stopped first.
+            drop(sender.send(Err(error)));
+        }
+    });
+    Ok(Pieces { pieces, current: Cursor::default() })
 }
 
 /// The last event that may have expired, by a record of the archive. Older ledgers have no such records.

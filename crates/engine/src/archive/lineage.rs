@@ -29,7 +29,7 @@ impl fmt::Display for Folder {
 impl Destination {
     /// In ascending order.
     pub(crate) async fn lineages(&self) -> Result<BTreeSet<u64>, ArchiveError> {
-        let folders = self.store.list_with_delimiter(Some(&self.path(""))).await?.common_prefixes;
+        let folders = self.list_in(Folder(0)).await?.common_prefixes;
         Ok(folders
             .iter()
             .filter_map(|path| path.filename()?.strip_prefix(FOLDER)?.parse().ok())
@@ -101,13 +101,15 @@ impl fmt::Display for Tip {
 pub struct Lineages {
     pub destination: String,
     pub tips: Vec<Tip>,
+    /// The folders of other ledgers within it.
+    ledgers: Vec<String>,
 }
 
 impl Lineages {
     pub async fn of(settings: &BackupSettings) -> Result<Self, ArchiveError> {
         let destination = settings.destination.clone();
         if Destination::is_absent(settings) {
-            return Ok(Self { destination, tips: Vec::new() });
+            return Ok(Self { destination, tips: Vec::new(), ledgers: Vec::new() });
         }
         let archive = Archive::open(settings)?;
         if let Some(id) =
@@ -128,7 +130,17 @@ impl Lineages {
             let time = time.unwrap_or(listing.written_at[&newest]).max(id);
             tips.push(Tip { lineage, history: History { settings: settings.clone(), listing }, time });
         }
-        Ok(Self { destination, tips })
+        Ok(Self { destination, tips, ledgers: archive.0.ledgers().await? })
+    }
+
+    /// Fails if another ledger has a folder here: the archive cannot tell a mistaken new cluster from a successor.
+    pub fn check_sole_ledger(&self) -> Result<(), String> {
+        if self.ledgers.is_empty() {
+            return Ok(());
+        }
+        let root = self.destination.trim_end_matches('/');
+        let folders: String = self.ledgers.iter().map(|name| format!("\n  {root}/{name}")).collect();
+        Err(format!("{}\nor name the folder of a later ledger:{folders}", self.choice("has several ledgers")))
     }
 
     pub fn get(&self, id: u64) -> Result<&Tip, String> {
@@ -159,6 +171,7 @@ impl Lineages {
 
     /// For audits: the lineage with the newest event, if it has all events of the others, its own drills aside.
     pub fn current(&self) -> Result<&Tip, String> {
+        self.check_sole_ledger()?;
         let Some(newest) = self.tips.iter().max_by_key(|tip| tip.time) else { return self.get(0) };
         let is_forked = |tip: &Tip| {
             let is_its_own =

@@ -37,12 +37,27 @@ fn numbers(name: &str, suffix: &str) -> Option<(u64, u64)> {
         .then_some((one, other))
 }
 
+/// Whether a file is a segment or a snapshot.
+pub(crate) fn is_archived(name: &str) -> bool {
+    numbers(name, SUFFIX).or_else(|| numbers(name, SNAPSHOT_SUFFIX)).is_some()
+}
+
 /// The revisions of a segment. Displays as its path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SegmentName {
     pub first: Revision,
     pub last: Revision,
     pub lineage: u64,
+}
+
+impl SegmentName {
+    pub(crate) fn parse(name: &str, lineage: u64) -> Option<Self> {
+        numbers(name, SUFFIX).filter(|(first, last)| first <= last).map(|(first, last)| Self {
+            first,
+            last,
+            lineage,
+        })
+    }
 }
 
 impl fmt::Display for SegmentName {
@@ -156,18 +171,21 @@ impl Archive {
         Destination::open(settings, "").map(Self)
     }
 
+    pub fn settings(&self) -> &BackupSettings {
+        &self.0.settings
+    }
+
     /// Its own files, and those that it inherits.
     pub async fn list(&self, of: &Lineage) -> Result<Listing, ArchiveError> {
         let (mut segments, mut snapshots) = (BTreeMap::new(), Vec::new());
         for (&lineage, &through) in of.inherits.iter().chain([(&of.id, &Revision::MAX)]) {
-            for object in self.0.store.list_with_delimiter(Some(&self.0.path(Folder(lineage)))).await?.objects
-            {
+            for object in self.0.list_in(Folder(lineage)).await?.objects {
                 let name = object.location.filename().unwrap_or_default();
-                if let Some((first, last)) =
-                    numbers(name, SUFFIX).filter(|(first, last)| first <= last && *last <= through)
+                if let Some(segment) =
+                    SegmentName::parse(name, lineage).filter(|segment| segment.last <= through)
                 {
                     let written_at = object.last_modified.timestamp_millis().max(0).cast_unsigned();
-                    segments.insert(SegmentName { first, last, lineage }, written_at);
+                    segments.insert(segment, written_at);
                 } else if let Some((revision, time)) =
                     numbers(name, SNAPSHOT_SUFFIX).filter(|(revision, _)| *revision <= through)
                 {
@@ -190,9 +208,10 @@ impl Archive {
     pub async fn put_snapshot(
         &self,
         name: SnapshotName,
+        size_hint: u64,
         chunks: impl Stream<Item = Result<Bytes, ArchiveError>> + Unpin,
     ) -> Result<(), ArchiveError> {
-        self.0.put(&name.to_string(), chunks).await
+        self.0.put(&name.to_string(), size_hint, chunks).await
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +11,9 @@ use futures_util::{Stream, StreamExt as _};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt as _, RetryConfig, WriteMultipart};
+use object_store::{
+    ClientConfigKey, ListResult, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig, WriteMultipart,
+};
 use quorate_config::BackupSettings;
 use quorate_config::backup::{is_endpoint, is_label};
 use quorate_describe::utc;
@@ -20,17 +23,26 @@ use crate::archive::lineage::Folder;
 
 pub type DestinationError = Box<dyn Error + Send + Sync>;
 
-/// S3 takes 10,000 parts, so a backup may have 160 GiB.
-const PART_BYTES: usize = 16 << 20;
+const MIN_PART_BYTES: usize = 16 << 20;
+
+/// S3 takes 10,000 parts. The rest is a margin for a size that is only estimated.
+const PLANNED_PARTS: u64 = 5_000;
+
+/// The client's default of 30 s would cut a part that is still moving.
+const TRANSFER_TIMEOUT: &str = "15m";
 
 const PARTS_IN_FLIGHT: usize = 2;
 
 const SUFFIX: &str = "Z.backup";
 
 pub struct Destination {
-    pub(crate) store: Box<dyn ObjectStore>,
+    pub(crate) store: Arc<dyn ObjectStore>,
+    /// The same with the usual timeout. Every use begins with a listing, which so detects a dead server.
+    lister: Arc<dyn ObjectStore>,
+    pub(crate) settings: BackupSettings,
     prefix: Path,
-    cluster: String,
+    /// Empty for an archive.
+    pub(super) cluster: String,
 }
 
 impl Destination {
@@ -40,7 +52,8 @@ impl Destination {
         let Some((bucket, prefix)) = settings.bucket() else {
             std::fs::create_dir_all(&settings.destination)?;
             let folder = LocalFileSystem::new_with_prefix(&settings.destination)?.with_fsync(true);
-            return Ok(Self { store: Box::new(folder), prefix: Path::default(), cluster });
+            let (store, settings) = (Arc::new(folder), settings.clone());
+            return Ok(Self { lister: store.clone(), store, settings, prefix: Path::default(), cluster });
         };
         #[expect(
             deprecated,
@@ -63,7 +76,17 @@ impl Destination {
             s3 = s3.with_region(region);
         }
         check_environment(&s3)?;
-        Ok(Self { store: Box::new(s3.build()?), prefix: Path::parse(prefix)?, cluster })
+        let (lister, timeout) =
+            (Arc::new(s3.clone().build()?), AmazonS3ConfigKey::Client(ClientConfigKey::Timeout));
+        if s3.get_config_value(&timeout) == AmazonS3Builder::new().get_config_value(&timeout) {
+            s3 = s3.with_config(timeout, TRANSFER_TIMEOUT);
+        }
+        let (store, prefix) = (Arc::new(s3.build()?), Path::parse(prefix)?);
+        Ok(Self { store, lister, settings: settings.clone(), prefix, cluster })
+    }
+
+    pub(crate) async fn list_in(&self, folder: Folder) -> Result<ListResult, DestinationError> {
+        Ok(self.lister.list_with_delimiter(Some(&self.path(folder))).await?)
     }
 
     /// Readers check this, so that they make no folder.
@@ -87,11 +110,10 @@ impl Destination {
     }
 
     /// The backups of this cluster by name. Other files are not ours to count or delete.
-    async fn list(&self) -> Result<BTreeMap<String, Path>, DestinationError> {
-        let objects = self.store.list_with_delimiter(Some(&self.prefix)).await?.objects;
-        let named = objects.into_iter().filter_map(|object| {
+    async fn list(&self) -> Result<BTreeMap<String, ObjectMeta>, DestinationError> {
+        let named = self.list_in(Folder(0)).await?.objects.into_iter().filter_map(|object| {
             let name = object.location.filename().filter(|name| is_backup_of(&self.cluster, name))?;
-            Some((name.to_owned(), object.location))
+            Some((name.to_owned(), object))
         });
         Ok(named.collect())
     }
@@ -122,11 +144,14 @@ impl Destination {
     pub async fn put(
         &self,
         name: &str,
+        size_hint: u64,
         mut chunks: impl Stream<Item = Result<Bytes, DestinationError>> + Unpin,
     ) -> Result<(), DestinationError> {
         let path = self.path(name);
-        let mut upload =
-            WriteMultipart::new_with_chunk_size(self.store.put_multipart(&path).await?, PART_BYTES);
+        let mut upload = WriteMultipart::new_with_chunk_size(
+            self.store.put_multipart(&path).await?,
+            part_bytes(size_hint),
+        );
         let copied = async {
             while let Some(chunk) = chunks.next().await {
                 upload.wait_for_capacity(PARTS_IN_FLIGHT).await?;
@@ -144,19 +169,25 @@ impl Destination {
         Ok(())
     }
 
-    /// Deletes all but the newest `keep` up to `newest`. Later ones were named by a wrong clock: counting them would
-    /// have every new backup deleted.
-    pub async fn prune(&self, newest: &str, keep: usize) -> Result<(), DestinationError> {
-        let backups = self.list().await?;
-        for (_, path) in backups.iter().rev().filter(|(name, _)| name.as_str() <= newest).skip(keep) {
-            match self.store.delete(path).await {
-                // Another node may prune at the same time.
-                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(())
+    /// All but the newest `keep` up to `newest`. Later ones were named by a wrong clock: counting them would have every
+    /// new backup deleted.
+    pub async fn outdated(&self, newest: &str, keep: usize) -> Result<Vec<ObjectMeta>, DestinationError> {
+        let backups = self.list().await?.into_iter().rev().filter(|(name, _)| name.as_str() <= newest);
+        Ok(backups.skip(keep).map(|(_, backup)| backup).collect())
     }
+
+    pub async fn delete(&self, file: &ObjectMeta) -> Result<(), DestinationError> {
+        match self.store.delete(&file.location).await {
+            // Another node may prune at the same time.
+            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// All parts have one size, as some servers require.
+fn part_bytes(size_hint: u64) -> usize {
+    usize::try_from(size_hint / PLANNED_PARTS).unwrap_or(usize::MAX).max(MIN_PART_BYTES)
 }
 
 /// The configuration wins over both variables, which may be meant for other programs.
@@ -189,7 +220,7 @@ fn check_environment(s3: &AmazonS3Builder) -> Result<(), String> {
     check(AmazonS3ConfigKey::S3Endpoint, "AWS_ENDPOINT_URL_S3", is_endpoint)
 }
 
-fn is_backup_of(cluster: &str, name: &str) -> bool {
+pub(super) fn is_backup_of(cluster: &str, name: &str) -> bool {
     let time = name.strip_prefix(cluster).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(SUFFIX));
     time.and_then(|time| time.split_once('T')).is_some_and(|(day, second)| {
         (day.len(), second.len()) == (8, 6)
@@ -205,6 +236,14 @@ mod tests {
 
     const HOUR: u64 = 3_600_000;
 
+    #[test]
+    fn a_backup_of_twice_its_estimate_fits_into_the_parts_of_s3() {
+        assert_eq!(part_bytes(0), MIN_PART_BYTES);
+        for size in [100_u64 << 30, 161 << 30, 2 << 40] {
+            assert!((2 * size).div_ceil(part_bytes(size) as u64) <= 10_001, "{size}");
+        }
+    }
+
     #[tokio::test]
     async fn only_complete_backups_appear_and_only_old_ones_of_this_cluster_go() {
         let folder = tempfile::tempdir().expect("a folder");
@@ -214,11 +253,13 @@ mod tests {
         others.iter().for_each(|name| std::fs::write(folder.path().join(name), "x").expect("written"));
         for hour in 1..=3 {
             let chunks = stream::iter([Ok(Bytes::from("whole"))]);
-            destination.put(&destination.name(hour * HOUR), chunks).await.expect("stored");
+            destination.put(&destination.name(hour * HOUR), 0, chunks).await.expect("stored");
         }
         let cut = stream::iter([Ok(Bytes::from("half")), Err("the node broke".into())]);
-        assert!(destination.put(&destination.name(4 * HOUR), cut).await.is_err());
-        destination.prune(&destination.name(3 * HOUR), 2).await.expect("pruned");
+        assert!(destination.put(&destination.name(4 * HOUR), 0, cut).await.is_err());
+        for backup in destination.outdated(&destination.name(3 * HOUR), 2).await.expect("listed") {
+            destination.delete(&backup).await.expect("pruned");
+        }
         let entries = std::fs::read_dir(folder.path()).expect("listed");
         let mut names: Vec<_> = entries.map(|entry| entry.expect("an entry").file_name()).collect();
         names.sort();

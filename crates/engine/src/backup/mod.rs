@@ -3,10 +3,12 @@
 //! | file | subject |
 //! |---|---|
 //! | `frame` | the file: compressed frames under a chain of checksums |
+//! | `header` | which ledger a backup is of, and which events it lacks |
 //! | `contents` | what the records of a backup add up to |
 //! | `write`, `verify` | from a copy of the store to a file; whether a file is whole and signed |
 //! | `destination` | the folder or bucket of scheduled backups |
-//! | `restore`, `roll_forward` | a data directory from a backup, and from exported events after it |
+//! | `ownership` | which ledger the files in a destination belong to |
+//! | `restore`, `refill`, `roll_forward` | a data directory from a backup, its omitted events, and later ones |
 //! | `recover` | a one-node cluster from a survivor's data directory |
 //!
 //! Knows nothing of running nodes, or of how a result is shown.
@@ -14,7 +16,10 @@
 mod contents;
 pub mod destination;
 mod frame;
+pub mod header;
+pub mod ownership;
 pub mod recover;
+mod refill;
 pub mod restore;
 pub mod roll_forward;
 #[cfg(test)]

@@ -7,13 +7,15 @@ use std::{fs, io};
 
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_config::Config;
+use quorate_ledger::Revision;
 use quorate_proto::v1;
 use quorate_store::rocks::RocksStore;
 use quorate_store::{Batch, Store as _};
 
 use super::roll_forward::{Reached, RollForward};
 use super::verify::Verified;
-use super::{BackupError, verify};
+use super::{BackupError, refill, verify};
+use crate::archive::lineage::Lineages;
 use crate::raft::bootstrap::Bootstrap;
 use crate::raft::identity::Identity;
 use crate::raft::{Member, NodeId, bootstrap};
@@ -27,14 +29,17 @@ const LOST_AND_FOUND: &str = "lost+found";
 pub struct Restored {
     pub backup: Verified,
     pub reached: Reached,
+    /// The last of the backup's omitted events that no archive had; 0 for none.
+    pub missing_through: Revision,
 }
 
-/// Fills the data directory of `config`, which must be empty or absent, and is so again after an error. `secret` is
-/// what the node will sign with.
+/// Fills the data directory of `config`, which must be empty or absent, and is so again after an error. `archive`
+/// has the events that the backup omits. `secret` is what the node will sign with.
 pub async fn restore(
     config: &Config,
     file: impl Read,
     keys: &[NoteVerifier],
+    archive: Option<&Lineages>,
     forward: impl FnOnce(&Verified) -> Result<Option<RollForward>, BackupError>,
     secret: [u8; 32],
 ) -> Result<Restored, BackupError> {
@@ -58,17 +63,31 @@ pub async fn restore(
             records.into_iter().for_each(|record| batch.put(space, record.key, record.value));
             Ok(stores.state.write(batch)?)
         })?;
-        stores.state.raise_format(backup.version)?;
-        let reached = match forward(&backup)? {
+        stores.state.raise_format(backup.header.version)?;
+        let forward = forward(&backup)?;
+        let missing_through = refill::run(&*stores.state, &backup, archive)?;
+        let reached = match forward {
             Some(forward) => forward.run(&*stores.state, &backup, keys)?,
             None => Reached::of(&backup),
         };
         let Reached { revision, time, position: after, epoch, root, .. } = reached;
-        let (cause, history) = (v1::EpochCause::Restore, root.0.to_vec());
-        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }
-            .write(&stores, None)
-            .await?;
-        Ok(Restored { backup, reached })
+        let (cause, mut history) = (v1::EpochCause::Restore, root.0.to_vec());
+        // Members that lack different events must refuse each other.
+        history.extend(missing_through.to_be_bytes().into_iter().filter(|_| missing_through > 0));
+        let earlier = backup.applied.lineage.map_or(0, |lineage| lineage.missing_through);
+        Bootstrap {
+            revision,
+            time,
+            after,
+            epoch: epoch + 1,
+            cause,
+            history,
+            members,
+            missing_through: missing_through.max(earlier),
+        }
+        .write(&stores, None)
+        .await?;
+        Ok(Restored { backup, reached, missing_through })
     }
     .await;
     drop(stores);

@@ -51,7 +51,7 @@ impl Reached {
         Self {
             revision: backup.checkpoint.size,
             time: backup.applied.log_time_ms,
-            epoch: backup.epoch,
+            epoch: backup.header.epoch,
             is_the_end: true,
             has_auth: backup.has_auth,
             position: Position { term: id.leader_id.unwrap_or_default().term, index: id.index },

@@ -16,7 +16,7 @@ use quorate_store::{Batch, Space, Store as _};
 use super::BackupError;
 use super::frame::{FrameReader, FrameWriter};
 use super::verify::verify;
-use super::write::{Source, Witness, Writer};
+use super::write::{Witness, Writer};
 use crate::replica::Replica;
 use crate::replica::entry::{EntryBody, EntryId};
 
@@ -35,9 +35,16 @@ async fn backup_with(records: Batch) -> Vec<u8> {
     let replica = Replica::open(Arc::clone(&stores.state)).expect("an empty ledger");
     replica.apply_entry(EntryId { term: 1, leader: 1, index: 0 }, EntryBody::Blank).expect("applied");
     stores.state.write(records).expect("written");
-    let source = Source::open(replica.freeze().await.expect("a copy")).expect("it opens");
+    let source = replica.freeze().await.expect("a view");
     let (removed, root) = (Edge::new(0, Vec::new()).expect("an empty tree"), merkle::empty_root());
-    let witness = Witness { origin: "quorate/main".to_owned(), signer: signer(1), removed, root };
+    let witness = Witness {
+        origin: "quorate/main".to_owned(),
+        signer: signer(1),
+        first_leaf: None,
+        omitted: removed.clone(),
+        removed,
+        root,
+    };
     Writer::new(source, witness).collect::<Result<Vec<_>, _>>().expect("written").concat()
 }
 

@@ -2,16 +2,17 @@
 
 use std::io::Read;
 
-use quorate_codec::proof::merkle::{Edge, Hash};
+use quorate_codec::proof::merkle::Hash;
 use quorate_codec::proof::signed_note::{Checkpoint, NoteVerifier, SignedNote};
 use quorate_ledger::Revision;
-use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::storage::v1::backup_frame::Frame;
 use quorate_store::Space;
 
 use super::contents::{Contents, SPACES};
 use super::frame::FrameReader;
+use super::header::Header;
 use super::{BackupError, frame};
 use crate::replica::digest::StoredRows;
 
@@ -24,10 +25,7 @@ pub struct Verified {
     pub signer: NoteVerifier,
     /// Whether that key was given, and not only found in the backup.
     pub is_trusted: bool,
-    pub version: Version,
-    pub epoch: u64,
-    /// The events up to here are not in it.
-    pub removed_through: Revision,
+    pub header: Header,
     pub bytes: u64,
     /// Its place in the archive.
     pub lineage: u64,
@@ -50,10 +48,14 @@ pub(crate) fn read(
     mut take: impl FnMut(Space, Vec<storage::BackupRecord>) -> Result<(), BackupError>,
 ) -> Result<Verified, BackupError> {
     let mut frames = FrameReader::new(file)?;
-    let Frame::Header(header) = frames.read()? else {
-        return Err(BackupError::damaged("it does not begin with its header"));
-    };
-    let mut contents = Contents::new(removed_events(&header)?, StoredRows::checked());
+    let header = Header::read(&mut frames)?;
+    let version = header.version;
+    if !(OLDEST..=NEWEST).contains(&version) {
+        return Err(BackupError::Failed(format!(
+            "the backup is of cluster version {version}, and this release supports {OLDEST} to {NEWEST}"
+        )));
+    }
+    let mut contents = Contents::new(header.omitted.clone(), StoredRows::checked());
     let (trailer, sealed) = loop {
         let before = frames.checksum();
         match frames.read()? {
@@ -67,13 +69,15 @@ pub(crate) fn read(
                 take(space, records)?;
             }
             Frame::Trailer(trailer) => break (trailer, before),
-            Frame::Header(_) => return Err(BackupError::damaged("it has two headers")),
+            Frame::Header(_) | Frame::ThinHeader(_) => {
+                return Err(BackupError::damaged("it has two headers"));
+            }
         }
     };
     let bytes = frames.finish()?;
     let (signed, signer) = signed(&trailer, &sealed, keys)?;
     let has_auth = contents.has_principals;
-    let relied_on = if contents.relies_on_archive { header.removed_through } else { 0 };
+    let relied_on = if contents.relies_on_archive { header.removed.size() } else { 0 };
     let archived_through = contents.globals.archived.through.max(relied_on);
     let epoch = contents.globals.epochs.last().map_or(0, |epoch| epoch.id);
     let (checkpoint, applied) = contents.finish(signed.origin.clone())?;
@@ -85,29 +89,12 @@ pub(crate) fn read(
         note: trailer.checkpoint,
         signer,
         is_trusted: !keys.is_empty(),
-        version: header.cluster_version,
-        epoch: header.epoch,
-        removed_through: header.removed_through,
+        header,
         bytes,
         lineage: if applied.lineage.is_some_and(|lineage| lineage.has_folder) { epoch } else { 0 },
         archived_through,
         applied,
         has_auth,
-    })
-}
-
-/// Checks the header, and returns the tree over the events that are not in the backup.
-fn removed_events(header: &storage::BackupHeader) -> Result<Edge, BackupError> {
-    let version = header.cluster_version;
-    if !(OLDEST..=NEWEST).contains(&version) {
-        return Err(BackupError::Failed(format!(
-            "the backup is of cluster version {version}, and this release supports {OLDEST} to {NEWEST}"
-        )));
-    }
-    let hashes = header.edge.iter().map(|hash| hash.as_slice().try_into().map(Hash));
-    let hashes = hashes.collect::<Result<_, _>>().ok().filter(|_| header.removed_through < 1 << 60);
-    hashes.and_then(|hashes| Edge::new(header.removed_through, hashes)).ok_or_else(|| {
-        BackupError::damaged("its header does not say what the tree before its first event is")
     })
 }
 

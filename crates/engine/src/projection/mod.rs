@@ -140,6 +140,13 @@ pub fn all() -> Vec<Box<dyn Projection>> {
     all_keeping(usage::Retention::default(), &[])
 }
 
+/// The last event that every projection in a store has folded.
+pub(crate) fn least_revision(store: &dyn quorate_store::Read) -> Result<Revision, ProjectionError> {
+    all().iter().try_fold(Revision::MAX, |least, projection| {
+        Ok(least.min(views::Views::of(store, projection.about()).revision()?.unwrap_or(0)))
+    })
+}
+
 pub fn all_keeping(retention: usage::Retention, drop_labels: &[String]) -> Vec<Box<dyn Projection>> {
     vec![
         Box::<proofs::Proofs>::default(),

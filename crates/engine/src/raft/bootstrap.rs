@@ -40,6 +40,8 @@ pub(crate) struct Bootstrap {
     pub history: Vec<u8>,
     /// All are voters.
     pub members: BTreeMap<NodeId, Member>,
+    /// The store may lack the events up to here, although the ledger has not compacted them.
+    pub missing_through: Revision,
 }
 
 /// The verb that has begun to rewrite a data directory and not finished.
@@ -64,7 +66,7 @@ impl Bootstrap {
         stores: &Opened,
         started: Option<(&Event, &str)>,
     ) -> Result<(), StoreError> {
-        let Self { mut revision, mut time, after, epoch, cause, history, members } = self;
+        let Self { mut revision, mut time, after, epoch, cause, history, members, missing_through } = self;
         // No node has the id 0, so no leader's entry has this log id.
         let start =
             LogId { leader_id: LeaderId { term: after.term + 1, node_id: 0 }, index: after.index + 1 };
@@ -92,6 +94,7 @@ impl Bootstrap {
             cause: cause.into(),
             start: applied.log_id,
             has_folder: true,
+            missing_through,
         });
         batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
         stores.state.write(batch)?;

@@ -62,6 +62,7 @@ struct Shared {
     /// When each pending sync was submitted.
     syncs: VecDeque<Instant>,
     last_sync: Duration,
+    synced_at: Instant,
 }
 
 #[derive(Clone)]
@@ -96,6 +97,7 @@ impl Log {
                 written: last.map_or(0, |last| last.index),
                 syncs: VecDeque::new(),
                 last_sync: Duration::ZERO,
+                synced_at: Instant::now(),
             })),
             liveness: Liveness::default(),
             end: watch::Sender::new(last.map(|last| last.index)),
@@ -120,6 +122,12 @@ impl Log {
             .map(Instant::elapsed)
             .max(Some(shared.last_sync))
             .filter(|time| *time > SLOW_SYNC)
+    }
+
+    /// While a sync is pending: the last durable entry, and since when no sync has completed.
+    pub(super) fn pending_sync(&self) -> Option<(u64, Instant)> {
+        let shared = self.shared();
+        shared.syncs.front().map(|submitted| (shared.written, shared.synced_at.max(*submitted)))
     }
 
     pub(super) fn committed_index(&self) -> Option<u64> {
@@ -169,6 +177,7 @@ impl Log {
         let timed = move |result| {
             let mut shared = shared.lock().expect("nothing panics while it holds the log");
             shared.last_sync = shared.syncs.pop_front().map_or(Duration::ZERO, |began| began.elapsed());
+            shared.synced_at = Instant::now();
             drop(shared);
             done(result);
         };

@@ -25,6 +25,7 @@ mod purge;
 pub mod runtime;
 pub mod service;
 pub mod snapshot;
+pub mod stall;
 pub mod state_machine;
 pub mod types;
 pub mod wire;
@@ -97,6 +98,7 @@ pub async fn start(
     let config = config.validate().map_err(|error| StartError::Settings(error.to_string()))?;
     let applied = state_machine.0.position().last_applied.map(|applied| applied.index);
     log.check_follows(applied).map_err(StartError::Fatal)?;
+    let progress = state_machine.0.progress();
     let snapshots = purge::Snapshots::default();
     let (tell, kept_from) = watch::channel(0);
     let network =
@@ -105,7 +107,8 @@ pub async fn start(
         .await
         .map_err(|fatal| StartError::Fatal(fatal.to_string()))?;
     log.liveness.lock().lease = election::timeout(&raft);
-    // Both end with the engine.
+    // These end with the engine.
+    tokio::spawn(stall::run(raft.clone(), log.clone(), Arc::clone(&peers), progress));
     tokio::spawn(election::run(raft.clone(), log.clone(), peers, settings.clone()));
     tokio::spawn(purge::run(raft.clone(), log, settings.into(), snapshots, tell, faults));
     Ok(raft)

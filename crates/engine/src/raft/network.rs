@@ -119,8 +119,9 @@ fn nonsense(error: impl std::fmt::Display) -> Status {
 }
 
 impl Network {
-    fn client(&self) -> Result<RaftClient<PeerChannel>, Status> {
-        let channel = self.peers.channel(self.target, &self.member, self.purpose)?;
+    fn client(&self, purpose: Purpose) -> RpcResult<RaftClient<PeerChannel>> {
+        let channel =
+            self.peers.channel(self.target, &self.member, purpose).map_err(|status| unreachable(&status))?;
         Ok(RaftClient::new(channel)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES))
@@ -137,7 +138,7 @@ impl Network {
             let status = Status::internal("a received snapshot is installed, not sent on");
             return Err(unreachable(&status).into());
         };
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let mut client = self.client(self.purpose)?;
         let (meta, faults) = (snapshot.meta, self.faults.clone());
         let sending = self.snapshots.sending(self.target);
         // Local corruption must not spread to another node.
@@ -163,7 +164,10 @@ impl Network {
     ) -> RpcResult<T> {
         let limit = self.liveness.lock().lease + election::SLACK;
         let late = |_| Err(Status::deadline_exceeded(format!("no answer within {limit:?}")));
-        let answer = tokio::time::timeout(limit, call).await.unwrap_or_else(late);
+        self.note(tokio::time::timeout(limit, call).await.unwrap_or_else(late))
+    }
+
+    fn note<T>(&self, answer: Result<tonic::Response<T>, Status>) -> RpcResult<T> {
         let failures = &mut self.liveness.lock().failures;
         match &answer {
             Ok(_) => failures.remove(&self.target),
@@ -181,7 +185,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
     ) -> RpcResult<AppendResult<TypeConfig>> {
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let mut client = self.client(self.purpose)?;
         let mut message = tonic::Request::new(wire::encode_append(&request));
         self.acknowledged.tell(self.target, &request.vote, &mut message);
         // Entries go by stream: only heartbeats come here.
@@ -222,8 +226,9 @@ impl RaftNetworkV2<TypeConfig> for Network {
                 stream::once(ready(first)).chain(input).map(|request| wire::encode_append(&request));
             let mut requests = tonic::Request::new(requests);
             acknowledged.tell(target, &vote, &mut requests);
-            let mut client = self.client().map_err(|status| unreachable(&status))?;
-            let replies = self.answer(client.stream_append(requests)).await?;
+            let mut client = self.client(self.purpose)?;
+            // No deadline: the call may queue behind the data of an earlier stream.
+            let replies = self.note(client.stream_append(requests).await)?;
             let results = replies.map(move |reply| match reply {
                 Ok(reply) => {
                     let result = wire::decode_append_result(reply);
@@ -245,7 +250,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         request: VoteRequest<TypeConfig>,
         _: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let mut client = self.client(Purpose::Heartbeat)?;
         self.liveness.note_election();
         let reply = self.answer(client.vote(wire::encode_vote_request(&request))).await?;
         wire::decode_vote_reply(reply).map_err(|error| unreachable(&nonsense(error)).into())
@@ -256,7 +261,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         request: VoteRequest<TypeConfig>,
         _: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let mut client = self.client(Purpose::Heartbeat)?;
         let reply = self.answer(client.pre_vote(wire::encode_vote_request(&request))).await?;
         wire::decode_vote_reply(reply).map_err(|error| unreachable(&nonsense(error)).into())
     }
@@ -279,7 +284,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         request: TransferLeaderRequest<TypeConfig>,
         _: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
-        let mut client = self.client().map_err(|status| unreachable(&status))?;
+        let mut client = self.client(Purpose::Heartbeat)?;
         let reply = self.answer(client.transfer_leader(wire::encode_transfer(&request))).await?;
         wire::decode_transfer_reply(reply).map_err(|error| unreachable(&nonsense(error)).into())
     }

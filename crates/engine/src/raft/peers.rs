@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use quorate_base::keepalive::{Keepalive, NO_TIMEOUT};
 use quorate_base::net::{Net, Origin};
 use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use tonic::metadata::MetadataValue;
@@ -21,6 +22,7 @@ use tower::service_fn;
 
 use super::address_book::AddressBook;
 use super::fault::Faults;
+use super::stall::Stalls;
 use super::types::{Member, NodeId};
 use super::{fence, lineage};
 use crate::replica::version::SharedVersion;
@@ -48,9 +50,9 @@ const MAX_VERSION: &str = "quorate-max-version";
 /// heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
-    /// Log entries, votes and transfers of leadership.
+    /// Log entries.
     Replication,
-    /// Heartbeats.
+    /// Heartbeats, votes and transfers of leadership.
     Heartbeat,
     /// Snapshots.
     Snapshot,
@@ -70,6 +72,7 @@ pub struct Peers {
     channels: Mutex<BTreeMap<(String, NodeId, Purpose), Channel>>,
     book: AddressBook,
     quorum_problem: Mutex<Option<String>>,
+    stalls: Stalls,
 }
 
 impl Peers {
@@ -90,6 +93,7 @@ impl Peers {
             channels: Mutex::default(),
             book,
             quorum_problem: Mutex::default(),
+            stalls: Stalls::default(),
         })
     }
 
@@ -100,6 +104,11 @@ impl Peers {
     #[doc(hidden)]
     pub fn address_book(&self) -> &AddressBook {
         &self.book
+    }
+
+    #[doc(hidden)]
+    pub fn stalls(&self) -> &Stalls {
+        &self.stalls
     }
 
     /// Why this node has no quorum, if it has none.
@@ -170,12 +179,15 @@ impl Peers {
         let connector = service_fn(move |_: Uri| {
             let net = Arc::clone(&net);
             let address = address.clone();
-            async move { net.connect_to_node(&address, to).await.map(TokioIo::new) }
+            async move {
+                let connection = net.connect_to_node(&address, to).await;
+                connection.map(|connection| TokioIo::new(Keepalive::client(connection, KEEPALIVE, KEEPALIVE)))
+            }
         });
         Ok(endpoint
             .connect_timeout(self.net.connect_timeout())
             .http2_keep_alive_interval(KEEPALIVE)
-            .keep_alive_timeout(KEEPALIVE)
+            .keep_alive_timeout(NO_TIMEOUT)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)

@@ -4,11 +4,15 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::{RaftSnapshotBuilder, Snapshot};
+use quorate_base::long_work::offload;
 use quorate_base::planted::{Bug, planted};
 use quorate_store as store;
 use quorate_store::{Received, StateStore, StoreError};
 
-use super::types::{SnapshotMeta, TypeConfig};
+use super::state_machine::decode_position;
+use super::types::TypeConfig;
+use crate::replica::Replica;
+use crate::replica::entry::LogPosition;
 
 /// The data of a snapshot: made here, or received from another node.
 #[derive(Clone)]
@@ -36,14 +40,15 @@ pub fn copy(from: &dyn store::Snapshot, to: &dyn StateStore) -> Result<Received,
     receiver.finish()
 }
 
-/// A snapshot already taken: the copy has to be made between two entries, before building starts.
+/// Builds a snapshot while entries are applied, so that no command waits for its syncs.
 ///
 /// Once it is built the log behind it may be purged, so building makes the state durable: what the
 /// state has not flushed then, no log could bring back.
 pub struct Builder {
-    pub(super) store: Arc<dyn StateStore>,
-    pub(super) meta: SnapshotMeta,
-    pub(super) taken: Result<Arc<dyn store::Snapshot>, StoreError>,
+    pub(super) replica: Arc<Replica>,
+    /// The result is reported at this entry, because Raft may not know yet that later ones are applied. The copy can hold
+    /// more; `get_current_snapshot` gives its exact position, and only that is sent to other nodes.
+    pub(super) position: LogPosition,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {
@@ -52,10 +57,11 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(
         &mut self,
     ) -> Result<openraft::alias::SnapshotOf<TypeConfig, SnapshotData>, io::Error> {
-        let snapshot = SnapshotData::Made(self.taken.clone()?);
         if !planted(Bug::PurgePastFlushed) {
-            self.store.flush().await?;
+            self.replica.store().flush().await?;
         }
-        Ok(Snapshot { meta: self.meta.clone(), snapshot })
+        let replica = Arc::clone(&self.replica);
+        let copy = offload(move || replica.take_snapshot()).await?;
+        Ok(Snapshot { meta: decode_position(self.position.clone())?, snapshot: SnapshotData::Made(copy) })
     }
 }

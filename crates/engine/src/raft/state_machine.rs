@@ -10,8 +10,7 @@ use quorate_base::long_work::{aside, offload};
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::{Corrupt, packed};
 use quorate_ledger::Outcome;
-use quorate_store as store;
-use quorate_store::{StateStore, StoreError};
+use quorate_store::StateStore;
 use tokio::task::yield_now;
 
 use super::snapshot::{Builder, SnapshotData};
@@ -45,13 +44,6 @@ impl StateMachine {
             }
         };
         self.0.apply_entry(entry_id(entry.log_id), body)
-    }
-
-    fn take_snapshot(&self) -> Result<(SnapshotMeta, Arc<dyn store::Snapshot>), StoreError> {
-        let (position, copy) = self.0.take_snapshot();
-        let meta =
-            decode_position(position).map_err(|corrupt| StoreError::new("take a snapshot", corrupt))?;
-        Ok((meta, copy?))
     }
 
     fn install(&self, meta: &SnapshotMeta, data: SnapshotData) -> Result<(), io::Error> {
@@ -120,14 +112,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        // Most of what a snapshot has to flush is flushed before, on another thread: nothing else
-        // is applied meanwhile, but everyone can read, and the engine goes on.
-        let flushed = if planted(Bug::PurgePastFlushed) { Ok(()) } else { self.0.store().flush().await };
-        let (meta, taken) = match flushed.and_then(|()| aside(|| self.take_snapshot())) {
-            Ok((meta, copy)) => (meta, Ok(copy)),
-            Err(error) => (SnapshotMeta::default(), Err(error)),
-        };
-        Builder { store: Arc::clone(self.0.store()), meta, taken }
+        Builder { replica: Arc::clone(&self.0), position: self.0.position() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, data: SnapshotData) -> Result<(), io::Error> {

@@ -1,4 +1,4 @@
-//! A copy of the store whose rows and events end at the same revision: what a backup is read from.
+//! A view of the store whose rows and events end at the same revision: what a backup is read from.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,7 +8,7 @@ use quorate_base::long_work::aside;
 use quorate_base::panics::fatal;
 use quorate_ledger::Revision;
 use quorate_ledger::value::version::Version;
-use quorate_store::{Snapshot, StoreError};
+use quorate_store::{Read, Snapshot, StoreError};
 use tokio::time::sleep;
 
 use super::Replica;
@@ -21,17 +21,17 @@ pub struct Frozen {
     pub version: Version,
     /// How many restores and recoveries led to it.
     pub epoch: u64,
-    /// A failure to copy leaves the live store whole.
-    pub snapshot: Result<Arc<dyn Snapshot>, StoreError>,
+    pub(crate) store: Arc<dyn Read>,
+    /// From a store that cannot pin its content. Dropped after `store`, which reads it.
+    _copy: Option<Arc<dyn Snapshot>>,
 }
 
 impl Replica {
-    /// No entry is applied while the rows that changed are written and the copy is made. Reads go on meanwhile.
+    /// No entry is applied while the rows that changed are written. That takes no sync.
     #[doc(hidden)]
     pub async fn freeze(&self) -> Result<Frozen, StoreError> {
-        // So that little is left to write and flush under the lock.
+        // So that little is left to write under the lock.
         self.checkpoint()?;
-        self.store.flush().await?;
         loop {
             if let Some(frozen) = aside(|| fatal(|| self.try_freeze()))? {
                 return Ok(frozen);
@@ -52,6 +52,10 @@ impl Replica {
         let state = &current.state;
         let (revision, version, epoch) = (state.revision(), state.version(), state.epoch_count());
         drop(current);
-        Ok(Some(Frozen { revision, version, epoch, snapshot: self.store.snapshot() }))
+        let (store, copy) = match self.store.pin()? {
+            Some(pinned) => (pinned, None),
+            None => self.store.snapshot().and_then(|copy| Ok((copy.open()?.into(), Some(copy))))?,
+        };
+        Ok(Some(Frozen { revision, version, epoch, store, _copy: copy }))
     }
 }

@@ -22,7 +22,7 @@
 //! | `version` | passes the cluster version on to the store and the peer connections |
 //! | `epoch` | begins the epoch of a restored or recovered cluster |
 //! | `digest` | the digest of the stored rows |
-//! | `freeze` | a copy of the store at one revision, for a backup |
+//! | `freeze` | a view of the store at one revision, for a backup |
 //!
 //! Knows nothing of the consensus engine, the network or other nodes.
 
@@ -210,9 +210,10 @@ impl Replica {
         !generation.is_multiple_of(2) || self.generation() != generation
     }
 
-    /// Events up to here were removed.
+    /// Events up to here were removed, or a restore could not get them.
     pub fn compacted_at(&self) -> Revision {
-        self.current().state.compacted_at()
+        let current = self.current();
+        current.state.compacted_at().max(current.lineage.map_or(0, |lineage| lineage.missing_through))
     }
 
     /// Visits the event blocks from the one with the event `from` on, in order, until `visit` returns
@@ -471,17 +472,23 @@ impl Replica {
         Ok(())
     }
 
-    /// Copies the store as it is between two entries.
-    pub(crate) fn take_snapshot(&self) -> (LogPosition, Result<Arc<dyn Snapshot>, StoreError>) {
-        let current = self.current();
-        let position = current.position.clone();
-        let earlier = if planted(Bug::SnapshotLabelledLater) { self.newest_snapshot() } else { None };
-        let taken = earlier.map_or_else(|| self.store.snapshot(), |(_, copy)| Ok(copy));
-        drop(current);
-        if let Ok(snapshot) = &taken {
-            self.keep_snapshot(position.clone(), Arc::clone(snapshot));
-        }
-        (position, taken)
+    /// Copies the store without stopping `apply`. An entry is one write, so the copy ends with an entry, and records which.
+    pub(crate) fn take_snapshot(&self) -> Result<Arc<dyn Snapshot>, io::Error> {
+        let copy = self.store.snapshot()?;
+        let (position, copy) = match copy.open() {
+            _ if planted(Bug::SnapshotLabelledLater) => {
+                (self.position(), self.newest_snapshot().map_or(copy, |(_, earlier)| earlier))
+            }
+            Ok(opened) => (recovery::position(&*opened).map_err(io::Error::other)?, copy),
+            Err(error) if error.is_corruption() => return Err(error.into()),
+            // Not every store can read its copies.
+            Err(_) => {
+                let current = self.current();
+                (current.position.clone(), self.store.snapshot()?)
+            }
+        };
+        self.keep_snapshot(position, Arc::clone(&copy));
+        Ok(copy)
     }
 
     /// The newest snapshot that this node has made, or has made of one that it received.
@@ -489,8 +496,12 @@ impl Replica {
         self.snapshot.lock().expect("nothing panics while it holds the snapshot").clone()
     }
 
+    /// Unless a later snapshot was installed while this one was made.
     fn keep_snapshot(&self, position: LogPosition, copy: Arc<dyn Snapshot>) {
-        *self.snapshot.lock().expect("nothing panics while it holds the snapshot") = Some((position, copy));
+        let mut kept = self.snapshot.lock().expect("nothing panics while it holds the snapshot");
+        if kept.as_ref().is_none_or(|(kept, _)| kept.last_applied <= position.last_applied) {
+            *kept = Some((position, copy));
+        }
     }
 }
 

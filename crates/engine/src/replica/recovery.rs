@@ -7,7 +7,7 @@ use quorate_codec::rows::loader::Rows;
 use quorate_codec::{Corrupt, event, keys, local};
 use quorate_ledger::{Event, LogTime, ResourceId, Revision, State};
 use quorate_proto::storage::v1 as storage;
-use quorate_store::{Space, StateStore, StoreError};
+use quorate_store::{Read, Space, StateStore, StoreError};
 
 use super::entry::{EntryId, LogPosition};
 use super::events::visit_from;
@@ -65,11 +65,19 @@ pub fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
         state,
         behind,
         has_outdated_keys,
-        position: LogPosition {
-            last_applied: applied.log_id.map(EntryId::decode).transpose()?,
-            membership: applied.membership,
-        },
+        position: position_of(applied)?,
     })
+}
+
+/// The last log entry and the last membership in a store.
+pub(super) fn position(store: &dyn Read) -> Result<LogPosition, RecoveryError> {
+    let Some(bytes) = store.get(Space::Meta, keys::APPLIED)? else { return Ok(LogPosition::default()) };
+    Ok(position_of(local::message("the applied record", &bytes)?)?)
+}
+
+fn position_of(applied: storage::Applied) -> Result<LogPosition, Corrupt> {
+    let last_applied = applied.log_id.map(EntryId::decode).transpose()?;
+    Ok(LogPosition { last_applied, membership: applied.membership })
 }
 
 /// The revision of the rows of the last checkpoint; `None` when there was none yet.

@@ -24,7 +24,7 @@ use crate::support::*;
 
 on_both_stores! {
     an_installed_snapshot_gives_the_same_state_and_survives_reopening,
-    a_snapshot_does_not_change_while_entries_are_applied,
+    a_snapshot_that_is_built_beside_apply_is_sent_with_its_exact_position,
     a_snapshot_is_durable_before_the_log_behind_it_may_be_purged,
     a_snapshot_that_is_not_what_was_announced_is_refused,
     a_snapshot_sent_over_the_peer_service_is_installed,
@@ -66,17 +66,20 @@ async fn an_installed_snapshot_gives_the_same_state_and_survives_reopening(subje
     assert_eq!(summary(&target_subject.open_state()).await, summary_after(60).await);
 }
 
-async fn a_snapshot_does_not_change_while_entries_are_applied(subject: Subject) {
+async fn a_snapshot_that_is_built_beside_apply_is_sent_with_its_exact_position(subject: Subject) {
     let source = source(&subject).await;
-    let mut builder = StateMachine(Arc::clone(&source)).get_snapshot_builder().await;
-    apply(&source, history(60).split_off(40)).await;
+    let mut machine = StateMachine(Arc::clone(&source));
+    let mut builder = machine.get_snapshot_builder().await;
+    apply(&source, history(50).split_off(40)).await;
+    assert_eq!(builder.build_snapshot().await.unwrap().meta.last_log_id, Some(log_id(1, 39)));
+    apply(&source, history(60).split_off(50)).await;
     source.checkpoint().unwrap();
-    let built = builder.build_snapshot().await.unwrap();
-    assert_eq!(built.meta.last_log_id, Some(log_id(1, 39)));
+    let sent = machine.get_current_snapshot().await.unwrap().expect("it was built");
+    assert_eq!(sent.meta.last_log_id, Some(log_id(1, 49)));
     let target = Subject::same_kind_as(&subject);
     let target = target.open_state();
-    StateMachine(Arc::clone(&target)).install_snapshot(&built.meta, built.snapshot).await.unwrap();
-    assert_eq!(summary(&target).await, summary_after(40).await);
+    StateMachine(Arc::clone(&target)).install_snapshot(&sent.meta, sent.snapshot).await.unwrap();
+    assert_eq!(summary(&target).await, summary_after(50).await);
 }
 
 async fn a_snapshot_is_durable_before_the_log_behind_it_may_be_purged(subject: Subject) {

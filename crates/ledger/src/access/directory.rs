@@ -170,6 +170,10 @@ impl Directory {
             .map(|(_, id)| &self.principals[id])
     }
 
+    pub(crate) fn granted_at_top(&self) -> impl Iterator<Item = &Principal> {
+        self.by_grant.range(..=(None, PrincipalId::MAX)).map(|(_, id)| &self.principals[id])
+    }
+
     pub(crate) fn keys_at(&self, home: ScopeId) -> impl Iterator<Item = &Principal> {
         self.by_home
             .range((Some(home), 0)..=(Some(home), PrincipalId::MAX))

@@ -199,8 +199,8 @@ impl Recorder<'_> {
         }
         let parents: Vec<_> = new.keys().filter_map(Path::parent).collect();
         for (parent, cap) in parents.iter().zip(new.values()) {
-            let children = state.scope_at(parent).map_or(0, |parent| parent.children.len());
-            if children + parents.iter().filter(|other| *other == parent).count() > *cap as usize {
+            let more = parents.iter().filter(|other| *other == parent).count();
+            if !crate::state::auto_create_fill(state.scope_at(parent), *cap).fits(more) {
                 let violation = format!(
                     "{parent} makes children by itself only up to {cap}; create the scope, or raise auto_create of its rule"
                 );

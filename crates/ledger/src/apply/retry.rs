@@ -7,7 +7,7 @@ use crate::access::Asker;
 use crate::command::{Action, Keyed, Operation};
 use crate::decide::lines::hold_named;
 use crate::money::unknown_charge;
-use crate::retry::{AHEAD_MS, KeyOutcome, Remembered};
+use crate::retry::{AHEAD_MS, KeyOutcome, Remembered, TenantTag};
 use crate::value::Setting;
 use crate::{Command, LogTime, Outcome, Rejection, State, malformed, refusal};
 
@@ -51,11 +51,14 @@ impl State {
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
         let lacks_hold = || matches!(action, Action::Settle(hold, _) if hold_named(self, hold, now).is_err());
         let takes = || !self.gives_back(keyed.command()) || lacks_hold();
+        let has_share = || {
+            self.retries
+                .keys
+                .share_fills(TenantTag::of(keyed.key.hash), capacity, now)
+                .any(|fill| fill.fits(1))
+        };
         match self.retries.keys.full_until(capacity, now) {
-            None if is_tenant
-                && self.retries.keys.is_share_taken(keyed.key.hash, capacity, now)
-                && takes() =>
-            {
+            None if is_tenant && !has_share() && takes() => {
                 let violation = "this principal has used its share of the table of idempotency keys, so nothing was \
                      done or recorded; retry when its older keys have expired";
                 Err(refusal(reason::KEY_TABLE_FULL, violation.to_owned()))

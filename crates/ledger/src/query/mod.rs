@@ -1,5 +1,6 @@
 //! Questions of readers. None leaves a change in the state.
 
+pub mod bounds;
 mod drift;
 mod dry_run;
 mod export;

@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroU64;
 
-use super::key_shares::Shares;
+use super::key_shares::{Shares, TenantTag};
 use super::{KeyFingerprint, KeyHash, weight};
 use crate::outcome::Verdict;
+use crate::value::Fill;
 use crate::{Grant, Granted, HoldId, LogTime, Revision};
 
 /// The span over which the rate of new keys is measured.
@@ -270,34 +271,54 @@ impl KeyTable {
         None
     }
 
-    /// Whether the principal of a key takes as much as is still free. So none can take more than half of what the
-    /// others leave.
-    pub(crate) fn is_share_taken(&self, hash: KeyHash, capacity: u64, now: LogTime) -> bool {
-        let (mut share, mut weight) = (self.shares.of(hash), self.weight);
-        for (_, expired) in self.seconds.iter().take_while(|(second, _)| is_expired(**second, now)) {
-            if share + weight < capacity {
-                break;
-            }
-            (share, weight) = (share - expired.shares.of(hash), weight - expired.weight);
-        }
-        share + weight >= capacity
+    /// A tenant's share, then the same without each second that has expired; the last counts. A tenant gets half of what
+    /// the others leave.
+    pub(crate) fn share_fills(
+        &self,
+        tenant: Option<TenantTag>,
+        capacity: u64,
+        now: LogTime,
+    ) -> impl Iterator<Item = Fill> {
+        let mut expired = self.seconds.iter().take_while(move |(second, _)| is_expired(**second, now));
+        let without_next = move |&(share, weight): &(u64, u64)| {
+            expired.next().map(|(_, second)| (share - second.shares.of(tenant), weight - second.weight))
+        };
+        std::iter::successors(Some((self.shares.of(tenant), self.weight)), without_next).map(
+            move |(used, weight)| Fill { used, limit: capacity.saturating_sub(weight - used).div_ceil(2) },
+        )
     }
 
-    pub(crate) fn full_in(&self, capacity: u64, window_ms: u64, now: LogTime) -> Option<u64> {
+    pub(crate) fn largest_tenant(&self, exempt: &BTreeSet<TenantTag>) -> Option<TenantTag> {
+        let tenants = self.shares.iter().filter(|(tenant, _)| !exempt.contains(tenant));
+        tenants.max_by_key(|(_, share)| **share).map(|(tenant, _)| *tenant)
+    }
+
+    /// The keys of `tenant` count twice, since it may take only as much as stays free.
+    pub(crate) fn full_in(
+        &self,
+        tenant: Option<TenantTag>,
+        capacity: u64,
+        window_ms: u64,
+        now: LogTime,
+    ) -> Option<u64> {
         let (now, window) = (now / 1_000, window_ms.div_ceil(1_000));
-        let span = window.min(RATE_SECONDS);
-        let recent: u64 =
-            self.seconds.range(now + window - span + 1..=now + window).map(|(_, second)| second.weight).sum();
+        let (span, weight_of) =
+            (window.min(RATE_SECONDS), |second: &Second| second.weight + second.shares.of(tenant));
+        let recent: u64 = self
+            .seconds
+            .range(now + window - span + 1..=now + window)
+            .map(|(_, second)| weight_of(second))
+            .sum();
         if recent.saturating_mul(window) < capacity * span {
             return None;
         }
         let seconds_left = |weight: u64| (capacity.saturating_sub(weight) * span).div_ceil(recent);
-        let mut weight = self.weight;
+        let mut weight = self.weight + self.shares.of(tenant);
         for (expiry, second) in &self.seconds {
             if now + seconds_left(weight) < *expiry {
                 break;
             }
-            weight -= second.weight;
+            weight -= weight_of(second);
         }
         Some(seconds_left(weight) * 1_000)
     }
@@ -335,9 +356,23 @@ mod tests {
             table.insert((second + 3_600) * 1_000, outcome(second));
         }
         assert_eq!(
-            [500, 1_000, 3_601].map(|capacity| table.full_in(capacity, 3_600_000, 600_000)),
+            [500, 1_000, 3_601].map(|capacity| table.full_in(None, capacity, 3_600_000, 600_000)),
             [Some(0), Some(400_000), None]
         );
+    }
+
+    #[test]
+    fn the_gauge_and_the_forecast_of_a_tenant_end_at_its_half() {
+        let (mut table, identity) = (KeyTable::default(), crate::access::Identity::named("gateway"));
+        for second in 1..=400 {
+            let hash = crate::retry::key_shares::own(&outcome(second).hash, &identity);
+            table.insert((second + 3_600) * 1_000, KeyOutcome { hash, ..outcome(second) });
+        }
+        let tenant = table.largest_tenant(&BTreeSet::new());
+        assert_eq!(tenant, Some(TenantTag::named("gateway")));
+        assert_eq!(table.share_fills(tenant, 1_000, 400_000).last(), Some(Fill { used: 400, limit: 500 }));
+        assert_eq!(table.share_fills(tenant, 1_000, 3_700_000).last(), Some(Fill { used: 300, limit: 500 }));
+        assert_eq!(table.full_in(tenant, 1_000, 3_600_000, 400_000), Some(100_000));
     }
 
     #[test]

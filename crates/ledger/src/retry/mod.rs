@@ -8,6 +8,7 @@ mod own_ids;
 mod request;
 mod request_shares;
 
+pub(crate) use self::key_shares::TenantTag;
 pub(crate) use self::own_ids::*;
 pub use self::{hold_keys::*, key::*, key_table::*, request::*};
 

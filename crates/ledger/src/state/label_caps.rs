@@ -3,7 +3,7 @@
 use super::State;
 use crate::money::{ALL_VALUES, CapCounter, ChargeLine, OWN_VALUES, Pending, slot_of, value_slots};
 use crate::tree::{CapUse, LabelCap, WindowId};
-use crate::value::{Setting, Sum};
+use crate::value::{Fill, Setting, Sum};
 use crate::{Amount, Labels, LogTime, PackedHold, Place};
 
 /// A label cap in its running window.
@@ -45,8 +45,11 @@ impl<'a> LabelCapMeter<'a> {
 
     /// Once values share use, a raised setting must not give them a fresh counter.
     fn is_full(&self) -> bool {
-        !self.current.used.is_zero()
-            || u64::from(self.values()) >= self.state.settings().get(Setting::CapValues)
+        !self.current.used.is_zero() || !self.value_fill().fits(1)
+    }
+
+    pub(crate) fn value_fill(&self) -> Fill {
+        Fill { used: self.values().into(), limit: self.state.settings().get(Setting::CapValues) }
     }
 
     /// The slot of a value's own counter; `None` for the shared one, which is the only one of a cap on one value.

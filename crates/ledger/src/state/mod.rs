@@ -3,6 +3,7 @@
 //! Everything is ordered: no walk over it depends on addresses or hashes. Its rows change only in `evolve`.
 
 mod access;
+mod bounds;
 mod changed;
 mod deadlines;
 mod epoch;
@@ -26,7 +27,7 @@ use crate::hold::{Closing, Holds};
 use crate::money::Money;
 use crate::outcome::Note;
 use crate::pool::{Bookings, Pool};
-use crate::retry::{Owner, Retries, owner_of};
+use crate::retry::{Owner, Retries, TenantTag, owner_of};
 use crate::tree::{Floors, IncreaseId, catalogue};
 use crate::value::rules::Since;
 use crate::value::version::{self, Version};
@@ -38,7 +39,7 @@ use crate::{
 
 pub(crate) use self::position::Position;
 pub(crate) use self::reversal::*;
-pub use self::{changed::*, deadlines::*, epoch::*, increases::*, label_caps::*, rows::*};
+pub use self::{bounds::*, changed::*, deadlines::*, epoch::*, increases::*, label_caps::*, rows::*};
 
 /// The ledger at one revision. Two states are equal when their rows are.
 #[derive(Debug, Clone)]
@@ -254,11 +255,22 @@ impl State {
         self.globals.archived
     }
 
-    /// Milliseconds until the table is full at its recent rate; `None` if it holds that rate.
+    /// Milliseconds until the table, or the largest tenant's share, is full at the recent rate; `None` if it holds that rate.
     #[doc(hidden)]
     pub fn key_table_full_in(&self, now: LogTime) -> Option<u64> {
         let settings = self.settings();
-        self.retries.keys.full_in(settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow), now)
+        let (capacity, window) = (settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow));
+        self.retries.keys.full_in(self.largest_key_tenant(), capacity, window, now)
+    }
+
+    /// A principal with a grant at the top is no tenant, and has the whole table.
+    pub(crate) fn largest_key_tenant(&self) -> Option<TenantTag> {
+        let exempt: BTreeSet<_> = self
+            .directory
+            .granted_at_top()
+            .map(|principal| TenantTag::named(principal.name.as_str()))
+            .collect();
+        self.retries.keys.largest_tenant(&exempt)
     }
 
     /// The greatest id that is refused as expired at a log time.

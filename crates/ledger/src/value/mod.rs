@@ -4,6 +4,7 @@ mod amount;
 mod bounds;
 mod calendar;
 mod digits;
+mod fill;
 mod labels;
 mod malformed;
 mod month;
@@ -17,6 +18,7 @@ pub mod version;
 
 use std::collections::BTreeMap;
 
+pub use self::fill::Fill;
 pub(crate) use self::rising::*;
 pub use self::{
     amount::*, bounds::*, calendar::*, digits::*, labels::*, malformed::*, month::*, name::*, settings::*,

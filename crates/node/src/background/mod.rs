@@ -10,6 +10,7 @@
 //! | `scrub` | checks the stored events for damage |
 //! | `tree_check` | detects diverged replicas |
 //! | `disk_monitor` | checks free space, and moves leadership away from a full disk |
+//! | `stall_monitor` | moves leadership away from a hung disk or `apply` |
 //! | `election_delay` | delays the first election of a restarted node |
 //! | `joint_consensus` | completes an abandoned change of voters |
 //! | `member_keys` | records the keys of a restored cluster's members |
@@ -26,6 +27,7 @@ pub(super) mod member_keys;
 pub(super) mod proposer;
 pub mod retention;
 pub(super) mod scrub;
+pub(super) mod stall_monitor;
 pub(super) mod tick;
 pub(super) mod tree_check;
 
@@ -38,6 +40,7 @@ use self::joint_consensus::JointConsensus;
 use self::member_keys::MemberKeys;
 use self::retention::Compactor;
 use self::scrub::Scrubber;
+use self::stall_monitor::StallMonitor;
 use self::tick::Ticker;
 use self::tree_check::TreeCheck;
 
@@ -51,6 +54,7 @@ pub(super) struct Background {
     pub ticker: Arc<Ticker>,
     pub election_delay: Arc<ElectionDelay>,
     pub disk_monitor: Arc<DiskMonitor>,
+    pub stall_monitor: Arc<StallMonitor>,
     pub joint_consensus: Arc<JointConsensus>,
     pub member_keys: Arc<MemberKeys>,
 }

@@ -128,25 +128,25 @@ impl Compactor {
     /// As the leader: has events let go of that are too old or too many. `None` if there is nothing to do.
     async fn let_go(&self, is_long_ago: bool) -> Result<Option<Outcome>, crate::Error> {
         let Retention { max_age_ms, max_count } = self.retention;
-        if !self.context.raft.is_leader() || (max_age_ms, max_count) == (None, None) {
+        // The ledger learns here of the events that a restore could not get.
+        let horizon = self.context.compacted_at();
+        let is_unrecorded = horizon > self.context.state().compacted_at();
+        if !self.context.raft.is_leader() || (max_age_ms, max_count) == (None, None) && !is_unrecorded {
             return Ok(None);
         }
         let Some(times) = self.clock.times().await else {
             return Ok(None);
         };
-        let (newest, horizon) = {
-            let state = self.context.state();
-            (state.revision(), state.compacted_at())
-        };
+        let newest = self.context.state().revision();
         let by_count = max_count.map_or(0, |count| newest.saturating_sub(count));
         let by_age = match max_age_ms {
             Some(age) => self.events.last_before(times.log.saturating_sub(age), horizon, newest).await?,
             None => 0,
         };
         let archived = self.context.archive.as_ref().map_or(newest, |archive| archive.status().archived);
-        let through = by_count.max(by_age).min(newest).min(archived);
-        let many = through.saturating_sub(horizon);
-        if many < SOME || many < MANY && !is_long_ago {
+        let through = by_count.max(by_age).min(newest).min(archived).max(horizon);
+        let many = through - horizon;
+        if !is_unrecorded && (many < SOME || many < MANY && !is_long_ago) {
             return Ok(None);
         }
         let command = Command::CompactEvents(through);
@@ -160,7 +160,7 @@ impl Compactor {
     /// Frees the disk space of removed events and pruned leaves.
     async fn reclaim(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
         let (store, removed) = (self.context.replica.store(), self.context.replica.removed_through()?);
-        if removed == 0 {
+        if removed == 0 || Arc::strong_count(&self.context.view_pins) > 1 {
             return Ok(());
         }
         let events = keys::block(0).to_vec()..keys::block(removed).to_vec();

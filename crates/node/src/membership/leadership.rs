@@ -115,7 +115,8 @@ impl Leadership {
         }
         let others = self.status.of_other_voters().await.into_iter();
         // One whose disk is nearly full would hand over in its turn.
-        let fitness = |status: &v1::NodeStatus| (!status.disk_nearly_full, status.last_log_index);
+        let fitness =
+            |status: &v1::NodeStatus| (!status.stalled, !status.disk_nearly_full, status.last_log_index);
         let Some((to, _)) = others.max_by_key(|(_, status)| fitness(status)) else {
             return;
         };

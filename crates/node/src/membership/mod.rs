@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `status` | the status of each member |
 //! | `idempotency` | what it says about request ids and keys |
+//! | `bounds` | what it says about the limits that growth reaches |
 //! | `changes` | forming the cluster; adding, promoting and removing nodes |
 //! | `formation` | holds calls back until a new cluster has its version |
 //! | `addresses/` | members that move, and why members cannot be reached |
@@ -11,6 +12,7 @@
 //! | `empty_disk_check` | stops a member that starts with an empty data directory |
 
 pub(super) mod addresses;
+mod bounds;
 pub(super) mod changes;
 pub mod empty_disk_check;
 pub(super) mod formation;

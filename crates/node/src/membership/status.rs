@@ -7,6 +7,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use quorate_engine::raft::stall::Stall;
+use quorate_engine::raft::types::LogId;
 use quorate_engine::raft::wire::encode_member;
 use quorate_engine::raft::{Member, NodeId};
 use quorate_ledger::State;
@@ -16,6 +18,7 @@ use tokio::time::timeout;
 use tonic::Request;
 
 use super::addresses::{Addresses, explain};
+use super::bounds::Bounds;
 use crate::Error;
 use crate::backup::Backups;
 use crate::context::{Context, NOT_FORMED};
@@ -41,6 +44,7 @@ pub(crate) struct ClusterStatus {
     backups: Arc<Backups>,
     projections: Arc<Projections>,
     verifier_key: String,
+    bounds: Bounds,
     pub(crate) security: OnceLock<SecurityReport>,
     pub(crate) channels: OnceLock<ChannelReport>,
 }
@@ -69,6 +73,7 @@ impl ClusterStatus {
             backups,
             projections,
             verifier_key,
+            bounds: Bounds::default(),
             security: OnceLock::new(),
             channels: OnceLock::new(),
         }
@@ -130,107 +135,105 @@ impl ClusterStatus {
 
     /// This node alone.
     pub(crate) async fn own(&self, digest: bool) -> v1::NodeStatus {
-        let (mut revision, mut time, cluster_version, epoch, epoch_id) = {
+        let stall = self.context.peers.stalls().current().filter(Stall::is_overdue);
+        let mut status = v1::NodeStatus { stalled: stall.is_some(), ..Default::default() };
+        let mut problems = Vec::from_iter(stall.map(|stall| stall.to_string()));
+        // A stalled `apply` holds the lock of the state.
+        if status.stalled {
+            let (progress, epochs) = (*self.context.progress.borrow(), self.context.replica.epochs().get());
+            (status.revision, status.log_time_ms) = (progress.revision, progress.time);
+            (status.epoch, status.epoch_id) = (epochs.begun.len() as u64, epochs.id_at(u64::MAX));
+            status.cluster_version = self.context.replica.shared_version().get();
+        } else {
+            problems = self.add_state(&mut status, digest).await;
+        }
+        let of_raft = self.add_raft(&mut status);
+        let of_storage = self.add_storage(&mut status);
+        let own = of_raft.into_iter().chain(problems).chain(self.addresses.problem()).chain(of_storage);
+        status.problem = own.collect::<Vec<_>>().join("; ");
+        status.version = env!("CARGO_PKG_VERSION").to_owned();
+        status.commit = quorate_base::build_info::commit().unwrap_or_default().to_owned();
+        status.max_cluster_version = version::NEWEST;
+        status.clock_ms = self.context.clock_ms();
+        status.verifier_key.clone_from(&self.verifier_key);
+        status.link_problems = self.addresses.link_problems();
+        if let Some(report) = self.security.get().filter(|_| !status.stalled) {
+            report(&mut status);
+        }
+        status
+    }
+
+    /// Each of these three returns its problems.
+    async fn add_state(&self, status: &mut v1::NodeStatus, digest: bool) -> Vec<String> {
+        {
             let state = self.context.state();
-            (state.revision(), state.time(), state.version(), state.epoch_count(), state.epoch().id)
-        };
-        let mut told = String::new();
-        let mut unreadable = None;
+            (status.revision, status.log_time_ms) = (state.revision(), state.time());
+            (status.epoch, status.epoch_id) = (state.epoch_count(), state.epoch().id);
+            status.cluster_version = state.version();
+            status.no_backup = !self.backups.is_scheduled && state.has_auth();
+        }
+        let mut problems = Vec::new();
         if digest {
-            match self.context.replica.digest(revision).await {
+            match self.context.replica.digest(status.revision).await {
                 Ok(digested) => {
-                    (revision, time) = (digested.revision, digested.time);
-                    told = digested.digest.to_string();
+                    (status.revision, status.log_time_ms) = (digested.revision, digested.time);
+                    status.digest = digested.digest.to_string();
                 }
                 Err(error) => {
-                    unreadable = Some(format!("its state cannot be read, it stops: {error}"));
+                    problems.push(format!("its state cannot be read, it stops: {error}"));
                     self.context.faults.report(format!("read the state: {error}"));
                 }
             }
         }
-        let id = self.context.id;
-        let last_log = self.context.raft.data_metrics().borrow_watched().last_log;
         let report = self.clock.report().await;
-        let of_time = report.and_then(|report| report.problem(&self.context.state()));
-        let of_channels = self.channels.get().and_then(|report| report(&self.context.state()));
-        let idempotency = Some(super::idempotency::status(&self.context.state(), self.context.clock_ms()));
-        let (unsettled, link_problems) = (self.addresses.problem(), self.addresses.link_problems());
-        let of_quorum = self.context.peers.quorum_problem();
-        let no_backup = !self.backups.is_scheduled && self.context.state().has_auth();
+        status.clock_refused = report.is_some_and(|report| report.is_clock_refused);
+        status.log_time_ahead_ms = report.map_or(0, |report| report.ahead_ms);
+        status.bounds = self.bounds.status(&self.context).await;
+        let state = self.context.state();
+        status.idempotency =
+            Some(super::idempotency::status(&state, self.context.clock_ms(), &status.bounds));
+        problems.extend(report.and_then(|report| report.problem(&state)));
+        problems.extend(self.channels.get().and_then(|report| report(&state)));
+        problems
+    }
+
+    fn add_raft(&self, status: &mut v1::NodeStatus) -> Vec<String> {
+        let (id, of_quorum) = (self.context.id, self.context.peers.quorum_problem());
+        let index = |log_id: Option<LogId>| log_id.map_or(0, |log_id| log_id.index);
+        let last_log = self.context.raft.data_metrics().borrow_watched().last_log;
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
+        let configured = self.context.configured_members.iter().find(|(other, _)| *other == id);
+        let member = metrics.membership_config.get_node(&id).or(configured.map(|(_, member)| member));
+        status.member = Some(encode_member(id, &member.cloned().unwrap_or_default()));
+        status.role = role(metrics.state).into();
+        status.voter = metrics.membership_config.voter_ids().any(|voter| voter == id);
+        (status.term, status.leader_id) = (metrics.current_term, metrics.current_leader.unwrap_or(0));
+        status.last_log_index = metrics.last_log_index.unwrap_or(0);
+        status.last_log_term = last_log.map_or(0, |last| last.leader_id.term);
+        status.applied_index = index(metrics.last_applied);
+        (status.snapshot_index, status.purged_index) = (index(metrics.snapshot), index(metrics.purged));
+        status.quorum_lost = of_quorum.is_some();
         let fault = metrics.running_state.as_ref().err().map(ToString::to_string);
         let unformed = metrics.membership_config.nodes().next().is_none().then(|| {
-            let is_founder = self.context.configured_members.iter().any(|(other, _)| *other == id);
             let joining = "this node belongs to no cluster yet; add it to one with: quorate cluster add";
-            if is_founder { NOT_FORMED } else { joining }.to_owned()
+            if configured.is_some() { NOT_FORMED } else { joining }.to_owned()
         });
-        let room = self.disk.seen();
-        let backups = self.backups.schedule();
-        let (archived_revision, of_archive) = self.context.archive.as_ref().map_or((None, None), |archive| {
-            let status = archive.status();
-            (Some(status.archived), status.problem.clone())
-        });
-        let member = metrics.membership_config.get_node(&id).or_else(|| {
-            self.context.configured_members.iter().find(|(other, _)| *other == id).map(|(_, member)| member)
-        });
-        let index =
-            |log_id: &Option<quorate_engine::raft::types::LogId>| log_id.map_or(0, |log_id| log_id.index);
-        let mut status = v1::NodeStatus {
-            member: Some(encode_member(id, &member.cloned().unwrap_or_default())),
-            role: role(metrics.state).into(),
-            term: metrics.current_term,
-            leader_id: metrics.current_leader.unwrap_or(0),
-            last_log_index: metrics.last_log_index.unwrap_or(0),
-            last_log_term: last_log.map_or(0, |last| last.leader_id.term),
-            applied_index: index(&metrics.last_applied),
-            snapshot_index: index(&metrics.snapshot),
-            purged_index: index(&metrics.purged),
-            revision,
-            log_time_ms: time,
-            digest: told,
-            voter: metrics.membership_config.voter_ids().any(|voter| voter == id),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            commit: quorate_base::build_info::commit().unwrap_or_default().to_owned(),
-            problem: [
-                fault,
-                unformed,
-                of_quorum.clone(),
-                unreadable,
-                unsettled,
-                room.problem,
-                of_time,
-                backups.problem,
-                of_archive.clone(),
-                of_channels,
-                self.projections.problem(),
-            ]
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>()
-            .join("; "),
-            clock_ms: self.context.clock_ms(),
-            clock_refused: report.is_some_and(|report| report.is_clock_refused),
-            log_time_ahead_ms: report.map_or(0, |report| report.ahead_ms),
-            verifier_key: self.verifier_key.clone(),
-            link_problems,
-            idempotency,
-            disk_free_bytes: room.free_bytes,
-            disk_nearly_full: room.is_nearly_full,
-            cluster_version,
-            max_cluster_version: version::NEWEST,
-            epoch,
-            epoch_id,
-            last_backup_ms: backups.last_ms,
-            archived_revision,
-            quorum_lost: of_quorum.is_some(),
-            no_backup,
-            archive_failing: of_archive.is_some(),
-            disk_full_in_ms: room.full_in_ms,
-            ..Default::default()
-        };
-        self.security.get().inspect(|report| report(&mut status));
-        status
+        [fault, unformed, of_quorum].into_iter().flatten().collect()
+    }
+
+    fn add_storage(&self, status: &mut v1::NodeStatus) -> Vec<String> {
+        let (disk, backups) = (self.disk.seen(), self.backups.schedule());
+        (status.disk_free_bytes, status.disk_nearly_full) = (disk.free_bytes, disk.is_nearly_full);
+        (status.disk_full_in_ms, status.disk_warning) = (disk.full_in_ms, disk.warning.unwrap_or_default());
+        status.last_backup_ms = backups.last_ms;
+        let mut problems = vec![disk.problem, backups.problem, backups.foreign];
+        if let Some(archive) = self.context.archive.as_ref().map(|archive| archive.status()) {
+            (status.archived_revision, status.archive_failing) =
+                (Some(archive.archived), archive.problem.is_some());
+            problems.extend([archive.problem.clone(), archive.foreign.clone()]);
+        }
+        problems.into_iter().flatten().chain(self.projections.problem()).collect()
     }
 
     /// A vote raises the majority at once: given to a node that cannot confirm anything, it can
@@ -241,6 +244,9 @@ impl ClusterStatus {
         if node.role() == v1::Role::Unreachable {
             let problem = node.problem;
             return Err(Error::refused(format!("node {id} does not answer ({problem}); start it first")));
+        }
+        if node.stalled {
+            return Err(Error::refused(format!("node {id} makes no progress ({})", node.problem)));
         }
         let behind = self.context.applied_index().saturating_sub(node.last_log_index);
         if behind > CAUGHT_UP {

@@ -117,10 +117,8 @@ impl EventReader {
         if to == 0 || to > self.context.state().revision() {
             self.reads.linearize(deadline).await?;
         }
-        let (newest, horizon) = {
-            let state = self.context.state();
-            (state.revision(), state.compacted_at())
-        };
+        let horizon = self.context.compacted_at();
+        let newest = self.context.state().revision();
         // What was asked for up to here is gone, wherever it begins: nobody shall take nothing for it.
         if (1..=horizon).contains(&to) {
             return Err(NoEvents::Compacted { at: horizon });

@@ -18,13 +18,14 @@ use quorate_proto::peer::v1::relay_client::RelayClient;
 use quorate_proto::peer::v1::{forward_reply, forward_request};
 use tokio::task::yield_now;
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Status, Streaming};
 
-use super::{ATTEMPT, Asked, Decided, Part, Pending, Queue, Slot, WritePath};
+use super::{ATTEMPT, Asked, Decided, Part, Pending, Queue, Slot, WritePath, last_deadline};
 use crate::context::Context;
 use crate::deadline::{answer_within, timed};
 use crate::error::answer;
+use crate::retry::leader_vote;
 use crate::{Error, ErrorKind};
 
 /// Commands that come later wait so long at most for the first answer to those before them. Together they cost less;
@@ -33,6 +34,8 @@ const LONGEST_TOGETHER: Duration = Duration::from_millis(50);
 
 /// The leader answers what it has decided when an attempt is over. So long after that the answer may come.
 const ON_ITS_WAY: Duration = Duration::from_secs(1);
+
+const LATE: &str = "the leader has not answered in time";
 
 /// What the leader answers.
 pub(crate) type Replies = Pin<Box<dyn Stream<Item = Result<peer::ForwardReply, Status>> + Send>>;
@@ -47,17 +50,24 @@ impl Forwarder<'_> {
     /// Has commands decided by the leader, and gives each group what became of its own. Others may follow when `slot` is
     /// given back.
     pub(super) async fn forward(&self, parts: Vec<Part>, slot: Slot) {
-        let deadline = Instant::now() + ATTEMPT + ON_ITS_WAY;
+        let deadline = last_deadline(&parts) + ON_ITS_WAY;
         let message = peer::ForwardRequest { groups: parts.iter().map(|part| self.encode(part)).collect() };
         let mut waiting: Vec<_> = parts.into_iter().map(Some).collect();
         let begin = Instant::now();
-        let asked = match self.context.leader_client() {
-            Ok(client) => while_new(ask(client, message, deadline), slot).await,
-            Err(error) => Err((error, false)),
+        let exchange = async {
+            let asked = match self.context.leader_client() {
+                Ok(client) => while_new(ask(client, message, deadline), slot).await,
+                Err(error) => Err((error, false)),
+            };
+            match asked {
+                Ok(replies) => (self.hand_out(replies, &mut waiting, begin, deadline).await, true),
+                Err(failed) => failed,
+            }
         };
-        let (error, is_tried) = match asked {
-            Ok(replies) => (self.hand_out(replies, &mut waiting, begin, deadline).await, true),
-            Err(failed) => failed,
+        let (error, is_tried) = tokio::select! {
+            biased;
+            ended = exchange => ended,
+            () = self.leader_is_lost() => (Error::unavailable(LATE), true),
         };
         for part in waiting.into_iter().flatten() {
             match is_tried {
@@ -67,13 +77,22 @@ impl Forwarder<'_> {
         }
     }
 
+    /// Completes once an attempt is over and its leader no longer leads.
+    async fn leader_is_lost(&self) {
+        let asked = leader_vote(&self.context.raft);
+        sleep(ATTEMPT + ON_ITS_WAY).await;
+        while leader_vote(&self.context.raft) == asked && self.context.peers.quorum_problem().is_none() {
+            sleep(LONGEST_TOGETHER).await;
+        }
+    }
+
     fn encode(&self, Part { group, requests }: &Part) -> forward_request::Group {
         let encoded = |asked: &Arc<Asked>| match planted(Bug::ForwardNewRequestId) {
             true => Prepared::from(self.under_new_id(&asked.prepared.request)).bytes,
             false => asked.prepared.bytes.clone(),
         };
-        let left = group.deadline.saturating_duration_since(Instant::now()).min(ATTEMPT);
-        let timeout_ms = u64::try_from(left.as_millis()).expect("an attempt is short").max(1);
+        let left = group.deadline.saturating_duration_since(Instant::now());
+        let timeout_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX).max(1);
         forward_request::Group { requests: requests.iter().map(encoded).collect(), timeout_ms }
     }
 
@@ -133,7 +152,7 @@ async fn ask(
 }
 
 fn late(_: Elapsed) -> Error {
-    Error::unavailable("the leader has not answered in time")
+    Error::unavailable(LATE)
 }
 
 /// Waits for the first answer, and gives the slot back when it is there, or when others have waited for long enough.

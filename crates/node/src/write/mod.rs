@@ -26,9 +26,12 @@ mod tests;
 mod undecided;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::Instant as _;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::RaftError;
 use quorate_base::long_work::aside_if;
 use quorate_codec::batch;
@@ -65,8 +68,8 @@ const LONG_TO_PACK: usize = 256 << 10;
 /// takes some milliseconds.
 const LOOKS: usize = 1 << 16;
 
-/// How long one attempt to have an entry decided may take. After that its commands are tried again
-/// from the beginning, perhaps with another leader: a leader that is cut off never answers.
+/// How long an entry is awaited from a leader that is cut off or stalled. Its commands are then tried again, perhaps with
+/// another leader. Under a sound leader an entry may take until its callers' deadlines: a repeat would queue behind it.
 const ATTEMPT: Duration = Duration::from_secs(3);
 
 /// Admits commands and has them decided, by this node or through the leader.
@@ -114,6 +117,10 @@ impl WritePath {
         deadline: Instant,
     ) -> Vec<Result<Outcome, Error>> {
         let count = requests.len();
+        // A stalled follower still forwards. A stalled leader may never learn of its successor.
+        if let Some(stall) = self.context.local_stall().filter(|_| self.context.raft.is_leader()) {
+            return vec![Err(Error::stalled(&stall)); count];
+        }
         let mut refused = BTreeMap::new();
         let mut left = VecDeque::with_capacity(count);
         let mut looks = LOOKS;
@@ -198,7 +205,7 @@ impl WritePath {
         // Some group may be there for the entry alone.
         let has_tick = parts.iter().any(|part| part.requests.is_empty());
         let requests = parts.iter().flat_map(|part| &part.requests).cloned().collect();
-        let decided = self.propose_admitted(requests, has_tick).await;
+        let decided = self.propose_admitted(requests, has_tick, last_deadline(&parts)).await;
         if decided.is_ok() {
             self.proposals.speed.decided(parts.iter().map(|part| part.load_of(usize::MAX)).sum(), begin);
         }
@@ -243,6 +250,7 @@ impl WritePath {
         &self,
         requests: Vec<Arc<Asked>>,
         has_tick: bool,
+        deadline: Instant,
     ) -> Result<Vec<Result<Outcome, Error>>, Error> {
         let refusals =
             || self.disk.refusals(&self.context, requests.iter().map(|asked| &asked.prepared.request));
@@ -259,8 +267,11 @@ impl WritePath {
             let mut position = 0..;
             admitted.retain(|_| position.next().is_some_and(|position| !refusals.contains_key(&position)));
         }
-        let decided =
-            if admitted.is_empty() && !has_tick { Vec::new() } else { self.propose_entry(&admitted).await? };
+        let decided = if admitted.is_empty() && !has_tick {
+            Vec::new()
+        } else {
+            self.propose_entry(&admitted, deadline).await?
+        };
         assert_eq!(decided.len(), admitted.len(), "each command of an entry has one outcome");
         let mut decided = decided.into_iter();
         let result = |position| match refusals.remove(&position) {
@@ -270,7 +281,7 @@ impl WritePath {
         Ok((0..count).map(result).collect())
     }
 
-    async fn propose_entry(&self, requests: &[Arc<Asked>]) -> Result<Vec<Outcome>, Error> {
+    async fn propose_entry(&self, requests: &[Arc<Asked>], deadline: Instant) -> Result<Vec<Outcome>, Error> {
         let newest_id_ms = requests.iter().map(|asked| asked.prepared.request.id.time_ms()).max();
         let stamp =
             self.clock.stamp(newest_id_ms.unwrap_or(0)).await.ok_or_else(|| self.context.no_leader())?;
@@ -279,19 +290,33 @@ impl WritePath {
             batch::add_epoch_clock(&mut payload, self.context.clock_ms());
         }
         let payload = Payload(aside_if(payload.len() > LONG_TO_PACK, || batch::pack(payload)));
+        let (began, mut written) = (Instant::now(), pin!(self.context.raft.client_write(payload)));
+        let answer = loop {
+            match timeout(ATTEMPT, &mut written).await {
+                Err(_) if Instant::now() < deadline && self.is_sound_leader() => {}
+                answer => break answer,
+            }
+        };
         // Whether an entry without an answer will be committed is not known: asking again will tell.
-        let error = match timeout(ATTEMPT, self.context.raft.client_write(payload)).await {
+        let error = match answer {
             Ok(Ok(response)) => return Ok(response.data.outcomes),
             Ok(Err(RaftError::Fatal(fatal))) => Error::unavailable(format!("this node is stopping: {fatal}")),
             Ok(Err(error)) => {
                 Error::not_leading(error.forward_to_leader().and_then(|forward| forward.leader_id))
             }
             Err(_) => {
-                Error::unavailable(format!("no majority of nodes stored the command within {ATTEMPT:?}"))
+                let seconds = began.elapsed().as_secs();
+                Error::unavailable(format!("no majority of nodes stored the command within {seconds}s"))
             }
         };
         self.clock.stamp_lost(&stamp).await;
         Err(error)
+    }
+
+    /// Whether a quorum answers the heartbeats of this node, which is not stalled.
+    fn is_sound_leader(&self) -> bool {
+        let acknowledged = self.context.raft.metrics().borrow_watched().last_quorum_acked;
+        acknowledged.is_some_and(|at| at.elapsed() < ATTEMPT / 2) && self.context.local_stall().is_none()
     }
 
     /// Decides what one caller sent to another node, which relayed it to this one as the leader.
@@ -306,6 +331,10 @@ impl WritePath {
             Err(error) => error.into(),
         }
     }
+}
+
+fn last_deadline(parts: &[Part]) -> Instant {
+    parts.iter().map(|part| part.group.deadline).max().unwrap_or_else(Instant::now)
 }
 
 /// Gives all groups of an entry what became of their commands, and answers those that have no more. Returns the one

@@ -32,9 +32,10 @@ pub(super) async fn run(node: Arc<Node>, service: Service, clock: Arc<dyn Clock>
         let now = clock.now_ms();
         let due = now - now % interval;
         let delay = turn(&node, interval);
-        // There is nothing to back up before the cluster is formed, and no folder before its epoch has begun.
+        // There is nothing to back up before the first event, and no folder before the epoch has begun.
         let folder = node.epochs().get().folder();
         if let Some(lineage) = folder
+            && node.state().revision() > 0
             && done != Some(due)
             && now >= due + delay
         {
@@ -70,14 +71,24 @@ async fn back_up(
     lineage: u64,
     due: LogTime,
 ) -> Result<(), DestinationError> {
-    let destination = Destination::open(settings, node.cluster())?.of_lineage(lineage);
+    let home = node.ownership().home(settings, node.cluster()).await?;
+    node.backups().report_foreign(home.foreign);
+    let destination = Destination::open(&home.settings, node.cluster())?.of_lineage(lineage);
     let name = destination.name(due);
     if !destination.has(&name).await? {
-        let (backup_revision, chunks) = node.backups().scheduled(Instant::now() + START).await?;
-        destination.put(&name, chunks.err_into()).await?;
-        tracing::info!(destination = settings.destination, name, "backup stored");
+        let backup = node.backups().scheduled(settings.omit_archived, Instant::now() + START).await?;
+        destination.put(&name, backup.size_hint, backup.chunks.err_into()).await?;
+        tracing::info!(destination = home.settings.destination, name, "backup stored");
         let operation = AuditedOperation::new(OperationKind::Backup, node.id());
-        service.audit(None, AuditedOperation { backup_revision, detail: name.clone(), ..operation }).await;
+        let operation =
+            AuditedOperation { backup_revision: backup.revision, detail: name.clone(), ..operation };
+        service.audit(None, operation).await;
     }
-    destination.prune(&name, settings.keep).await
+    for backup in destination.outdated(&name, settings.keep).await? {
+        // An older release may have mixed two ledgers in one folder.
+        if !node.ownership().is_foreign(&destination, &backup).await? {
+            destination.delete(&backup).await?;
+        }
+    }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! The gRPC health service, and `/ready`: a node is SERVING while it can complete a linearizable read.
+//! The gRPC health service, and `/ready`: a node is SERVING while it can complete a linearizable read, and is not stalled.
 //!
 //! Knowing a leader is not enough: a node that is cut off remembers the last one, and a leader without a quorum
 //! keeps its role. The read shows that a quorum confirms the leader and that this node keeps up with the log.
@@ -55,6 +55,7 @@ impl Health {
         self.0.asked.notified().await;
         loop {
             let read = node.linearize(Instant::now() + PROBE_TIMEOUT).await;
+            let read = node.check_progress().and(read);
             let next = if read.is_ok() { State::Serving } else { State::NotServing };
             match (self.set(next), read) {
                 (Some(_), Err(error)) => tracing::warn!(%error, "health: NOT_SERVING"),

@@ -4,7 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt as _, stream};
+use quorate_base::keepalive::NO_TIMEOUT;
 use quorate_base::net::{Connection, Listener};
 use quorate_config::tls::{Port, Tls};
 use quorate_engine::raft::peers::{KEEPALIVE, WINDOW_BYTES};
@@ -34,16 +35,23 @@ pub(super) const SILENT_PEER: Duration = KEEPALIVE.saturating_mul(4);
 /// … and a client. There may be thousands, and to ask one takes about as long as to grant a reservation.
 pub(super) const SILENT_CLIENT: Duration = Duration::from_secs(10);
 
-/// A server with every default that is open closed: streams, keepalive, windows.
+/// A server with every default that is open closed: streams, keepalive, windows. Its connections must be [`kept_alive`].
 pub(super) fn server(silence: Duration) -> Server {
     Server::builder()
         .max_concurrent_streams(Some(MAX_STREAMS))
         .http2_max_header_list_size(MAX_HEADER_BYTES)
         .http2_max_pending_accept_reset_streams(Some(MAX_UNREAD_RESETS))
         .http2_keepalive_interval(Some(silence))
-        .http2_keepalive_timeout(Some(KEEPALIVE * 4))
+        .http2_keepalive_timeout(Some(NO_TIMEOUT))
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
+}
+
+pub(super) fn kept_alive(
+    incoming: impl Stream<Item = io::Result<Connection>>,
+    silence: Duration,
+) -> impl Stream<Item = io::Result<Connection>> {
+    incoming.map_ok(move |connection| connection.with_keepalive(silence, KEEPALIVE * 4))
 }
 
 /// Files that a node keeps for itself: those of its stores and snapshots, and connections to other nodes. A store

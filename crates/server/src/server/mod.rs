@@ -403,12 +403,14 @@ fn serve_peers<I: Stream<Item = io::Result<Connection>>>(
         std::future::ready(Ok(status.into_http::<tonic::body::Body>()))
     });
     let routes = routes.into_axum_router().fallback_service(to_clients);
-    // An append stream under backpressure must leave flow-control credit for the votes on its connection.
+    // An append stream under backpressure must leave flow-control credit for the votes that older releases send beside it.
     let router = listen::server(listen::SILENT_PEER)
         .initial_connection_window_size(2 * raft::peers::WINDOW_BYTES)
         .add_routes(routes.into());
     async move {
-        if let Err(error) = router.serve_with_incoming(incoming).await {
+        if let Err(error) =
+            router.serve_with_incoming(listen::kept_alive(incoming, listen::SILENT_PEER)).await
+        {
             tracing::error!(%error, "the peer server ended");
         }
     }
@@ -462,7 +464,10 @@ fn serve_clients(
         });
     let grpc = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
         services,
-        listen::incoming(listener, places, protection.port(Port::Grpc)),
+        listen::kept_alive(
+            listen::incoming(listener, places, protection.port(Port::Grpc)),
+            listen::SILENT_CLIENT,
+        ),
         // An error means that nobody can say so any more, which comes to the same.
         async move { drop(finished.changed().await) },
     );

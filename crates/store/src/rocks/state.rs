@@ -201,6 +201,10 @@ impl StateStore for RocksState {
         Ok(Some(Arc::new(Pinned::new(self.live(), |live| live.engine.pin()))))
     }
 
+    fn size_from(&self, space: Space, from: &[u8]) -> Result<u64, StoreError> {
+        self.live().engine.size(space, from, &[u8::MAX; 16])
+    }
+
     fn reclaim(
         &self,
         space: Space,

@@ -72,6 +72,7 @@ struct Inner {
     random: SplitMix,
     /// How many times longer a sync takes than usual.
     slowness: u32,
+    is_hung: bool,
     defect: Option<Defect>,
     /// How often somebody was told of a defect.
     errors: u64,
@@ -96,6 +97,7 @@ impl Disk {
             inner: Mutex::new(Inner {
                 random: SplitMix(seed),
                 slowness: 1,
+                is_hung: false,
                 defect: None,
                 errors: 0,
                 free_bytes: SIZE_BYTES,
@@ -114,6 +116,15 @@ impl Disk {
     /// said before it is durable is then more likely to be caught by a crash.
     pub fn slow_down(&self, times: u32) {
         self.lock().slowness = times;
+    }
+
+    /// While it hangs, no sync completes and none fails.
+    pub fn set_hung(&self, is_hung: bool) {
+        self.lock().is_hung = is_hung;
+    }
+
+    pub(super) fn is_hung(&self) -> bool {
+        self.lock().is_hung
     }
 
     /// From now on so much is free, whatever is written. With nothing left every write fails.

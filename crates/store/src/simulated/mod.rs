@@ -11,6 +11,7 @@ mod snapshot;
 
 use std::ops::Bound;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -84,11 +85,18 @@ impl LogStore for SimulatedLog {
     }
 }
 
+async fn sync(disk: &Disk, latency: Duration) {
+    tokio::time::sleep(latency).await;
+    while disk.is_hung() {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
 /// Writes until nothing is queued: what has come while the last group was on its way is the next.
 async fn write_queue(disk: Arc<Disk>, process: ProcessId) {
     while let Some(group) = disk.next_group(process) {
         if let Some(latency) = group.latency {
-            tokio::time::sleep(latency).await;
+            sync(&disk, latency).await;
         }
         for (done, result) in disk.write_group(process, &group) {
             done(result);
@@ -151,7 +159,7 @@ impl StateStore for SimulatedState {
         let (disk, process) = (Arc::clone(&self.disk), self.process);
         Box::pin(async move {
             let flush = started?;
-            tokio::time::sleep(flush.latency).await;
+            sync(&disk, flush.latency).await;
             disk.finish_flush(process, &flush)
         })
     }

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::medium::{Table, Tables};
+use crate::memory::Memory;
 use crate::transfer::Transfer;
 use crate::{
-    Received, STATE_SPACES, Snapshot, SnapshotFile, SnapshotReceiver, Space, StoreError, StoreFuture,
+    Read, Received, STATE_SPACES, Snapshot, SnapshotFile, SnapshotReceiver, Space, StoreError, StoreFuture,
 };
 
 const RECEIVE: &str = "receive a snapshot";
@@ -19,6 +20,7 @@ const RECEIVE: &str = "receive a snapshot";
 pub(super) struct MemorySnapshot {
     files: Vec<SnapshotFile>,
     contents: Vec<Bytes>,
+    tables: Tables,
 }
 
 impl MemorySnapshot {
@@ -29,7 +31,7 @@ impl MemorySnapshot {
             .zip(&contents)
             .map(|(space, content)| SnapshotFile { name: file_name(*space), size: content.len() as u64 })
             .collect();
-        Self { files, contents }
+        Self { files, contents, tables: tables.clone() }
     }
 }
 
@@ -50,6 +52,10 @@ impl Snapshot for MemorySnapshot {
     /// What was damaged was found when it was copied, or is found by who takes it in.
     fn verify(&self) -> StoreFuture<()> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn open(&self) -> Result<Box<dyn Read>, StoreError> {
+        Ok(Box::new(Memory(self.tables.clone())))
     }
 }
 

@@ -40,6 +40,14 @@ groups:
           summary: "Node {{ $labels.instance }} is cut off from the leader."
           runbook: docs/operations/operations.md#when-nodes-cannot-reach-each-other
 
+      - alert: QuorateNodeStalled
+        expr: quorate_stalled == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} is stalled: its disk or its apply makes no progress."
+          runbook: docs/operations/operations.md#a-node-is-stalled
+
       # A rolling restart of three nodes takes up to three elections.
       - alert: QuorateLeaderFlapping
         expr: max by (cluster) (changes(quorate_raft_term[15m])) > 5
@@ -215,6 +223,24 @@ groups:
         annotations:
           summary: "The idempotency key table of cluster {{ $labels.cluster }} is at least 90% full."
           runbook: docs/reference/idempotency.md#a-full-table
+
+      - alert: QuorateBoundNearlyReached
+        expr: max by (cluster, bound) (quorate_bound_used / quorate_bound_limit) >= 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The bound {{ $labels.bound }} of cluster {{ $labels.cluster }} is at least 80% used."
+          runbook: docs/operations/sizing.md#bounds
+
+      - alert: QuorateRequestWindowShort
+        expr: min by (cluster) (quorate_request_window_seconds) < 300
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} remembers request ids for less than 5 minutes."
+          runbook: docs/operations/sizing.md#bounds
 
   - name: quorate-quotas
     rules:

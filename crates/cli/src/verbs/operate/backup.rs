@@ -120,17 +120,19 @@ impl VerifyArgs {
 }
 
 fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Failure> {
-    let checkpoint = &backup.checkpoint;
+    let Verified { checkpoint, header, .. } = backup;
+    let (removed, omitted) = (header.removed.size(), header.omitted.size());
     if output.is_json() {
         let shown = json!({
             "verifies": true,
             "origin": checkpoint.origin,
             "revision": checkpoint.size,
             "log_time_ms": checkpoint.time,
-            "epoch": backup.epoch,
+            "epoch": header.epoch,
             "lineage": backup.lineage,
-            "cluster_version": backup.version,
-            "removed_through": backup.removed_through,
+            "cluster_version": header.version,
+            "removed_through": removed,
+            "omitted_through": header.is_thin().then_some(omitted),
             "root": checkpoint.root.to_string(),
             "state_digest": checkpoint.state.to_string(),
             "signed_by": backup.signer.name(),
@@ -142,12 +144,15 @@ fn show(output: &mut Output, headline: &str, backup: &Verified) -> Result<(), Fa
         return Ok(output.line(&shown.to_string())?);
     }
     let key = if backup.is_trusted { "the key that was given" } else { "the key in the backup" };
-    let events = match backup.removed_through {
-        removed if removed == checkpoint.size => "none".to_owned(),
-        removed => format!("{} to {}", removed + 1, checkpoint.size),
+    let mut events = match omitted {
+        _ if omitted == checkpoint.size => "none".to_owned(),
+        _ => format!("{} to {}", omitted + 1, checkpoint.size),
     };
+    events.extend(
+        header.is_thin().then(|| format!("; a restore takes {} to {omitted} from the archive", removed + 1)),
+    );
     let rows = [
-        ("ledger", format!("{}, epoch {}", checkpoint.origin, backup.epoch)),
+        ("ledger", format!("{}, epoch {}", checkpoint.origin, header.epoch)),
         ("revision", format!("{} at {}", checkpoint.size, utc(checkpoint.time))),
         ("lineage", backup.lineage.to_string()),
         ("events", events),

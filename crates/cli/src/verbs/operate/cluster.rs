@@ -145,20 +145,26 @@ impl ClusterCommand {
             }
             Self::Status { no_digest } => {
                 let response = client.status(!no_digest, false).await?;
-                let idempotency = settings::newest(&response.nodes);
+                let newest = settings::newest(&response.nodes);
+                let idempotency = newest.and_then(|node| node.idempotency.as_ref());
                 let windows = idempotency.map(settings::windows).unwrap_or_default();
                 context.output.show(&response, |response| {
                     nodes(&response.nodes) + &windows + &storage(&response.nodes)
                 })?;
-                for warning in idempotency.iter().flat_map(|status| &status.warnings) {
-                    context.output.note(&format!("warning: {warning}"));
+                let mut warnings: Vec<_> =
+                    idempotency.iter().flat_map(|status| status.warnings.clone()).collect();
+                for bound in newest.iter().flat_map(|node| &node.bounds) {
+                    if !bound.warning.is_empty() && !warnings.contains(&bound.warning) {
+                        warnings.push(bound.warning.clone());
+                    }
                 }
                 for node in &response.nodes {
                     let id = node.member.as_ref().map_or(0, |member| member.node_id);
-                    node.security_warnings
-                        .iter()
-                        .for_each(|warning| context.output.note(&format!("warning: node {id}: {warning}")));
+                    let own =
+                        node.security_warnings.iter().chain([&node.disk_warning]).filter(|it| !it.is_empty());
+                    warnings.extend(own.map(|warning| format!("node {id}: {warning}")));
                 }
+                warnings.iter().for_each(|warning| context.output.note(&format!("warning: {warning}")));
                 let mut answering = response.nodes.iter().filter(|node| node.role() != v1::Role::Unreachable);
                 if answering.all(|node| node.no_backup) {
                     context.output.note("warning: this cluster has no backup schedule; give its nodes a [backup] section, see docs/operations/backup.md");

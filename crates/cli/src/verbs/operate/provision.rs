@@ -200,6 +200,9 @@ impl NewArgs {
                 )));
             }
             text += &format!("\n[{section}]\ndestination = {}\n", toml::Value::from(destination));
+            if section == "backup" && self.archive.is_some() {
+                text += "omit_archived = true\n";
+            }
         }
         text.extend(self.retention.map(|ms| format!("\n[events]\nmax_age_ms = {ms}\n")));
         Ok(text)

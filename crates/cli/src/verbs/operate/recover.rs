@@ -11,6 +11,7 @@ use quorate_config as config;
 use quorate_config::{BackupSettings, Config, StartArgs};
 use quorate_describe::utc;
 use quorate_engine::backup::BackupError;
+use quorate_engine::backup::ownership::LedgerId;
 use quorate_engine::backup::recover::{Plan, Survivor};
 use quorate_proto::storage::v1::request::Command as Logged;
 use quorate_store::rocks::folder::replace_file;
@@ -54,10 +55,11 @@ impl RecoverArgs {
     async fn archived_loss(
         &self,
         archive: &BackupSettings,
+        ledger: Option<LedgerId>,
         lineage: u64,
         revision: u64,
     ) -> Result<Option<String>, BackupError> {
-        let last = match lineages(archive).await {
+        let last = match lineages(archive, ledger).await {
             Ok(all) => all.get(lineage).map_or(0, |tip| tip.history.listing.last()),
             Err(error) => return Ok(Some(format!("the archive may have later events; {error}"))),
         };
@@ -82,7 +84,8 @@ impl RecoverArgs {
         let warning = warning(&config, (credentials, use_tls), &survivor).await?;
         let mut plan = survivor.plan(self.before_entry, self.force, crate::call::context::now_ms()).await?;
         if let Some((archive, lineage)) = archive.zip(survivor.lineage()) {
-            let loss = self.archived_loss(&archive.store, lineage, plan.revision()).await?;
+            let loss =
+                self.archived_loss(&archive.store, survivor.ledger()?, lineage, plan.revision()).await?;
             plan.warnings.extend(loss);
         }
         write!(io::stderr(), "{}{warning}", plan_text(&config, &survivor, &plan))?;

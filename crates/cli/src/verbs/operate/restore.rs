@@ -1,6 +1,6 @@
 //! `backup restore`: chooses a backup and the events after it, and says what the result leaves out.
 
-use std::io::BufRead;
+use std::io::{BufRead, Read};
 
 use clap::Args;
 use quorate_base::rng::{Rng as _, SystemRng};
@@ -11,6 +11,8 @@ use quorate_engine::archive::export::Selection;
 use quorate_engine::archive::lineage::{Lineages, Tip};
 use quorate_engine::backup::BackupError;
 use quorate_engine::backup::destination::Destination;
+use quorate_engine::backup::header::Header;
+use quorate_engine::backup::ownership::{LedgerId, locate};
 use quorate_engine::backup::restore::{Restored, restore};
 use quorate_engine::backup::roll_forward::{RollForward, Target};
 use quorate_engine::backup::verify::Verified;
@@ -112,17 +114,32 @@ impl RestoreArgs {
             (None, Some(time)) => Target::Time(time.ms(crate::call::context::now_ms())),
             (None, None) => Target::End,
         };
-        let archive = match self.source(configured)? {
-            Some(source) => Some(lineages(&source).await?),
+        let source = self.source(configured)?;
+        let file = match archive_at(&self.file)? {
+            None => Some(Header::peek(open(&self.file)?)?),
+            Some(_) => None,
+        };
+        let ledger = file.as_ref().and_then(|(header, _)| header.first_leaf).map(LedgerId::of);
+        let is_thin = file.as_ref().is_some_and(|(header, _)| header.is_thin());
+        // The omitted events come from the archive also without a roll forward.
+        let whole = match source.as_ref().or(configured.filter(|_| is_thin)) {
+            Some(settings) => Some(lineages(settings, ledger).await?),
             None => None,
         };
+        let archive = whole.as_ref().filter(|_| source.is_some());
         let export = self.events.as_deref().filter(|_| archive.is_none()).map(open).transpose()?;
-        let mut course = match (&archive, archive_at(&self.file)?) {
-            (Some(all), Some(_)) => Some(self.course(all, (all.oldest(), 0), &settings.node, target)?),
-            _ => None,
+        let (file, mut course): (Box<dyn Read>, _) = match (file, archive) {
+            (Some((_, file)), _) => (Box::new(file), None),
+            (None, all) => {
+                let all = all.expect("an archive is its own source");
+                if self.lineage.lineage.is_none() {
+                    all.check_sole_ledger().map_err(BackupError::Refused)?;
+                }
+                let course = self.course(all, (all.oldest(), 0), &settings.node, target)?;
+                (course.snapshot(output)?, Some(course))
+            }
         };
-        let file = course.map_or_else(|| open(&self.file), |course| course.snapshot(output))?;
-        let forward = |backup: &Verified| match (&archive, course) {
+        let forward = |backup: &Verified| match (archive, course) {
             (_, Some(course)) => course.after(backup),
             (Some(all), None) => {
                 let own = (backup.lineage, backup.checkpoint.time);
@@ -134,16 +151,19 @@ impl RestoreArgs {
             )),
             (None, None) => Ok(export.map(|export| RollForward { export, target })),
         };
-        let restored = restore(&settings.node, file, &self.key, forward, SystemRng.secret()).await?;
+        let restored =
+            restore(&settings.node, file, &self.key, whole.as_ref(), forward, SystemRng.secret()).await?;
         let lineage = course.map(|Course(tip, _)| tip.lineage.id);
-        let archive = match (archive, configured) {
-            (None, Some(configured)) => Some(lineages(configured).await),
+        let archive = match (whole, configured) {
+            (None, Some(configured)) => Some(lineages(configured, ledger).await),
             (archive, _) => archive.map(Ok),
         };
         let mut warnings = omissions(&restored, archive, lineage);
         if let Some(backups) = settings.backup.as_ref().filter(|_| lineage.is_none()) {
-            let newest =
-                Destination::newest_elsewhere(backups, &settings.node.cluster, restored.backup.lineage);
+            let newest = async {
+                let own = locate(backups, ledger).await?;
+                Destination::newest_elsewhere(&own, &settings.node.cluster, restored.backup.lineage).await
+            };
             warnings.extend(match Box::pin(newest).await {
                 Ok(path) => {
                     path.map(|path| format!("the newest scheduled backup is of another lineage: {path}"))
@@ -213,7 +233,7 @@ impl RestoreArgs {
         &self,
         output: &mut Output,
         settings: &Settings,
-        Restored { backup, reached }: &Restored,
+        Restored { backup, reached, .. }: &Restored,
         lineage: Option<u64>,
         warnings: &[String],
     ) -> Result<(), Failure> {
@@ -256,11 +276,17 @@ impl RestoreArgs {
 
 /// The events that a restore leaves out. `followed` is the lineage that it has rolled forward with.
 fn omissions(
-    Restored { backup, reached }: &Restored,
+    Restored { backup, reached, missing_through }: &Restored,
     archive: Option<Result<Lineages, BackupError>>,
     followed: Option<u64>,
 ) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter((*missing_through > 0).then(|| {
+        format!(
+            "the backup leaves the events {} to {missing_through} to an archive, and none has them, so they count as \
+             compacted; the state is whole",
+            backup.header.removed.size() + 1
+        )
+    }));
     let remedy = if followed.is_none() {
         "; to keep them, empty the data directory and restore with --roll-forward"
     } else {

@@ -119,10 +119,10 @@ impl SettingsArgs {
     }
 }
 
-/// Of the node that has applied most.
-pub(crate) fn newest(nodes: &[v1::NodeStatus]) -> Option<&v1::IdempotencyStatus> {
+/// The node that has applied most, of those that report on their state.
+pub(crate) fn newest(nodes: &[v1::NodeStatus]) -> Option<&v1::NodeStatus> {
     let telling = nodes.iter().filter(|node| node.idempotency.is_some());
-    telling.max_by_key(|node| node.applied_index)?.idempotency.as_ref()
+    telling.max_by_key(|node| node.applied_index)
 }
 
 /// What stands below the table of nodes.

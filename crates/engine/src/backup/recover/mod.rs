@@ -14,6 +14,8 @@ use quorate_store::rocks::RocksStore;
 
 pub use self::plan::Plan;
 use super::{BackupError, restore};
+use crate::backup::ownership::LedgerId;
+use crate::projection::proofs::Tree;
 use crate::raft::bootstrap::{Bootstrap, Stopped, Survey};
 use crate::raft::identity::Identity;
 use crate::raft::{Log, Member, NodeId, bootstrap};
@@ -96,6 +98,12 @@ impl Survivor {
         self.node.replica.epochs().get().folder()
     }
 
+    /// `None` if its event tree is empty.
+    pub fn ledger(&self) -> Result<Option<LedgerId>, BackupError> {
+        let tree = Tree::open(&*self.stores.state).map_err(BackupError::failed)?;
+        (tree.size() > 0).then(|| tree.root(1).map(LedgerId::of).map_err(BackupError::failed)).transpose()
+    }
+
     pub fn standing(&self) -> Standing {
         let replica = &self.node.replica;
         let (time, unapplied) = (self.time.max(replica.log_time()), self.node.unapplied().count() as u64);
@@ -114,7 +122,9 @@ impl Survivor {
         let (cause, history, members) = (v1::EpochCause::Recovery, Vec::new(), BTreeMap::from([self.me]));
         // The record is written together with the cut, so it does not depend on the release that starts the node.
         let record = plan.record();
-        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members }
+        let missing_through =
+            self.node.replica.epochs().get().lineage.map_or(0, |lineage| lineage.missing_through);
+        Bootstrap { revision, time, after, epoch: epoch + 1, cause, history, members, missing_through }
             .write(&self.stores, record.as_deref().map(|reason| (&plan.epoch_started, reason)))
             .await?;
         Ok(standing)

@@ -9,7 +9,7 @@ use crate::decide::Context;
 use crate::decide::quota::guarantee;
 use crate::pool::{Scheduling, Waiter};
 use crate::tree::{DEFAULT_NOTICE_MS, Planned};
-use crate::value::Setting;
+use crate::value::Fill;
 use crate::{Body, HoldId, LogTime, Path, Place, Policy, Quota, ResourceKind, Scope, State, refusal, rules};
 
 impl Permit<'_> {
@@ -91,9 +91,8 @@ impl Permit<'_> {
 
     pub(super) fn new_waiter(self, path: &Path) -> Allowed {
         let Some(root) = self.tenant_scope(self.rights, path) else { return Ok(()) };
-        let (waiting, limit) =
-            (self.state.queue_depth(root.id), self.state.settings().get(Setting::WaiterLimit));
-        if waiting as u64 >= limit {
+        let waiters @ Fill { limit, .. } = self.state.waiter_fill(root.id);
+        if !waiters.fits(1) {
             return Err(refusal(
                 reason::TOO_MANY_WAITERS,
                 format!(

@@ -8,7 +8,7 @@ use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
 use crate::command::{Action, Document};
 use crate::event::AutomationEvent;
-use crate::value::Setting;
+use crate::value::{Fill, Setting};
 use crate::{Path, Rejection, Scope, State, refusal};
 
 impl<'a> Permit<'a> {
@@ -23,25 +23,18 @@ impl<'a> Permit<'a> {
     #[inline]
     pub(super) fn check_hold_limit(self, path: &Path, more: usize) -> Allowed {
         let limit = self.state.settings().get(Setting::HoldLimit);
-        let fits = |count: usize| (count + more) as u64 <= limit;
-        if limit == 0
-            || self.state.bookings.is_empty()
-                && fits(self.state.holds.len() + self.state.pool.waiters().len())
-        {
+        let all = Fill { used: (self.state.holds.len() + self.state.pool.waiters().len()) as u64, limit };
+        if limit == 0 || self.state.bookings.is_empty() && all.fits(more) {
             return Ok(());
         }
         match self.tenant_scope(self.rights, path) {
-            Some(root)
-                if !fits(self.state.hold_count(root.id).unsigned_abs() + self.state.queue_depth(root.id)) =>
-            {
-                Err(refusal(
-                    reason::TOO_MANY_HOLDS,
-                    format!(
-                        "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
-                        root.path
-                    ),
-                ))
-            }
+            Some(root) if self.state.hold_fill(root.id).is_some_and(|fill| !fill.fits(more)) => Err(refusal(
+                reason::TOO_MANY_HOLDS,
+                format!(
+                    "{} would have more than {limit} live holds and booked windows; release some, or have an administrator raise that: quorate cluster settings --hold-limit N",
+                    root.path
+                ),
+            )),
             _ => Ok(()),
         }
     }
@@ -104,7 +97,7 @@ impl<'a> Permit<'a> {
         }
         for (root, more) in counts {
             let id = self.state.scope_at(root).expect("a grant ends with its scope").id;
-            if self.state.subtree(id).take(limit).count() + more > limit {
+            if !self.state.scope_fill(id).fits(more) {
                 return Err(too_many_scopes(root, limit as u64));
             }
         }

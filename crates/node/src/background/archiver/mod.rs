@@ -24,8 +24,9 @@ use tokio::time::{Instant, sleep};
 
 use super::proposer::Proposer;
 use crate::archive::{ArchiveReader, fetch};
-use crate::backup::Backups;
+use crate::backup::{Backup, Backups};
 use crate::context::Context;
+use crate::destination::{Home, Ownership, note_foreign};
 use crate::proofs::{Claim, Prover};
 use crate::read::event_tree::EventTree;
 
@@ -39,6 +40,7 @@ pub(crate) struct Archiver {
     pub context: Arc<Context>,
     pub settings: ArchiveSettings,
     pub backups: Arc<Backups>,
+    pub ownership: Arc<Ownership>,
     pub tree: Arc<EventTree>,
     pub proposer: Proposer,
     pub reader: Arc<ArchiveReader>,
@@ -57,7 +59,7 @@ pub(crate) async fn run(archiver: Weak<Archiver>) {
             due = Instant::now();
         }
         if let Some(id) = folder
-            && archiver.context.applied_index() > 0
+            && archiver.context.progress.borrow().revision > 0
             && (due <= Instant::now() || archiver.has_work(compacted))
         {
             let round =
@@ -100,7 +102,9 @@ impl Archiver {
         snapshot: &mut Result<(), String>,
     ) -> Result<(), ArchiveError> {
         self.reader.clear_cache();
-        let archive = Arc::new(Archive::open(&self.settings.store)?);
+        let Home { settings, foreign } = self.ownership.home(&self.settings.store, "").await?;
+        note_foreign(&mut self.reader.status().foreign, foreign);
+        let archive = Arc::new(Archive::open(&settings)?);
         // Read first, so that the listing is at least as new.
         let record = self.context.state().archived();
         let (lineage, is_stored) = self.lineage(&archive, id).await?;
@@ -252,9 +256,9 @@ impl Archiver {
             now.revision <= last.revision || now.time < last.time.saturating_add(interval)
         };
         if interval > 0 && now.revision > 0 && !listing.snapshots.last().is_some_and(is_recent) {
-            let (revision, chunks) = self.backups.scheduled(deadline()).await?;
+            let Backup { revision, size_hint, chunks } = self.backups.scheduled(false, deadline()).await?;
             let name = SnapshotName { revision, time: self.context.log_time(), lineage };
-            archive.put_snapshot(name, chunks.err_into()).await?;
+            archive.put_snapshot(name, size_hint, chunks.err_into()).await?;
             tracing::info!(%name, "snapshot archived");
         }
         Ok(())

@@ -255,8 +255,8 @@ impl Service {
     /// All metrics, in the text format. Needs no quorum.
     pub(crate) async fn scrape(&self, is_ready: bool) -> String {
         let (metrics, now) = (&self.metrics, Registry::new());
-        node::collect(&now, &self.node, metrics.backup_interval_ms).await;
-        automation::collect(&now, &self.node.state());
+        let status = self.node.own_status(false).await;
+        node::collect(&now, &self.node, &status, metrics.backup_interval_ms);
         gauge(
             &now,
             "quorate_ready",
@@ -268,11 +268,15 @@ impl Service {
         let help = "Panics that failed a read or a projection, and not the node.";
         register(&now, IntCounter::new("quorate_panics_total", help)).inc_by(isolated_count());
         aside(|| {
-            channels::collect(&now, self);
-            let time = self.now_ms();
-            queue::collect(&now, &self.node.state(), time);
-            let selection = quotas::select(&self.node.state(), metrics.settings, time);
-            selection.collect(&now, &metrics.violations);
+            // A stalled `apply` holds the lock of the state.
+            if !status.stalled {
+                automation::collect(&now, &self.node.state());
+                channels::collect(&now, self);
+                let time = self.now_ms();
+                queue::collect(&now, &self.node.state(), time);
+                let selection = quotas::select(&self.node.state(), metrics.settings, time);
+                selection.collect(&now, &metrics.violations);
+            }
             let families = [now.gather(), metrics.registry.gather()].concat();
             TextEncoder::new().encode_to_string(&families).expect("gathered families are not empty")
         })

@@ -2,12 +2,16 @@
 
 use prometheus::Registry;
 use quorate_node::Node;
-use quorate_proto::v1::Role;
+use quorate_proto::v1::{NodeStatus, Role};
 
 use super::{gauge, gauges};
 
-pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms: Option<u64>) {
-    let status = node.own_status(false).await;
+pub(super) fn collect(
+    registry: &Registry,
+    node: &Node,
+    status: &NodeStatus,
+    backup_interval_ms: Option<u64>,
+) {
     let backlog = node.backlog();
     let idempotency = status.idempotency.clone().unwrap_or_default();
     let whole = [
@@ -17,6 +21,11 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
             "quorate_quorum_lost",
             "1 while this node has no leader with a quorum.",
             u64::from(status.quorum_lost),
+        ),
+        (
+            "quorate_stalled",
+            "1 while this node's disk or apply makes no progress.",
+            u64::from(status.stalled),
         ),
         (
             "quorate_long_reads",
@@ -77,6 +86,13 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
         lags.with_label_values(&[progress.about.name]).set(lag as f64);
     }
 
+    let used = gauges(registry, "quorate_bound_used", "The use of the fullest bound of a kind.", &["bound"]);
+    let limits = gauges(registry, "quorate_bound_limit", "The limit of that bound.", &["bound"]);
+    for bound in &status.bounds {
+        used.with_label_values(&[&bound.name]).set(bound.used as f64);
+        limits.with_label_values(&[&bound.name]).set(bound.limit as f64);
+    }
+
     let seconds = |ms: u64| ms as f64 / 1_000.0;
     let archived = status.archived_revision;
     let optional = [
@@ -97,8 +113,13 @@ pub(super) async fn collect(registry: &Registry, node: &Node, backup_interval_ms
         ),
         (
             "quorate_key_table_full_in_seconds",
-            "Until the key table is full.",
+            "Until the key table, or a tenant's share of it, is full.",
             Some(idempotency.key_table_full_in_ms.map_or(f64::INFINITY, seconds)),
+        ),
+        (
+            "quorate_request_window_seconds",
+            "For how long a retry under a request id is answered.",
+            status.idempotency.as_ref().map(|it| seconds(it.request_window_ms)),
         ),
     ];
     for (name, help, value) in optional {

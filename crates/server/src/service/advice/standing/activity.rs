@@ -89,7 +89,7 @@ impl Service {
         let read = async {
             let latest = |store: &_| requesters::latest(store, path.as_str(), MAX_DENIALS);
             let (mut revisions, _) = self.read_views(history::ABOUT, wanted, latest).await?;
-            let first = arrival.max(self.node.state().compacted_at());
+            let first = arrival.max(self.node.compacted_at());
             revisions.retain(|revision| *revision > first);
             let events = self.node.events_at(&revisions, page::MOST_BYTES)?;
             response.denials =

@@ -19,6 +19,7 @@ use quorate_base::panics::{Isolated, isolate};
 use quorate_base::reason;
 use quorate_config::envoy::{DescriptorRule, EnvoySettings};
 use quorate_ledger::command::MAX_LINES;
+use quorate_ledger::state::auto_create_fill;
 use quorate_ledger::{Malformed, Name, Path, RequestId, Revision};
 use quorate_proto::envoy::{Code, Entry, Header, RateLimitRequest, RateLimitResponse, Status};
 use tokio::time::Instant;
@@ -178,7 +179,7 @@ impl Service {
             // The ledger checks the cap too, but records each rejection.
             let (parent, cap) =
                 may_create.then(|| state.auto_create_cap(&path)).flatten().ok_or(reason::UNKNOWN_SCOPE)?;
-            if parent.children.len() < cap as usize { Ok(path) } else { Err(reason::AUTO_CREATE_LIMIT) }
+            auto_create_fill(Some(parent), cap).fits(1).then_some(path).ok_or(reason::AUTO_CREATE_LIMIT)
         };
         let own =
             rules::path(rule, entries).ok_or(reason::MALFORMED).and_then(|path| find(path, rule.auto_create));

@@ -168,7 +168,7 @@ impl Service {
             Some(Of::Job(job)) => Subject::Job(job),
             None => return Err(malformed("of", "is missing: say a quota, a hold_id or a job")),
         };
-        let compacted_at = self.node.state().compacted_at();
+        let compacted_at = self.node.compacted_at();
         let from = if request.newest_first {
             from
         } else {
