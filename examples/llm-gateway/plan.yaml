@@ -24,5 +24,5 @@ scopes:
       - {resource: output_tokens, policy: {limit: unlimited}}
       - {resource: cached_tokens, policy: {limit: unlimited}}
 rules:
-  - {scope: llm, name: default, pattern: "*", template: llm_monthly, auto_create: 5000}
+  - {scope: llm, name: default, pattern: "*", template: llm_monthly, auto_create: 1000000}
   - {scope: llm, name: prepaid, pattern: "*", selector: tier=prepaid, template: llm_prepaid}
