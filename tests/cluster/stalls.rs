@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use quorate::client::v1::{NodeStatus, Role};
+use serde_json::json;
 
 use crate::command_line::Shell;
 use crate::disks::plant;
@@ -11,6 +12,7 @@ use crate::harness::{Cluster, Directory, Node, Settings, eventually};
 use crate::history::History;
 use crate::http::client::Http;
 use crate::load::{self, Load};
+use crate::security::api::Api;
 use crate::security::{HTTP, sample};
 
 /// Nodes with `hang_syncs.c`. The library's directory must outlive them.
@@ -102,6 +104,25 @@ async fn a_leader_whose_apply_hangs_hands_over() {
     };
     let (_, ()) = tokio::join!(client.upgrade_cluster(16), replaced);
     cluster.converge().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_node_whose_apply_hangs_answers_a_known_scraper() {
+    let (_library, cluster) = start(1).await;
+    let cluster = cluster.formed_at(15).await;
+    let (node, open) = (&cluster.nodes[0], Api::of(&cluster.nodes[0]));
+    let admin = open.with(open.ok("InitAuth", json!({})).await["token"].as_str().expect("a token"));
+    let unknown = admin.key("late", "viewer", "/").await;
+    admin.scrape().await;
+    hang(node, "FORMAT");
+    let observed = async {
+        let is_logged = async || node.log().contains("is stalled").then_some(());
+        eventually("the stall is logged", is_logged).await;
+        assert_eq!(sample(&admin.scrape().await, "quorate_stalled"), 1);
+        assert!(unknown.call("Status", json!({})).await.body.to_string().contains("is stalled"));
+        resume(node);
+    };
+    tokio::join!(admin.call("UpgradeCluster", json!({"version": 16})), observed);
 }
 
 #[tokio::test(flavor = "multi_thread")]

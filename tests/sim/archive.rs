@@ -34,6 +34,8 @@ pub struct Archive {
     looks: Rc<RefCell<Vec<Look>>>,
     /// Up to where the cluster was told that it need not keep events.
     let_go: Rc<Cell<u64>>,
+    /// Reads succeed then, but show no leader that could write.
+    pub all_disks_hang: Rc<Cell<bool>>,
 }
 
 impl Archive {
@@ -47,7 +49,7 @@ impl Archive {
             let revision = match client.list_events(self.last() + 1, 1_000).await {
                 Ok(page) => {
                     self.events.borrow_mut().extend(page.events);
-                    Some(self.last())
+                    (!self.all_disks_hang.get()).then(|| self.last())
                 }
                 Err(ClientError::Unavailable { .. }) => None,
                 Err(error) => return Err(format!("{} is kept, and then: {error}", self.last()).into()),

@@ -176,6 +176,7 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
         wall.set(now);
         faults.step(now, &mut cluster, shared.leader.get());
         clocks.step(now, &mut cluster, shared.leader.get());
+        shared.archive.all_disks_hang.set(faults.current() == Some(Fault::AllDisksHang));
         shared.faults_over.set(faults.are_over() && now >= LEAST);
         if !shared.faults_over.get() {
             faults_end = now;

@@ -167,8 +167,8 @@ impl Backups {
     }
 }
 
-/// Corruption is a fault. A lack of descriptors
-/// is not: all nodes back up at about the same time, and must not stop together.
+/// Corruption is a fault, but a lack of descriptors is not: all nodes back up at about the same time, and must not stop
+/// together.
 fn failure(context: &Context, error: &BackupError) -> Error {
     match error {
         BackupError::Store(error) if !error.is_corruption() => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_engine::archive::BackupSettings;
 use quorate_engine::backup::destination::{Destination, DestinationError};
-use quorate_engine::backup::ownership::{Evidence, File, LedgerId};
+use quorate_engine::backup::ownership::{Evidence, File, LedgerId, folder_in};
 use tokio::time::Instant;
 
 use crate::ErrorKind;
@@ -45,25 +45,48 @@ impl Ownership {
     /// For the backups of `cluster`, or for the archive if that is empty. The ledger must have an event.
     pub async fn home(&self, settings: &BackupSettings, cluster: &str) -> Result<Home, DestinationError> {
         let first = self.prover.proof(Claim::Edge(0), Some(1), Instant::now() + TIMEOUT).await?;
-        let (ledger, top) = (LedgerId::of(first.root), Destination::open(settings, cluster)?);
-        let (own, root) = (ledger.folder_in(settings), &settings.destination);
-        let foreign = match top.owning_file().await? {
-            Some(file) if self.is_foreign(&top, &file).await? => {
-                let (files, source) = match cluster {
-                    "" => ("the archive", root.clone()),
-                    _ => ("the backups", format!("{} --roll-forward", top.name_of(&file))),
-                };
-                Some(format!(
-                    "{root} has {files} of another ledger, so this cluster writes to {} instead. If its data was lost, \
-                     stop it and, with empty data directories, run: quorate backup restore {source} --config NODE.toml; \
-                     see docs/operations/backup.md#another-ledger-in-the-destination",
-                    own.destination
-                ))
-            }
-            _ => None,
+        let (own, top) = (LedgerId::of(first.root).to_string(), Destination::open(settings, cluster)?);
+        let is_taken = match top.owning_file().await? {
+            // A file in cold storage must not stop the cluster that wrote it.
+            Some(file) => self.is_foreign(&top, &file).await.or_else(|_| self.precedes_the_ledger(&file))?,
+            None => false,
         };
-        let has_folder = foreign.is_some() || top.ledgers().await?.contains(&ledger.to_string());
-        Ok(Home { settings: if has_folder { own } else { settings.clone() }, foreign })
+        let ledgers = top.ledgers().await?;
+        let home =
+            if is_taken || ledgers.contains(&own) { folder_in(settings, &own) } else { settings.clone() };
+        // A ledger in a folder that began after this one, such as a mistaken successor, is no loss.
+        let folders =
+            ledgers.iter().filter(|name| **name != own).map(|name| (folder_in(settings, name), false));
+        let mut others = Vec::new();
+        for (other, is_top) in folders.chain(is_taken.then(|| (settings.clone(), true))) {
+            let destination = Destination::open(&other, cluster)?;
+            if let Some((lineage, file)) = destination.newest_file().await?
+                && (is_top || self.precedes_the_ledger(&file)?)
+            {
+                let (files, source) = match cluster {
+                    "" => ("the archive", format!("{} --lineage {lineage}", other.destination)),
+                    _ => ("the backups", format!("{} --roll-forward", destination.name_of(&file))),
+                };
+                let advice = format!(
+                    "{} has {files} of another ledger, and this cluster writes to {}. To get that ledger back, stop all \
+                     nodes, empty their data directories, and restore the same source for each: quorate backup restore \
+                     {source} --config NODE.toml; see docs/operations/backup.md#another-ledger-in-the-destination",
+                    other.destination, home.destination
+                );
+                others.push((file.last_modified, advice));
+            }
+        }
+        Ok(Home { settings: home, foreign: others.into_iter().max().map(|(_, advice)| advice) })
+    }
+
+    /// False once event 1 is removed.
+    fn precedes_the_ledger(&self, file: &File) -> Result<bool, DestinationError> {
+        let written = file.last_modified.timestamp_millis().max(0).cast_unsigned();
+        Ok(self
+            .events
+            .events_at(&[1], 1)?
+            .first()
+            .is_some_and(|first| written + MAX_SKEW_MS < first.log_time_ms))
     }
 
     pub async fn is_foreign(&self, destination: &Destination, file: &File) -> Result<bool, DestinationError> {
@@ -81,12 +104,8 @@ impl Ownership {
                     Err(error) => return Err(error.into()),
                 }
             }
-            Evidence::WrittenAt(time) => self
-                .events
-                .events_at(&[1], 1)?
-                .first()
-                .is_some_and(|first| time + MAX_SKEW_MS < first.log_time_ms),
-            Evidence::Tree { .. } | Evidence::Nothing => return Ok(false),
+            Evidence::Forbidden => self.precedes_the_ledger(file)?,
+            Evidence::Tree { .. } | Evidence::Nothing => false,
         };
         let mut verdicts = self.verdicts();
         if verdicts.len() >= MAX_VERDICTS {

@@ -663,6 +663,14 @@ impl Node {
         self.context.local_stall().map_or(Ok(()), |stall| Err(Error::stalled(&stall)))
     }
 
+    /// Fails while a stalled `apply` holds the lock of the state.
+    #[doc(hidden)]
+    pub fn check_state(&self) -> Result<(), Error> {
+        let stall = self.context.peers.stalls().current();
+        let blocking = stall.filter(|stall| stall.is_overdue() && self.context.replica.is_locked());
+        blocking.map_or(Ok(()), |stall| Err(Error::stalled(&stall)))
+    }
+
     /// Whether it follows a leader, which may know more than it has applied.
     #[doc(hidden)]
     pub fn knows_leader(&self) -> bool {

@@ -52,9 +52,7 @@ async fn a_new_ledger_leaves_the_files_of_a_lost_one_alone_and_both_restore() {
     reserve(&second, 3).await;
     stores_all(&cluster.nodes[0]).await;
     let status = cluster.nodes[0].told().await;
-    for words in
-        [format!("restore {lost_backup} --roll-forward"), format!("{archive} has the archive of another")]
-    {
+    for words in [format!("restore {lost_backup} --roll-forward"), format!("restore {archive} --lineage 0")] {
         assert!(status.problem.contains(&words) && !status.archive_failing, "{status:?}");
     }
     cluster.nodes[0].stop("TERM").await;
@@ -79,6 +77,20 @@ async fn a_new_ledger_leaves_the_files_of_a_lost_one_alone_and_both_restore() {
         assert_eq!(cluster.nodes[0].told().await.problem.contains("another ledger"), id == 3);
         audit(&restored).await;
     }
+
+    // Only the ledger in a folder is left, and it is lost too.
+    drop(renew(&mut cluster, &[5]));
+    for file in
+        [files_in(&backups), files_in(&archive)].concat().iter().filter(|file| !file.contains("/ledger-"))
+    {
+        fs::remove_file(file).expect("removed");
+    }
+    cluster.nodes[0].under = crate::clocks::fudged("+1 minute").map(str::to_owned).into();
+    cluster.start_node(0);
+    cluster.nodes[0].form().await;
+    let advice = format!("restore {own_backups}/lineage-");
+    let is_named = async || cluster.nodes[0].status(false).await.filter(|it| it.problem.contains(&advice));
+    eventually("its newest lineage is named", is_named).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -137,11 +137,16 @@ async fn a_bucket_keeps_the_newest_backups() {
         listing.split("<Key>").skip(1).filter_map(|rest| Some(rest.split_once('<')?.0.to_owned())).collect();
     assert_pruned(&keys);
     assert!(keys.iter().all(|key| key.starts_with("ledgers/eu/test-")), "{keys:?}");
-    let backup = file(&shell, "fetched");
-    fs::write(&backup, s3.curl("GET", &format!("vault/{}", keys[1])).await.expect("a backup"))
-        .expect("written");
+    cluster.settings.sections = format!("[backup]\n{section}\n").leak();
     drop(renew(&mut cluster, &[2]));
-    assert_eq!(held(&restore_all(&mut cluster, &shell, &backup).await).await, "0");
+    let (url, under) = (format!("s3://vault/{}", keys[1]), with_secret("secret"));
+    let restore = ["backup", "restore", &url, "--config", text(&cluster.nodes[0].config)];
+    let restored =
+        crate::harness::run_under(&shell.directory, &under.each_ref().map(String::as_str), &restore).await;
+    assert_eq!(restored.code, Some(0), "{restored:?}");
+    cluster.nodes[0].under = under.to_vec();
+    cluster.start_node(0);
+    assert_eq!(held(&settled(&cluster).await).await, "0");
 }
 
 #[tokio::test(flavor = "multi_thread")]

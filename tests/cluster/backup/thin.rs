@@ -14,10 +14,17 @@ async fn a_thin_backup_restores_every_event_with_its_archive_and_the_state_witho
     plant(&cluster.client(0)).await;
     shell.answer("quota set acme cost_usd 100").await;
     let charge = shell.json("consume acme:cost_usd=5").await["charge_id"].as_u64().expect("a charge");
-    reserve_all(&cluster.client(0)).await;
-    let last = cluster.nodes[0].told().await.revision;
     let schedule = format!("[backup]\ndestination = {backups:?}\ninterval_ms = 1000\nomit_archived = true\n");
     configure(&mut cluster, &(section(&archive) + &schedule)).await;
+    // Three segments at least, so that one can be lost from the middle.
+    for _ in 0..3 {
+        let last = shell.json("consume acme:cost_usd=1").await["charge_id"].as_u64().expect("a charge");
+        let is_archived =
+            async || cluster.nodes[0].status(false).await.filter(|it| it.archived_revision >= Some(last));
+        eventually("the event is archived", is_archived).await;
+    }
+    reserve_all(&cluster.client(0)).await;
+    let last = cluster.nodes[0].told().await.revision;
     eventually("a backup omits the events", async || {
         fs::copy(files_in(&backups).into_iter().rfind(|file| file.ends_with(".backup"))?, &thin).ok()?;
         (shell.json(&format!("backup verify {thin}")).await["omitted_through"].as_u64() >= Some(last))
@@ -42,6 +49,11 @@ async fn a_thin_backup_restores_every_event_with_its_archive_and_the_state_witho
     fs::rename(&archive, file(&shell, "unmounted")).expect("moved");
     shell.failure(&restore(&cluster), 1, &["is its volume mounted", "without [archive]"]).await;
     fs::rename(file(&shell, "unmounted"), &archive).expect("moved");
+    let second =
+        files_in(&archive).into_iter().filter(|file| file.ends_with(".zst")).nth(1).expect("a segment");
+    fs::rename(&second, file(&shell, "lost")).expect("moved");
+    shell.failure(&restore(&cluster), 1, &["lacks event"]).await;
+    fs::rename(file(&shell, "lost"), &second).expect("moved");
     let restored = restore_all(&mut cluster, &shell, &thin).await;
     for (read, before) in reads.iter().zip(before) {
         assert_eq!(restored.answer(read).await, before);

@@ -118,17 +118,29 @@ async fn a_warning_precedes_each_refusal_of_a_tenant() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_api_key_is_named_before_it_expires() {
-    let (_cluster, admin) = closed(HTTP).await;
-    let now = async || number(&admin.ok("Status", json!({})).await["nodes"][0]["clock_ms"]);
-    let create = async |name, lifetime_ms: u64| {
+    let (mut cluster, admin) = closed(HTTP).await;
+    let now = number(&admin.ok("Status", json!({})).await["nodes"][0]["clock_ms"]);
+    for (name, hours) in [("yearly", 8_760), ("brief", 240), ("ephemeral", 49)] {
         let key =
-            json!({"name": name, "role": "viewer", "scope": "/", "expires_at_ms": now().await + lifetime_ms});
+            json!({"name": name, "role": "viewer", "scope": "/", "expires_at_ms": now + hours * 3_600_000});
         admin.ok("CreateApiKey", key).await;
-    };
-    create("yearly", 365 * 86_400_000).await;
-    assert!(bound(&admin, "api_key_lifetime").await["warning"].is_null());
-    create("brief", 10_000).await;
-    let warned =
-        async || Some(bound(&admin, "api_key_lifetime").await).filter(|bound| bound["warning"].is_string());
-    assert!(text(&eventually("a warning", warned).await["warning"]).contains("auth key rotate brief"));
+    }
+    for (later, is_due) in [("+2 days", false), ("+9 days", true)] {
+        let node = &mut cluster.nodes[0];
+        node.kill();
+        node.under = crate::clocks::fudged(later).map(str::to_owned).into();
+        node.start();
+        let status = async || {
+            let status = crate::command_line::Shell::new(&cluster)
+                .run(&format!("cluster status --token {}", admin.token()))
+                .await;
+            (status.code == Some(0)).then_some(status.stderr)
+        };
+        let warnings = eventually("the node answers", status).await;
+        assert_eq!(
+            (warnings.contains("auth key rotate"), warnings.contains("rotate brief")),
+            (is_due, is_due),
+            "{warnings}"
+        );
+    }
 }

@@ -257,6 +257,10 @@ impl Faults {
         self.to_come.is_empty() && self.script.is_empty() && self.current.is_none()
     }
 
+    pub fn current(&self) -> Option<Fault> {
+        self.current.map(|(fault, _)| fault)
+    }
+
     /// Those that were to come and met nobody.
     pub fn missed(&self) -> Vec<Fault> {
         self.injected.iter().filter(|(_, count)| **count == 0).map(|(fault, _)| *fault).collect()

@@ -485,6 +485,13 @@ export interface components {
     Bookmark: {
       log_time?: string;
     };
+    BoundStatus: {
+      name: string;
+      subject: string;
+      used: number;
+      limit: number;
+      warning: string;
+    };
     BudgetExhausted: {
       scope_id: number;
       resource_id: number;
@@ -1907,6 +1914,9 @@ export interface components {
       commit: string;
       quorum_lost: boolean;
       no_backup: boolean;
+      stalled: boolean;
+      bounds: components["schemas"]["BoundStatus"][];
+      disk_warning: string;
     };
     NoticeWithdrawn: {
       hold_id: number;
@@ -3629,6 +3639,7 @@ export type BookingEnded = components["schemas"]["BookingEnded"];
 export type BookingExtended = components["schemas"]["BookingExtended"];
 export type BookingLine = components["schemas"]["BookingLine"];
 export type Bookmark = components["schemas"]["Bookmark"];
+export type BoundStatus = components["schemas"]["BoundStatus"];
 export type BudgetExhausted = components["schemas"]["BudgetExhausted"];
 export type CancelBookingRequest = components["schemas"]["CancelBookingRequest"];
 export type CancelScheduleRequest = components["schemas"]["CancelScheduleRequest"];

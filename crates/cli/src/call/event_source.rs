@@ -9,7 +9,7 @@ use clap::Args;
 use quorate_config::BackupSettings;
 use quorate_config::archive::ArchiveSettings;
 use quorate_engine::archive::SnapshotName;
-use quorate_engine::archive::export::Selection;
+use quorate_engine::archive::export::{Selection, read_object};
 use quorate_engine::archive::lineage::Lineages;
 use quorate_engine::backup::BackupError;
 use quorate_engine::backup::ownership::{LedgerId, locate};
@@ -19,22 +19,45 @@ use super::failure::Failure;
 use crate::render::progress::Counting;
 
 const READ_BYTES: usize = 1 << 20;
+const S3: &str = "s3://";
 
 pub(crate) fn buffered(source: impl Read + 'static) -> Box<dyn BufRead> {
     Box::new(BufReader::with_capacity(READ_BYTES, Counting::new(source)))
 }
 
 pub(crate) fn open(file: &str) -> Result<Box<dyn BufRead>, Failure> {
-    if file == "-" {
-        return Ok(buffered(io::stdin()));
-    }
-    Ok(buffered(File::open(file).map_err(|error| Failure::Usage(format!("{file}: {error}")))?))
+    open_within(file, &[])
+}
+
+/// A file, standard input, or a backup in a bucket.
+pub(crate) fn open_within(file: &str, configured: &[&BackupSettings]) -> Result<Box<dyn BufRead>, Failure> {
+    let unreadable = |error| Failure::Usage(format!("{file}: {error}"));
+    Ok(match file {
+        "-" => buffered(io::stdin()),
+        _ if file.starts_with(S3) => {
+            buffered(read_object(&settings_of(file, configured)?).map_err(unreadable)?)
+        }
+        _ => buffered(File::open(file).map_err(unreadable)?),
+    })
+}
+
+/// A configured destination above it gives the endpoint and the region of a bucket.
+fn settings_of(source: &str, configured: &[&BackupSettings]) -> Result<BackupSettings, Failure> {
+    let mut settings = match configured.iter().find(|own| Path::new(source).starts_with(&own.destination)) {
+        Some(&own) => own.clone(),
+        None => ArchiveSettings::at(source).map_err(Failure::Usage)?.store,
+    };
+    source.clone_into(&mut settings.destination);
+    Ok(settings)
 }
 
 /// The settings of a folder or of `s3://BUCKET/PREFIX`; `None` for a file.
-pub(crate) fn archive_at(source: &str) -> Result<Option<BackupSettings>, Failure> {
-    let is_archive = source.starts_with("s3://") || Path::new(source).is_dir();
-    is_archive.then(|| Ok(ArchiveSettings::at(source).map_err(Failure::Usage)?.store)).transpose()
+pub(crate) fn archive_at(
+    source: &str,
+    configured: &[&BackupSettings],
+) -> Result<Option<BackupSettings>, Failure> {
+    let is_archive = source.starts_with(S3) && !source.ends_with(".backup") || Path::new(source).is_dir();
+    is_archive.then(|| settings_of(source, configured)).transpose()
 }
 
 /// In the folder of `ledger`, if the archive has one.
@@ -74,7 +97,7 @@ impl LineageArg {
         since: u64,
         must_be_whole: bool,
     ) -> Result<Events, Failure> {
-        let Some(settings) = archive_at(source)? else {
+        let Some(settings) = archive_at(source, &[])? else {
             self.refuse()?;
             return Ok(Events { export: open(source)?, lineage: None, snapshot: None });
         };

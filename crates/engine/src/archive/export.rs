@@ -170,6 +170,11 @@ impl History {
     }
 }
 
+/// The object that the destination itself names.
+pub fn read_object(settings: &BackupSettings) -> io::Result<impl BufRead + use<>> {
+    read_file(settings, Path::parse(settings.bucket().unwrap_or_default().1).map_err(io::Error::other)?)
+}
+
 pub(crate) fn read_file(settings: &BackupSettings, path: Path) -> io::Result<impl BufRead + use<>> {
     let (mut offset, mut length) = (0, FIRST_RANGE_BYTES);
     let pieces = pipe(settings, async move |Archive(Destination { store, .. }), sender| {

@@ -37,7 +37,7 @@ const SUFFIX: &str = "Z.backup";
 
 pub struct Destination {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The same with the usual timeout. Every use begins with a listing, which so detects a dead server.
+    /// The same with the usual timeout. A round of backups or archiving begins with a listing, which so detects a dead server.
     lister: Arc<dyn ObjectStore>,
     pub(crate) settings: BackupSettings,
     prefix: Path,

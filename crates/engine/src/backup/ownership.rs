@@ -13,7 +13,6 @@ use quorate_codec::block;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_config::BackupSettings;
-use quorate_ledger::LogTime;
 use quorate_proto::storage::v1::backup_frame::Frame;
 
 use super::BackupError;
@@ -41,12 +40,12 @@ impl LedgerId {
     pub fn of(first_leaf: Hash) -> Self {
         Self(u64::from_be_bytes(*first_leaf.0.first_chunk().expect("a hash has 32 bytes")))
     }
+}
 
-    pub fn folder_in(self, settings: &BackupSettings) -> BackupSettings {
-        let mut own = settings.clone();
-        own.destination = format!("{}/{self}", settings.destination.trim_end_matches('/'));
-        own
-    }
+pub fn folder_in(settings: &BackupSettings, name: &str) -> BackupSettings {
+    let mut folder = settings.clone();
+    folder.destination = format!("{}/{name}", settings.destination.trim_end_matches('/'));
+    folder
 }
 
 /// The folder of a ledger if it has one, and else the destination itself.
@@ -56,7 +55,7 @@ pub async fn locate(
 ) -> Result<BackupSettings, DestinationError> {
     match ledger.filter(|_| !Destination::is_absent(settings)) {
         Some(ledger) if Destination::open(settings, "")?.ledgers().await?.contains(&ledger.to_string()) => {
-            Ok(ledger.folder_in(settings))
+            Ok(folder_in(settings, &ledger.to_string()))
         }
         _ => Ok(settings.clone()),
     }
@@ -68,7 +67,7 @@ pub enum Evidence {
     /// The root over its first events. The size is a power of two, whose root no pruning removes.
     Tree { size: u64, root: Hash },
     /// The node may list and delete it, but not read it.
-    WrittenAt(LogTime),
+    Forbidden,
     /// It is gone or damaged, or has no events: there is nothing to lose.
     Nothing,
 }
@@ -89,22 +88,37 @@ impl Destination {
         Ok(names.map(str::to_owned).collect())
     }
 
+    /// The files of a lineage, by name.
+    async fn files(&self, lineage: u64) -> Result<Vec<File>, DestinationError> {
+        let mut files = self.list_in(Folder(lineage)).await?.objects;
+        files.retain(|file| {
+            file.location.filename().is_some_and(|name| match self.cluster.as_str() {
+                "" => is_archived(name),
+                cluster => is_backup_of(cluster, name),
+            })
+        });
+        files.sort_by(|left, right| left.location.cmp(&right.location));
+        Ok(files)
+    }
+
     /// The file whose ledger owns the destination: the newest backup, or an archive's oldest file, of the oldest lineage.
     pub async fn owning_file(&self) -> Result<Option<File>, DestinationError> {
         for id in self.lineages().await? {
-            let mut files = self.list_in(Folder(id)).await?.objects;
-            files.sort_by(|left, right| left.location.cmp(&right.location));
-            let found = match self.cluster.as_str() {
-                "" => files.into_iter().find(|file| file.location.filename().is_some_and(is_archived)),
-                cluster => files
-                    .into_iter()
-                    .rfind(|file| file.location.filename().is_some_and(|name| is_backup_of(cluster, name))),
-            };
-            if found.is_some() {
-                return Ok(found);
+            let mut files = self.files(id).await?.into_iter();
+            if let Some(file) = if self.cluster.is_empty() { files.next() } else { files.next_back() } {
+                return Ok(Some(file));
             }
         }
         Ok(None)
+    }
+
+    /// The last file of the lineage that was written last, with that lineage.
+    pub async fn newest_file(&self) -> Result<Option<(u64, File)>, DestinationError> {
+        let mut last = Vec::new();
+        for id in self.lineages().await? {
+            last.extend(self.files(id).await?.pop().map(|file| (id, file)));
+        }
+        Ok(last.into_iter().max_by_key(|(_, file)| file.last_modified))
     }
 
     /// Its full path or URL.
@@ -121,9 +135,7 @@ impl Destination {
             // The readers keep only the text of an error.
             Err(error) => match self.store.head(&file.location).await {
                 Err(object_store::Error::NotFound { .. }) => Ok(Evidence::Nothing),
-                Err(object_store::Error::PermissionDenied { .. }) => {
-                    Ok(Evidence::WrittenAt(file.last_modified.timestamp_millis().max(0).cast_unsigned()))
-                }
+                Err(object_store::Error::PermissionDenied { .. }) => Ok(Evidence::Forbidden),
                 _ => Err(error),
             },
         }

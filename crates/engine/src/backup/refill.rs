@@ -28,14 +28,16 @@ pub(super) fn run(
     let refused = |problem: &dyn std::fmt::Display| {
         BackupError::Refused(format!(
             "the backup leaves the events {needed} to {last} to the archive: {problem}\nto restore without them, use a \
-             configuration without [archive]"
+             configuration without [archive] and backup.omit_archived"
         ))
     };
     let history = &archive.get(backup.lineage).map_err(|problem| refused(&problem))?.history;
-    let mut starts = history.listing.from(needed).iter().map(|name| name.first.max(needed));
-    let first = starts
-        .find(|first| *first <= last && history.listing.reach(first - 1) >= last)
-        .ok_or_else(|| refused(&format_args!("{} lacks event {last}", archive.destination)))?;
+    // A lifecycle rule removes the oldest segments; a gap after them is a loss.
+    let first = needed.max(history.listing.first().unwrap_or(1)).min(last);
+    let reached = history.listing.reach(first - 1);
+    if reached < last {
+        return Err(refused(&format_args!("{} lacks event {}", archive.destination, reached + 1)));
+    }
     let export =
         history.export(Selection::events(first, Target::Revision(last))).map_err(BackupError::failed)?;
     let (mut entry, mut root, mut written) = (Vec::<Recorded>::new(), None, Ok(()));

@@ -124,10 +124,10 @@ impl Log {
             .filter(|time| *time > SLOW_SYNC)
     }
 
-    /// While a sync is pending: the last durable entry, and since when no sync has completed.
-    pub(super) fn pending_sync(&self) -> Option<(u64, Instant)> {
+    /// While a sync is pending: the last durable entry, when the oldest was submitted, and since when none has completed.
+    pub(super) fn pending_sync(&self) -> Option<(u64, Instant, Instant)> {
         let shared = self.shared();
-        shared.syncs.front().map(|submitted| (shared.written, shared.synced_at.max(*submitted)))
+        shared.syncs.front().map(|submitted| (shared.written, *submitted, shared.synced_at.max(*submitted)))
     }
 
     pub(super) fn committed_index(&self) -> Option<u64> {

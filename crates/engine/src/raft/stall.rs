@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const ELECTION_TIMEOUTS: u32 = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Cause {
+pub enum Cause {
     Disk,
     Apply,
 }
@@ -26,8 +26,10 @@ enum Cause {
 /// Pending work of which nothing has completed for a while.
 #[derive(Debug, Clone, Copy)]
 pub struct Stall {
-    cause: Cause,
-    patience: Duration,
+    pub cause: Cause,
+    pub patience: Duration,
+    /// When the oldest pending work began, which is before `since` if it has queued.
+    pub submitted: Instant,
     pub since: Instant,
     /// The last log entry that got through.
     pub index: u64,
@@ -86,15 +88,29 @@ pub(super) async fn run(raft: Raft, log: Log, peers: Arc<Peers>, progress: watch
     let patience = PATIENCE.max(election::timeout(&raft) * ELECTION_TIMEOUTS);
     // The applied index, and since when it has been behind the commit index.
     let mut behind: Option<(Option<u64>, Instant)> = None;
+    let mut logged = None;
     while raft.metrics().borrow_watched().running_state.is_ok() {
         let applied = progress.borrow().index;
         behind = (log.committed_index() > applied)
             .then(|| behind.filter(|(index, _)| *index == applied).unwrap_or((applied, Instant::now())));
-        let of_disk = log.pending_sync().map(|(index, since)| (Cause::Disk, index, since));
-        let of_apply = behind.map(|(index, since)| (Cause::Apply, index.unwrap_or(0), since));
+        let of_disk =
+            log.pending_sync().map(|(index, submitted, since)| (Cause::Disk, index, submitted, since));
+        let of_apply = behind.map(|(index, since)| (Cause::Apply, index.unwrap_or(0), since, since));
         let oldest = of_disk.into_iter().chain(of_apply).min_by_key(|(.., since)| *since);
-        let stall = |(cause, index, since)| Stall { cause, patience, since, index, is_local: false };
+        let stall = |(cause, index, submitted, since)| Stall {
+            cause,
+            patience,
+            submitted,
+            since,
+            index,
+            is_local: false,
+        };
         peers.stalls().note(oldest.map(stall));
+        if let Some(stall) = peers.stalls().current().filter(Stall::is_overdue)
+            && logged.replace(stall.since) != Some(stall.since)
+        {
+            tracing::warn!("this node is {stall}");
+        }
         sleep(POLL).await;
     }
 }

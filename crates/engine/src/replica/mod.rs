@@ -172,6 +172,11 @@ impl Replica {
         StateGuard(self.current())
     }
 
+    /// Whether [`Self::read`] would block now.
+    pub fn is_locked(&self) -> bool {
+        self.current.try_read().is_err()
+    }
+
     /// The log time of the last entry.
     pub fn log_time(&self) -> LogTime {
         self.current().time

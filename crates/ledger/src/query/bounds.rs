@@ -14,6 +14,9 @@ const SCOPES_PER_STEP: u32 = 2_048;
 /// Only so much of a lifetime counts, so that its warning comes at most 30 days early.
 const MAX_LIFETIME_MS: u64 = 150 * DAY_MS;
 
+/// A key with a shorter lifetime is meant to expire.
+const MIN_LIFETIME_MS: u64 = 7 * DAY_MS;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BoundKind {
     Keys,
@@ -81,6 +84,7 @@ impl BoundSurvey {
         for principal in state.directory.iter() {
             if let Some(key) = &principal.key
                 && let Some(end) = key.expires_at.filter(|end| *end > now)
+                && end.saturating_sub(key.created_at) >= MIN_LIFETIME_MS
             {
                 let limit = end.saturating_sub(key.created_at).min(MAX_LIFETIME_MS).div_ceil(1_000);
                 let fill = Fill { used: limit.saturating_sub((end - now).div_ceil(1_000)), limit };

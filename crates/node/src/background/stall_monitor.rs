@@ -1,7 +1,7 @@
 //! Takes a stalled node out of service, and moves leadership away from it.
 //!
-//! A stall counts against this node only if another voter has applied the entries at which it is stuck, and in a
-//! fraction of the time. So slow disks everywhere, or an entry that is long on every node, cause no election.
+//! A stall counts against this node only if another voter has applied an entry that waits here, and in a fraction
+//! of the time. So slow disks everywhere, or an entry that is long on every node, cause no election.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -33,9 +33,39 @@ pub(crate) struct StallMonitor {
     pub leadership: Arc<Leadership>,
 }
 
+/// The race between a stalled node and its peers.
+struct Race {
+    stall: Stall,
+    /// Entries after this index were submitted after this time.
+    probe: (u64, Instant),
+    /// When the stall becomes local.
+    due: Option<Instant>,
+}
+
+impl Race {
+    fn new(stall: Stall) -> Self {
+        Self { stall, probe: (stall.index, stall.submitted), due: None }
+    }
+
+    /// Later entries count too, since the peers may have been down or stalled at first.
+    fn note(&mut self, peer: &v1::NodeStatus) {
+        let ((index, submitted), now) = (self.probe, Instant::now());
+        if peer.applied_index > index {
+            let due = submitted + self.stall.patience.max((now - submitted) * SLOWDOWN);
+            self.due = Some(self.due.map_or(due, |earlier| earlier.min(due)));
+        }
+        if peer.applied_index > index || peer.last_log_index == index {
+            self.probe = (peer.last_log_index, now);
+        }
+    }
+
+    fn is_lost(&self) -> bool {
+        self.stall.is_overdue() && self.due.is_some_and(|due| due <= Instant::now())
+    }
+}
+
 pub(crate) async fn run(monitor: Weak<StallMonitor>) {
-    // The start of a stall, and the time after which a peer was first seen ahead of it.
-    let mut overtaken: Option<(Instant, Duration)> = None;
+    let mut race: Option<Race> = None;
     loop {
         sleep(POLL).await;
         let Some(monitor) = monitor.upgrade() else { return };
@@ -43,17 +73,16 @@ pub(crate) async fn run(monitor: Weak<StallMonitor>) {
         let Some(stall) = stalls.current().filter(|stall| stall.since.elapsed() >= ASK_AFTER) else {
             continue;
         };
-        overtaken = overtaken.filter(|(since, _)| *since == stall.since);
-        let is_due = overtaken
-            .is_some_and(|(_, after)| stall.is_overdue() && stall.since.elapsed() >= after * SLOWDOWN);
-        if overtaken.is_some() && !is_due || stall.is_local && !context.raft.is_leader() {
+        if stall.is_local && !context.raft.is_leader() {
             continue;
         }
-        let Some(ahead) = monitor.voter_ahead_of(&stall).await else { continue };
-        overtaken.get_or_insert((stall.since, stall.since.elapsed()));
-        if is_due && !stall.is_local {
+        let Some((ahead, status)) = monitor.voter_ahead_of(&stall).await else { continue };
+        race.take_if(|race| race.stall.since != stall.since);
+        let race = race.get_or_insert_with(|| Race::new(stall));
+        race.note(&status);
+        if race.is_lost() && !stall.is_local {
             stalls.mark_local(&stall);
-            tracing::error!(ahead, "this node is {stall}, and goes out of service");
+            tracing::error!(ahead, "this node goes out of service, because it is stalled and others are not");
         }
         if context.local_stall().is_some() && context.raft.is_leader() {
             monitor.hand_over(ahead).await;
@@ -63,7 +92,7 @@ pub(crate) async fn run(monitor: Weak<StallMonitor>) {
 
 impl StallMonitor {
     /// The first to answer, so that a node that is down delays nothing.
-    async fn voter_ahead_of(&self, stall: &Stall) -> Option<NodeId> {
+    async fn voter_ahead_of(&self, stall: &Stall) -> Option<(NodeId, v1::NodeStatus)> {
         let others = self.context.voters().into_iter().filter(|id| *id != self.context.id);
         let ask = |id| async move { Some((id, self.status.of(id, &self.context.member(id)?, false).await)) };
         let mut answers: FuturesUnordered<_> = others.map(ask).collect();
@@ -74,7 +103,7 @@ impl StallMonitor {
                 // Raft may hang in the sync of its vote for the successor, and then reports its old role.
                 && !(self.context.leading_term().is_some_and(|term| term < status.term) && stall.is_local)
             {
-                return Some(id);
+                return Some((id, status));
             }
         }
         None
@@ -86,5 +115,41 @@ impl StallMonitor {
         // A hung engine takes no message, whatever the deadline.
         let result = timeout(TRANSFER_TIMEOUT, transfer).await;
         tracing::info!(to, ?result, "leadership was offered to another node, because this one is stalled");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_engine::raft::stall::Cause;
+
+    use super::*;
+
+    /// `peer` gives the last and the applied index at each second of a stall at index 10, whose sync queued at first.
+    async fn seconds_to_lose(queued: u64, peer: impl Fn(u64) -> (u64, u64)) -> Option<u64> {
+        let submitted = Instant::now();
+        sleep(Duration::from_secs(queued)).await;
+        let (patience, since) = (Duration::from_secs(5), Instant::now());
+        let mut race =
+            Race::new(Stall { cause: Cause::Disk, patience, submitted, since, index: 10, is_local: false });
+        for second in 1..=20 {
+            sleep(Duration::from_secs(1)).await;
+            let (last_log_index, applied_index) = peer(second);
+            if applied_index > 10 {
+                race.note(&v1::NodeStatus { last_log_index, applied_index, ..Default::default() });
+            }
+            if race.is_lost() {
+                return Some(second);
+            }
+        }
+        None
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_much_faster_peer_wins() {
+        assert_eq!(seconds_to_lose(0, |_| (11, 11)).await, Some(5));
+        let recovered = |second| if second < 12 { (11, 10) } else { (second, second) };
+        assert_eq!(seconds_to_lose(0, recovered).await, Some(17));
+        let as_slow = |second| (30 + second, 11);
+        assert_eq!(seconds_to_lose(19, as_slow).await, None);
     }
 }

@@ -55,16 +55,17 @@ fn describe(kind: BoundKind, Bound { subject, fill: fill @ Fill { used, limit } 
                 "the table of idempotency keys is {}% full{whose} ({used} of {limit}); when it is full, commands that \
                  take under a new key are refused. Raise the capacity, of which a tenant gets at most half: quorate \
                  cluster settings --key-capacity N, or shorten --key-window",
-                (used * 100).checked_div(limit).unwrap_or(100)
+                (used * 100).checked_div(limit).map_or(100, |percent| percent.min(100))
             );
             (super::idempotency::KEYS, warning)
         }
         BoundKind::Scopes => ("scopes", setting("scopes", "its tenants cannot create more", "scope-limit")),
         BoundKind::Holds => ("holds", setting("holds", "its tenants cannot reserve", "hold-limit")),
         BoundKind::Waiters => ("waiters", setting("waiters", "its tenants cannot queue", "waiter-limit")),
-        BoundKind::LabelValues => {
-            ("label_values", setting("label values", "further values share one counter", "cap-values"))
-        }
+        BoundKind::LabelValues => (
+            "label_values",
+            setting("label values", "further values share one counter until the window ends", "cap-values"),
+        ),
         BoundKind::AutoCreate => {
             let warning = format!(
                 "{subject} has {used} of the {limit} children that its rule auto-creates; at the limit, new ones are \

@@ -86,8 +86,12 @@ async fn back_up(
     }
     for backup in destination.outdated(&name, settings.keep).await? {
         // An older release may have mixed two ledgers in one folder.
-        if !node.ownership().is_foreign(&destination, &backup).await? {
-            destination.delete(&backup).await?;
+        match node.ownership().is_foreign(&destination, &backup).await {
+            Ok(false) => destination.delete(&backup).await?,
+            Ok(true) => {}
+            Err(error) => {
+                tracing::warn!(%error, name = %backup.location, "an unreadable backup is not pruned");
+            }
         }
     }
     Ok(())

@@ -49,7 +49,7 @@ Exit codes: 0 it verifies, 1 it does not.";
 #[derive(Debug, Args)]
 #[command(after_help = VERIFY_HELP)]
 pub struct VerifyArgs {
-    /// What `quorate backup create` wrote; - for standard input
+    /// A backup: a file, an s3:// URL, or - for standard input
     file: String,
     /// The verifier key of a node whose signature is believed; may be given more than once
     #[arg(long, value_name = "KEY")]

@@ -19,7 +19,7 @@ use quorate_engine::backup::verify::Verified;
 use serde_json::json;
 
 use crate::args::times::Bound;
-use crate::call::event_source::{LineageArg, archive_at, buffered, lineages, open};
+use crate::call::event_source::{LineageArg, archive_at, buffered, lineages, open, open_within};
 use crate::call::failure::Failure;
 use crate::render::output::Output;
 
@@ -31,7 +31,7 @@ The backup is verified on the way; if it does not verify, nothing is left behind
 #[derive(Debug, Args)]
 #[command(after_help = RESTORE_HELP)]
 pub struct RestoreArgs {
-    /// What `quorate backup create` wrote; - for standard input. An archive is restored from a snapshot and rolled forward
+    /// A backup: a file, an s3:// URL, or - for standard input. An archive is restored from a snapshot and rolled forward
     file: String,
     /// Roll forward with the archive of the configuration, if it has one
     #[arg(long, conflicts_with = "events")]
@@ -114,9 +114,10 @@ impl RestoreArgs {
             (None, Some(time)) => Target::Time(time.ms(crate::call::context::now_ms())),
             (None, None) => Target::End,
         };
-        let source = self.source(configured)?;
-        let file = match archive_at(&self.file)? {
-            None => Some(Header::peek(open(&self.file)?)?),
+        let stores: Vec<_> = configured.into_iter().chain(&settings.backup).collect();
+        let source = self.source(configured, &stores)?;
+        let file = match archive_at(&self.file, &stores)? {
+            None => Some(Header::peek(open_within(&self.file, &stores)?)?),
             Some(_) => None,
         };
         let ledger = file.as_ref().and_then(|(header, _)| header.first_leaf).map(LedgerId::of);
@@ -185,23 +186,23 @@ impl RestoreArgs {
     }
 
     /// The archive to roll forward with.
-    fn source(&self, configured: Option<&BackupSettings>) -> Result<Option<BackupSettings>, Failure> {
+    fn source(
+        &self,
+        configured: Option<&BackupSettings>,
+        stores: &[&BackupSettings],
+    ) -> Result<Option<BackupSettings>, Failure> {
         let misuse = |problem: &str| Err(Failure::Usage(problem.to_owned()));
-        let named = match (archive_at(&self.file)?, self.events.as_deref()) {
+        let named = match (archive_at(&self.file, stores)?, self.events.as_deref()) {
             (Some(_), Some(_)) => {
                 return misuse("an archive is rolled forward with its own events: leave out --events");
             }
             (None, Some("-")) if self.file == "-" => {
                 return misuse("only one of the backup and the export can be standard input");
             }
-            (None, Some(events)) => archive_at(events)?,
+            (None, Some(events)) => archive_at(events, stores)?,
             (archive, None) => archive,
         };
-        // The configuration also has the endpoint and the region of a bucket.
-        let is_meant = |own: &&BackupSettings| {
-            named.as_ref().map_or(self.roll_forward, |named| named.destination == own.destination)
-        };
-        let source = configured.filter(is_meant).cloned().or(named);
+        let source = named.or_else(|| configured.filter(|_| self.roll_forward).cloned());
         if source.is_none() {
             self.lineage.refuse()?;
             if self.events.is_none() && (self.to_revision.is_some() || self.to_time.is_some()) {

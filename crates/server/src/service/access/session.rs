@@ -91,7 +91,9 @@ impl Service {
         }
         let key = presented.cache_key();
         let (session, made) = sessions.cache().get(&key).cloned()?;
-        (made.elapsed() < CACHED_FOR && self.is_current(&session)).then(|| self.count_call(session))
+        // A stalled node cannot renew a session, and must still answer for its status and metrics.
+        let is_fresh = made.elapsed() < CACHED_FOR || self.node.check_state().is_err();
+        (is_fresh && self.is_current(&session)).then(|| self.count_call(session))
     }
 
     /// Finds out who calls. A failure is slowed and counted, and nothing of it reaches the log.
@@ -150,6 +152,7 @@ impl Service {
             return first;
         }
         // The key or the grant may be newer than this replica.
+        self.node.check_state()?;
         let caught_up = self.catch_up().await;
         match (self.session_of(proof), caught_up) {
             (Err(_), Err(error)) if self.node.access_generation() > 0 || self.node.knows_leader() => {
@@ -203,6 +206,7 @@ impl Service {
             let nobody = Session::nobody(proof, generation, Rights::default());
             return Ok(Arc::new(Session { principal, expires_ms, link: Some(link), ..nobody }));
         }
+        self.node.check_state()?;
         let state = self.node.state();
         if !state.has_auth() {
             let is_first = |first| matches!(proof, Proof::Token(hash) if hash == first);
