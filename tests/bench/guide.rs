@@ -10,13 +10,14 @@ use super::realistic::events;
 use super::{Directory, done, ended, measured};
 
 #[tokio::test]
-async fn every_gateway_call_is_a_keyed_and_labelled_hold_and_its_commit() {
+async fn every_gateway_call_is_a_labelled_hold_and_its_commit() {
     let (report, events) = events("gateway --size 10 --count 35 --prime 1 --open --spawn 1").await;
-    let (mut keys, mut models, mut open) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut holds, mut models, mut open) = (0, BTreeSet::new(), BTreeSet::new());
     for event in events {
         match event.body {
             Some(Body::Reserved(hold)) => {
-                keys.insert(event.key);
+                assert_eq!(event.key, "");
+                holds += 1;
                 models.insert(hold.labels["model"].clone());
                 open.insert(hold.hold_id);
             }
@@ -24,9 +25,12 @@ async fn every_gateway_call_is_a_keyed_and_labelled_hold_and_its_commit() {
             _ => {}
         }
     }
-    assert_eq!((done(&report), keys.len(), open.len()), (40, 40 + 20, 0), "priming is not counted");
+    assert_eq!((done(&report), holds, open.len()), (40, 40 + 20, 0), "priming is not counted");
     assert!(models.len() > 10, "{models:?}");
-    assert!(figure(&report, "stored_per_operation_b") > 16.0, "at least its key was flushed: {report}");
+    assert!(
+        figure(&report, "stored_per_operation_b") > 16.0,
+        "at least its request ids were flushed: {report}"
+    );
 }
 
 #[test]

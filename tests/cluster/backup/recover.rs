@@ -140,8 +140,12 @@ async fn no_node_starts_on_an_interrupted_restore() {
     let said = shell.directory.path().join("said");
     let line = [text(node.program()), "backup", "restore", &pipe, "--config", text(&node.config)];
     let restoring = crate::harness::Process::start(&line, &said, &said);
-    // A first frame of 16 MiB: once a pipe has taken more than it holds, the restore is reading.
-    let begun = [&b"quorate-backup-1\n"[..], &[1, 0, 0, 0], &vec![0; 2 << 20]].concat();
+    // The header and a frame of 16 MiB: once a pipe has taken more than it holds, the restore is reading.
+    let whole = std::fs::read(&backup).expect("the backup");
+    let frames = whole.strip_prefix(b"quorate-backup-1\n").expect("the first line");
+    let header_bytes = 4 + u32::from_be_bytes(*frames.first_chunk().expect("a length")) as usize + 32;
+    let begun =
+        [&whole[..whole.len() - frames.len() + header_bytes], &[1, 0, 0, 0], &vec![0; 2 << 20]].concat();
     let mut writer = std::fs::File::options().write(true).open(&pipe).expect("the pipe");
     std::io::Write::write_all(&mut writer, &begun).expect("it is read");
     drop(restoring);

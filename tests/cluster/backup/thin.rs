@@ -68,7 +68,8 @@ async fn a_thin_backup_restores_every_event_with_its_archive_and_the_state_witho
     let bare = settled(&cluster).await;
     bare.failure(&reads[1], 1, &["OUT_OF_RANGE"]).await;
     assert_eq!(bare.json("quota get acme instances").await["quota"]["counters"]["held"], "500");
-    let recorded = async || bare.answer("events list --kind events_compacted").await.find("compact");
+    let recorded =
+        async || bare.answer("events list --kind events_compacted").await.find("removed the events");
     eventually("the ledger records the loss", recorded).await;
     bare.answer(&format!("backup create -o {}", file(&shell, "again"))).await;
 }

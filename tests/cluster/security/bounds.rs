@@ -7,19 +7,17 @@ const LIMIT: u64 = 10;
 async fn bound(admin: &Api, name: &str) -> Value {
     let status = admin.ok("Status", json!({})).await;
     let bounds = status["nodes"][0]["bounds"].as_array().expect("a list");
-    bounds
-        .iter()
-        .find(|bound| bound["name"] == name)
-        .cloned()
-        .unwrap_or_else(|| panic!("no {name} in {status}"))
+    bounds.iter().find(|bound| bound["name"] == name).cloned().unwrap_or_default()
 }
 
 /// Grows from `used` until the limit, where the gauges agree.
 async fn fill(admin: &Api, (name, subject, setting): (&str, &str, &str), used: u64, grow: impl AsyncFn(u64)) {
     for used in used + 1..=LIMIT {
         grow(used).await;
-        let bound = bound(admin, name).await;
-        assert_eq!((number(&bound["used"]), number(&bound["limit"])), (used, LIMIT), "{bound}");
+        let is_counted = async || {
+            Some(bound(admin, name).await).filter(|bound| bound["used"] == used && bound["limit"] == LIMIT)
+        };
+        let bound = eventually(&format!("{used} {name} are counted"), is_counted).await;
         assert!(text(&bound["subject"]).starts_with(subject), "{bound}");
         assert_eq!(bound["warning"].to_string().contains(setting), used >= 8, "{bound}");
     }
@@ -47,7 +45,7 @@ async fn a_warning_precedes_each_refusal_of_a_tenant() {
         async |settings| drop(admin.ok("UpdateClusterSettings", json!({"settings": settings})).await);
     settings(json!({"key_capacity": 2 * LIMIT, "hold_limit": LIMIT, "scope_limit": LIMIT})).await;
     admin.ok("CreateScope", json!({"path": "t"})).await;
-    admin.ok("SetQuota", set_quota("t", "memory_gb", 10)).await;
+    admin.ok("SetQuota", set_quota("t", "memory_gb", 20)).await;
     admin.ok("SetQuota", set_quota("t", "api_calls", 100)).await;
     let tenant = admin.key("lead", "admin", "t").await;
     let (callers, call) =
@@ -65,7 +63,7 @@ async fn a_warning_precedes_each_refusal_of_a_tenant() {
     fill_until_refused(callers, (("holds", "t", "--hold-limit"), 0), ("Reserve", "TOO_MANY_HOLDS"), hold)
         .await;
     settings(json!({"hold_limit": 1_000, "waiter_limit": LIMIT})).await;
-    let waiter = |_| json!({"lines": memory("t", 1), "wait_ms": 600_000});
+    let waiter = |_| json!({"lines": memory("t", 15), "wait_ms": 600_000});
     fill_until_refused(
         callers,
         (("waiters", "t", "--waiter-limit"), 0),

@@ -40,15 +40,17 @@ struct Race {
     probe: (u64, Instant),
     /// When the stall becomes local.
     due: Option<Instant>,
+    /// The highest last and applied index of the peers, and when one of them last rose.
+    seen: ((u64, u64), Instant),
 }
 
 impl Race {
     fn new(stall: Stall) -> Self {
-        Self { stall, probe: (stall.index, stall.submitted), due: None }
+        Self { stall, probe: (stall.index, stall.submitted), due: None, seen: ((0, 0), stall.since) }
     }
 
-    /// Later entries count too, since the peers may have been down or stalled at first.
-    fn note(&mut self, peer: &v1::NodeStatus) {
+    /// Whether this node has lost. Later entries count too, since the peers may have been down or stalled at first.
+    fn is_lost_to(&mut self, peer: &v1::NodeStatus) -> bool {
         let ((index, submitted), now) = (self.probe, Instant::now());
         if peer.applied_index > index {
             let due = submitted + self.stall.patience.max((now - submitted) * SLOWDOWN);
@@ -57,10 +59,14 @@ impl Race {
         if peer.applied_index > index || peer.last_log_index == index {
             self.probe = (peer.last_log_index, now);
         }
-    }
-
-    fn is_lost(&self) -> bool {
-        self.stall.is_overdue() && self.due.is_some_and(|due| due <= Instant::now())
+        let ((last, applied), changed) = self.seen;
+        let highest = (last.max(peer.last_log_index), applied.max(peer.applied_index));
+        self.seen = (highest, if highest == (last, applied) { changed } else { now });
+        // A peer with a backlog that does not move may have stalled a moment later, and would report that by then.
+        let is_sound = peer.applied_index > applied
+            || peer.applied_index == peer.last_log_index
+            || now - self.seen.1 > self.stall.patience + ASK_AFTER;
+        is_sound && self.stall.is_overdue() && self.due.is_some_and(|due| due <= now)
     }
 }
 
@@ -79,8 +85,7 @@ pub(crate) async fn run(monitor: Weak<StallMonitor>) {
         let Some((ahead, status)) = monitor.voter_ahead_of(&stall).await else { continue };
         race.take_if(|race| race.stall.since != stall.since);
         let race = race.get_or_insert_with(|| Race::new(stall));
-        race.note(&status);
-        if race.is_lost() && !stall.is_local {
+        if race.is_lost_to(&status) && !stall.is_local {
             stalls.mark_local(&stall);
             tracing::error!(ahead, "this node goes out of service, because it is stalled and others are not");
         }
@@ -134,10 +139,8 @@ mod tests {
         for second in 1..=20 {
             sleep(Duration::from_secs(1)).await;
             let (last_log_index, applied_index) = peer(second);
-            if applied_index > 10 {
-                race.note(&v1::NodeStatus { last_log_index, applied_index, ..Default::default() });
-            }
-            if race.is_lost() {
+            let peer = v1::NodeStatus { last_log_index, applied_index, ..Default::default() };
+            if applied_index > 10 && race.is_lost_to(&peer) {
                 return Some(second);
             }
         }
@@ -149,7 +152,11 @@ mod tests {
         assert_eq!(seconds_to_lose(0, |_| (11, 11)).await, Some(5));
         let recovered = |second| if second < 12 { (11, 10) } else { (second, second) };
         assert_eq!(seconds_to_lose(0, recovered).await, Some(17));
-        let as_slow = |second| (30 + second, 11);
-        assert_eq!(seconds_to_lose(19, as_slow).await, None);
+        assert_eq!(
+            seconds_to_lose(0, |_| (14, 11)).await,
+            Some(7),
+            "not before the peer could report a stall"
+        );
+        assert_eq!(seconds_to_lose(19, |_| (11, 11)).await, None, "the peer's sync was as slow");
     }
 }
