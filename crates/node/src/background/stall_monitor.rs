@@ -42,16 +42,32 @@ struct Race {
     due: Option<Instant>,
     /// The highest last and applied index of the peers, and when one of them last rose.
     seen: ((u64, u64), Instant),
+    /// When a peer last made progress or had no backlog.
+    moved_at: Instant,
 }
 
 impl Race {
     fn new(stall: Stall) -> Self {
-        Self { stall, probe: (stall.index, stall.submitted), due: None, seen: ((0, 0), stall.since) }
+        Self {
+            stall,
+            probe: (stall.index, stall.submitted),
+            due: None,
+            seen: ((0, 0), stall.since),
+            moved_at: stall.since,
+        }
     }
 
     /// Whether this node has lost. Later entries count too, since the peers may have been down or stalled at first.
     fn is_lost_to(&mut self, peer: &v1::NodeStatus) -> bool {
-        let ((index, submitted), now) = (self.probe, Instant::now());
+        let (((last, applied), changed), now) = (self.seen, Instant::now());
+        let highest = (last.max(peer.last_log_index), applied.max(peer.applied_index));
+        self.seen = (highest, if highest == (last, applied) { changed } else { now });
+        let is_moving = peer.applied_index > applied || peer.applied_index == peer.last_log_index;
+        // The peers have stalled too, so their earlier lead says nothing.
+        if is_moving && now - std::mem::replace(&mut self.moved_at, now) > self.stall.patience / 2 {
+            self.due = None;
+        }
+        let (index, submitted) = self.probe;
         if peer.applied_index > index {
             let due = submitted + self.stall.patience.max((now - submitted) * SLOWDOWN);
             self.due = Some(self.due.map_or(due, |earlier| earlier.min(due)));
@@ -59,13 +75,8 @@ impl Race {
         if peer.applied_index > index || peer.last_log_index == index {
             self.probe = (peer.last_log_index, now);
         }
-        let ((last, applied), changed) = self.seen;
-        let highest = (last.max(peer.last_log_index), applied.max(peer.applied_index));
-        self.seen = (highest, if highest == (last, applied) { changed } else { now });
         // A peer with a backlog that does not move may have stalled a moment later, and would report that by then.
-        let is_sound = peer.applied_index > applied
-            || peer.applied_index == peer.last_log_index
-            || now - self.seen.1 > self.stall.patience + ASK_AFTER;
+        let is_sound = is_moving || now - self.seen.1 > self.stall.patience + ASK_AFTER;
         is_sound && self.stall.is_overdue() && self.due.is_some_and(|due| due <= now)
     }
 }
@@ -157,6 +168,8 @@ mod tests {
             Some(7),
             "not before the peer could report a stall"
         );
+        let paused = |second| if second < 6 { (14, 11) } else { (10 + second, 10 + second) };
+        assert_eq!(seconds_to_lose(0, paused).await, Some(10), "its lead counts from its recovery");
         assert_eq!(seconds_to_lose(19, |_| (11, 11)).await, None, "the peer's sync was as slow");
     }
 }
