@@ -428,6 +428,7 @@ tests:
             exp_annotations:
               summary: "The bound keys of cluster a is at least 80% used."
               runbook: docs/operations/sizing.md#bounds
+      - {alertname: QuorateRequestWindowShort, eval_time: 14m, exp_alerts: []}
       - alertname: QuorateRequestWindowShort
         eval_time: 15m
         exp_alerts:
