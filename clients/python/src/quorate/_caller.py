@@ -5,6 +5,7 @@ import copy
 import secrets
 import time
 import uuid
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from typing import Any, Self
@@ -14,7 +15,7 @@ from google.protobuf.message import DecodeError, Message
 
 from . import rpc, v1
 from ._coalesce import METHODS, Coalescer
-from ._errors import Fault, Rejected
+from ._errors import Fault, OutcomeUnknown, Rejected
 from ._method import Method, Request, Response
 from ._retry import retry
 from ._status import AttemptError, Kind
@@ -40,8 +41,13 @@ class Caller:
         return UncancellableCaller(self._transport)
 
     async def call(
-        self, method: Method[Request, Response], request: Request, attempt_timeout: float = float("inf")
+        self,
+        method: Method[Request, Response],
+        request: Request,
+        attempt_timeout: float = float("inf"),
+        on_unknown: Callable[[Request], None] | None = None,
     ) -> Response:
+        """`on_unknown` gets the request with its id if it may have taken effect unseen, as after a cancellation."""
         if not isinstance(request, method.request):
             raise TypeError(f"{method.path} takes a {method.request.__name__}")
         await self._check_version(request)
@@ -55,7 +61,7 @@ class Caller:
                     self._identify(getattr(command, name))
         elif method.is_command and self._identify(message):
             try:
-                return await self._send(method, message, attempt_timeout)
+                return await self._send(method, message, attempt_timeout, on_unknown)
             except Rejected as error:
                 if error.reason != "REQUEST_ID_EXPIRED" and error.rejection.malformed.field != "request_id":
                     raise
@@ -63,7 +69,7 @@ class Caller:
             await self._synchronize_clock()
             message.request_id = ""
             self._identify(message)
-        return await self._send(method, message, attempt_timeout)
+        return await self._send(method, message, attempt_timeout, on_unknown)
 
     def _identify(self, command: Any) -> bool:
         """A key goes without an id, so that a node too old for keys refuses it instead of ignoring it."""
@@ -84,11 +90,20 @@ class Caller:
         answer = await self.call(rpc.Cluster.GetTime, v1.GetTimeRequest())
         self._clock_offset_ms = answer.request_time_ms - time.time_ns() // 1_000_000
 
-    async def _send(self, method: Method[Request, Response], request: Request, attempt_timeout: float) -> Response:
+    async def _send(
+        self,
+        method: Method[Request, Response],
+        request: Request,
+        attempt_timeout: float,
+        on_unknown: Callable[[Request], None] | None,
+    ) -> Response:
+        was_sent = False
         payload, metadata = request.SerializeToString(), self._transport.metadata()
         sender = self._coalescer if self._coalescer and method.path in METHODS else self._transport
 
         async def attempt(address: str, _: grpc.aio.Channel, timeout: float) -> Response:
+            nonlocal was_sent
+            was_sent = True
             try:
                 answer = await sender.send(address, method.path, payload, self._transport.refreshed(metadata), timeout)
                 return method.response.FromString(answer)
@@ -97,14 +112,19 @@ class Caller:
 
         only_lists = isinstance(request, v1.ReconcileRequest) and not request.apply
         is_read = method.is_read or only_lists or getattr(request, "validate_only", False)
-        return await retry(
-            self._transport,
-            attempt,
-            change=None if is_read else request,
-            is_repeatable=method.is_command,
-            is_long_running=method.is_long_running,
-            attempt_timeout=attempt_timeout,
-        )
+        try:
+            return await retry(
+                self._transport,
+                attempt,
+                change=None if is_read else request,
+                is_repeatable=method.is_command,
+                is_long_running=method.is_long_running,
+                attempt_timeout=attempt_timeout,
+            )
+        except (OutcomeUnknown, asyncio.CancelledError):
+            if on_unknown and was_sent:
+                on_unknown(request)
+            raise
 
 
 class UncancellableCaller(Caller):
@@ -119,7 +139,7 @@ class UncancellableCaller(Caller):
     def detached(self) -> Self:
         return type(self)(self._transport.detached())
 
-    async def _send(self, method: Method[Request, Response], request: Request, attempt_timeout: float) -> Response:
+    async def _send(self, method: Method[Request, Response], *arguments: Any) -> Response:
         while True:
             with suppress(asyncio.CancelledError):
-                return await super()._send(method, request, attempt_timeout)
+                return await super()._send(method, *arguments)

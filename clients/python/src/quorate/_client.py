@@ -15,6 +15,7 @@ from ._hold import AsyncHold
 from ._limiter import AsyncLimiter
 from ._method import Method, Request, Response
 from ._notice import OnNotice
+from ._resolver import Resolver
 from ._tracker import Tracker
 from ._transport import Options, Transport
 from ._watch import AsyncWatch
@@ -84,6 +85,7 @@ class AsyncClient:
         self._transport = Transport(endpoints, options)
         self._caller = Caller(self._transport)
         self._tracker = Tracker(self._transport, self._caller)
+        self._resolver = Resolver(self._caller)
         # Weak, since its task keeps a limiter alive for as long as it has a lease.
         self._leasing: WeakSet[AsyncLimiter] = WeakSet()
 
@@ -99,7 +101,10 @@ class AsyncClient:
             raised.add_note(f"a lease was not closed: {error}")
 
     async def close(self) -> None:
-        """Closes the limiters, then the connections, and raises the first failure. Calls in flight fail."""
+        """Closes the limiters, waits briefly for holds that are being settled, and closes the connections.
+
+        It raises the first failure of a limiter. Other calls in flight fail.
+        """
         # Even after a cancellation, the connections must outlive the leases.
         await asyncio.shield(self._close())
 
@@ -110,6 +115,7 @@ class AsyncClient:
             results = await asyncio.gather(*(limiter.close() for limiter in limiters), return_exceptions=True)
             errors += filter(None, results)
             self._leasing -= limiters
+        await self._resolver.drain()
         await self._transport.close()
         if errors:
             raise errors[0]
@@ -118,6 +124,11 @@ class AsyncClient:
         """Calls any method of `quorate.rpc`, with failover and retries."""
         with self.breaker.guard():
             return await self._caller.call(method, request)
+
+    async def _reserve_or_release(self, request: v1.ReserveRequest) -> v1.ReserveResponse:
+        """Like `call`, but after a cancellation or an unknown outcome the hold is released in the background."""
+        with self.breaker.guard():
+            return await self._resolver.reserve(request)
 
     async def reserve(
         self,
@@ -222,7 +233,7 @@ class AsyncClient:
         request.ttl_ms = milliseconds(ttl)
         if wait is not None:
             request.wait_ms = milliseconds(wait, "wait")
-        return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice, choices)
+        return AsyncHold(self._caller, self.breaker, request, self._tracker, on_notice, choices, self._resolver)
 
     def limiter(
         self,

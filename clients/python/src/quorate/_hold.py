@@ -12,10 +12,10 @@ from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
 from ._notice import Notice, OnNotice, deliver
+from ._resolver import GONE, Resolver, is_transient
 from ._tracker import POLL_SECONDS, Tracker, is_closed
 
 RENEWALS_PER_TTL = 3
-GONE = ("HOLD_CLOSED", "UNKNOWN_HOLD")
 
 
 class AsyncHold:
@@ -33,6 +33,7 @@ class AsyncHold:
         tracker: Tracker | None = None,
         on_notice: OnNotice | None = None,
         choices: Sequence[Sequence[Line]] = ((),),
+        resolver: Resolver | None = None,
     ) -> None:
         self.id: int | None = None
         self.outage: QuorateError | None = None
@@ -43,6 +44,7 @@ class AsyncHold:
         self._extended = asyncio.Event()
         self._caller = caller
         self._tracker = tracker or Tracker(caller._transport, caller)
+        self._resolver = resolver or Resolver(caller)
         self._on_notice = on_notice
         self._breaker = breaker
         self._request = request
@@ -99,7 +101,7 @@ class AsyncHold:
 
         With `actual`, the lines and `labels` are the real use of the held call. They are charged above limits too, and
         after the hold has expired. `estimated` marks them as an estimate on the statement. Under a markup, the
-        reported `cost` replaces the prices.
+        reported `cost` replaces the prices. A commit with an unknown outcome is repeated in the background.
         """
         hold_id = self._granted_id()
         request = v1.CommitRequest(
@@ -110,9 +112,9 @@ class AsyncHold:
         self._skip_release |= actual
         async with self._lock:
             try:
-                response = await self._caller.call(rpc.Ledger.Commit, request)
+                response = await self._resolver.commit(request, self._request)
             except (OutcomeUnknown, asyncio.CancelledError):
-                # A release could undo it. If it did not happen, the hold expires.
+                # A release could undo the commit, which is repeated in the background.
                 self._skip_release = True
                 raise
             self._skip_release = True
@@ -140,10 +142,14 @@ class AsyncHold:
         return self
 
     async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
-        await self._stop_renewing()
-        if not self.granted or self._skip_release:
-            return
-        error = self.lost or await self._release()
+        self._end()
+        try:
+            if self.id is None or self._skip_release:
+                return
+            # Nothing is awaited before the release, so no cancellation can skip it.
+            error = self.lost or await self._release(self.id)
+        finally:
+            await self._stop_renewing()
         if error and raised is None:
             raise error
         if error and raised is not None and raised is not error:
@@ -163,30 +169,18 @@ class AsyncHold:
     async def _reserve(self) -> v1.Hold:
         now = asyncio.get_running_loop().time
         self._renewed_at = now()
-        response = await self._send()
+        response = await self._resolver.reserve(self._request)
         is_waiting = response.outcome == v1.OUTCOME_WAITING
         # A replayed or late grant may be about to expire, or closed already.
         if not is_waiting and (response.replayed or now() > self._renewed_at + self._interval):
-            await self._renew(response.hold_id)
+            try:
+                await self._renew(response.hold_id)
+            except (Exception, asyncio.CancelledError):
+                self._resolver.abandon(response.hold_id, self._request)
+                raise
         state = v1.HOLD_STATE_WAITING if is_waiting else v1.HOLD_STATE_HELD
         revision = 0 if response.replayed else response.revision
         return v1.Hold(hold_id=response.hold_id, state=state, revision=revision, alternative=response.alternative)
-
-    async def _send(self) -> v1.ReserveResponse:
-        call = self._caller.call(rpc.Ledger.Reserve, self._request)
-        if not self._request.wait_ms:
-            return await call
-        # Only the answer names the waiter to cancel.
-        answer = asyncio.create_task(call)
-        try:
-            await asyncio.wait([answer])
-        except asyncio.CancelledError as cancelled:
-            try:
-                await self._cancel((await answer).hold_id)
-            except QuorateError as error:
-                cancelled.add_note(str(error))
-            raise
-        return answer.result()
 
     async def _wait(self, hold: v1.Hold) -> None:
         try:
@@ -226,13 +220,12 @@ class AsyncHold:
 
     async def _cancel(self, hold_id: int) -> None:
         """Also releases a grant that came first."""
-        request = v1.ReleaseRequest(hold_id=hold_id)
         try:
-            await self._caller.call(rpc.Ledger.Release, request)
+            await self._resolver.release(hold_id, self._request)
         except QuorateError as error:
             if error.reason not in GONE:
                 message = f"hold {hold_id} was not cancelled, and may be granted: {error}"
-                raise OutcomeUnknown(message, request, is_outage=error.is_outage) from error
+                raise OutcomeUnknown(message, v1.ReleaseRequest(hold_id=hold_id), is_outage=error.is_outage) from error
 
     async def _renew(self, hold_id: int) -> None:
         # Counted from before the call, the hold ends here no later than in the ledger.
@@ -247,8 +240,7 @@ class AsyncHold:
                 async with asyncio.timeout_at(deadline), self._lock:
                     return await self._renew(hold_id)
             except (Fault, OutcomeUnknown) as error:
-                is_backpressure = "OVERLOADED" in (error.reason, getattr(error.__cause__, "reason", ""))
-                if not error.is_outage and not is_backpressure:
+                if not is_transient(error):
                     raise
 
     async def _keep_alive(self, hold_id: int) -> None:
@@ -323,9 +315,9 @@ class AsyncHold:
         for task in self._tasks:
             task.cancel()
 
-    async def _release(self) -> QuorateError | None:
+    async def _release(self, hold_id: int) -> QuorateError | None:
         try:
-            await self._caller.call(rpc.Ledger.Release, v1.ReleaseRequest(hold_id=self.id))
+            await self._resolver.release(hold_id, self._request)
         except QuorateError as error:
             if isinstance(error, Rejected) and error.reason in GONE:
                 self._lose(str(error), error)

@@ -1,0 +1,153 @@
+"""Finishes in the background what the caller of a hold cannot. It bypasses the circuit breaker."""
+
+import asyncio
+import atexit
+import logging
+import os
+import random
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from . import rpc, v1
+from ._caller import Caller
+from ._errors import Denied, QuorateError
+from ._method import Method, Request, Response
+
+GONE = ("HOLD_CLOSED", "UNKNOWN_HOLD")
+# The cluster remembers a request id for no longer.
+REQUEST_ID_SECONDS = 3600
+PAUSE_SECONDS = 1.0
+DRAIN_SECONDS = 5.0
+
+# The event loop holds tasks only weakly.
+_running: dict[asyncio.Task[None], "Resolver"] = {}
+os.register_at_fork(after_in_child=_running.clear)
+
+
+@atexit.register
+def _drain_all() -> None:
+    """A blocking client's event loop still runs, even if the client was never closed."""
+    loops = {resolver: task.get_loop() for task, resolver in _running.copy().items()}
+    drains = [asyncio.run_coroutine_threadsafe(each.drain(), loop) for each, loop in loops.items() if loop.is_running()]
+    for drain in drains:
+        with suppress(TimeoutError):
+            drain.result(DRAIN_SECONDS)
+
+
+def is_transient(error: QuorateError) -> bool:
+    """Whether an outage or backpressure ended the call."""
+    return error.is_outage or "OVERLOADED" in (error.reason, getattr(error.__cause__, "reason", ""))
+
+
+def _is_ours(reservation: v1.ReserveRequest) -> bool:
+    """A caller may come back for a reservation under its own key or request id. A committed one is never released."""
+    return not (reservation.key or reservation.request_id or reservation.commit)
+
+
+def _lifetime(reservation: v1.ReserveRequest) -> float:
+    return (reservation.wait_ms + reservation.ttl_ms) / 1000 if reservation.ttl_ms else REQUEST_ID_SECONDS
+
+
+class Resolver:
+    def __init__(self, caller: Caller) -> None:
+        self._caller = caller
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._pending = 0
+        self._idle = asyncio.Event()
+        self._idle.set()
+
+    async def reserve(self, request: v1.ReserveRequest) -> v1.ReserveResponse:
+        """If it is cancelled or its outcome is unknown, the reservation is repeated and released."""
+
+        def release(response: v1.ReserveResponse) -> None:
+            if not response.hold_ended:
+                self.abandon(response.hold_id, request)
+
+        def resolve(sent: v1.ReserveRequest) -> None:
+            self._repeat(rpc.Ledger.Reserve, sent, _lifetime(request), release)
+
+        return await self._call(rpc.Ledger.Reserve, request, resolve if _is_ours(request) else None)
+
+    async def commit(self, request: v1.CommitRequest, reservation: v1.ReserveRequest) -> v1.CommitResponse:
+        """If it is cancelled or its outcome is unknown, the commit is repeated."""
+        # Actual use can be charged to an expired hold.
+        seconds = REQUEST_ID_SECONDS if request.actual else _lifetime(reservation)
+        return await self._call(rpc.Ledger.Commit, request, lambda sent: self._repeat(rpc.Ledger.Commit, sent, seconds))
+
+    async def release(self, hold_id: int, reservation: v1.ReserveRequest) -> None:
+        """If it is cancelled or meets an outage, the release is repeated."""
+        try:
+            await self._call(rpc.Ledger.Release, v1.ReleaseRequest(hold_id=hold_id), None)
+        except (QuorateError, asyncio.CancelledError) as error:
+            if not isinstance(error, QuorateError) or is_transient(error):
+                self.abandon(hold_id, reservation)
+            raise
+
+    def abandon(self, hold_id: int, reservation: v1.ReserveRequest) -> None:
+        """Releases a hold or a waiter in the background."""
+        if _is_ours(reservation):
+            self._repeat(rpc.Ledger.Release, v1.ReleaseRequest(hold_id=hold_id), _lifetime(reservation))
+
+    async def drain(self) -> None:
+        """Waits briefly for the background work, and gives up the rest."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(min(DRAIN_SECONDS, self._caller._transport.timeout)):
+                # A call that ends may hand its work over to a task.
+                while self._pending:
+                    await self._idle.wait()
+        if tasks := set(self._tasks):
+            logging.getLogger("quorate").warning("%d holds were not settled, and are left to expire", len(tasks))
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+
+    def _count(self, change: int) -> None:
+        self._pending += change
+        if self._pending:
+            self._idle.clear()
+        else:
+            self._idle.set()
+
+    async def _call(
+        self, method: Method[Request, Response], request: Request, on_unknown: Callable[[Request], None] | None
+    ) -> Response:
+        # The drain waits for it, since its task may have been cancelled without having run since.
+        self._count(1)
+        try:
+            return await self._caller.call(method, request, on_unknown=on_unknown)
+        finally:
+            self._count(-1)
+
+    def _repeat(
+        self,
+        method: Method[Request, Response],
+        request: Request,
+        seconds: float,
+        then: Callable[[Response], None] = lambda _: None,
+    ) -> None:
+        async def repeat() -> None:
+            deadline = time.monotonic() + min(seconds, REQUEST_ID_SECONDS)
+            while True:
+                try:
+                    return then(await self._caller.call(method, request))
+                except QuorateError as error:
+                    if not is_transient(error) or time.monotonic() >= deadline:
+                        raise
+                await asyncio.sleep(PAUSE_SECONDS * random.uniform(0.5, 1))
+
+        def finish(task: asyncio.Task[None]) -> None:
+            self._tasks.remove(task)
+            _running.pop(task, None)
+            self._count(-1)
+            error: Any = None if task.cancelled() else task.exception()
+            holds_nothing = isinstance(error, Denied) or getattr(error, "reason", "") in GONE
+            if error and (isinstance(request, v1.CommitRequest) or not holds_nothing):
+                logging.getLogger("quorate").warning("%s failed in the background: %r", method.path, error)
+
+        task = asyncio.create_task(repeat())
+        task.add_done_callback(finish)
+        self._tasks.add(task)
+        _running[task] = self
+        self._count(1)
