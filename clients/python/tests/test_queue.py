@@ -155,7 +155,7 @@ def test_a_task_that_is_cancelled_before_the_answer_cancels_its_waiter(node: Scr
             task.get_loop().call_soon_threadsafe(task.cancel)
             return WAITING.SerializeToString()
 
-        node.answers = ANSWERS | {"Reserve": [answer, WAITING]}
+        node.answers = ANSWERS | {"Reserve": [answer]}
         async with AsyncClient(node.address) as client, client.hold(LINE, wait=60):
             pass
 

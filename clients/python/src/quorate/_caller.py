@@ -45,7 +45,7 @@ class Caller:
         method: Method[Request, Response],
         request: Request,
         attempt_timeout: float = float("inf"),
-        on_unknown: Callable[[Request], None] | None = None,
+        on_unknown: Callable[[Request], object] | None = None,
     ) -> Response:
         """`on_unknown` gets the request with its id if it may have taken effect unseen, as after a cancellation."""
         if not isinstance(request, method.request):
@@ -95,7 +95,7 @@ class Caller:
         method: Method[Request, Response],
         request: Request,
         attempt_timeout: float,
-        on_unknown: Callable[[Request], None] | None,
+        on_unknown: Callable[[Request], object] | None,
     ) -> Response:
         was_sent = False
         payload, metadata = request.SerializeToString(), self._transport.metadata()

@@ -123,6 +123,7 @@ class AsyncClient:
     async def call(self, method: Method[Request, Response], request: Request) -> Response:
         """Calls any method of `quorate.rpc`, with failover and retries."""
         with self.breaker.guard():
+            self._resolver.hand_back(request)
             return await self._caller.call(method, request)
 
     async def _reserve_or_release(self, request: v1.ReserveRequest) -> v1.ReserveResponse:

@@ -169,7 +169,7 @@ class AsyncHold:
     async def _reserve(self) -> v1.Hold:
         now = asyncio.get_running_loop().time
         self._renewed_at = now()
-        response = await self._resolver.reserve(self._request)
+        response = await self._send()
         is_waiting = response.outcome == v1.OUTCOME_WAITING
         # A replayed or late grant may be about to expire, or closed already.
         if not is_waiting and (response.replayed or now() > self._renewed_at + self._interval):
@@ -181,6 +181,22 @@ class AsyncHold:
         state = v1.HOLD_STATE_WAITING if is_waiting else v1.HOLD_STATE_HELD
         revision = 0 if response.replayed else response.revision
         return v1.Hold(hold_id=response.hold_id, state=state, revision=revision, alternative=response.alternative)
+
+    async def _send(self) -> v1.ReserveResponse:
+        call = self._resolver.reserve(self._request)
+        if not self._request.wait_ms:
+            return await call
+        # Only the answer names the waiter to cancel.
+        answer = asyncio.create_task(call)
+        try:
+            await asyncio.wait([answer])
+        except asyncio.CancelledError as cancelled:
+            try:
+                await self._cancel((await answer).hold_id)
+            except QuorateError as error:
+                cancelled.add_note(str(error))
+            raise
+        return answer.result()
 
     async def _wait(self, hold: v1.Hold) -> None:
         try:

@@ -6,7 +6,7 @@ import logging
 import os
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any
 
@@ -23,7 +23,9 @@ DRAIN_SECONDS = 5.0
 
 # The event loop holds tasks only weakly.
 _running: dict[asyncio.Task[None], "Resolver"] = {}
-os.register_at_fork(after_in_child=_running.clear)
+if hasattr(os, "register_at_fork"):
+    # A forked child must leave its parent's holds alone.
+    os.register_at_fork(after_in_child=_running.clear)
 
 
 @atexit.register
@@ -53,7 +55,7 @@ def _lifetime(reservation: v1.ReserveRequest) -> float:
 class Resolver:
     def __init__(self, caller: Caller) -> None:
         self._caller = caller
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._by_request_id: dict[str, asyncio.Task[None]] = {}
         self._pending = 0
         self._idle = asyncio.Event()
         self._idle.set()
@@ -61,20 +63,31 @@ class Resolver:
     async def reserve(self, request: v1.ReserveRequest) -> v1.ReserveResponse:
         """If it is cancelled or its outcome is unknown, the reservation is repeated and released."""
 
-        def release(response: v1.ReserveResponse) -> None:
-            if not response.hold_ended:
-                self.abandon(response.hold_id, request)
+        async def resolve(sent: v1.ReserveRequest) -> None:
+            with suppress(Denied):
+                response = await self._repeat(rpc.Ledger.Reserve, sent, _lifetime(sent))
+                if not response.hold_ended:
+                    await self._release(response.hold_id, sent)
 
-        def resolve(sent: v1.ReserveRequest) -> None:
-            self._repeat(rpc.Ledger.Reserve, sent, _lifetime(request), release)
+        def start(sent: v1.ReserveRequest) -> None:
+            task = self._by_request_id[sent.request_id] = self._start(resolve(sent))
+            task.add_done_callback(lambda _: self._by_request_id.pop(sent.request_id))
 
-        return await self._call(rpc.Ledger.Reserve, request, resolve if _is_ours(request) else None)
+        self.hand_back(request)
+        return await self._call(rpc.Ledger.Reserve, request, start if _is_ours(request) else None)
+
+    def hand_back(self, request: object) -> None:
+        """A caller that repeats an unknown reservation itself owns the hold."""
+        if isinstance(request, v1.ReserveRequest) and (task := self._by_request_id.get(request.request_id)):
+            task.cancel()
 
     async def commit(self, request: v1.CommitRequest, reservation: v1.ReserveRequest) -> v1.CommitResponse:
         """If it is cancelled or its outcome is unknown, the commit is repeated."""
         # Actual use can be charged to an expired hold.
         seconds = REQUEST_ID_SECONDS if request.actual else _lifetime(reservation)
-        return await self._call(rpc.Ledger.Commit, request, lambda sent: self._repeat(rpc.Ledger.Commit, sent, seconds))
+        return await self._call(
+            rpc.Ledger.Commit, request, lambda sent: self._start(self._repeat(rpc.Ledger.Commit, sent, seconds))
+        )
 
     async def release(self, hold_id: int, reservation: v1.ReserveRequest) -> None:
         """If it is cancelled or meets an outage, the release is repeated."""
@@ -88,7 +101,7 @@ class Resolver:
     def abandon(self, hold_id: int, reservation: v1.ReserveRequest) -> None:
         """Releases a hold or a waiter in the background."""
         if _is_ours(reservation):
-            self._repeat(rpc.Ledger.Release, v1.ReleaseRequest(hold_id=hold_id), _lifetime(reservation))
+            self._start(self._release(hold_id, reservation))
 
     async def drain(self) -> None:
         """Waits briefly for the background work, and gives up the rest."""
@@ -97,8 +110,8 @@ class Resolver:
                 # A call that ends may hand its work over to a task.
                 while self._pending:
                     await self._idle.wait()
-        if tasks := set(self._tasks):
-            logging.getLogger("quorate").warning("%d holds were not settled, and are left to expire", len(tasks))
+        if tasks := [task for task, owner in _running.copy().items() if owner is self]:
+            logging.getLogger("quorate").warning("unsettled holds are left to expire: %d", len(tasks))
             for task in tasks:
                 task.cancel()
             await asyncio.wait(tasks)
@@ -111,7 +124,7 @@ class Resolver:
             self._idle.set()
 
     async def _call(
-        self, method: Method[Request, Response], request: Request, on_unknown: Callable[[Request], None] | None
+        self, method: Method[Request, Response], request: Request, on_unknown: Callable[[Request], object] | None
     ) -> Response:
         # The drain waits for it, since its task may have been cancelled without having run since.
         self._count(1)
@@ -120,34 +133,32 @@ class Resolver:
         finally:
             self._count(-1)
 
-    def _repeat(
-        self,
-        method: Method[Request, Response],
-        request: Request,
-        seconds: float,
-        then: Callable[[Response], None] = lambda _: None,
-    ) -> None:
-        async def repeat() -> None:
-            deadline = time.monotonic() + min(seconds, REQUEST_ID_SECONDS)
-            while True:
-                try:
-                    return then(await self._caller.call(method, request))
-                except QuorateError as error:
-                    if not is_transient(error) or time.monotonic() >= deadline:
-                        raise
-                await asyncio.sleep(PAUSE_SECONDS * random.uniform(0.5, 1))
+    async def _repeat(self, method: Method[Request, Response], request: Request, seconds: float) -> Response:
+        deadline = time.monotonic() + min(seconds, REQUEST_ID_SECONDS)
+        while True:
+            try:
+                return await self._caller.call(method, request)
+            except QuorateError as error:
+                if not is_transient(error) or time.monotonic() >= deadline:
+                    raise
+            await asyncio.sleep(PAUSE_SECONDS * random.uniform(0.5, 1))
 
-        def finish(task: asyncio.Task[None]) -> None:
-            self._tasks.remove(task)
-            _running.pop(task, None)
-            self._count(-1)
-            error: Any = None if task.cancelled() else task.exception()
-            holds_nothing = isinstance(error, Denied) or getattr(error, "reason", "") in GONE
-            if error and (isinstance(request, v1.CommitRequest) or not holds_nothing):
-                logging.getLogger("quorate").warning("%s failed in the background: %r", method.path, error)
+    async def _release(self, hold_id: int, reservation: v1.ReserveRequest) -> None:
+        try:
+            await self._repeat(rpc.Ledger.Release, v1.ReleaseRequest(hold_id=hold_id), _lifetime(reservation))
+        except QuorateError as error:
+            if error.reason not in GONE:
+                raise
 
-        task = asyncio.create_task(repeat())
-        task.add_done_callback(finish)
-        self._tasks.add(task)
+    def _start(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[None]:
+        task = asyncio.create_task(work)
+        task.add_done_callback(self._finish)
         _running[task] = self
         self._count(1)
+        return task
+
+    def _finish(self, task: asyncio.Task[None]) -> None:
+        _running.pop(task, None)
+        self._count(-1)
+        if not task.cancelled() and (error := task.exception()):
+            logging.getLogger("quorate").warning("a hold was not settled in the background: %r", error)

@@ -2,11 +2,13 @@
 
 import asyncio
 import copy
+import os
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Self, TypedDict
+from weakref import WeakSet
 
 import grpc
 
@@ -32,6 +34,19 @@ CHANNEL_OPTIONS = [
     # Events and exported plans are never cut to the default of 4 MiB.
     ("grpc.max_receive_message_length", -1),
 ]
+
+_connected: WeakSet["Transport"] = WeakSet()
+_forked_while_connected = False
+
+
+def _note_fork() -> None:
+    """gRPC's polling thread runs while any channel is open. A child lacks it, so even a new channel would hang."""
+    global _forked_while_connected
+    _forked_while_connected |= any(transport._channels for transport in _connected)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_note_fork)
 
 
 class Options(TypedDict, total=False):
@@ -155,7 +170,12 @@ class Transport:
     def channel(self, address: str) -> grpc.aio.Channel:
         if self._is_closed:
             raise AttemptError(Kind.REFUSED, Fault("the client is closed", "CLOSED"))
+        if _forked_while_connected:
+            raise RuntimeError(
+                "gRPC does not survive a fork while a client is open: fork before the first call, or spawn"
+            )
         if address not in self._channels:
+            _connected.add(self)
             target = f"dns:///{address}"
             self._channels[address] = (
                 grpc.aio.secure_channel(target, self._credentials, CHANNEL_OPTIONS)
