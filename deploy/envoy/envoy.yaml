@@ -25,17 +25,18 @@ static_resources:
                     - name: api
                       domains: ["*"]
                       routes:
-                        - match: {prefix: /llm/}
-                          route: {cluster: backend, timeout: 600s, idle_timeout: 600s}
-                          metadata: {filter_metadata: {tokens: {estimate: &estimate "1000"}}}
+                        # Gemini can stream a JSON array, which json_usage would hold back. The next route takes all
+                        # other model calls, with the same settings.
+                        - match: {safe_regex: {regex: "/llm/.*:streamGenerateContent"}}
+                          route: &model_route {cluster: backend, timeout: 600s, idle_timeout: 600s}
+                          metadata: &model_metadata {filter_metadata: {tokens: {estimate: &estimate "1000"}}}
                           # 64 MiB, for JSON responses too.
-                          request_body_buffer_limit: 67108864
+                          request_body_buffer_limit: &buffer_limit 67108864
                           typed_per_filter_config:
                             request_options: &enabled {"@type": type.googleapis.com/envoy.config.route.v3.FilterConfig, config: {}}
                             tokens: *enabled
-                            json_usage: *enabled
                             sse_usage: *enabled
-                            envoy.filters.http.ratelimit:
+                            envoy.filters.http.ratelimit: &model_limits
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
                               rate_limits:
                                 # Before the request: one call and an estimate of its tokens, both or neither.
@@ -54,6 +55,17 @@ static_resources:
                                     - generic_key: {descriptor_key: estimate, descriptor_value: *estimate}
                                   hits_addend: {format: "%DYNAMIC_METADATA(quorate:tokens)%"}
                                   apply_on_stream_done: true
+                        - match: {prefix: /llm/}
+                          route: *model_route
+                          metadata: *model_metadata
+                          request_body_buffer_limit: *buffer_limit
+                          typed_per_filter_config:
+                            request_options: *enabled
+                            tokens: *enabled
+                            json_usage: *enabled
+                            sse_usage: *enabled
+                            eventstream_usage: *enabled
+                            envoy.filters.http.ratelimit: *model_limits
                         - match: {prefix: /}
                           route:
                             cluster: backend
@@ -103,7 +115,7 @@ static_resources:
                             on_present: {metadata_namespace: quorate, key: include_usage}
                           - selectors: [{key: background}]
                             on_present: {metadata_namespace: quorate, key: background}
-                  # Responses pass the filters from the last to the first, so the script sees what the next two found.
+                  # Responses pass the filters from the last to the first, so the script sees what the next three found.
                   - name: tokens
                     disabled: true
                     typed_config:
@@ -131,6 +143,17 @@ static_resources:
                           - &cache_read
                             selectors: [{key: usage}, {key: cache_read_input_tokens}]
                             on_present: {metadata_namespace: quorate, key: cache_read, type: NUMBER}
+                          # Gemini's total includes thoughts, tool results and the cache.
+                          - &gemini_total
+                            selectors: [{key: usageMetadata}, {key: totalTokenCount}]
+                            on_present: {metadata_namespace: quorate, key: total, type: NUMBER}
+                          - &gemini_input
+                            selectors: [{key: usageMetadata}, {key: promptTokenCount}]
+                            on_present: {metadata_namespace: quorate, key: gemini_input, type: NUMBER}
+                          # Bedrock's total includes the cache.
+                          - &bedrock_total
+                            selectors: [{key: usage}, {key: totalTokens}]
+                            on_present: {metadata_namespace: quorate, key: total, type: NUMBER}
                   - name: sse_usage
                     disabled: true
                     typed_config:
@@ -138,7 +161,7 @@ static_resources:
                       response_rules:
                         # No limit: response.completed repeats the whole output, images included.
                         max_event_size: 0
-                        content_parser:
+                        content_parser: &event_parser
                           name: envoy.content_parsers.json
                           typed_config:
                             "@type": type.googleapis.com/envoy.extensions.content_parsers.json.v3.JsonContentParser
@@ -148,6 +171,9 @@ static_resources:
                               - rule: *output
                               - rule: *cache_write
                               - rule: *cache_read
+                              - rule: *gemini_total
+                              - rule: *gemini_input
+                              - rule: *bedrock_total
                               # OpenAI's responses.
                               - rule:
                                   selectors: [{key: response}, {key: usage}, {key: total_tokens}]
@@ -162,6 +188,19 @@ static_resources:
                               - rule:
                                   selectors: [{key: message}, {key: usage}, {key: cache_read_input_tokens}]
                                   on_present: {metadata_namespace: quorate, key: start_cache_read, type: NUMBER}
+                              # The last event of Bedrock's InvokeModelWithResponseStream.
+                              - rule:
+                                  selectors: [{key: amazon-bedrock-invocationMetrics}, {key: inputTokenCount}]
+                                  on_present: {metadata_namespace: quorate, key: input, type: NUMBER}
+                              - rule:
+                                  selectors: [{key: amazon-bedrock-invocationMetrics}, {key: outputTokenCount}]
+                                  on_present: {metadata_namespace: quorate, key: output, type: NUMBER}
+                              - rule:
+                                  selectors: [{key: amazon-bedrock-invocationMetrics}, {key: cacheWriteInputTokenCount}]
+                                  on_present: {metadata_namespace: quorate, key: cache_write, type: NUMBER}
+                              - rule:
+                                  selectors: [{key: amazon-bedrock-invocationMetrics}, {key: cacheReadInputTokenCount}]
+                                  on_present: {metadata_namespace: quorate, key: cache_read, type: NUMBER}
                               # Failures.
                               - rule:
                                   selectors: [{key: error}, {key: message}]
@@ -169,6 +208,15 @@ static_resources:
                               - rule:
                                   selectors: [{key: response}, {key: error}, {key: message}]
                                   on_present: {metadata_namespace: quorate, key: error, value: true}
+                  - name: eventstream_usage
+                    disabled: true
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.aws_eventstream_parser.v3.AwsEventstreamParser
+                      response_rules:
+                        content_parser: *event_parser
+                        header_rules:
+                          - header_name: ":exception-type"
+                            on_present: {metadata_namespace: quorate, key: error, value: true}
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router

@@ -1,9 +1,12 @@
 """A real Envoy on loopback with the shipped configuration, and a backend behind it."""
 
+import base64
 import gzip
 import itertools
 import json
+import struct
 import threading
+import zlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field
@@ -18,21 +21,44 @@ from nodes import Nodes, free_address, listening
 
 RULES = (ROOT / "deploy/envoy/rules.toml").read_text()
 ESTIMATE = 1000
+JSON, SSE, EVENT_STREAM = "application/json", "text/event-stream", "application/vnd.amazon.eventstream"
+
+
+def event_message(name: str, event: dict[str, Any]) -> bytes:
+    """A message of Amazon's event stream. A chunk wraps a model's own event."""
+    kind = "exception" if name.endswith("Exception") else "event"
+    fields = {f":{kind}-type": name, ":content-type": JSON, ":message-type": kind}
+    headers = "".join(f"{len(key):c}{key}\7\0{len(value):c}{value}" for key, value in fields.items()).encode()
+    if name == "chunk":
+        event = {"bytes": base64.b64encode(json.dumps(event).encode()).decode()}
+    payload = json.dumps(event | {"p": "abcdefgh"}).encode()
+    message = struct.pack(">II", 16 + len(headers) + len(payload), len(headers))
+    for part in [b"", headers + payload]:
+        message += part
+        message += struct.pack(">I", zlib.crc32(message))
+    return message
 
 
 @dataclass
 class Reply:
-    """A model's answer: a JSON object, or a list of server-sent events."""
+    """A model's answer: a JSON object, or a list of events with the content type `stream`."""
 
     body: dict[str, Any] | list[Any]
     status: int = 200
     headers: dict[str, str] = field(default_factory=dict)
     ending: Literal["complete", "hang", "reset"] = "complete"
+    stream: str = SSE
+    newline: str = "\n"
 
     def encode(self) -> bytes:
         if isinstance(self.body, dict):
             return json.dumps(self.body).encode()
-        return "".join(f"data: {event if event == '[DONE]' else json.dumps(event)}\n\n" for event in self.body).encode()
+        if self.stream == EVENT_STREAM:
+            return b"".join(itertools.starmap(event_message, self.body))
+        if self.stream == JSON:
+            return json.dumps(self.body, indent=2).encode().removesuffix(b"" if self.ending == "complete" else b"]")
+        events = (event if event == "[DONE]" else json.dumps(event) for event in self.body)
+        return "".join(f"data: {event}{self.newline * 2}" for event in events).encode()
 
 
 class Backend(BaseHTTPRequestHandler):
@@ -42,7 +68,7 @@ class Backend(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.server.received = self.rfile.read(int(self.headers.get("content-length", 0)))
         reply = self.server.reply
-        kind = "application/json" if isinstance(reply.body, dict) else "text/event-stream"
+        kind = JSON if isinstance(reply.body, dict) else reply.stream
         body, headers = reply.encode(), {"content-type": f"{kind}; charset=utf-8", "transfer-encoding": "chunked"}
         if "gzip" in self.headers.get("accept-encoding", "gzip"):
             body, headers["content-encoding"] = gzip.compress(body), "gzip"
@@ -60,6 +86,8 @@ class Backend(BaseHTTPRequestHandler):
                 self.wfile.write(b"0\r\n\r\n")
             elif reply.ending == "hang":
                 self.rfile.read()
+
+    do_PATCH = do_POST
 
     def do_GET(self) -> None:
         """Outside /llm/v1/, a path ends with the tokens to report, `stream` or `hang`."""
@@ -99,6 +127,7 @@ class Envoy:
         stack.callback(backend.shutdown)
         self.address = free_address(stack)
         self.path = nodes.directory / f"envoy-{backend.server_port}.json"
+        self.log = self.path.with_suffix(".log")
         addresses = {10000: self.address, 8080: f"127.0.0.1:{backend.server_port}"}
         addresses |= zip([7101, 7102, 7103], itertools.cycle(nodes.grpc.values()))
         text = (ROOT / "deploy/envoy/envoy.yaml").read_text()
@@ -149,9 +178,8 @@ def start_envoy(nodes: Nodes, change: Callable[[Envoy], None] = lambda _: None) 
     with ExitStack() as stack:
         envoy = Envoy(nodes, stack)
         change(envoy)
-        log = envoy.path.with_suffix(".log")
         command = [f"{TOOLS}/envoy", "-c", envoy.write(), "--disable-hot-restart", "--concurrency", "1", "-l", "warn"]
-        eventually(listening, envoy.address, stack.enter_context(running(command, log)), log)
+        eventually(listening, envoy.address, stack.enter_context(running(command, envoy.log)), envoy.log)
         yield envoy
 
 

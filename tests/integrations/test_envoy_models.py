@@ -1,6 +1,7 @@
 """The tokens of model calls, through a real Envoy."""
 
 import json
+import re
 import uuid
 from collections.abc import Iterator
 from contextlib import closing, suppress
@@ -8,7 +9,7 @@ from http.client import HTTPConnection, IncompleteRead
 from typing import Any
 
 import pytest
-from envoy import RULES, Envoy, Reply, budget, start_envoy, used
+from envoy import ESTIMATE, EVENT_STREAM, JSON, RULES, Envoy, Reply, budget, start_envoy, used
 from harness import PATIENCE, eventually
 from nodes import Nodes, free_address, start_nodes
 
@@ -120,14 +121,147 @@ CALLS: dict[str, tuple[str, Any, Reply, int]] = {
     "no object": (CHAT, [1], Reply(ERROR, 400), 0),
 }
 
+GEMINI, BEDROCK = "POST models/gemini-2.5-pro", "POST model/us.amazon.nova-pro-v1%3A0"
+GENERATE, ARRAY = f"{GEMINI}:generateContent", f"{GEMINI}:streamGenerateContent"
+EVENTS = f"{ARRAY}?alt=sse"
+CONVERSE, INVOKE = f"{BEDROCK}/converse", f"{BEDROCK}/invoke"
+CONVERSE_STREAM, INVOKE_STREAM = f"{CONVERSE}-stream", f"{INVOKE}-with-response-stream"
 
-@pytest.mark.parametrize("name", CALLS)
+
+def candidate(part: dict[str, Any] | None = None, **counts: int) -> dict[str, Any]:
+    usage = {f"{name}TokenCount": count for name, count in counts.items()} | {"trafficType": "ON_DEMAND"}
+    return {"candidates": [{"content": {"parts": [part or {"text": 'a "b' * 10}]}}], "usageMetadata": usage}
+
+
+def array(*events: Any, **more: Any) -> Reply:
+    return Reply(list(events), stream=JSON, **more)
+
+
+def messages(*events: tuple[str, Any], **more: Any) -> Reply:
+    return Reply(list(events), stream=EVENT_STREAM, **more)
+
+
+def chunks(*events: Any, **more: Any) -> Reply:
+    return messages(*(("chunk", event) for event in events), **more)
+
+
+def counted(body: dict[str, Any], **counts: int | str) -> Reply:
+    headers = {f"x-amzn-bedrock-{name.replace('_', '-')}-token-count": str(count) for name, count in counts.items()}
+    return Reply(body, headers=headers)
+
+
+def metrics(**counts: int) -> dict[str, Any]:
+    return {"amazon-bedrock-invocationMetrics": {f"{name}TokenCount": count for name, count in counts.items()}}
+
+
+def with_media(data: str) -> dict[str, Any]:
+    return PROMPT | {"inlineData": {"data": data.replace("D", "-").replace("J", "_")}, "source": {"bytes": data}}
+
+
+# Gemini's prompt includes the cache.
+GENERATED = candidate(prompt=25_000, cachedContent=20_000, toolUsePrompt=4000, thoughts=1000, candidates=2000)
+GENERATED["usageMetadata"]["totalTokenCount"] = 32_000
+BEGUN, RUNNING = candidate(prompt=300, total=300), candidate(prompt=300, thoughts=50, candidates=7, total=357)
+FALSE_USAGE = candidate({"functionCall": {"args": {"totalTokenCount": 99_999, "error": {"code": 1}}}})
+UNAVAILABLE = {"error": {"code": 503, "message": "Overloaded", "status": "UNAVAILABLE"}}
+PREDICTION = {"embeddings": {"statistics": {"truncated": False, "token_count": 16_000}, "values": [0.1] * 99}}
+CACHE = {"name": "cachedContents/c1", "usageMetadata": {"totalTokenCount": 32_000}}
+# Bedrock's input excludes the cache.
+CONVERSED = {"usage": {"inputTokens": 5000, "outputTokens": 2000, "totalTokens": 32_000}}
+CONVERSED["usage"] |= {"cacheReadInputTokens": 21_000, "cacheWriteInputTokens": 4000}
+OPENED, THROTTLED = ("messageStart", {"role": "assistant"}), ("throttlingException", {"message": "Too many requests"})
+SAID = ("contentBlockDelta", {"contentBlockIndex": 0, "delta": {"text": 'a "b' * 10}})
+TOOL_INPUT = ("contentBlockDelta", {"contentBlockIndex": 1, "delta": {"toolUse": {"input": "word" * 10}}})
+LLAMA, TITAN = {"generation": "word" * 10}, {"outputText": "word" * 10}
+METRICS = metrics(input=5, output=2000, cacheWriteInput=40, cacheReadInput=300)
+NO_MEDIA: dict[str, Any] = {"inlineData": {}, "source": {}}
+SIZE = by_size(PROMPT)
+
+CALLS |= {
+    "gemini": (GENERATE, PROMPT, Reply(GENERATED), 32_000),
+    "gemini events": (EVENTS, PROMPT, Reply([BEGUN, RUNNING, GENERATED], newline="\r\n"), 32_000),
+    "gemini array": (ARRAY, PROMPT, array(BEGUN, RUNNING, GENERATED), 32_000),
+    "gemini embedding": (f"{GEMINI}:embedContent", PROMPT, Reply({"usageMetadata": {"promptTokenCount": 258}}), 258),
+    "gemini array hang-up": (ARRAY, PROMPT, array(candidate(), candidate(), ending="hang"), SIZE + 20),
+    "gemini token count": (f"{GEMINI}:countTokens", PROMPT, Reply({"totalTokens": 2000}), 0),
+    "bedrock": (CONVERSE, PROMPT, Reply(CONVERSED), 32_000),
+    "bedrock stream": (CONVERSE_STREAM, PROMPT, messages(OPENED, SAID, ("metadata", CONVERSED)), 32_000),
+    "bedrock headers": (INVOKE, PROMPT, counted(LLAMA, input=30_000, output=2000), 32_000),
+    "bedrock chunks": (INVOKE_STREAM, PROMPT, chunks(LLAMA, METRICS), 2345),
+    "bedrock chunks hang-up": (INVOKE_STREAM, PROMPT, chunks(START, BLOCK_DELTA, ending="hang"), 355),
+    "bedrock exception": (CONVERSE_STREAM, PROMPT, messages(OPENED, THROTTLED), 0),
+    "bedrock token count": (f"{BEDROCK}/count-tokens", PROMPT, Reply({"inputTokens": 2000}), 0),
+}
+RARE_CALLS: dict[str, tuple[str, Any, Reply, int]] = {
+    "gemini escaped array": (ARRAY.replace(":", "%3A"), PROMPT, array(BEGUN, GENERATED), 32_000),
+    "gemini array in the query": (f"{GENERATE}?:streamGenerateContent", PROMPT, Reply(GENERATED), 32_000),
+    "gemini large array": (ARRAY, PROMPT, array(candidate({"inlineData": {"data": LARGE}}), GENERATED), 32_000),
+    "gemini usage in a tool call": (ARRAY, PROMPT, array(FALSE_USAGE, GENERATED), 32_000),
+    "gemini usage in the text": (ARRAY, PROMPT, array(candidate({"text": '"totalTokenCount": 1,'})), SIZE + 6),
+    "gemini hang-up": (EVENTS, PROMPT, Reply([candidate()] * 2, ending="hang"), SIZE + 20),
+    "gemini hang-up after the prompt's count": (EVENTS, PROMPT, Reply([BEGUN] * 2, ending="hang"), 320),
+    "gemini array hang-up after the prompt's count": (ARRAY, PROMPT, array(BEGUN, BEGUN, ending="hang"), 320),
+    "gemini hang-up after usage": (EVENTS, PROMPT, Reply([BEGUN, RUNNING], ending="hang"), 357),
+    "gemini rejected": (ARRAY, PROMPT, array(UNAVAILABLE, status=503), 0),
+    "gemini failed before a token": (ARRAY, PROMPT, array(UNAVAILABLE), 0),
+    "gemini failed after a token": (ARRAY, PROMPT, array(candidate(), UNAVAILABLE), SIZE + 10),
+    "gemini failed events": (EVENTS, PROMPT, Reply([candidate(), UNAVAILABLE]), SIZE + 10),
+    "gemini new cache": ("POST cachedContents", PROMPT, Reply(CACHE), 32_000),
+    "gemini stored cache": ("GET cachedContents/c1", None, Reply(CACHE), 0),
+    "gemini extended cache": ("PATCH cachedContents/c1", {"ttl": "60s"}, Reply(CACHE), 0),
+    "vertex embeddings": (f"{GEMINI}:predict", PROMPT, Reply({"predictions": [PREDICTION] * 2}), 32_000),
+    "vertex token count": ("POST models/count-tokens:rawPredict", PROMPT, Reply({"input_tokens": 2000}), 0),
+    "vertex token list": (f"{GEMINI}:computeTokens", PROMPT, Reply({"tokensInfo": []}), 0),
+    "bedrock cache headers": (
+        INVOKE,
+        PROMPT,
+        counted({}, input=5, output=2000, cache_write_input=40, cache_read_input=300),
+        2345,
+    ),
+    "bedrock headers and body": (INVOKE, PROMPT, counted(CONVERSED, input=5000, output=2000), 32_000),
+    "bedrock claude": (INVOKE, PROMPT, counted({"usage": INPUT | {"output_tokens": 9}}, input=5, output=9), 354),
+    "bedrock embedding": (INVOKE, PROMPT, counted({"embedding": [0.1], "inputTextTokenCount": 258}, input=258), 258),
+    "bedrock bad headers": (INVOKE, PROMPT, counted(LLAMA, input=10**12, output=-1), SIZE),
+    "bedrock hang-up": (CONVERSE_STREAM, PROMPT, messages(OPENED, SAID, TOOL_INPUT, ending="hang"), SIZE + 20),
+    "bedrock other chunks hang-up": (INVOKE_STREAM, PROMPT, chunks(LLAMA, TITAN, ending="hang"), SIZE + 20),
+    "bedrock failed after a token": (CONVERSE_STREAM, PROMPT, messages(OPENED, SAID, THROTTLED), SIZE + 10),
+    "bedrock timeout with media": (CONVERSE, with_media(LARGE), Reply({}, 408), by_size(PROMPT | NO_MEDIA)),
+}
+
+
+@pytest.mark.parametrize("name", [*CALLS, *(pytest.param(name, marks=pytest.mark.full) for name in RARE_CALLS)])
 def test_a_model_call_passes_unchanged_and_pays_its_tokens(ledger: Nodes, envoy: Envoy, name: str) -> None:
-    target, request, reply, tokens = CALLS[name]
+    target, request, reply, tokens = (CALLS | RARE_CALLS)[name]
     tenant = Tenant(ledger, envoy)
     assert tenant.call(target, request, reply) == (reply.status, reply.encode())
     assert json.loads(envoy.backend.received or "null") == request
     eventually(tenant.paid, tokens)
+
+
+def test_only_a_successful_answer_without_usage_is_logged(ledger: Nodes) -> None:
+    def logged() -> None:
+        assert re.findall(r"\[warning\].* No usage in the answer to (.*)", envoy.log.read_text()) == [
+            f"/llm/v1/models/a%0Ab:embedContent: charged {ESTIMATE} tokens",
+            f"/llm/v1/chat/completions: charged {by_size(WITH_USAGE) + 30} tokens",
+            f"/llm/v1/models/gemini-2.5-pro:streamGenerateContent: charged {SIZE + 10} tokens",
+            f"/llm/v1/model/us.amazon.nova-pro-v1%3A0/converse-stream: charged {SIZE + 10} tokens",
+        ]
+
+    quiet = ["chat", "message stream", "header and body", "rejected", "failed after a token", "timeout with a file"]
+    quiet += ["stored response", "token count", "gemini token count", "bedrock token count", "gemini embedding"]
+    quiet += ["gemini array", "bedrock headers", "bedrock stream", "bedrock exception"]
+    with start_envoy(ledger) as envoy:
+        tenant = Tenant(ledger, envoy, calls=99)
+        ledger.run("quota", "set", f"api/{tenant.name}", "llm_tokens", "1000000")
+        for name in quiet:
+            assert tenant.call(*CALLS[name][:3])[0] == CALLS[name][2].status
+        tenant.call(ARRAY, PROMPT, array(candidate(), UNAVAILABLE))
+        tenant.call("POST models/a%0Ab:embedContent?key=secret", {"text": "secret"}, Reply({"embedding": {}}))
+        tenant.call(*CALLS["stream without usage"][:3])
+        tenant.call(ARRAY, PROMPT, array(candidate()))
+        tenant.call(CONVERSE_STREAM, PROMPT, messages(OPENED, SAID))
+        eventually(logged)
+        assert not re.search(r"secret|wordword|\[error\]", envoy.log.read_text())
 
 
 @pytest.mark.parametrize("options", [{}, {"stream_options": None}, {"stream_options": {"include_usage": False}}])
