@@ -665,6 +665,7 @@ export interface components {
       };
       estimated: boolean;
       cost: string;
+      report_budget: boolean;
       key: string;
       hold_key: string;
       hold_name: string;
@@ -678,6 +679,7 @@ export interface components {
       would_write: components["schemas"]["Event"][];
       would_write_omitted: number;
       charged: string;
+      remaining_budget: string;
       notes: string[];
       charge_id: number;
     };
@@ -2890,6 +2892,7 @@ export interface components {
       run_ms?: number;
       acknowledge_within_ms?: number;
       name: string;
+      report_budget: boolean;
       if_unchanged?: components["schemas"]["HoldCondition"];
     };
     ReserveResponse: {
@@ -2908,6 +2911,7 @@ export interface components {
       ttl_ms: number;
       held_cost: string;
       alternative: number;
+      remaining_budget: string;
       hold_ended: boolean;
       notes: string[];
       charge_id: number;

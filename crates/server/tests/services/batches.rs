@@ -156,3 +156,45 @@ async fn a_stream_answers_its_commands_in_order() {
     }
     assert_eq!(results.message().await.expect("a stream"), None);
 }
+
+#[tokio::test]
+async fn an_answer_tells_the_remaining_budget_when_it_is_asked_to() {
+    let mut bench = Bench::new().await;
+    let spend = |amount: &str, model: &str| {
+        let mut request = reserve(amount);
+        request.lines[0].resource = "cost_usd".into();
+        v1::ReserveRequest { report_budget: true, labels: [("model".into(), model.into())].into(), ..request }
+    };
+    let asked = v1::ReserveRequest { report_budget: true, ..reserve("1") };
+    assert_eq!(bench.ledger.reserve(asked).await.expect("room").into_inner().remaining_budget, "unlimited");
+    let label_caps = vec!["5/month,model=large".into()];
+    let policy = v1::Policy { limit: limit("10"), label_caps, ..Default::default() };
+    let quota = v1::SetQuotaRequest { resource: "cost_usd".into(), ..set_quota("acme", policy) };
+    bench.quotas.set_quota(quota).await.expect("a quota");
+
+    let held = bench.ledger.reserve(spend("3", "large")).await.expect("room").into_inner();
+    assert_eq!(held.remaining_budget, "2");
+    assert_eq!(
+        bench.ledger.check(spend("1", "large")).await.expect("room").into_inner().remaining_budget,
+        ""
+    );
+    let line = v1::HoldAmount { scope: "acme/ml".into(), resource: "cost_usd".into(), amount: "1".into() };
+    let commit = v1::CommitRequest {
+        request_id: id(),
+        hold_id: held.hold_id,
+        lines: vec![line],
+        report_budget: true,
+        ..Default::default()
+    };
+    assert_eq!(bench.ledger.commit(commit).await.expect("a charge").into_inner().remaining_budget, "9");
+
+    let untold = v1::ReserveRequest { report_budget: false, ..spend("1", "small") };
+    let commands =
+        vec![command(1, Command::Reserve(spend("2", "small"))), command(2, Command::Reserve(untold))];
+    let results = bench.ledger.batch(v1::BatchRequest { commands, ..Default::default() }).await;
+    let told = results.expect("results").into_inner().results.into_iter().map(|result| match result.result {
+        Some(v1::batch_result::Result::Reserve(answer)) => answer.remaining_budget,
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(Vec::from_iter(told), ["6", ""]);
+}

@@ -34,6 +34,7 @@ pub(in crate::service) struct CommandResult {
     pub warning_bytes: usize,
     pub name_warnings: NameWarnings,
     pub(super) key: Option<Box<IssuedKey>>,
+    pub(super) remaining_budget: Option<String>,
 }
 
 impl CommandResult {
@@ -48,6 +49,7 @@ impl CommandResult {
             warning_bytes: MAX_WARNINGS,
             name_warnings: NameWarnings::default(),
             key: None,
+            remaining_budget: None,
         }
     }
 }
@@ -167,14 +169,19 @@ impl Answers<'_> {
         Ok(done)
     }
 
-    /// The next answer, with the token or the explanation that a client's message asks for.
+    /// The next answer, with the token, the budget or the explanation that a client's message asks for.
     #[inline]
     pub(super) fn take_for(&mut self, envelope: Envelope) -> Result<CommandResult, Failure> {
-        let Envelope { holders, asking, key, .. } = envelope;
-        self.take().map(|done| CommandResult { key, ..done }).map_err(|failure| {
+        let Envelope { holders, asking, key, budget, .. } = envelope;
+        let done = self.take().map_err(|failure| {
             let holders = if self.explained < MAX_EXPLAINED { holders } else { 0 };
             self.explained += usize::from(holders > 0);
             self.service.explained(self.caller, failure, holders, &asking)
-        })
+        })?;
+        let remaining_budget = budget.filter(|_| done.preview.is_none()).and_then(|query| {
+            let state = self.service.node.state();
+            (state.revision() >= done.revision).then(|| query.answer(&state, &self.caller.sight))
+        });
+        Ok(CommandResult { key, remaining_budget, ..done })
     }
 }

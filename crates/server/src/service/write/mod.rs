@@ -2,6 +2,7 @@
 //! only unpack requests and pack responses.
 
 pub(super) mod batch;
+mod budget;
 mod charged;
 mod command;
 mod ended;

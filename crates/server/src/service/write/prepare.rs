@@ -10,6 +10,7 @@ use quorate_ledger::{Command, Malformed, Rejection, RequestId};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 
+use super::budget::BudgetQuery;
 use super::identity;
 use super::keys::IssuedKey;
 use crate::service::call::normalize::amounts::{self, Units};
@@ -52,6 +53,7 @@ pub(super) struct Envelope {
     /// How many of the largest holders a denial names.
     pub holders: usize,
     pub asking: Asking,
+    pub budget: Option<Box<BudgetQuery>>,
     pub key: Option<Box<IssuedKey>>,
     /// Under that name the state may still show an earlier lease, of another resource.
     pub names_new_lease: bool,
@@ -119,6 +121,7 @@ impl<'a> Preparation<'a> {
         self.service.check_alert(self.caller, message)?;
         envelope.key = IssuedKey::complete(self.caller, self.door, message);
         envelope.asking = Asking::of(message);
+        envelope.budget = BudgetQuery::of(message);
         if let Message::Reserve(reserve) = message {
             envelope.holders = reserve.largest_holders as usize;
             let line = reserve.lines.first().filter(|_| reserve.lease && !reserve.name.is_empty());

@@ -136,6 +136,7 @@ impl From<CommandResult> for v1::ReserveResponse {
             deadline_ms,
             displaced,
             displaced_omitted,
+            remaining_budget: done.remaining_budget.unwrap_or_default(),
         }
     }
 }
@@ -152,6 +153,7 @@ impl From<CommandResult> for v1::CommitResponse {
     fn from(mut done: CommandResult) -> Self {
         let (warnings, warnings_omitted) = done.warnings();
         change! { done;
+            remaining_budget: done.remaining_budget.take().unwrap_or_default(),
             charge_id: done.charge_id(),
             charged: done.grant.charging().cost.map(number::write).unwrap_or_default(),
             notes: done.notes(),
@@ -264,6 +266,7 @@ impl From<CommandResult> for v1::ConsumeResponse {
             charged,
             notes,
             charge_id,
+            remaining_budget: _,
         } = done.into();
         Self {
             revision,

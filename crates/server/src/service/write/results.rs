@@ -43,7 +43,10 @@ impl Results {
     /// Adds what [`response::done`] says.
     #[inline]
     pub(super) fn add_done(&mut self, tag: u64, shape: Shape, done: CommandResult, bytes: usize) {
-        let is_usual = done.grant.is_plain() && done.preview.is_none() && !done.replayed;
+        let is_usual = done.grant.is_plain()
+            && done.preview.is_none()
+            && !done.replayed
+            && done.remaining_budget.is_none();
         match done.grant.what {
             // A hold is named by the revision that reserved it: nothing else is answered so.
             Granted::Hold { hold, expires_at } if hold == done.revision + self.hold_offset && is_usual => {

@@ -51,6 +51,7 @@ pub(super) async fn create(call: Call) -> Answer {
         run_ms: asked.run_ms,
         name: asked.name.clone(),
         acknowledge_within_ms: None,
+        report_budget: false,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
     let (status, state) = match granted.outcome() {

@@ -1,5 +1,6 @@
 //! Reads of scopes and their quotas.
 
+pub(in crate::service) mod available;
 mod export;
 mod increases;
 mod overview;
