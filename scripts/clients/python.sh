@@ -3,7 +3,7 @@
 #
 #   scripts/clients/python.sh [--full] PROGRAM [PYTEST_ARGUMENT…]
 #
-# --full adds the long tests on the LiteLLM proxy.
+# --full adds the long tests on the LiteLLM proxy, and repeats its short ones on the newest LiteLLM that installs.
 set -euo pipefail
 markers="not full"
 if [[ ${1:-} == --full ]]; then
@@ -33,3 +33,11 @@ trap 'rm -rf "$empty"' EXIT
 python3 -m venv --without-pip "$empty"
 install_client "$empty/source" "$empty/bin/python" "${lowest[@]}" pytest griffelib
 "$empty/bin/python" -m pytest --quiet -p no:cacheprovider -m "$markers" "$@"
+
+if [[ -z $markers ]]; then
+    python3 -m venv --without-pip "$empty/newest"
+    "$tools/pip" --python "$empty/newest/bin/python" install --only-binary :all: --no-compile \
+        dist/*.whl 'litellm[proxy,proxy-runtime]'
+    PIP_QUIET=0 "$tools/pip" --python "$empty/newest/bin/python" freeze | grep '^litellm=='
+    LITELLM_VENV=$empty/newest "$empty/bin/python" -m pytest --quiet -p no:cacheprovider -m "not full" -k litellm
+fi

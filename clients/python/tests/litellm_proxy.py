@@ -5,7 +5,7 @@ import os
 import re
 import subprocess
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TypeVar
@@ -30,8 +30,13 @@ ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {
 }
 # Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME.
 # `/costs/NAME` lists the costs that LiteLLM has logged for that user.
+# The logger hangs for the users whose names begin with `hung`, and a guardrail blocks the words `forbidden` and `leak`.
 AUTH = """
+import asyncio
+
 import litellm
+from fastapi import HTTPException
+from litellm.integrations.custom_guardrail import CustomGuardrail
 from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy._types import UserAPIKeyAuth
 from litellm.proxy.proxy_server import app
@@ -41,7 +46,26 @@ costs = {}
 class Oracle(CustomLogger):
     async def async_log_success_event(self, kwargs, response_obj, start_time, end_time):
         record = kwargs["standard_logging_object"]
-        costs.setdefault(record["metadata"]["user_api_key_user_id"], []).append(record["response_cost"])
+        user = record["metadata"]["user_api_key_user_id"]
+        costs.setdefault(user, []).append(record["response_cost"])
+        if user and user.startswith("hung"):
+            await asyncio.Event().wait()
+
+class Guard(CustomGuardrail):
+    async def async_pre_call_hook(self, user_api_key_dict, cache, data, call_type):
+        if "forbidden" in str(data.get("messages")):
+            raise HTTPException(400, "blocked")
+
+    async def async_post_call_success_hook(self, data, user_api_key_dict, response):
+        if "leak" in str(data.get("messages")):
+            raise HTTPException(400, "blocked")
+
+    async def async_post_call_streaming_iterator_hook(self, user_api_key_dict, response, request_data):
+        if "leak" in str(request_data.get("messages")):
+            [chunk async for chunk in response]
+            raise HTTPException(400, "blocked")
+        async for chunk in response:
+            yield chunk
 
 litellm.logging_callback_manager.add_litellm_async_success_callback(Oracle())
 app.get("/costs/{user}")(lambda user: costs.get(user, []))
@@ -67,12 +91,13 @@ MODELS = {
     "fine-tune": "openai/ft:gpt-4o-mini-2024-07-18:acme::a1",
     "own-price": "openai/own-price",
     "free": "openai/free",
+    "bridged": "openai/responses/gpt-5-mini",
     "openai/*": "openai/*",
 }
 LISTED = {
     "openai": "gpt-4o gpt-4o-mini gpt-5 gpt-5.4 gpt-audio text-embedding-3-small gpt-image-1 tts-1 whisper-1 "
     "gpt-4o-transcribe sora-2 omni-moderation-latest",
-    "anthropic": "claude-sonnet-4-5",
+    "anthropic": "claude-sonnet-4-5 claude-opus-4-7",
     "gemini": "gemini-2.5-pro",
     "cohere": "rerank-v3.5",
     "mistral": "mistral-ocr-latest mistral-large-latest",
@@ -98,7 +123,7 @@ def eventually(check: Callable[[], Result], seconds: float = PATIENCE) -> Result
             time.sleep(0.1)
 
 
-def configuration(provider: str) -> str:
+def configuration(provider: str, more: Sequence[object]) -> str:
     """`small` has two deployments, since a single one is never cooled down."""
     deployments = []
     for number, (name, model) in enumerate([*MODELS.items(), ("small", MODELS["small"])]):
@@ -111,7 +136,7 @@ def configuration(provider: str) -> str:
     search = {"search_provider": "tavily", "api_base": provider, "api_key": "key"}
     cache = {"type": "local", "mode": "default_off"}
     sections = {
-        "model_list": deployments,
+        "model_list": [*deployments, *more],
         "search_tools": [{"search_tool_name": "tavily", "litellm_params": search}],
         "router_settings": {"num_retries": 0, "fallbacks": fallbacks, "model_group_alias": {"alias": "anthropic"}},
         "litellm_settings": {"callbacks": ["quorate.litellm.callback"], "cache": True, "cache_params": cache},
@@ -120,10 +145,14 @@ def configuration(provider: str) -> str:
 
 
 def start_proxy(
-    directory: Path, provider: str, environment: Mapping[str, str], auth: str = AUTH_SETTINGS
+    directory: Path,
+    provider: str,
+    environment: Mapping[str, str],
+    auth: str = AUTH_SETTINGS,
+    more: Sequence[object] = (),
 ) -> AbstractContextManager[int]:
     (directory / "keys.py").write_text(AUTH)
-    (directory / "config.yaml").write_text(configuration(provider) + auth)
+    (directory / "config.yaml").write_text(configuration(provider, more) + auth)
     command = ["litellm", "--config", str(directory / "config.yaml"), "--host", "127.0.0.1", "--port", "0"]
     return run_proxy(command, directory, provider, environment)
 

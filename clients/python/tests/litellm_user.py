@@ -71,7 +71,7 @@ class User:
         """Waits until nothing is held."""
 
         def check() -> None:
-            assert self.held("input_tokens") == 0
+            assert not self.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=self.scope)).holds
 
         eventually(check)
         return self.admin.usage(self.scope, "cost_usd").used

@@ -6,7 +6,7 @@ The prompt is `mode NAME`. The modes:
     wait    one word, at `proceed`  stall   stops a stream after its text, until `proceed`
     silent  reports no usage        break   breaks a stream after its text; with `abort`, `large` does before it
     empty   has no output           fail    the model `large` answers 500; with `fail-small`, the model `small` does
-    late    answers 504
+    late    answers 504             overloaded  opens a stream with that error, unless the model is a small one
 
 A test can add `usage` and `fields` to every answer, or set whole `answers` by the end of their path.
 """
@@ -22,6 +22,7 @@ from typing import Any
 Json = dict[str, Any]
 # LiteLLM's tokenizer counts the same for a prompt of two common words, and for this text.
 INPUT, WORDS = 9, [" one", " two", " three"]
+OVERLOADED = [{"type": "error", "error": {"type": "overloaded_error", "message": "Overloaded", "code": 529}}]
 BROKEN = [{"type": "error", "error": {"type": "api_error", "message": "broken", "code": 500}}]
 
 
@@ -146,6 +147,9 @@ class Handler(BaseHTTPRequestHandler):
             return self.send_error(504)
         if (mode, model) in (("fail", "large"), ("fail-small", "small")):
             return self.send_error(500)
+        if mode == "overloaded" and model not in ("small", "gpt-4o-mini"):
+            self.begin(request)
+            return self.send_events(OVERLOADED)
         if (mode, model) == ("abort", "large"):
             self.begin(request)
             opening = self.find(APIS)(model, [], 0)[1]
@@ -157,6 +161,8 @@ class Handler(BaseHTTPRequestHandler):
             self.server.tokens += {(model, resource): count for resource, count in served.items()}
         whole, head, tail = self.find(APIS)(model, words, cached)
         (whole.get("usage") or whole["usageMetadata"]).update(self.server.usage)
+        if head and "message" in head[0]:
+            head[0]["message"]["usage"] = whole["usage"] | {"output_tokens": 1}
         for part in (whole, *head, *tail):
             part.get("response", part).update(self.server.fields)
         if mode == "wait":

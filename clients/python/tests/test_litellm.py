@@ -2,13 +2,12 @@
 
 import json
 import os
+import re
 import runpy
 import subprocess
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
-from decimal import Decimal
 from itertools import product
 from pathlib import Path
 from typing import Any
@@ -33,14 +32,14 @@ def test_calls_streams_and_fallbacks_are_charged_and_failures_are_not(user: User
 
 def test_a_call_without_room_or_price_never_reaches_the_model(user: User) -> None:
     user.limit("cost_usd", "1", caps=["0.5/day"])
-    assert "whole limit on cost_usd per day;" in user.ask(max_tokens=25_000, n=2, status=400)
+    assert "whole limit on cost_usd per day" in user.ask(n=60_000, status=400)
     assert user.ask(model="unpriced", status=403) == "the model unpriced has no price"
     for resource in ("input_tokens", "output_tokens"):
         user.admin.call(
             rpc.Quotas.SetPrice, v1.SetPriceRequest(resource=resource, amount="0", labels={"model": "uncached"})
         )
     assert user.ask(model="uncached", status=403) == "the model uncached has no price"
-    document = {"type": "document", "source": {"type": "text", "media_type": "text/plain", "data": "word" * 200_000}}
+    document = {"type": "document", "source": {"type": "text", "media_type": "text/plain", "data": "word" * 500_000}}
     user.ask("plain", "messages", model="anthropic", messages=[{"role": "user", "content": [document]}], status=400)
     assert user.ask(max_tokens=-2, status=400) == "max_tokens must be a whole number, and not negative"
     assert user.ask(model="small", extra_body={"model": "large"}, status=400) == "extra_body must not set model"
@@ -162,56 +161,37 @@ def test_a_broken_stream_pays_for_its_tokens_or_falls_back_before_the_first(user
 
 
 @full
-def test_unknown_use_costs_the_estimate_and_a_timeout_its_prompt(user: User) -> None:
+def test_unreported_use_is_counted_and_a_timeout_costs_its_prompt(user: User) -> None:
     user.ask("silent")
     user.ask("wait", timeout=0.5, status=408)
-    user.assert_charged({("large", "input_tokens"): 2 * ESTIMATED_INPUT, ("large", "output_tokens"): 100})
+    user.assert_charged({("large", "input_tokens"): 2 * ESTIMATED_INPUT, ("large", "output_tokens"): 3})
     charges = user.admin.call(rpc.Query.ListCharges, v1.ListChargesRequest(scope=user.scope)).charges
     assert [charge.receipt.basis for charge in charges] == [v1.BASIS_ESTIMATED] * 2
 
 
 @full
 def test_a_fallback_needs_room_at_its_own_price(user: User) -> None:
-    user.ask("fail-small", model="small-or-large", max_tokens=100_000, status=500)
+    user.ask("fail-small", model="small-or-large", n=100_000, max_tokens=1, status=500)
     assert user.models.calls == 0
     user.ask("fail-small", model="small-or-large", stream=True)
-    user.ask(model="large-or-small", max_tokens=100_000, status=400)
+    user.ask(model="large-or-small", n=100_000, max_tokens=1, status=400)
     assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 0]
     user.assert_charged()
 
 
 @full
 def test_a_rate_gets_unused_tokens_back_and_its_denials_cool_no_deployment_down(user: User) -> None:
-    user.limit("output_tokens", "1000", rate="106/720h", rate_refund=True)
+    user.limit("output_tokens", "1000", rate="9/720h", rate_refund=True)
     for _ in range(3):
-        user.ask(model="small")
+        user.ask(model="small", max_tokens=5)
         user.assert_charged()
     for _ in range(20):
         with user.send(model="small") as connection:
             response = connection.getresponse()
             assert read(response, 429) == "quota exceeded: output_tokens"
-            # Three tokens are missing.
-            assert int(response.headers["retry-after"]) // 3600 == 3 * 720 // 106
-    user.ask(model="small", max_tokens=97)
-
-
-@full
-def test_of_50_calls_that_race_for_the_last_dollar_only_those_with_room_pass(user: User) -> None:
-    def ask() -> int:
-        # Its estimate is just under $0.10.
-        with user.send("wait", max_tokens=9998) as connection:
-            return connection.getresponse().status
-
-    def all_are_decided() -> None:
-        assert sum(call.done() for call in calls) + user.models.calls == 50
-
-    with ThreadPoolExecutor(50) as pool:
-        calls = [pool.submit(ask) for _ in range(50)]
-        eventually(all_are_decided)
-        held = user.admin.usage(user.scope, "cost_usd").held
-        user.models.proceed.set()
-    assert (held, Counter(call.result() for call in calls)) == (Decimal("0.9999125"), {200: 10, 429: 40})
-    user.assert_charged()
+            assert 79 <= int(response.headers["retry-after"]) / 3600 <= 80
+    user.limit("output_tokens", "1000")
+    user.ask(model="small")
 
 
 @full
@@ -293,10 +273,10 @@ def test_cluster_version_14_charges_its_prices(user: User, tmp_path: Path) -> No
         user.ask(stream=True)
         user.ask("silent", max_tokens=None)
         user.ask("plain", "images/generations", status=403)
-        user.limit("cost_usd", "1", caps=["0.001/month"])
+        user.limit("cost_usd", "1", caps=["0.0001/month"])
         # Nothing falls back unless the operator asks for it.
         user.ask(model="large-or-small", status=400)
-        user.assert_charged({("large", "input_tokens"): 9 + ESTIMATED_INPUT, ("large", "output_tokens"): 53})
+        user.assert_charged({("large", "input_tokens"): 9 + ESTIMATED_INPUT, ("large", "output_tokens"): 6})
 
 
 @full
@@ -321,6 +301,7 @@ def test_an_outage_admits_nothing_and_delays_the_charge(user: User) -> None:
         ("ENDPOINTS", ""),
         ("LITELLM_SCOPE", "llm/{end_user_id}"),
         ("LITELLM_TTL_SECONDS", "0"),
+        ("LITELLM_WAIT_SECONDS", "-1"),
         ("LITELLM_LABELS", "team"),
         ("LITELLM_SPOOL", __file__),
     ],
@@ -330,3 +311,17 @@ def test_a_bad_setting_is_named_at_the_start(cluster: Cluster, name: str, value:
     env = ENVIRONMENT | cluster.environment | {f"QUORATE_{name}": value}
     result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=START_PATIENCE, check=False)
     assert f"ValueError: QUORATE_{name} is " in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("owner", "name"),
+    [
+        ("litellm.integrations.custom_logger:CustomLogger", "async_pre_call_deployment_hook"),
+        pytest.param("litellm.cost_calculator", "batch_cost_calculator", marks=full),
+    ],
+)
+def test_a_missing_internal_of_litellm_is_named_at_the_start(cluster: Cluster, owner: str, name: str) -> None:
+    script = f"import pkgutil, litellm.proxy.proxy_server; del pkgutil.resolve_name('{owner}').{name}; import quorate.litellm"
+    command, env = [VENV / "bin/python", "-c", script], ENVIRONMENT | cluster.environment
+    result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=START_PATIENCE, check=False)
+    assert re.match(f"ImportError: quorate.litellm supports LiteLLM .*{name}", result.stderr.splitlines()[-1])

@@ -86,4 +86,4 @@ def test_a_fixed_scope_and_a_cap_on_an_absent_label_are_logged(user, tmp_path):
         eventually(lambda: logged(tmp_path, "add customer to QUORATE_LITELLM_LABELS"))
         eventually(lambda: logged(tmp_path, "shared by all calls of this proxy: add session to"))
         eventually(lambda: logged(tmp_path, "its label is spelled model_group"))
-        assert len(logged(tmp_path, "of this proxy")) == 3
+        assert len(logged(tmp_path, f"at {user.scope} .* of this proxy")) == 3

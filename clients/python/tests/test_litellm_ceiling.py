@@ -1,36 +1,150 @@
-"""A budget is a ceiling, and an estimate is no bill."""
+"""A budget is a ceiling, it can be used, and an estimate is no bill."""
 
+import json
+import socket
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import replace
 from decimal import Decimal
+from pathlib import Path
 
 import pytest
-from litellm_proxy import eventually
-from litellm_user import CHAT, User, full
+from litellm_proxy import eventually, start_proxy
+from litellm_user import CHAT, User, full, read
 from model_server import Json
 
-from quorate import rpc, v1
+from quorate import Line, rpc, v1
 
-CLAUDE = "claude-sonnet-4-5"
+CLAUDE, OPUS = "claude-sonnet-4-5", "claude-opus-4-7"
+SEARCH = [{"type": "web_search_20250305", "name": "web_search"}]
+TOOL_USE = {"type": "tool_use", "id": "t", "name": "read", "input": {"file_id": "f", "type": "url"}}
+TOOL_RESULT = {"type": "tool_result", "tool_use_id": "t", "content": "mode wait"}
+HISTORY = [{"role": "assistant", "content": [TOOL_USE]}, {"role": "user", "content": [TOOL_RESULT]}]
 
 
-def test_racing_calls_without_a_limit_cannot_overdraw(user: User) -> None:
-    def ask() -> str | None:
-        with user.send("wait", max_tokens=None) as connection:
-            return connection.getresponse().headers["x-quorate-max-tokens"]
+def race(users: list[User], running: int, **fields: object) -> list[int]:
+    """The statuses of calls of which so many reach the model before the first is answered."""
 
-    def all_are_decided() -> None:
-        assert sum(call.done() for call in calls) + user.models.calls == 50
+    def ask(user: User) -> int:
+        with user.send("wait", **fields) as connection:
+            return connection.getresponse().status
 
-    with ThreadPoolExecutor(50) as pool:
-        calls = [pool.submit(ask) for _ in range(50)]
-        eventually(all_are_decided)
-        user.models.proceed.set()
-    limits = sorted(request["max_tokens"] for request in user.models.requests)
-    # A dollar buys 100,000.
-    assert 90_000 < sum(limits) < 100_000
-    assert sorted(int(call.result()) for call in calls if call.result()) == limits
+    with ThreadPoolExecutor(len(users)) as pool:
+        calls = [pool.submit(ask, user) for user in users]
+        try:
+            users[0].await_calls(running)
+        finally:
+            users[0].models.proceed.set()
+    return sorted(call.result() for call in calls)
+
+
+def test_racing_calls_wait_for_each_other_and_overdraw_by_one_at_most(user: User) -> None:
+    user.markup()
+    user.models.usage = {"completion_tokens": 15_000}
+    # Six worst cases fit into the dollar, and the seventh call overdraws it.
+    assert race([user] * 20, 7, model="gpt-4o", max_tokens=None) == [200] * 7 + [429] * 13
+    assert user.spent() == 7 * Decimal("0.1500225")
+
+
+def test_no_call_is_refused_for_the_estimates_of_running_calls(user: User) -> None:
+    # An unknown model gets a limit of 4,096 tokens, of which a dollar buys 24.
+    assert race([user] * 50, 25, max_tokens=None) == [200] * 50
+    assert {request["max_tokens"] for request in user.models.requests} == {4096}
     user.assert_charged()
+
+
+@pytest.mark.parametrize("own", ["1", pytest.param("10", marks=full)])
+def test_the_users_of_a_team_overdraw_its_budget_by_one_call_at_most(user: User, own: str, tmp_path: Path) -> None:
+    user.limit("cost_usd", "10")
+    user.markup()
+    user.models.usage = {"output_tokens": 120_000}
+    members = [replace(user, name=f"{user.name}/{number}") for number in range(8)]
+    for member in members:
+        member.create()
+        member.limit("cost_usd", own)
+    environment = user.cluster.environment | {"QUORATE_LITELLM_SCOPE": f"{user.scope}/{{user_id}}"}
+    with start_proxy(tmp_path, user.models.url, environment) as port:
+        callers = [replace(user, name=str(number), port=port) for number in range(8)]
+        assert race(callers, 4, route="messages", model=OPUS, max_tokens=128_000) == [200] * 4 + [429] * 4
+        assert user.spent() == 4 * Decimal("3.000045")
+
+
+@pytest.mark.parametrize(
+    ("route", "fields"),
+    [
+        ("messages", {"model": OPUS, "tools": SEARCH}),
+        ("messages", {"model": OPUS, "messages": HISTORY}),
+        ("messages", {"model": OPUS, "max_tokens": 128_000}),
+        ("responses", {"model": "gpt-5.4", "conversation": "conv_1"}),
+        ("responses", {"model": "gpt-5.4", "input": [{"type": "item_reference", "id": "i"}]}),
+    ],
+)
+def test_no_call_is_refused_for_its_own_worst_case(user: User, route: str, fields: Json) -> None:
+    user.markup()
+    user.models.proceed.set()
+    assert "three" in user.ask("plain", route, **fields)
+    assert user.models.requests[0].get("max_tokens") == (fields.get("max_tokens", 100) if route == "messages" else None)
+    assert user.spent() < Decimal("0.01")
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_a_stored_conversation_is_held_at_its_last_usage(user: User, stream: bool) -> None:
+    user.markup()
+    user.models.usage = {"input_tokens": 50_000}
+    answer = user.ask("plain", "responses", model="gpt-5.4", stream=stream, max_output_tokens=100)
+    last = json.loads(answer.split("data: ")[-2])["response"] if stream else json.loads(answer)
+    user.spent()
+    with user.send("wait", "responses", model="gpt-5.4", previous_response_id=last["id"], max_output_tokens=100):
+        user.await_calls(2)
+        assert user.held("input_tokens") == 50_006
+
+
+def test_a_stored_conversation_of_unknown_size_is_answered(user: User) -> None:
+    user.markup()
+    last = json.loads(user.ask("silent", "responses", model="gpt-5.4", max_output_tokens=100))["id"]
+    assert "three" in user.ask("plain", "responses", model="gpt-5.4", previous_response_id=last)
+
+
+def test_an_idle_rate_covers_an_answer_up_to_its_whole_size(user: User) -> None:
+    user.markup()
+    user.limit("output_tokens", "1000000", rate="10000/2s")
+    user.models.usage = {"completion_tokens": 10_000}
+    # Each call empties the bucket, and the next waits for the refill.
+    for limit in (None, 32_000, None):
+        user.ask(model="gpt-4o", max_tokens=limit)
+    assert [request["max_tokens"] for request in user.models.requests] == [10_000, 32_000, 10_000]
+
+
+def test_a_waiter_finds_the_room_that_another_worker_returns_unless_it_has_hung_up(user: User) -> None:
+    def denials() -> int:
+        request = v1.ListEventsRequest(filter=v1.EventFilter(scope=user.scope, kinds=["denied"]))
+        return len(user.admin.call(rpc.Events.ListEvents, request).events)
+
+    def await_denials(count: int) -> None:
+        def check() -> None:
+            assert denials() == count
+
+        eventually(check)
+
+    hold = user.admin.reserve(Line(user.scope, "cost_usd", 1)).hold_id
+    with user.send():
+        await_denials(2)
+    with user.send("cached") as connection:
+        await_denials(4)
+        user.admin.release(hold)
+        read(connection.getresponse())
+    assert (user.models.calls, denials()) == (1, 4)
+    user.assert_charged()
+
+
+@full
+def test_a_call_is_refused_for_running_calls_after_the_set_time(user: User, tmp_path: Path) -> None:
+    environment = user.cluster.environment | {"QUORATE_LITELLM_WAIT_SECONDS": "0"}
+    with start_proxy(tmp_path, user.models.url, environment) as user.port, user.send("wait", max_tokens=200_000):
+        user.await_calls(1)
+        assert user.ask(max_tokens=200_000, status=429) == "quota exceeded: cost_usd"
+        assert user.headers["retry-after"] == "1"
+        user.ask()
 
 
 @pytest.mark.parametrize(("route", "field"), [(CHAT, "max_tokens"), ("responses", "max_output_tokens")])
@@ -41,7 +155,8 @@ def test_the_provider_gets_a_limit_only_where_the_budget_needs_one(user: User, r
     assert Decimal(user.headers["x-quorate-remaining-budget"]) == 1 - user.spent()
     user.limit("cost_usd", "0.1")
     user.ask("plain", route, model="gpt-4o", stream=True, **{field: None})
-    assert 2400 < user.models.requests[1][field] == int(user.headers["x-quorate-max-tokens"]) < 2500
+    # Ten cents buy 5,000 tokens, less the first call.
+    assert 4980 < user.models.requests[1][field] == int(user.headers["x-quorate-max-tokens"]) < 5000
 
 
 @pytest.mark.parametrize(
@@ -53,7 +168,8 @@ def test_the_provider_gets_a_limit_only_where_the_budget_needs_one(user: User, r
         (CHAT, {"model": "azure", "max_tokens": None}, "0.009831"),
         (CHAT, {"model": "own-price"}, "0.204"),
         ("messages", {"model": CLAUDE, "cache_control": {"type": "ephemeral", "ttl": "1h"}}, "0.001524"),
-        ("messages", {"model": CLAUDE, "tools": [{"type": "web_search_20250305", "name": "web_search"}]}, "0.6515"),
+        ("messages", {"model": CLAUDE, "tools": SEARCH}, "0.111554"),
+        ("messages", {"model": CLAUDE, "messages": HISTORY}, "0.001551"),
         ("messages", {"model": CLAUDE, "max_tokens": 0}, "0.000012"),
     ],
 )
@@ -64,16 +180,50 @@ def test_the_hold_covers_the_dearest_outcome(user: User, route: str, fields: Jso
         assert user.held() == Decimal(held)
 
 
-def test_a_timeout_on_a_large_file_costs_a_refundable_context_window(user: User) -> None:
+def test_only_a_timeout_of_the_caller_costs_the_input_that_it_shows(user: User) -> None:
+    def ask(mode: str, status: int, **fields: object) -> None:
+        file = {"type": "file", "file": {"file_data": "data:application/pdf;base64," + "A" * 4_000_000}}
+        content = [{"type": "text", "text": f"mode {mode}"}, file]
+        user.ask(model="gpt-4o", messages=[{"role": "user", "content": content}], status=status, **fields)
+
     user.markup()
-    file = {"type": "file", "file": {"file_data": "data:application/pdf;base64," + "A" * 4_000_000}}
-    content = [{"type": "text", "text": "mode late"}, file]
-    user.ask(model="gpt-4o", messages=[{"role": "user", "content": content}], status=504)
-    assert user.spent() == Decimal("0.32")
+    ask("late", 504, timeout=60)
+    assert user.spent() == 0
+    ask("wait", 408, timeout=1)
+    assert user.spent() == Decimal("0.002515")
     [charge] = user.charges()
     assert charge.receipt.basis == v1.BASIS_ESTIMATED
     user.admin.call(rpc.Ledger.Refund, v1.RefundRequest(charge_id=charge.receipt.charge_id))
     assert user.spent() == 0
+
+
+@pytest.mark.parametrize("route", [CHAT, "responses", "messages"])
+@pytest.mark.parametrize("model", ["gpt-4o", CLAUDE])
+def test_a_stream_that_opens_with_an_error_costs_nothing(user: User, route: str, model: str) -> None:
+    user.markup()
+    with user.send("overloaded", route, model=model, stream=True) as connection:
+        assert b"three" not in connection.getresponse().read()
+    assert (user.spent(), len(user.charges())) == (0, 0)
+
+
+@full
+def test_a_primary_that_takes_no_connection_costs_nothing(user: User, tmp_path: Path) -> None:
+    user.markup()
+    with ExitStack() as stack:
+        # With its backlog full, it answers no further SYN.
+        deaf = stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0))
+        stack.enter_context(socket.create_connection(deaf.getsockname()))
+        base = f"http://127.0.0.1:{deaf.getsockname()[1]}"
+        deployments = [
+            {"model_name": name, "litellm_params": {"model": model, "api_base": base, "api_key": "key"}}
+            for name, model in (("deaf-openai", "openai/gpt-4o"), ("deaf-anthropic", f"anthropic/{CLAUDE}"))
+        ]
+        user.port = stack.enter_context(
+            start_proxy(tmp_path, user.models.url, user.cluster.environment, more=deployments)
+        )
+        for deployment in deployments:
+            user.ask(model=deployment["model_name"], timeout=1, fallbacks=["gpt-4o-mini"])
+        assert (user.spent(), len(user.charges())) == (2 * Decimal("0.00000315"), 2)
 
 
 @pytest.mark.parametrize("model", ["large", pytest.param("anthropic", marks=full)])
@@ -102,9 +252,9 @@ def test_a_granted_limit_suits_each_provider(user: User) -> None:
     body = {"contents": [{"parts": [{"text": "hello"}]}], "generationConfig": {"topK": 1}}
     user.request("POST", "/v1beta/models/gemini-2.5-pro:generateContent", body)
     openai, claude, gemini = user.models.requests
-    assert openai["max_completion_tokens"] < 5000
-    assert claude["thinking"]["budget_tokens"] < claude["max_tokens"] < 5000
-    assert gemini["generationConfig"]["topK"] < gemini["generationConfig"]["maxOutputTokens"] < 5000
+    assert 9900 < openai["max_completion_tokens"] < 10_000
+    assert claude["thinking"]["budget_tokens"] < claude["max_tokens"] < 6667
+    assert gemini["generationConfig"]["topK"] < gemini["generationConfig"]["maxOutputTokens"] < 10_000
 
 
 @full
@@ -136,8 +286,8 @@ def test_a_key_tries_its_loggers_without_budget(user: User) -> None:
 
 
 def test_a_call_that_can_never_fit_says_why(user: User) -> None:
-    user.limit("output_tokens", "1000000", rate="10000/1m")
-    assert "whole limit on output_tokens (32000 > 10000)" in user.ask(max_tokens=32_000, status=400)
+    user.limit("input_tokens", "1000000", rate="100/1m")
+    assert "whole limit on input_tokens (203 > 100)" in user.ask("word" * 200, status=400)
     user.ask(max_tokens=-1)
 
 
@@ -145,7 +295,7 @@ def test_a_call_that_can_never_fit_says_why(user: User) -> None:
 @pytest.mark.parametrize("route", [CHAT, *(pytest.param(route, marks=full) for route in ("responses", "messages"))])
 def test_a_cap_on_a_model_falls_back_to_a_cheaper_one(user: User, route: str, stream: bool) -> None:
     user.markup()
-    user.limit("cost_usd", "1", label_caps=["0.0001/month,model=gpt-4o"])
+    user.limit("cost_usd", "1", label_caps=["0.00001/month,model=gpt-4o"])
     assert "per month for model=gpt-4o" in user.ask("plain", route, model="gpt-4o", stream=stream, status=400)
     user.ask("plain", route, model="gpt-4o-or-mini", stream=stream)
     assert [request["model"] for request in user.models.requests] == ["gpt-4o-mini"]
@@ -154,9 +304,9 @@ def test_a_cap_on_a_model_falls_back_to_a_cheaper_one(user: User, route: str, st
 
 @pytest.mark.parametrize(("label", "field"), [("session", "litellm_session_id"), ("customer", "user")])
 def test_each_value_of_a_label_has_its_cap(user: User, label: str, field: str) -> None:
-    user.limit("cost_usd", "1", label_caps=[f"0.00105/month,{label}=*", f"0.0011/month,key={user.name}"])
+    user.limit("cost_usd", "1", label_caps=[f"0.00006/month,{label}=*", f"0.00011/month,key={user.name}"])
     user.ask(**{field: "one"})
-    assert user.headers["x-quorate-remaining-budget"] == "0.0009975"
+    assert user.headers["x-quorate-remaining-budget"] == "0.0000075"
     assert user.ask(status=429, **{field: "one"}) == f"quota exceeded: cost_usd per month for {label}=*"
     user.ask(**{field: "long" * 100})
     assert f"for key={user.name}" in user.ask(status=429, **{field: "three"})

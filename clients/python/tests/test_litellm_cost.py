@@ -4,6 +4,7 @@ import json
 import re
 from dataclasses import replace
 from decimal import Decimal
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +30,7 @@ SHAPES = {
     "web search": (CLAUDE, {"server_tool_use": {"web_search_requests": 3}}, {}),
     "thoughts": (GEMINI, {"promptTokenCount": 250_000, "thoughtsTokenCount": 50, "totalTokenCount": 250_053}, {}),
     "bedrock": ("bedrock", {"cacheReadInputTokens": 700, "cacheWriteInputTokens": 300}, {}),
+    "bridged": ("bridged", {}, {}),
     **{model: (model, {}, {}) for model in ("azure", "fine-tune", "own-price", "mistral-large-latest")},
 }
 TOKENS = {"input_tokens": 10, "output_tokens": 1000, "total_tokens": 1010}
@@ -117,6 +119,25 @@ def test_a_translated_interaction_is_charged_once(user: User, stream: bool) -> N
     assert user.spent() == Decimal("0.0000525")
 
 
+def test_a_logger_that_hangs_changes_no_bill(user: User, tmp_path: Path) -> None:
+    hung = replace(user, name=f"hung-{user.name}")
+    hung.create()
+    hung.markup()
+    hung.limit("cost_usd", "100")
+    usage = {"cache_read_input_tokens": 100_000, "cache_creation_input_tokens": 5000, "output_tokens": 2000}
+    prompt = {"system": [{"type": "text", "text": "word" * 100_000, "cache_control": {"type": "ephemeral"}}]}
+    # The first call occupies LiteLLM's only logging task for good.
+    environment = {"LOGGING_WORKER_CONCURRENCY": "1", "LOGGING_WORKER_MAX_TIME_PER_COROUTINE": "3600"}
+    with start_proxy(tmp_path, user.models.url, user.cluster.environment | environment) as hung.port:
+        for route, model in product(("messages", CHAT, "responses"), (CLAUDE, "gpt-5")):
+            user.models.usage = usage if model == CLAUDE else {}
+            before = hung.spent(), user.spent()
+            for caller, stream in ((hung, False), (hung, True), (user, True)):
+                caller.ask("plain", route, model=model, stream=stream, **(prompt if route == "messages" else {}))
+            assert hung.spent() - before[0] == 2 * (user.spent() - before[1])
+        assert v1.BASIS_ESTIMATED not in [charge.receipt.basis for charge in hung.charges()]
+
+
 def test_the_markup_is_added(user: User) -> None:
     user.markup("10%")
     user.ask(model="gpt-4o", stream=True)
@@ -134,7 +155,7 @@ def test_only_a_price_of_zero_is_free(user: User) -> None:
     user.request("POST", "/v1/moderations", {"input": "hello"})
     assert user.spent() == 0
     user.ask("silent", model="gpt-4o")
-    assert user.spent() == Decimal("0.00101")
+    assert user.spent() == Decimal("0.00004")
 
 
 def test_a_model_that_only_the_ledger_prices_pays_that_price(user: User) -> None:

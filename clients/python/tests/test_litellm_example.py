@@ -36,7 +36,7 @@ def test_the_story_goes_as_told_with_an_installed_program(tmp_path):
             story.terminate()
     assert story.returncode == 0
     assert re.findall(r"(llm/\w+) +\d{4}-\d\d +(\S+) +(\S+) +0 +(\S+)", output) == [
-        ("llm/ada", "4.8369269", "0", "4.84"),
+        ("llm/ada", "5.11898095", "0", "5.12"),
         ("llm/bob", "0.9001725", "0.9001725", "0.00"),
     ]
     assert "Console: http://127.0.0.1:" in output

@@ -2,9 +2,16 @@
 
 import os
 
-from ._callback import _PROXY_Quorate
-from ._settings import Settings
+from . import _internals
 
-callback = _PROXY_Quorate(Settings(os.environ))
+try:
+    from ._callback import QuorateCallback
+    from ._settings import Settings
+
+    _internals.check()
+except ImportError as error:
+    raise _internals.unsupported(error) from error
+
+callback = QuorateCallback(Settings(os.environ))
 
 __all__ = ["callback"]

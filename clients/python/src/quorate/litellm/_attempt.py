@@ -3,126 +3,144 @@
 import time
 from dataclasses import dataclass
 from decimal import Decimal
+from http import HTTPStatus
 from typing import Any
 
 from fastapi import HTTPException
+from litellm.cost_calculator import get_usage_object
+from litellm.types.utils import ModelResponse, Usage
 
 from .. import Denied, QuorateError
+from ._admission import Admission
 from ._batch import estimate_batch
-from ._call_types import BY_TOKEN
+from ._call_types import BY_TOKEN, INTERACTION
 from ._deployments import deployment_id, model_group
 from ._estimate import Estimate
 from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
-from ._meter import Hold, Meter, Use
+from ._meter import Hold, Meter, Order, Use
 from ._model import Model
 from ._refusal import Refusal, answer_to, check_request
 from ._request import Request
 from ._settings import Settings
-from ._tokens import Tokens, get, reported, streamed
+from ._tokens import Tokens, answered, get, read, reported
+
+# Where LiteLLM notes the usage of a stream that broke, or that a guardrail blocked.
+BROKEN_USAGE = "combined_usage_object"
 
 
 @dataclass
 class Attempt:
-    """`log` is LiteLLM's logging object. Only a job has a `deployment`."""
+    """`log` is LiteLLM's logging object. Only a job has a `deployment`, and only a batch a `batch_input`."""
 
     request: Request
     log: Any
     call_type: str
     estimate: Estimate
-    held: Use
     hold: Hold
+    labels: dict[str, str]
     deployment: Deployment | None
+    batch_input: Use | None
 
     def __post_init__(self) -> None:
-        self._first_event = len(self.request.events)
+        self._first_part, self._is_late = len(self.request.sent), self.request.has_ended
+        # An earlier attempt may have left it.
+        self.log.model_call_details.pop(BROKEN_USAGE, None)
+
+    def may_run_on(self) -> bool:
+        """Whether the request was answered without it, as LiteLLM answers a response that it runs in the background."""
+        request, has_answer = self.request, self.call_type == INTERACTION or self._is_cache_hit()
+        return self._is_late or (request.status == HTTPStatus.OK and not (request.is_stream or has_answer))
 
     def use(self, response: object, cost: float | None) -> Use:
         tokens, known = reported(response), self.estimate.model.known(cost)
-        if self.log.model_call_details.get("cache_hit") is True:
-            known = Decimal(0)
+        if self._is_cache_hit():
+            return Use(tokens or Tokens())
         if tokens is None and self.call_type in BY_TOKEN:
-            return self.guess(self.streamed() or None)
+            return self.guess(answered(response))
         if known is None and self.hold.has_cost:
-            return self.guess(tokens and tokens.output_tokens)
+            return self.guess(tokens.output_tokens if tokens else 0)
         return Use(tokens or Tokens(), known)
 
-    def partial(self, usage: object = None) -> Use:
-        """The use of a stream that has failed. `usage` is LiteLLM's count; plain JSON would be the caller's."""
-        if not (output := self.streamed()):
+    def logged(self) -> Use | None:
+        """LiteLLM notes this before it calls any logger, which may hang."""
+        details = self.log.model_call_details
+        response, record = details.get("async_complete_streaming_response"), details.get("standard_logging_object")
+        if not response and not details.get("stream") and get(record, "status") == "success":
+            response = {"usage": get(record, "metadata", "usage_object")}
+        # LiteLLM merges a request's parameters into these details, but JSON is no response of its own.
+        if not response or isinstance(details.get("async_complete_streaming_response"), dict | list | str):
+            return None
+        use = self.use(response, details.get("response_cost"))
+        return self.unlogged(True) if use.tokens.output_tokens <= 1 and self.request.has_failed else use
+
+    def unlogged(self, has_failed: bool) -> Use:
+        """The usage that has passed through, or else a count."""
+        passed, output = read(b"".join(self.request.sent[self._first_part :]))
+        if has_failed and not output:
             return Use()
-        tokens = None if isinstance(usage, dict) else reported({"usage": usage})
-        # Anthropic reports one token until the stream ends.
-        if not tokens or tokens.output_tokens <= 1:
-            return self.guess(output)
-        return self.use({"usage": usage}, self.log.model_call_details.get("response_cost"))._replace(estimated=True)
+        counted = self.log.model_call_details.get(BROKEN_USAGE)
+        usage = get_usage_object({"usage": counted if isinstance(counted, Usage) else passed})
+        if not usage.prompt_tokens:
+            return Use() if self._is_cache_hit() else self.guess(output)
+        is_final = usage.completion_tokens > 1 or not output
+        if not is_final:
+            # Anthropic reports one token until the stream ends.
+            usage = usage.model_copy(update={"completion_tokens": output, "completion_tokens_details": None})
+        response = ModelResponse(model=self.estimate.model.name, usage=usage)
+        use = self.use(response, self.log.response_cost_calculator(response))
+        return use._replace(estimated=use.estimated or has_failed or not is_final)
 
-    def unreported(self) -> Use:
-        return self.partial() if self.request.has_error_event else self.guess(self.streamed())
-
-    def guess(self, output_tokens: int | None) -> Use:
+    def guess(self, output_tokens: int) -> Use:
         use = self.estimate.charge(output_tokens)
-        return use._replace(cost=self.held.cost) if use.cost is None else use
-
-    def streamed(self) -> int:
-        return streamed(b"".join(self.request.events[self._first_event :]))
+        return use._replace(cost=use.cost or Decimal(0))
 
     def job(self, job_id: str) -> Job:
         assert self.deployment
-        estimate = self.held if self.call_type == "acreate_batch" else self.guess(None)
-        return Job(self.hold, estimate, self.call_type, job_id, self.deployment, time.time() + JOB_SECONDS)
+        unknown = self.batch_input or self.guess(0)
+        return Job(self.hold, unknown, self.call_type, job_id, self.deployment, time.time() + JOB_SECONDS)
+
+    def _is_cache_hit(self) -> bool:
+        return get(self.log, "caching_details", "cache_hit") is True
 
 
-async def admit(meter: Meter, settings: Settings, request: Request, call: dict[str, Any], call_type: str) -> Attempt:
+async def admit(
+    meter: Meter, settings: Settings, request: Request, call: dict[str, Any], call_type: str, wait: float
+) -> Attempt:
     """Raises `Refusal`. Adds an output limit to `call` if the quotas cannot cover the model's maximum."""
     model = Model(call)
-    request.labels["model"], request.shows_budget = model.label, True
+    request.labels["model"], request.budget = model.label, ""
     request.headers.clear()
     try:
-        return await _admit(meter, settings, request, call, call_type, model)
+        check_request(call)
+        estimate = Estimate(call, call_type, model, settings.output_tokens)
+        deployment = _job_deployment(call, call_type)
+        request.labels.pop("model_group", None)
+        if group := model_group(deployment[0] if deployment else deployment_id(call), model.label):
+            request.labels["model_group"] = group
+        labels, batch, shown = dict(request.labels), None, None
+        if deployment and call_type == "acreate_batch":
+            batch, shown = await estimate_batch(call, parameters(deployment), settings.output_tokens)
+        order = Order(request.scope, labels, JOB_SECONDS if deployment else settings.ttl, call_type in BY_TOKEN)
+        admission = Admission(meter, order, estimate, batch, time.time() + wait)
+        hold = await admission.run(request.check_caller)
     except HTTPException as error:
         raise Refusal(error) from None
     except (ValueError, TypeError) as error:
         raise Refusal(HTTPException(400, str(error))) from None
     except QuorateError as error:
-        answer, request.shows_budget = answer_to(error, model.label), isinstance(error, Denied)
+        answer, request.budget = answer_to(error, model.label), "" if isinstance(error, Denied) else None
         request.headers.update(answer.headers or {})
         is_capped = isinstance(error, Denied) and any(quota.window or quota.selector for quota in error.blocking)
         raise Refusal(answer, fall_back=settings.fallback and is_capped) from None
+    request.budget = order.remaining_budget
+    if admission.limit:
+        call.update(estimate.limit(admission.limit))
+        request.headers["x-quorate-max-tokens"] = str(admission.limit)
+    return Attempt(request, call["litellm_logging_obj"], call_type, estimate, hold, labels, deployment, shown)
 
 
-async def _admit(
-    meter: Meter, settings: Settings, request: Request, call: dict[str, Any], call_type: str, model: Model
-) -> Attempt:
-    check_request(call)
-    estimate = Estimate(call, call_type, model, settings.output_tokens)
-    is_batch = call_type == "acreate_batch"
+def _job_deployment(call: dict[str, Any], call_type: str) -> Deployment | None:
     is_background = call_type in BY_TOKEN and (call.get("background") or get(call, "extra_body", "background"))
     if is_background and call_type != "aresponses":
         raise ValueError("background calls can be metered only on /v1/responses")
-    deployment = find_deployment(call) if is_batch or is_background else None
-    ttl = JOB_SECONDS if deployment else settings.ttl
-    request.labels.pop("model_group", None)
-    if group := model_group(deployment[0] if deployment else deployment_id(call), model.label):
-        request.labels["model_group"] = group
-    labels = dict(request.labels)
-    while True:
-        if deployment and is_batch:
-            held = await estimate_batch(call, parameters(deployment), settings.output_tokens)
-        else:
-            held = estimate.hold()
-        try:
-            hold = await meter.admit(request.scope, labels, held, ttl, call_type in BY_TOKEN)
-            return Attempt(request, call["litellm_logging_obj"], call_type, estimate, held, hold, deployment)
-        except Denied as denial:
-            # The other half stays for parallel calls.
-            if not estimate.shrink(_share_that_fits(denial) / 2):
-                request.headers.clear()
-                raise
-        call.update(estimate.limit())
-        request.headers["x-quorate-max-tokens"] = str(estimate.output)
-
-
-def _share_that_fits(denial: Denied) -> Decimal:
-    """A hidden limit has no figures."""
-    shares = (1 - quota.shortfall / quota.requested for quota in denial.blocking if quota.shortfall and quota.requested)
-    return min(shares, default=Decimal(1))
+    return find_deployment(call) if is_background or call_type == "acreate_batch" else None

@@ -23,26 +23,33 @@ ENDPOINTS = {
 }
 
 
-async def estimate_batch(request: Mapping[str, Any], deployment: dict[str, Any], default_output: int) -> Use:
+async def estimate_batch(
+    request: Mapping[str, Any], deployment: dict[str, Any], default_output: int
+) -> tuple[Use, Use]:
+    """Its worst case, and the input that it shows."""
     if not (call_type := ENDPOINTS.get(str(request.get("endpoint")).removeprefix("/v1").lstrip("/"))):
         raise ValueError(f"a batch can be metered only for {', '.join(ENDPOINTS)}")
     model, prices = Model(deployment), _prices(deployment)
     content = await batch_utils.fetch_batch_managed_file_content(request["input_file_id"], model.provider, deployment)
 
-    def add_up() -> Use:
-        inputs, outputs, cost = 0, 0, 0.0
+    def priced(calls: list[Tokens]) -> Use:
+        name, usages = model.base or model.name, (litellm.Usage(it.input_tokens, it.output_tokens) for it in calls)
+        cost = sum(sum(batch_cost_calculator(usage, name, model.provider, model_info=prices)) for usage in usages)
+        return Use(Tokens(*map(sum, zip(*calls, strict=True))), model.known(cost), estimated=True)
+
+    def add_up() -> tuple[Use, Use]:
+        worst, shown = [], []
         for line in map(json.loads, batch_utils.iter_batch_input_lines(content)):
             # LiteLLM has translated the file for the provider.
             body = get(line, "body") or get(line, "params") or get(line, "modelInput") or get(line, "request")
             if not isinstance(body, dict) or body.get("model") not in (None, model.name, deployment["model"]):
                 raise ValueError(f"every line of this batch must be a request for the model {model.name}")
-            tokens = Estimate(body, call_type, model, default_output).ceiling()
-            inputs, outputs = inputs + tokens.input_tokens, outputs + tokens.output_tokens
-            usage = litellm.Usage(tokens.input_tokens, tokens.output_tokens)
-            cost += sum(batch_cost_calculator(usage, model.base or model.name, model.provider, model_info=prices))
-        if not inputs:
+            estimate = Estimate(body, call_type, model, default_output)
+            worst.append(estimate.ceiling())
+            shown.append(Tokens(estimate.known))
+        if not worst:
             raise ValueError("this batch is empty")
-        return Use(Tokens(inputs, outputs), model.known(cost), estimated=True)
+        return priced(worst), priced(shown)
 
     return await asyncio.to_thread(add_up)
 

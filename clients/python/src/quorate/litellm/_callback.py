@@ -1,13 +1,12 @@
 """LiteLLM's hooks. Callers control a request's metadata and call id, so neither carries the scope or the hold."""
 
 import asyncio
-import secrets
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
 from fastapi import HTTPException
-from litellm.exceptions import Timeout
+from httpx import ReadTimeout
 from litellm.integrations.custom_guardrail import is_guardrail_intervention
 from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy.proxy_server import app
@@ -16,21 +15,18 @@ from ._attempt import Attempt, admit
 from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
 from ._caps import CapCheck
 from ._jobs import RUNNING, Jobs
-from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Meter, Use
+from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Meter, Use, spawn
+from ._prompt import remember
 from ._refusal import Refusal, check_request
 from ._request import Middleware, Request, current, not_metered
 from ._settings import Settings
 from ._tokens import get
 
-# LiteLLM merges a request's parameters into the details of its log, so callers must not know this key.
-LOG_KEY = f"quorate_{secrets.token_hex(16)}"
 # These routes try the loggers with a mock call, which reaches no model.
 LOGGER_TESTS = ("/key/health", "/health/services")
 
 
-class _PROXY_Quorate(CustomLogger):
-    """Without `_PROXY_` in this name, LiteLLM would skip the success event of a request that says `no-log`."""
-
+class QuorateCallback(CustomLogger):
     def __init__(self, settings: Settings) -> None:
         super().__init__()
         self._settings = settings
@@ -39,7 +35,6 @@ class _PROXY_Quorate(CustomLogger):
         self._caps = CapCheck(settings)
         # By the id of the logging object, which a call shares with its retries and fallbacks.
         self._open: dict[int, Attempt] = {}
-        self._timers: dict[int, asyncio.TimerHandle] = {}
         self._has_resumed = False
         # The proxy loads callbacks while it starts, which is too late for `add_middleware`.
         router = app.router
@@ -60,7 +55,7 @@ class _PROXY_Quorate(CustomLogger):
         check_request(data)
         # Only the router may name a deployment, and the routes for batches pass this field on.
         data.pop("model_info", None)
-        request.call_type = call_type
+        request.call_type, request.has_own_timeout = call_type, bool(data.get("client_side_timeout"))
         self._set_payer(request, user_api_key_dict, data)
         if call_type in ("adelete_responses", "afile_delete"):
             # This may delete the only record of a job's use.
@@ -82,21 +77,21 @@ class _PROXY_Quorate(CustomLogger):
             # LiteLLM translates between APIs by a nested call of another type.
             if earlier.call_type != name:
                 return None
-            await self._settle(earlier, earlier.partial())
+            await self._settle(earlier, earlier.unlogged(has_failed=True))
         if name not in GENERATIVE:
             # LiteLLM cannot stream these, and reports no use if it is asked to.
             kwargs.pop("stream", None)
             log.stream = False
         if name == "amoderation" and not kwargs.get("model"):
             kwargs["model"] = DEFAULT_MODERATION
-        attempt = self._track(await admit(self._meter, self._settings, request, kwargs, name))
+        # A further call of a request, as for a guardrail, must not wait for the call that waits for it.
+        wait = min(self._settings.wait, REPORT_WAIT_SECONDS) if self._of_request() else self._settings.wait
+        attempt = self._open[id(log)] = await admit(self._meter, self._settings, request, kwargs, name, wait)
         self._caps.on_admission(request.scope)
-        # An answered request can leave a call running in the background.
-        ttl = max(self._settings.ttl, REPORT_WAIT_SECONDS)
         if request.has_ended:
-            self._expire(attempt, ttl)
+            self._on_end(attempt)
         else:
-            request.on_end.append(lambda was_cut: self._cut(attempt) if was_cut else self._expire(attempt, ttl))
+            request.on_end.append(lambda: self._on_end(attempt))
         return kwargs
 
     async def async_post_call_success_deployment_hook(
@@ -105,6 +100,8 @@ class _PROXY_Quorate(CustomLogger):
         attempt = self._open.get(id(request_data.get("litellm_logging_obj")))
         if not attempt or call_type not in METERED or _is_auxiliary(attempt.request, request_data, call_type):
             return
+        if call_type == "aresponses":
+            remember(response)
         if not self._follow(attempt, response):
             response = attempt.log._generate_content_result_as_model_response(response) or response
             if attempt.call_type == "anthropic_messages" and isinstance(response, dict):
@@ -119,44 +116,29 @@ class _PROXY_Quorate(CustomLogger):
         if get(response_chunk, "type") == "response.created":
             for attempt in self._of_request():
                 self._follow(attempt, get(response_chunk, "response"))
-
-    async def async_log_success_event(
-        self, kwargs: Mapping[str, Any], response_obj: object, start_time: object, end_time: object
-    ) -> None:
-        """Settles cache hits, streams and interactions, which miss the deployment hook."""
-        attempt = self._open.get(kwargs.get(LOG_KEY, 0))
-        if not attempt or not (kwargs.get("stream") or kwargs.get("cache_hit") or attempt.call_type == INTERACTION):
-            return
-        use, request = attempt.use(response_obj, kwargs.get("response_cost")), attempt.request
-
-        def close(*_: object) -> None:
-            self._close(attempt, attempt.partial() if request.has_error_event else use)
-
-        if use.tokens.output_tokens > 1:
-            self._close(attempt, use)
-        elif request.has_ended:
-            close()
-        else:
-            # Only its end shows whether the stream has failed before its first token.
-            request.on_end.append(close)
+        elif get(response_chunk, "type") == "response.completed":
+            remember(get(response_chunk, "response"))
 
     async def async_post_call_failure_deployment_hook(
         self, request_data: Mapping[str, Any], exception: Exception, call_type: str
     ) -> None:
         attempt = self._open.get(id(request_data.get("litellm_logging_obj")))
         if attempt and not _is_auxiliary(attempt.request, request_data, call_type):
-            # A provider bills a prompt that timed out, and callers can choose the timeout.
-            await self._settle(attempt, attempt.guess(0) if isinstance(exception, Timeout) else Use())
+            # The provider has not failed if the caller's own timeout has ended a call that it had accepted.
+            is_cut = attempt.request.has_own_timeout and _is_read_timeout(exception)
+            await self._settle(attempt, attempt.guess(0) if is_cut else Use())
 
     async def async_post_call_failure_hook(
         self, request_data: Mapping[str, Any], original_exception: Exception, **_: object
     ) -> None:
         if isinstance(original_exception, Refusal):
             original_exception.reveal()
-        # If the proxy itself has ended the call, as for a guardrail or a hang-up, the model has not failed.
-        elif not (isinstance(original_exception, HTTPException) or is_guardrail_intervention(original_exception)):
+        elif isinstance(original_exception, HTTPException) or is_guardrail_intervention(original_exception):
+            if request := current.get():
+                request.is_stopped = True
+        else:
             for attempt in self._of_request():
-                await self._settle(attempt, attempt.partial(request_data.get("combined_usage_object")))
+                await self._settle(attempt, attempt.unlogged(has_failed=True))
 
     def _resume(self) -> None:
         if not self._has_resumed:
@@ -181,13 +163,8 @@ class _PROXY_Quorate(CustomLogger):
                 if attempt.call_type in GOOGLE and call["model"].endswith(attempt.estimate.model.name):
                     del self._open[id(attempt.log)]
                     attempt.log = call["litellm_logging_obj"]
-                    return self._track(attempt)
+                    return self._open.setdefault(id(attempt.log), attempt)
         return None
-
-    def _track(self, attempt: Attempt) -> Attempt:
-        attempt.log.model_call_details[LOG_KEY] = id(attempt.log)
-        self._open[id(attempt.log)] = attempt
-        return attempt
 
     def _follow(self, attempt: Attempt, response: Any) -> bool:
         is_job = attempt.deployment and (attempt.call_type == "acreate_batch" or get(response, "status") in RUNNING)
@@ -196,31 +173,40 @@ class _PROXY_Quorate(CustomLogger):
             self._meter.unspool(attempt.hold)
         return bool(is_job)
 
-    def _cut(self, attempt: Attempt) -> None:
-        """A shutdown cuts the running requests, and does not wait for their reports."""
-        if self._open.get(id(attempt.log)) is attempt:
-            self._meter.spool(attempt.hold, attempt.unreported())
-            self._expire(attempt, REPORT_WAIT_SECONDS)
+    def _on_end(self, attempt: Attempt) -> None:
+        """Streams, cache hits and interactions miss the deployment hook."""
+        if self._is_open(attempt):
+            if not attempt.request.is_complete:
+                # A shutdown cuts the running requests, and does not wait for their reports.
+                self._meter.spool(attempt.hold, attempt.unlogged(attempt.request.has_failed))
+            spawn(self._await_log(attempt))
 
-    def _expire(self, attempt: Attempt, seconds: float) -> None:
-        if self._open.get(id(attempt.log)) is attempt:
-            self._timers[attempt.hold.id] = asyncio.get_running_loop().call_later(
-                seconds, lambda: self._close(attempt, attempt.unreported())
-            )
+    async def _await_log(self, attempt: Attempt) -> None:
+        request, pause = attempt.request, 0.002
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._settings.ttl if attempt.may_run_on() else REPORT_WAIT_SECONDS):
+                while self._is_open(attempt) and not attempt.logged():
+                    await asyncio.sleep(pause := min(2 * pause, 0.5))
+        if self._is_open(attempt):
+            await self._settle(attempt, attempt.logged() or attempt.unlogged(request.has_failed))
 
     async def _settle(self, attempt: Attempt, use: Use) -> None:
-        if settlement := self._close(attempt, use):
+        if self._take(attempt):
+            settlement = self._meter.settle(attempt.hold, use, labels=attempt.labels)
             await asyncio.wait([settlement], timeout=WAIT_SECONDS)
-            attempt.request.shows_budget = settlement.done()
+            attempt.request.budget = settlement.result() if settlement.done() else None
 
-    def _close(self, attempt: Attempt, use: Use) -> asyncio.Task[None] | None:
-        return self._meter.settle(attempt.hold, use) if self._take(attempt) else None
+    def _is_open(self, attempt: Attempt) -> bool:
+        return self._open.get(id(attempt.log)) is attempt
 
     def _take(self, attempt: Attempt) -> bool:
         """Several hooks may report one attempt, and the first counts."""
-        if timer := self._timers.pop(attempt.hold.id, None):
-            timer.cancel()
-        return self._open.get(id(attempt.log)) is attempt and bool(self._open.pop(id(attempt.log)))
+        return self._is_open(attempt) and bool(self._open.pop(id(attempt.log)))
+
+
+def _is_read_timeout(error: BaseException | None) -> bool:
+    """LiteLLM's `Timeout` also stands for a connection that was never made, and for a provider's 504."""
+    return error is not None and (isinstance(error, ReadTimeout) or _is_read_timeout(error.__context__))
 
 
 def _is_auxiliary(request: Request, call: Mapping[str, Any], call_type: str) -> bool:

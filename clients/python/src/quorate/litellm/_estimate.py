@@ -1,8 +1,7 @@
-"""The most that a call can use. Makes up that response, and leaves its price to LiteLLM."""
+"""The most and the least that a call can use. Makes up that response, and leaves its price to LiteLLM."""
 
 import math
 from collections.abc import Mapping
-from decimal import Decimal
 from typing import Any
 
 from litellm import AnthropicConfig
@@ -22,9 +21,11 @@ from ._tokens import Tokens, get
 UNKNOWN_LIMIT = 128_000
 # An output limit that such a model is likely to accept.
 SAFE_OUTPUT = 4096
-# With less room than this, a refusal serves the caller better than a stump.
+# A lower output limit would leave a stump.
 LEAST_OUTPUT = 256
-IMAGE_TOKENS, MOST_IMAGES = 8000, 100
+# Providers cache no shorter prompt.
+CACHEABLE_TOKENS = 1024
+IMAGE_TOKENS, SMALL_IMAGE_TOKENS, MOST_IMAGES = 8000, 250, 100
 VIDEO_SECONDS = 8
 AUDIO_BYTES_PER_SECOND, AUDIO_TOKENS_PER_SECOND = 1000, 32
 DOCUMENTS_PER_SEARCH_UNIT = 100
@@ -43,48 +44,44 @@ class Estimate:
         texts = request.get("prompt")
         prompts = (sum(not isinstance(text, int) for text in texts) or 1) if isinstance(texts, list) else 1
         self._choices = prompts * (largest(request, "n", "best_of", "candidateCount", "candidate_count") or 1)
-        self._window = prompts * (model.max_input or UNKNOWN_LIMIT)
-        self._input = prompt.text_tokens + min(prompt.file_tokens + prompt.audio_tokens, self._window)
-        self.output, self._least = 0, math.inf
-        if call_type not in GENERATIVE:
-            return
-        if model.max_input:
-            self._input = min(self._input, self._window)
-        limit = largest(request, *OUTPUT_LIMITS, "maxOutputTokens")
+        window = prompts * (model.max_input or UNKNOWN_LIMIT)
+        self.known = min(prompt.known, window) if model.max_input and call_type in GENERATIVE else prompt.known
+        is_open = prompt.is_open and call_type in GENERATIVE
+        self._most = max(self.known, window if is_open else min(self.known + prompt.further, window))
+        limit = largest(request, *OUTPUT_LIMITS, "maxOutputTokens") if call_type in GENERATIVE else 0
         # With 0, Claude only fills its cache. Others may take it for no limit.
-        if limit or (limit == 0 and "claude" in model.name):
-            self.output = limit
-            return
-        self.output = default_output or model.max_output or UNKNOWN_LIMIT
-        if limit is None and GENERATIVE[call_type]:
-            self._least = LEAST_OUTPUT + self._thinking_budget()
+        has_limit = limit or call_type not in GENERATIVE or (limit == 0 and "claude" in model.name)
+        self.output = (limit or 0) if has_limit else default_output or model.max_output or UNKNOWN_LIMIT
+        self.can_limit = limit is None and bool(GENERATIVE.get(call_type))
 
-    def shrink(self, factor: Decimal) -> bool:
-        """Lowers `output`, unless the caller has set it or it is at its least."""
-        if self.output <= self._least:
-            return False
-        self.output = int(max(min(int(self.output * factor), self.model.max_output or SAFE_OUTPUT), self._least))
-        return True
+    def lowered(self, covered: int) -> int | None:
+        """The output limit for a budget that covers so many tokens."""
+        limit = max(min(covered, self.model.max_output or SAFE_OUTPUT), LEAST_OUTPUT + self._thinking_budget())
+        return limit if max(covered, limit) < self.output else None
 
-    def limit(self) -> dict[str, Any]:
+    def limit(self, output: int) -> dict[str, Any]:
         """The parameters that keep the provider within `output`."""
         parent, _, field = str(GENERATIVE[self._call_type]).rpartition(".")
         if parent:
-            return {parent: {**(self._request.get(parent) or {}), field: self.output}}
-        return dict.fromkeys([name for name in OUTPUT_LIMITS if self._request.get(name)] or [field], self.output)
+            return {parent: {**(self._request.get(parent) or {}), field: output}}
+        return dict.fromkeys([name for name in OUTPUT_LIMITS if self._request.get(name)] or [field], output)
 
-    def ceiling(self) -> Tokens:
-        is_open = self._prompt.is_open and self._call_type in GENERATIVE
-        return Tokens(max(self._input, self._window) if is_open else self._input, self.output * self._choices)
+    def ceiling(self, output: int | None = None) -> Tokens:
+        return Tokens(self._most, (output or self.output) * self._choices)
 
-    def hold(self) -> Use:
-        return self._use(self.ceiling(), self._prompt.searches)
+    def worst(self, output: int | None = None) -> Use:
+        return self._use(self.ceiling(output), is_worst=True)
 
-    def charge(self, output_tokens: int | None = None) -> Use:
-        """For unreported use: the input that the request shows, and this output, or else a long answer."""
-        if output_tokens is None:
-            output_tokens = self._choices * (self.output if self._least == math.inf else min(self.output, SAFE_OUTPUT))
-        return self._use(Tokens(self._input, output_tokens), 0)
+    def least(self, output: int = 1) -> Use:
+        """The input that the request shows, read from the provider's cache if it may be there."""
+        may_be_cached = self.known >= CACHEABLE_TOKENS and "claude" not in self.model.name
+        return self.charge(min(output, self.output) * self._choices, may_be_cached)
+
+    def charge(self, output_tokens: int, is_cached: bool = False) -> Use:
+        """For unreported use: this output, and the input that the request shows."""
+        is_cached = (is_cached or bool(self._prompt.cache_ttls)) and self._call_type in GENERATIVE
+        cached = self.known - 1 if is_cached else 0
+        return self._use(Tokens(self.known - cached, output_tokens, cached), is_worst=False)
 
     def _thinking_budget(self) -> int:
         """Claude rejects a limit below it."""
@@ -96,30 +93,31 @@ class Estimate:
             thinking = AnthropicConfig.map_reasoning_effort(effort, model.name, model.provider)
         return max(int(get(thinking, "budget_tokens") or 0), 0)
 
-    def _use(self, tokens: Tokens, searches: int) -> Use:
+    def _use(self, tokens: Tokens, is_worst: bool) -> Use:
         request, call_type = self._request, self._call_type
         cost = self.model.cost(
-            self._response(self._usage(tokens, searches)),
+            self._response(self._usage(tokens, is_worst), is_worst),
             call_type=PRICED_AS.get(call_type, call_type),
             optional_params=dict(request),
             prompt=request.get("input") if call_type == "aspeech" else "",
             # Some deployments are priced by the second.
-            total_time=60_000,
+            total_time=60_000 if is_worst else 1000,
         )
         return Use(tokens, cost, estimated=True)
 
-    def _usage(self, tokens: Tokens, searches: int) -> Any:
-        request, ttls = self._request, self._prompt.cache_ttls
-        audio = min(self._prompt.audio_tokens, tokens.input_tokens)
+    def _usage(self, tokens: Tokens, is_worst: bool) -> Any:
+        request, ttls, searches = self._request, self._prompt.cache_ttls, self._prompt.searches * is_worst
+        audio = min(self._prompt.audio_tokens, tokens.input_tokens) * is_worst
         text = tokens.input_tokens - audio
-        details: dict[str, Any] = {"audio_tokens": audio, "web_search_requests": searches or None}
-        if ttls and "claude" in self.model.name:
+        details: dict[str, Any] = {"audio_tokens": audio, "cached_tokens": tokens.cached_tokens}
+        details["web_search_requests"] = searches or None
+        if is_worst and ttls and "claude" in self.model.name:
             written = {f"ephemeral_{'1h' if '1h' in ttls else '5m'}_input_tokens": text}
             details |= {"cache_creation_tokens": text, "cache_creation_token_details": written}
         modalities = str(request.get("modalities") or get(request.get("config"), "responseModalities")).lower()
         modality = next((name for name in ("audio", "image") if name in modalities), "text")
         return Usage(
-            prompt_tokens=tokens.input_tokens,
+            prompt_tokens=tokens.input_tokens + tokens.cached_tokens,
             completion_tokens=tokens.output_tokens,
             total_tokens=sum(tokens),
             prompt_tokens_details=details,
@@ -129,16 +127,16 @@ class Estimate:
             inference_geo=request.get("inference_geo"),
         )
 
-    def _response(self, usage: Any) -> object:
-        request = self._request
+    def _response(self, usage: Any, is_worst: bool) -> object:
+        request, image = self._request, IMAGE_TOKENS if is_worst else SMALL_IMAGE_TOKENS
         match self._call_type:
             case name if name in IMAGES:
                 if self._choices > MOST_IMAGES:
                     raise ValueError(f"n must be at most {MOST_IMAGES}")
                 sources = request.get("image") or []
-                images = IMAGE_TOKENS * (len(sources) if isinstance(sources, list) else 1)
-                tokens = {"input_tokens": self._input + images, "output_tokens": IMAGE_TOKENS * self._choices}
-                details = {"text_tokens": self._input, "image_tokens": images}
+                images = image * (len(sources) if isinstance(sources, list) else 1)
+                tokens = {"input_tokens": self.known + images, "output_tokens": image * self._choices}
+                details = {"text_tokens": self.known, "image_tokens": images}
                 usage = {**tokens, "total_tokens": sum(tokens.values()), "input_tokens_details": details}
                 data = [{"url": "image"}] * self._choices
                 response = ImageResponse(data=data, usage=usage)
@@ -148,21 +146,21 @@ class Estimate:
                 usage = {"duration_seconds": seconds, "video_resolution": request.get("resolution")}
                 return VideoObject(id="", object="video", status="", usage=usage)
             case "atranscription":
-                return self._transcript()
+                return self._transcript(is_worst)
             case "arerank":
                 units = math.ceil(len(request.get("documents") or "") / DOCUMENTS_PER_SEARCH_UNIT)
-                return RerankResponse(meta={"billed_units": {"search_units": units, "total_tokens": self._input}})
+                return RerankResponse(meta={"billed_units": {"search_units": units, "total_tokens": self.known}})
             case "aocr":
-                return OCRResponse(pages=[], model=self.model.name, usage_info={"pages_processed": self._pages()})
+                pages = self._pages() if is_worst else 1
+                return OCRResponse(pages=[], model=self.model.name, usage_info={"pages_processed": pages})
             case "aspeech" | "asearch":
                 return None
         return ModelResponse(model=self.model.name, usage=usage)
 
-    def _transcript(self) -> object:
+    def _transcript(self, is_worst: bool) -> object:
         file, response = self._request["file"], TranscriptionResponse(text="")
-        seconds = (
-            calculate_request_duration(file) or len(process_audio_file(file).file_content) / AUDIO_BYTES_PER_SECOND
-        )
+        most = len(process_audio_file(file).file_content) / AUDIO_BYTES_PER_SECOND
+        seconds = calculate_request_duration(file) or (most if is_worst else min(most, 1))
         response.duration = seconds
         if self.model.cost(response, call_type="atranscription") is None:
             tokens = math.ceil(seconds * AUDIO_TOKENS_PER_SECOND)

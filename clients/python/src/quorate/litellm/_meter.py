@@ -1,28 +1,30 @@
 """Holds an estimate for each attempt at a model, and settles it. Knows nothing of LiteLLM's hooks."""
 
 import asyncio
-from collections.abc import Coroutine, Mapping
+from collections.abc import Coroutine, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from decimal import Decimal
-from typing import Any, NamedTuple, Self
+from typing import Any, NamedTuple, Self, TypeVar
 
 from .. import AsyncClient, Fault, Line, OutcomeUnknown, QuorateError, Rejected, rpc, v1
-from .._amounts import encode
-from .._hold import GONE
+from .._amounts import encode, encode_cost, milliseconds
+from .._resolver import GONE
 from ._spool import Spool, logger
 from ._tokens import Tokens
 
 RETRY_SECONDS = 1
 # A response waits so long for the ledger, so that the user's next call finds the unused estimate returned.
 WAIT_SECONDS = 2
-# After a hang-up or an error, LiteLLM has so long to report the use.
-REPORT_WAIT_SECONDS = 10
+# After the end of a stream, LiteLLM has so long to report the use.
+REPORT_WAIT_SECONDS = 3
 
+Result = TypeVar("Result")
 # The event loop keeps only weak references to tasks.
-_tasks: set[asyncio.Task[None]] = set()
+_tasks: set[asyncio.Task[Any]] = set()
 
 
-def spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+def spawn(work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
     task = asyncio.create_task(work)
     _tasks.add(task)
     task.add_done_callback(_tasks.discard)
@@ -42,11 +44,25 @@ class Use(NamedTuple):
 
 
 class Hold(NamedTuple):
-    """With `has_cost`, the reported cost is charged. Otherwise the ledger prices the tokens."""
+    """With `has_cost`, the reported cost is charged, and not the prices. `guards` are its holds in scopes above."""
 
     id: int
     scope: str
     has_cost: bool
+    guards: Sequence[int] = ()
+
+
+@dataclass
+class Order:
+    """The terms of an attempt's holds. `by_token` says whether prices of tokens can stand in for the reported cost."""
+
+    scope: str
+    labels: Mapping[str, str]
+    ttl: float
+    by_token: bool
+    # A waiter polls by dry runs, which the ledger does not record.
+    checks_first: bool = False
+    remaining_budget: str = ""
 
 
 def _lines(scope: str, tokens: Tokens) -> list[Line]:
@@ -60,6 +76,7 @@ class Meter:
         self._spool = spool
         self._can_commit = False
         self._revision = 0
+        self.waiters: dict[str, list[asyncio.Event]] = {}
 
     def resume(self) -> None:
         self._spool.replay("*.charge", self._replay)
@@ -74,43 +91,66 @@ class Meter:
                 2 * REPORT_WAIT_SECONDS, self._spool.replay, f"{hold.id}.charge", lambda it: self._replay(it, True)
             )
 
-    async def admit(self, scope: str, labels: Mapping[str, str], estimate: Use, ttl: float, by_token: bool) -> Hold:
-        """`by_token` says whether prices of tokens can stand in for the reported cost."""
-        unpriced = Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
+    async def reserve(
+        self, order: Order, use: Use, name: str = "", scope: str = "", mode: v1.Mode = v1.MODE_STRICT
+    ) -> v1.ReserveResponse:
         # One cached token makes the ledger demand its price. Embeddings have neither output nor a cache.
-        lines = _lines(scope, estimate.tokens._replace(cached_tokens=min(estimate.tokens.output_tokens, 1)))
-
-        async def reserve(cost: Decimal | None) -> Hold:
-            answer = await self._client.reserve(*lines, ttl=ttl, labels=labels, cost=cost)
-            self._revision = answer.revision
-            return Hold(answer.hold_id, scope, bool(answer.held_cost))
-
+        tokens, scope = use.tokens, scope or order.scope
+        lines = _lines(scope, tokens._replace(cached_tokens=tokens.cached_tokens or min(tokens.output_tokens, 1)))
+        if not any(tokens):
+            lines, use = [Line(scope, "cost_usd", encode_cost(use.cost))], Use(cost=None)
+        request = v1.ReserveRequest(lines=encode(v1.Line, lines), labels=order.labels, name=name, report_budget=True)
+        request.ttl_ms, request.cost = milliseconds(order.ttl), encode_cost(use.cost)
         try:
-            # Only a request with a cost learns whether a markup applies.
-            hold = await reserve(estimate.cost or Decimal(0))
+            if mode == v1.MODE_CHECK or order.checks_first:
+                answer = await self._client.call(rpc.Ledger.Check, request)
+            if mode != v1.MODE_CHECK:
+                answer = await self._client._reserve_or_release(request)
         except Rejected as error:
-            if error.reason != "UPGRADE_REQUIRED":
+            if error.reason != "UPGRADE_REQUIRED" or use.cost is None:
                 raise
-            hold = await reserve(None)
-        if needs_price := hold.has_cost and estimate.cost is None:
-            await self._client.release(hold.id)
-            hold = await reserve(None)
+            return await self.reserve(order, use._replace(cost=None), name, scope, mode)
+        self._revision = answer.revision
+        return answer
+
+    async def admit(self, order: Order, estimate: Use, name: str = "") -> Hold:
+        """Reserves, and makes sure that the call can be charged."""
+        unpriced = Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
+        # Only a request with a cost learns whether a markup applies.
+        answer = await self.reserve(order, estimate._replace(cost=estimate.cost or Decimal(0)), name)
+        hold = Hold(answer.hold_id, order.scope, bool(answer.held_cost))
         try:
-            if not (hold.has_cost or by_token):
+            if needs_price := hold.has_cost and estimate.cost is None:
+                await self._client.release(hold.id)
+                answer = await self.reserve(order, estimate, name)
+                hold = Hold(answer.hold_id, order.scope, False)
+            if not (hold.has_cost or order.by_token):
                 raise unpriced
             if needs_price or not self._can_commit:
                 charged = await self._check_commit(hold)
                 if needs_price and not charged:
                     raise unpriced
-        except QuorateError:
-            self.settle(hold, Use())
+        except BaseException:
+            self.settle(hold, Use(), wakes=False)
             raise
+        order.remaining_budget = answer.remaining_budget
         return hold
 
-    def settle(self, hold: Hold, use: Use, is_repeat: bool = False) -> asyncio.Task[None]:
-        """In a task of its own, which outlasts a cancelled request and an outage."""
+    def wake(self, scope: str) -> None:
+        if queue := self.waiters.get(scope):
+            queue[0].set()
+        else:
+            self.waiters.pop(scope, None)
+
+    def settle(
+        self, hold: Hold, use: Use, is_repeat: bool = False, wakes: bool = True, labels: Mapping[str, str] | None = None
+    ) -> asyncio.Task[str]:
+        """In a task of its own, which outlasts a cancelled request and an outage. It gives the remaining budget."""
         self.spool(hold, use)
-        return spawn(self._settle(hold, use, is_repeat))
+        task = spawn(self._settle(hold, use, is_repeat, labels))
+        if wakes:
+            task.add_done_callback(lambda _: self.wake(hold.scope))
+        return task
 
     def spool(self, hold: Hold, use: Use) -> None:
         """The next start charges `use`, unless the hold is settled or unspooled before."""
@@ -120,7 +160,7 @@ class Meter:
         self._spool.remove(f"{hold.id}.charge")
 
     async def remaining(self, scope: str, labels: Mapping[str, str]) -> str:
-        """The budget that is left for such calls. Empty if it is unlimited or unknown."""
+        """Reads the remaining budget where no answer has told it, as after a denial."""
         request = v1.CheckAllocationRequest(scope=scope, resource="cost_usd", amount="1", labels=labels)
         request.read.at_least = self._revision
         with suppress(QuorateError, TimeoutError):
@@ -136,12 +176,12 @@ class Meter:
         self._can_commit = True
         return Decimal(answer.charged or 0)
 
-    async def _settle(self, hold: Hold, use: Use, is_repeat: bool) -> None:
+    async def _settle(self, hold: Hold, use: Use, is_repeat: bool, labels: Mapping[str, str] | None = None) -> str:
         """A hold closes once, so a retry needs no request id, which a long outage would outlast."""
-        name, is_synced = f"{hold.id}.charge", False
+        name, is_synced, is_done, budget = f"{hold.id}.charge", False, True, ""
         while True:
             try:
-                await self._close(hold, use)
+                budget = await self._close(hold, use, labels)
                 break
             except Rejected as error:
                 if use == Use() or (is_repeat and error.reason == "HOLD_CLOSED"):
@@ -153,10 +193,9 @@ class Meter:
                 self._can_commit = False
                 amounts = " ".join(f"{hold.scope}:{name}={count}" for name, count in use.tokens._asdict().items())
                 logger.error("hold %d may not have been charged for %s cost=%s: %r", hold.id, amounts, use.cost, error)
-                if error.reason in GONE:
-                    break
-                # The next start tries again, perhaps with a better key.
-                return
+                # Otherwise the next start tries again, perhaps with a better key.
+                is_done = error.reason in GONE
+                break
             except (Fault, OutcomeUnknown) as error:
                 is_repeat = True
                 if error.reason != "CIRCUIT_OPEN":
@@ -165,14 +204,21 @@ class Meter:
                 await self._spool.sync(name)
                 is_synced = True
             await asyncio.sleep(RETRY_SECONDS)
-        self.unspool(hold)
+        for guard in hold.guards:
+            await self._settle(Hold(guard, hold.scope, False), Use(), True)
+        if is_done:
+            self.unspool(hold)
+        return "" if hold.guards else budget
 
-    async def _close(self, hold: Hold, use: Use) -> None:
+    async def _close(self, hold: Hold, use: Use, labels: Mapping[str, str] | None) -> str:
         if use == Use():
             self._revision = (await self._client.release(hold.id)).revision
-            return
-        lines, cost = _lines(hold.scope, use.tokens), use.cost if hold.has_cost else None
-        answer = await self._client.commit(hold.id, *lines, actual=True, estimated=use.estimated, cost=cost)
+            return ""
+        lines, cost = encode(v1.HoldAmount, _lines(hold.scope, use.tokens)), use.cost if hold.has_cost else None
+        request = v1.CommitRequest(hold_id=hold.id, lines=lines, cost=encode_cost(cost), labels=labels, actual=True)
+        request.estimated, request.report_budget = use.estimated, labels is not None
+        answer = await self._client.call(rpc.Ledger.Commit, request)
         self._revision = answer.revision
         for note in answer.notes:
             logger.warning("hold %d: %s", hold.id, note)
+        return answer.remaining_budget

@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from decimal import Decimal
@@ -29,13 +30,19 @@ LISTED_AS_FREE = {
 
 def model_label(name: str) -> str:
     """The price file has `azure/gpt-4o`, but `gpt-4o` for `openai/gpt-4o`."""
+    name = _without_api(name)
     return name if name in LISTED_AS_FREE else name.split("/", 1)[-1]
+
+
+def _without_api(name: str) -> str:
+    """`openai/responses/gpt-5` only chooses the API through which LiteLLM calls `openai/gpt-5`."""
+    return re.sub(r"(?<![^/])(responses|chat_completions|o_series|gpt5_series)/", "", name)
 
 
 class Model:
     def __init__(self, request: Mapping[str, Any]) -> None:
         """`request` has the parameters of the deployment too."""
-        name = request.get("model") or f"{request.get('search_provider')}/search"
+        name = _without_api(request.get("model") or f"{request.get('search_provider')}/search")
         self.label = model_label(name)
         self.name, self.provider = name, request.get("custom_llm_provider") or request.get("search_provider")
         configured, listed = request.get("model_info") or {}, {}

@@ -1,10 +1,11 @@
 """Measures a request. Goes by size, since LiteLLM's counter blocks, and may download tokenizers and images."""
 
 import json
+from collections import OrderedDict
 from collections.abc import Mapping
 from typing import Any
 
-from ._tokens import get
+from ._tokens import get, reported
 
 BYTES_PER_TOKEN = 4
 ATTACHMENT_TOKENS = 1000
@@ -12,24 +13,40 @@ ATTACHMENT_TOKENS = 1000
 AUDIO_BYTES_PER_TOKEN = 40
 # For a web search tool without `max_uses`.
 SEARCHES = 5
+# For the results of a tool that the provider runs.
+TOOL_TOKENS = 20_000
+REMEMBERED_RESPONSES = 10_000
 PROMPT_FIELDS = ("messages", "prompt", "input", "system", "instructions", "tools", "functions", "contents")
 OTHER_CONTENT = ("systemInstruction", "system_instruction", "query", "documents", "suffix", "questions")
 SCHEMAS = ("tools", "functions", "response_format", "text", "output_config")
 OUTPUT_LIMITS = ("max_tokens", "max_completion_tokens", "max_output_tokens")
 CONFIGS = ("config", "generationConfig", "generation_config")
-STORED = ("previous_response_id", "previous_interaction_id", "conversation", "cachedContent", "cached_content")
+STORED = ("previous_interaction_id", "conversation", "cachedContent", "cached_content")
 # The provider runs these tools, and adds their results to the input.
 SERVER_TOOLS = ("web_search", "web_fetch", "file_search", "code_", "mcp", "url_context", "urlContext")
 SEARCH_TOOLS = ("web_search", "google_search", "googleSearch")
 
+# The tokens of stored conversations, by the id of their last response.
+_conversations: OrderedDict[str, int] = OrderedDict()
+
+
+def remember(response: object) -> None:
+    if tokens := reported(response):
+        _conversations[get(response, "id")] = sum(tokens)
+        if len(_conversations) > REMEMBERED_RESPONSES:
+            _conversations.popitem(last=False)
+
 
 class Prompt:
-    """`is_open` says that the provider adds input which the request does not show."""
+    """`known` tokens are in the request, and `further` ones may come with them. `is_open` says: any number."""
 
     def __init__(self, request: Mapping[str, Any]) -> None:
-        self._bytes = self.file_tokens = self.audio_tokens = 0
+        self._bytes = self.known = self.audio_tokens = 0
         self.cache_ttls: set[str] = set()
+        previous = request.get("previous_response_id")
+        self.further = _conversations.get(str(previous), 0)
         self.is_open = any(request.get(field) for field in STORED) or isinstance(request.get("prompt"), dict)
+        self.is_open |= bool(previous) and not self.further
         self.searches = int(request.get("web_search_options") is not None)
         self._note_cache(request.get("cache_control"))
         for point in request.get("cache_control_injection_points") or ():
@@ -39,7 +56,7 @@ class Prompt:
         for tool in request.get("tools") or ():
             if isinstance(tool, dict):
                 self._add_tool(tool)
-        self.text_tokens = self._bytes // BYTES_PER_TOKEN + 1
+        self.known += self._bytes // BYTES_PER_TOKEN + 1
 
     def _add(self, part: object) -> None:
         if isinstance(part, dict):
@@ -49,14 +66,24 @@ class Prompt:
                 self._bytes += len(part.encode(errors="replace"))
             case int():
                 self._bytes += BYTES_PER_TOKEN
+            case (
+                {"type": "tool_use" | "server_tool_use" | "mcp_tool_use", "input": value}
+                | {"functionCall": value}
+                | {"function_call": dict(value)}
+                | {"functionResponse": value}
+                | {"function_response": value}
+                | {"type": "function_call", "arguments": value}
+            ):
+                # The fields of a tool's arguments refer to no file, whatever their names.
+                self._add(value if isinstance(value, str) else json.dumps(value, default=str))
             case {"image_url": {"url": str(data)} | str(data)} if data.startswith("data:application/"):
                 self._add_file(data)
             case {"type": "image" | "image_url" | "input_image" | "computer_screenshot"}:
-                self.file_tokens += ATTACHMENT_TOKENS
+                self.known += ATTACHMENT_TOKENS
             case {"inlineData": {"mimeType": str(kind)}} if kind.startswith("image/"):
-                self.file_tokens += ATTACHMENT_TOKENS
+                self.known += ATTACHMENT_TOKENS
             case {"input_audio": {"data": str(data)}}:
-                self.audio_tokens += max(len(data) // AUDIO_BYTES_PER_TOKEN, ATTACHMENT_TOKENS)
+                self.audio_tokens += self._add_file(data, AUDIO_BYTES_PER_TOKEN)
             case (
                 {"file_data": str(data)}
                 | {"type": "base64", "data": str(data)}
@@ -71,20 +98,24 @@ class Prompt:
                 | {"fileData": dict()}
             ):
                 self.is_open = True
-                self.file_tokens += ATTACHMENT_TOKENS
+                self.known += ATTACHMENT_TOKENS
             case dict():
                 self._add(list(part.values()))
             case list():
                 for item in part:
                     self._add(item)
 
-    def _add_file(self, data: str) -> None:
-        self.file_tokens += max(len(data) // BYTES_PER_TOKEN, ATTACHMENT_TOKENS)
+    def _add_file(self, data: str, bytes_per_token: int = BYTES_PER_TOKEN) -> int:
+        """Its size only bounds its tokens."""
+        most = max(len(data) // bytes_per_token, ATTACHMENT_TOKENS)
+        self.known += ATTACHMENT_TOKENS
+        self.further += most - ATTACHMENT_TOKENS
+        return most
 
     def _add_tool(self, tool: dict[str, Any]) -> None:
         self._note_cache(tool.get("cache_control"))
         kind = str(tool.get("type") or next(iter(tool), ""))
-        self.is_open |= kind.startswith(SERVER_TOOLS)
+        self.further += TOOL_TOKENS * kind.startswith(SERVER_TOOLS)
         if kind.startswith(SEARCH_TOOLS):
             self.searches += largest(tool, "max_uses") or SEARCHES
 

@@ -10,6 +10,7 @@ from litellm.router_utils.cooldown_handlers import mark_advisor_orchestration_fa
 
 from .. import Denied, QuorateError, Rejected
 from .._amounts import Shortage
+from ._admission import Busy
 from ._prompt import OUTPUT_LIMITS, PROMPT_FIELDS
 from ._spool import logger
 
@@ -43,7 +44,7 @@ def check_request(request: Mapping[str, Any]) -> None:
 
 def answer_to(error: QuorateError, model: str) -> HTTPException:
     if isinstance(error, Denied):
-        return _too_large(error) or _too_many_requests(error)
+        return (not isinstance(error, Busy) and _too_large(error)) or _too_many_requests(error)
     if error.reason == "PRICE_REQUIRED":
         return HTTPException(403, f"the model {model} has no price")
     logger.warning("a call to %s was not admitted: %s", model, error)
@@ -64,8 +65,7 @@ def _too_large(denial: Denied) -> HTTPException | None:
             continue
         if quota.limit:
             figures = "" if quota.resource == "cost_usd" else f" ({quota.requested} > {quota.limit})"
-            why = f"its estimate exceeds the whole limit on {_name(quota)}{figures}"
-            return HTTPException(400, f"this call can never fit: {why}; lower max_tokens or send less input")
+            return HTTPException(400, f"this call can never fit: it exceeds the whole limit on {_name(quota)}{figures}")
         # A budget of 0 is a prepaid one that awaits credit.
         if quota.window or quota.selector:
             return HTTPException(403, f"this call can never fit: the cap on {_name(quota)} is 0")
@@ -75,6 +75,7 @@ def _too_large(denial: Denied) -> HTTPException | None:
 def _too_many_requests(denial: Denied) -> HTTPException:
     limits = {_name(quota) for quota in denial.blocking}
     times = [quota.fits_at_ms or math.inf for quota in denial.blocking]
-    wait = max(times, default=math.inf) / 1000 - time.time()
+    # A running call mostly ends long before its hold would expire.
+    wait = 1 if isinstance(denial, Busy) else max(times, default=math.inf) / 1000 - time.time()
     headers = {"retry-after": str(max(math.ceil(wait), 1))} if wait < math.inf else None
     return HTTPException(429, f"quota exceeded: {', '.join(sorted(limits))}", headers)

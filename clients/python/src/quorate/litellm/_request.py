@@ -1,7 +1,9 @@
 """ASGI middleware around the proxy's routes. LiteLLM's hooks miss some routes, and the end of a request."""
 
+import asyncio
 import re
 from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from http import HTTPStatus
@@ -15,28 +17,44 @@ from ._tokens import get
 
 # By their names in QUORATE_LITELLM_UNMETERED. The queue lets a caller set prices, and no hook sees a run.
 UNMETERED_ROUTES = {"queue": r"/queue/chat/completions/?$", "arun_thread": r"/threads/[^/]+/runs/?$"}
+CLIENT_CLOSED_REQUEST = 499
 
 
 @dataclass
 class Request:
-    """`scope` pays, once it is known. `events` are the parts of a stream that were sent."""
+    """`scope` pays, once it is known. `sent` has the parts of the answer, while an attempt is unsettled."""
 
     asgi: dict[str, Any]
+    receive: Callable[[], Awaitable[Any]] | None = None
     call_type: str = ""
     scope: str = ""
     labels: dict[str, str] = field(default_factory=dict)
     is_unmetered: bool = False
-    shows_budget: bool = False
+    has_own_timeout: bool = False
+    # None hides the header. If it is empty, the ledger is asked.
+    budget: str | None = None
     headers: dict[str, str] = field(default_factory=dict)
-    events: list[bytes] = field(default_factory=list)
+    status: int = 0
+    sent: list[bytes] = field(default_factory=list)
+    is_stream: bool = False
+    is_complete: bool = False
+    # By the proxy, as for a guardrail.
+    is_stopped: bool = False
     has_ended: bool = False
-    # Told whether a hang-up or an error has ended it.
-    on_end: list[Callable[[bool], object]] = field(default_factory=list)
+    on_end: list[Callable[[], object]] = field(default_factory=list)
 
     @property
-    def has_error_event(self) -> bool:
-        """The Messages API ends a failed stream so, and LiteLLM calls no failure hook."""
-        return b"event: error\n" in b"".join(self.events)
+    def has_failed(self) -> bool:
+        """Whether the provider has. The Messages API ends a failed stream by an event, and calls no failure hook."""
+        is_error = self.status >= HTTPStatus.BAD_REQUEST and self.status != CLIENT_CLOSED_REQUEST
+        return not self.is_stopped and (is_error or b"event: error\n" in b"".join(self.sent))
+
+    async def check_caller(self) -> None:
+        """LiteLLM would make the call for a caller that has hung up while it waited."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(0.01):
+                if self.receive and not self.has_ended and (await self.receive())["type"] == "http.disconnect":
+                    raise HTTPException(CLIENT_CLOSED_REQUEST, "the caller has hung up")
 
     @property
     def key(self) -> Any:
@@ -53,12 +71,11 @@ class Middleware:
     unmetered: Collection[str]
     on_request: Callable[[], None]
 
-    async def __call__(self, asgi: dict[str, Any], receive: object, send: Callable[[Any], Awaitable[None]]) -> None:
+    async def __call__(self, asgi: dict[str, Any], receive: Any, send: Callable[[Any], Awaitable[None]]) -> None:
         if asgi["type"] == "lifespan":
             return await self.app(asgi, receive, send)
         self.on_request()
-        request, app = Request(asgi), self.app
-        is_stream = is_success = is_complete = False
+        request, app = Request(asgi, receive), self.app
         for name, route in UNMETERED_ROUTES.items():
             if asgi.get("method") == "POST" and re.search(route, asgi["path"]):
                 request.is_unmetered = name in self.unmetered
@@ -66,15 +83,14 @@ class Middleware:
                     app = _error(403, not_metered(name))
 
         async def relay(message: dict[str, Any]) -> None:
-            nonlocal is_stream, is_success, is_complete
             if message["type"] == "http.response.start":
-                is_success = message["status"] < HTTPStatus.BAD_REQUEST
-                is_stream = b"event-stream" in dict(message.get("headers", ())).get(b"content-type", b"")
+                request.status = message["status"]
+                request.is_stream = b"event-stream" in dict(message.get("headers", ())).get(b"content-type", b"")
                 message["headers"] = await self._headers(request, message.get("headers", ()))
-            elif is_stream and request.on_end:
-                request.events.append(message.get("body", b""))
+            elif request.on_end:
+                request.sent.append(message.get("body", b""))
             await send(message)
-            is_complete = "body" in message and not message.get("more_body")
+            request.is_complete = "body" in message and not message.get("more_body")
 
         token = current.set(request)
         try:
@@ -89,11 +105,13 @@ class Middleware:
             current.reset(token)
             request.has_ended = True
             while request.on_end:
-                request.on_end.pop()(not (is_success and is_complete) or request.has_error_event)
+                request.on_end.pop()()
 
     async def _headers(self, request: Request, headers: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
-        if request.shows_budget and (budget := await self.meter.remaining(request.scope, request.labels)):
-            request.headers["x-quorate-remaining-budget"] = budget
+        if request.budget == "":
+            request.budget = await self.meter.remaining(request.scope, request.labels)
+        if request.budget and request.budget != "unlimited":
+            request.headers["x-quorate-remaining-budget"] = request.budget
         added = {name.encode(): value.encode() for name, value in request.headers.items()}
         return [*(header for header in headers if header[0] not in added), *added.items()]
 

@@ -27,11 +27,11 @@ def _warn_once(problem: str) -> None:
     logger.warning("%s: tell users apart with LiteLLM's virtual keys, custom_auth or user_header_mappings", problem)
 
 
-def _positive(environment: Mapping[str, str], name: str, default: int) -> int:
+def _number(environment: Mapping[str, str], name: str, default: int, least: int = 1) -> int:
     if not (text := environment.get(name)):
         return default
-    if not text.isdecimal() or int(text) == 0:
-        raise ValueError(f"{name} is {text!r}: give a whole number above 0")
+    if not text.isdecimal() or int(text) < least:
+        raise ValueError(f"{name} is {text!r}: give a whole number, from {least}")
     return int(text)
 
 
@@ -81,8 +81,9 @@ def _spool(environment: Mapping[str, str]) -> Spool:
 class Settings:
     def __init__(self, environment: Mapping[str, str]) -> None:
         self.client = _client(environment)
-        self.ttl = _positive(environment, "QUORATE_LITELLM_TTL_SECONDS", 600)
-        self.output_tokens = _positive(environment, "QUORATE_LITELLM_OUTPUT_TOKENS", 0)
+        self.ttl = _number(environment, "QUORATE_LITELLM_TTL_SECONDS", 600)
+        self.wait = _number(environment, "QUORATE_LITELLM_WAIT_SECONDS", self.ttl, least=0)
+        self.output_tokens = _number(environment, "QUORATE_LITELLM_OUTPUT_TOKENS", 0)
         self.spool = _spool(environment)
         fallback = environment.get("QUORATE_LITELLM_FALLBACK") or "false"
         if fallback not in ("true", "false"):

@@ -1,7 +1,7 @@
 """Counts the tokens of responses and streams. Knows nothing of holds or prices."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -44,14 +44,28 @@ def reported(response: object) -> Tokens | None:
     return Tokens(max(prompt - cached, 0), output, cached) if prompt or output else None
 
 
-def streamed(events: bytes) -> int:
-    """Counts the output in server-sent events."""
+def read(sent: bytes) -> tuple[dict[str, Any], int]:
+    """The usage that an answer or its server-sent events report, and a count of their output."""
+    usage: dict[str, Any] = {}
     parts: list[str] = []
-    for line in events.splitlines():
+    for line in sent.splitlines():
         with suppress(ValueError):
             event = json.loads(line.removeprefix(b"data:"))
+            found = get(event, "usage") or get(event, "message", "usage") or get(event, "response", "usage") or {}
+            # The Messages API reports the input first, and the output last.
+            usage |= {name: value for name, value in found.items() if value}
             # Other fields repeat the output, or the request.
             parts += _output({field: get(event, field) for field in ("delta", "choices", "candidates")})
+    return usage, _count(parts)
+
+
+def answered(response: Any) -> int:
+    """Counts the output of an answer that reports no usage."""
+    whole = response.model_dump() if hasattr(response, "model_dump") else response
+    return _count(_output([get(whole, field) for field in ("choices", "output", "outputs")]))
+
+
+def _count(parts: Iterable[str]) -> int:
     text = "".join(parts)
     return int(litellm.token_counter(text=text, count_response_tokens=True)) if text else 0
 
