@@ -76,14 +76,14 @@ async def lease():
 def stall(matches, is_applied):
     "The first matching command hangs until it is cancelled."
     stalled, send = asyncio.Event(), Caller._send
-    async def stalling(self, method, request, timeout):
+    async def stalling(self, method, request, *rest):
         if matches(request):
             Caller._send = send
             if is_applied:
-                await send(self, method, request, timeout)
+                await send(self, method, request, *rest)
             stalled.set()
             await asyncio.Future()
-        return await send(self, method, request, timeout)
+        return await send(self, method, request, *rest)
     Caller._send = stalling
     return stalled
 
