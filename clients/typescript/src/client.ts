@@ -1,8 +1,8 @@
 // The public client: the generated services behind a circuit breaker, holds, limiters and watches.
-import type { DescService, MessageInitShape } from "@bufbuild/protobuf";
+import { type DescService, isMessage, type MessageInitShape } from "@bufbuild/protobuf";
 import { Breaker, type BreakerState, isOutage } from "./breaker.js";
 import { FaultError, HoldLostError } from "./errors.js";
-import { Mode } from "./gen/quorate/v1/command_pb.js";
+import { Mode, ReserveRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import { type Event, WatchRequestSchema, type WatchResponse } from "./gen/quorate/v1/events_pb.js";
 import { Ledger, Outcome } from "./gen/quorate/v1/ledger_pb.js";
 import { Query } from "./gen/quorate/v1/query_pb.js";
@@ -12,6 +12,7 @@ import { Limiter, type LimiterOptions } from "./limiter.js";
 import { Nodes } from "./nodes.js";
 import { type ClientOptions, longDuration, positiveInteger } from "./options.js";
 import { awaitGrant } from "./queue.js";
+import { isCallers, Resolver } from "./resolver.js";
 import { bind, Caller, type Methods, validated } from "./rpc.js";
 import { Tracked } from "./tracker.js";
 import { watch } from "./watch.js";
@@ -25,6 +26,7 @@ export class Client implements Disposable, AsyncDisposable {
   readonly query: Methods<typeof Query> = this.service(Query);
   readonly #nodes: Nodes;
   readonly #caller: Caller;
+  readonly #resolver: Resolver;
   readonly #breaker: Breaker;
   readonly #failOpen: boolean;
   // Granted holds and leases bypass the breaker, whose cooldown could outlast them.
@@ -38,6 +40,7 @@ export class Client implements Disposable, AsyncDisposable {
     this.#failOpen = options.breaker?.failOpen === true;
     this.#nodes = new Nodes(options);
     this.#caller = new Caller(this.#nodes);
+    this.#resolver = new Resolver(this.#nodes, this.#holdLedger);
   }
 
   get breakerState(): BreakerState {
@@ -48,7 +51,10 @@ export class Client implements Disposable, AsyncDisposable {
   service<Service extends DescService>(service: Service): Methods<Service> {
     return bind(service, (method, request) => {
       if (this.#closing) throw new FaultError("CLIENT_CLOSED", "the client is closed");
-      return this.#breaker.run(() => this.#caller.call(method, request));
+      return this.#breaker.run(() => {
+        if (isMessage(request, ReserveRequestSchema)) this.#resolver.handBack(request.requestId);
+        return this.#caller.call(method, request);
+      });
     });
   }
 
@@ -59,34 +65,44 @@ export class Client implements Disposable, AsyncDisposable {
 
   /** Reserves, waits in the queue for up to `waitMs`, and renews the hold until it is committed or closed. */
   async hold(request: HoldRequest): Promise<Hold> {
+    return this.#resolver.track(this.#acquire(request), request.signal);
+  }
+
+  async #acquire(request: HoldRequest): Promise<Hold> {
     const ttlMs = positiveInteger("ttlMs", Number(request.ttlMs ?? 30_000));
     if (request.mode === Mode.CHECK) throw new TypeError("a check makes no hold: use ledger.check");
     const waitMs = request.waitMs === undefined ? undefined : longDuration("waitMs", request.waitMs);
     const runMs = request.runMs === undefined ? undefined : longDuration("runMs", request.runMs);
     request.signal?.throwIfAborted();
+    // A copy, since a repeat must not see the caller's later changes.
+    const message = validated(ReserveRequestSchema, { ...request, ttlMs: BigInt(ttlMs), waitMs, runMs });
     let sentAt = performance.now();
     let reservation;
     try {
-      reservation = await this.ledger.reserve({ ...request, ttlMs: BigInt(ttlMs), waitMs, runMs });
+      reservation = await this.ledger.reserve(message);
     } catch (error) {
+      this.#resolver.resolve(message, error);
       if (this.#failOpen && isOutage(error) && !request.signal?.aborted) return new UngrantedHold(error);
       throw error;
     }
+    if (isCallers(message) && !waitMs) request.signal?.throwIfAborted();
+    const ledger = this.#resolver.ledgerOf(reservation.holdId, message);
     const tracked = new Tracked(this.#nodes, this.#caller, reservation, ttlMs);
     if (reservation.outcome === Outcome.WAITING || request.signal?.aborted) {
       // The ledger has answered, so nothing fails open from here on.
       const deadline = performance.now() + Number(waitMs ?? 0) + this.#nodes.timeoutMs;
-      sentAt = await awaitGrant(tracked, this.#holdLedger, ttlMs, deadline, request.signal);
+      sentAt = await awaitGrant(tracked, ledger, ttlMs, deadline, request.signal);
     } else if (reservation.replayed || performance.now() - sentAt > ttlMs / 2) {
       // A replayed or late grant may have expired already.
       sentAt = performance.now();
       try {
-        await this.#holdLedger.renew({ holdId: reservation.holdId, ttlMs: BigInt(ttlMs) });
+        await ledger.renew({ holdId: reservation.holdId, ttlMs: BigInt(ttlMs) });
       } catch (error) {
+        this.#resolver.abandon(reservation.holdId, message);
         throw new HoldLostError(reservation.holdId, error);
       }
     }
-    return new GrantedHold(tracked.reservation, this.#holdLedger, this.#nodes.closed, ttlMs, sentAt, tracked, request);
+    return new GrantedHold(tracked.reservation, ledger, this.#nodes.closed, ttlMs, sentAt, tracked, request);
   }
 
   /** Runs `work` under a hold and closes it. If both fail, an AggregateError has both errors. */
@@ -126,7 +142,7 @@ export class Client implements Disposable, AsyncDisposable {
 
   /**
    * Refuses new calls, and closes the limiters, then the connections. Watches fail, and open holds are lost and left to
-   * expire. Leases close in the background, where a failure is a process warning.
+   * expire. Leases close and abandoned holds are released in the background, where a failure is a process warning.
    */
   close(): void {
     if (this.#closing) return;
@@ -137,15 +153,16 @@ export class Client implements Disposable, AsyncDisposable {
     this.close();
   }
 
-  /** As `close`, but waits for the leases, and throws the first failure. */
+  /** As `close`, but waits for that background work, and throws the first failure of a lease. */
   [Symbol.asyncDispose](): Promise<void> {
     return (this.#closing ??= this.#finish());
   }
 
   async #finish(): Promise<void> {
     const closes = [...this.#leasing].map((limiter) => limiter.close());
-    // Without a lease, closing is synchronous.
+    // Without a lease or background work, closing is synchronous.
     if (closes.length > 0) await Promise.allSettled(closes);
+    if (this.#resolver.pending.length > 0) await this.#resolver.drain();
     this.#nodes.close();
     await Promise.all(closes);
   }

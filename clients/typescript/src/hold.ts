@@ -123,7 +123,8 @@ export class GrantedHold implements AsyncDisposable {
   }
 
   /**
-   * Makes the hold final and ends its renewal. After an unknown outcome, calling it again repeats the same id.
+   * Makes the hold final and ends its renewal. After an unknown outcome, it is repeated in the background, and calling
+   * it again repeats the same id.
    * With `actual`, the lines are the real use of the held call: they are charged above limits too, and after expiry.
    * If the hold has a `cost`, its actual use needs one too.
    */
@@ -163,7 +164,7 @@ export class GrantedHold implements AsyncDisposable {
       return response;
     } catch (error) {
       if (error instanceof UnknownOutcomeError) {
-        // A release could overtake or undo the commit. If there was none, the hold expires.
+        // A release could overtake or undo the commit, which is repeated in the background.
         this.#unknownCommitId = error.requestId;
         if (this.#active) this.#lose(error);
       } else if (this.#active && isGone(error)) {

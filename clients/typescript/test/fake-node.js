@@ -51,8 +51,8 @@ export async function fakeNode(t, script, options = {}) {
   }
   const port = await promisify(server.bindAsync).call(server, "127.0.0.1:0", ServerCredentials.createInsecure());
   const client = new Client({ endpoints: [`127.0.0.1:${port}`], ...options });
-  t.after(() => {
-    client.close();
+  t.after(async () => {
+    await client[Symbol.asyncDispose]().catch(() => {});
     server.forceShutdown();
   });
   return { client, requests, server };
