@@ -1,6 +1,7 @@
 //! The client and the command line against nodes that answer from a script, in this process.
 
 mod calls;
+mod holds;
 mod node;
 mod program;
 mod watches;

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::{Stream, StreamExt};
 use prost::Message;
+use quorate::client::v1::cluster_server::{Cluster, ClusterServer};
 use quorate::client::v1::events_server::{Events, EventsServer};
 use quorate::client::v1::ledger_server::{Ledger, LedgerServer};
 use quorate::client::v1::rejection::{Denied, Reason};
@@ -33,6 +34,7 @@ pub enum Act {
 
 /// What a node saw of one call.
 pub struct Seen {
+    pub method: &'static str,
     pub request_id: String,
     pub actor: Option<String>,
     pub has_deadline: bool,
@@ -69,6 +71,7 @@ impl Node {
         };
         let server = tonic::transport::Server::builder()
             .add_service(LedgerServer::new(node.clone()))
+            .add_service(ClusterServer::new(node.clone()))
             .add_service(EventsServer::new(node.clone()));
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
         node
@@ -92,6 +95,28 @@ impl Node {
     pub fn seen(&self) -> Vec<Seen> {
         std::mem::take(&mut *self.seen.lock().expect("not poisoned"))
     }
+
+    /// Skips the rest of the script.
+    pub fn recover(&self) {
+        self.script.lock().expect("not poisoned").clear();
+    }
+
+    fn settle<T: Default>(&self, method: &'static str, request_id: String) -> Result<Response<T>, Status> {
+        let seen = Seen { method, request_id, actor: None, has_deadline: true };
+        self.seen.lock().expect("not poisoned").push(seen);
+        match self.script.lock().expect("not poisoned").pop_front() {
+            Some(Act::Refuse(status)) => Err(status),
+            _ => Ok(Response::new(T::default())),
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl Cluster for Node {
+    /// A client concludes that the cluster has permissions, and so keys.
+    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        Err(Status::permission_denied("not in this script"))
+    }
 }
 
 #[tonic::async_trait]
@@ -100,6 +125,7 @@ impl Ledger for Node {
         let text =
             |key: &str| request.metadata().get(key).and_then(|value| value.to_str().ok()).map(str::to_owned);
         self.seen.lock().expect("not poisoned").push(Seen {
+            method: "reserve",
             request_id: request.get_ref().request_id.clone(),
             actor: text("quorate-actor"),
             has_deadline: text("grpc-timeout").is_some(),
@@ -129,7 +155,7 @@ impl Ledger for Node {
             message.commands.iter_mut().map(|command| request_id_of(command).cloned().expect("a command"));
         let ids: Vec<String> = if message.atomic { vec![message.request_id.clone()] } else { ids.collect() };
         for request_id in ids {
-            let seen = Seen { request_id, actor: None, has_deadline: true };
+            let seen = Seen { method: "batch", request_id, actor: None, has_deadline: true };
             self.seen.lock().expect("not poisoned").push(seen);
         }
         let act = self.script.lock().expect("not poisoned").pop_front().unwrap_or(Act::Grant);
@@ -171,12 +197,12 @@ impl Ledger for Node {
         Err(denial().0)
     }
 
-    async fn commit(&self, _: Request<CommitRequest>) -> Result<Response<CommitResponse>, Status> {
-        Err(Status::unimplemented("not in this script"))
+    async fn commit(&self, request: Request<CommitRequest>) -> Result<Response<CommitResponse>, Status> {
+        self.settle("commit", request.into_inner().request_id)
     }
 
-    async fn release(&self, _: Request<ReleaseRequest>) -> Result<Response<ReleaseResponse>, Status> {
-        Err(Status::unimplemented("not in this script"))
+    async fn release(&self, request: Request<ReleaseRequest>) -> Result<Response<ReleaseResponse>, Status> {
+        self.settle("release", request.into_inner().request_id)
     }
 
     async fn renew(&self, _: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {

@@ -68,6 +68,7 @@ mod quarter;
 mod race;
 mod reads;
 mod rules;
+mod scoped_holds;
 mod security;
 mod sharing;
 mod snapshots;

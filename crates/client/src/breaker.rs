@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 use uuid::Uuid;
 
-use super::{Client, ClientError, retry, v1};
+use super::{Client, ClientError, ScopedHold, retry, v1};
 
 const OPEN: &str = "the circuit breaker is open; nothing was sent";
 
@@ -43,6 +43,19 @@ pub enum Admission {
     /// The breaker failed open: there is no hold to commit or release.
     NotGranted {
         /// With [`ClientError::Unknown`] the ledger may have a hold after all, until its time to live ends.
+        outage: ClientError,
+    },
+}
+
+/// The [`Admission`] of [`CircuitBreaker::hold`].
+#[derive(Debug)]
+#[must_use = "it may not have been granted"]
+pub enum HoldAdmission {
+    /// The ledger has granted it.
+    Granted(ScopedHold),
+    /// The breaker failed open: there is no hold to commit or release.
+    NotGranted {
+        /// With [`ClientError::Unknown`], a hold without a `key` is released in the background.
         outage: ClientError,
     },
 }
@@ -122,17 +135,24 @@ impl CircuitBreaker {
         request_id: Uuid,
         message: v1::ReserveRequest,
     ) -> Result<Admission, ClientError> {
-        if let Some(wait_ms) = message.wait_ms {
-            return Err(ClientError::Invalid {
-                what: "wait_ms".to_owned(),
-                text: wait_ms.to_string(),
-                problem: "reserve through CircuitBreaker::call, then use Client::wait_for_grant".to_owned(),
-            });
-        }
+        refuse_waiting(&message)?;
         let send = move |client: Client| Box::pin(async move { client.reserve(request_id, message).await });
         match self.guard(send).await {
             (Err(outage), true) if self.mode == FailureMode::Open => Ok(Admission::NotGranted { outage }),
             (result, _) => result.map(Admission::Granted),
+        }
+    }
+
+    /// As [`CircuitBreaker::reserve`], for [`Client::hold`]. An open circuit does not delay its background work.
+    ///
+    /// # Errors
+    ///
+    /// Those of both.
+    pub async fn hold(&self, message: v1::ReserveRequest) -> Result<HoldAdmission, ClientError> {
+        refuse_waiting(&message)?;
+        match self.guard(move |client| Box::pin(async move { client.hold(message).await })).await {
+            (Err(outage), true) if self.mode == FailureMode::Open => Ok(HoldAdmission::NotGranted { outage }),
+            (result, _) => result.map(HoldAdmission::Granted),
         }
     }
 
@@ -189,6 +209,15 @@ impl CircuitBreaker {
             CircuitState::HalfOpen
         }
     }
+}
+
+fn refuse_waiting(message: &v1::ReserveRequest) -> Result<(), ClientError> {
+    let Some(wait_ms) = message.wait_ms else { return Ok(()) };
+    Err(ClientError::Invalid {
+        what: "wait_ms".to_owned(),
+        text: wait_ms.to_string(),
+        problem: "reserve through CircuitBreaker::call, then use Client::wait_for_grant".to_owned(),
+    })
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -42,12 +42,12 @@ use std::time::Duration;
 pub use quorate_proto::v1;
 use tonic::transport::Channel;
 
-pub use self::breaker::{Admission, CircuitBreaker, CircuitState, FailureMode};
+pub use self::breaker::{Admission, CircuitBreaker, CircuitState, FailureMode, HoldAdmission};
 use self::cluster_time::ClusterTime;
 pub use self::connection::channel_settings;
 pub use self::credentials::Credentials;
 pub use self::error::{ClientError, code_name, rejection_of};
-pub use self::hold::{Lease, LeaseEvent, WaitOutcome, granted_lines};
+pub use self::hold::{Lease, LeaseEvent, ScopedHold, WaitOutcome, granted_lines};
 pub use self::identity::{
     new_request_id, number_commands, numbered_request_id, request_id_of, request_time_ms,
 };
@@ -132,6 +132,8 @@ struct Inner {
     time: ClusterTime,
     /// The highest cluster version seen.
     cluster_version: AtomicU32,
+    /// Each background task of a [`ScopedHold`] has a receiver.
+    background: tokio::sync::watch::Sender<()>,
 }
 
 impl Client {
@@ -199,6 +201,7 @@ impl Client {
             coalescer: Arc::default(),
             time: ClusterTime::default(),
             cluster_version: AtomicU32::new(0),
+            background: tokio::sync::watch::Sender::new(()),
         });
         Ok(Self {
             inner,
