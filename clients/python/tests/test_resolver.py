@@ -69,6 +69,25 @@ def test_tasks_that_are_cancelled_at_any_point_leave_only_the_holds_of_the_other
     assert (usage.held, usage.used) == (0, 20)
 
 
+def test_reservations_that_met_a_stalled_cluster_are_released_when_it_resumes(cluster: Cluster, client: Client) -> None:
+    scope = cluster.scope(vcpus=5)
+    with Client(cluster.urls, timeout=1, **cluster.options) as hasty:
+        # It must be connected, or nothing would be sent.
+        for _ in range(30):
+            with suppress(QuorateError):
+                hasty.usage(scope, "vcpus")
+                break
+        cluster.execute("pause")
+        try:
+            with pytest.raises(OutcomeUnknown), hasty.hold(Line(scope, "vcpus", 5), ttl=600):
+                pass
+        finally:
+            cluster.execute("restart")
+        with client.watch(scope=scope, kinds=["released"], from_revision=1) as events:
+            assert events.next(30)
+    assert client.usage(scope, "vcpus").held == 0
+
+
 def test_an_unknown_reservation_is_released_after_the_outage_although_the_circuit_is_open(node: ScriptedNode) -> None:
     done = threading.Event()
     node.answers = {"Reserve": [BROKEN], "Release": [NOT_TRIED, setting(done, RELEASED)]}
