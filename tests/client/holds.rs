@@ -91,11 +91,15 @@ async fn an_unknown_commit_is_repeated_and_only_a_failed_one_is_released() {
 
 #[tokio::test]
 async fn a_commit_whose_future_is_dropped_goes_on() {
-    let (node, client) = start(vec![]).await;
-    let mut hold = client.hold(asked("")).await.unwrap();
-    assert!(hold.commit(CommitRequest::default()).now_or_never().is_none());
-    drop(hold);
-    assert_eq!(commands(&node, &client).await, [("reserve", 0), ("commit", 1)]);
+    let granted = vec![("reserve", 0), ("commit", 1)];
+    let denied = vec![("reserve", 0), ("commit", 1), ("release", 2)];
+    for (act, expected) in [(Act::Grant, granted), (Act::Refuse(denial().0), denied)] {
+        let (node, client) = start(vec![Act::Grant, act]).await;
+        let mut hold = client.hold(asked("")).await.unwrap();
+        assert!(hold.commit(CommitRequest::default()).now_or_never().is_none());
+        drop(hold);
+        assert_eq!(commands(&node, &client).await, expected);
+    }
 }
 
 #[tokio::test]

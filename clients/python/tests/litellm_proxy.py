@@ -91,6 +91,7 @@ MODELS = {
     "fine-tune": "openai/ft:gpt-4o-mini-2024-07-18:acme::a1",
     "own-price": "openai/own-price",
     "free": "openai/free",
+    "one-slot": "openai/small",
     "bridged": "openai/responses/gpt-5-mini",
     "openai/*": "openai/*",
 }
@@ -107,6 +108,7 @@ PARAMETERS = {
     "azure": {"api_version": "2024-10-21"},
     "bedrock": {"aws_access_key_id": "fake", "aws_secret_access_key": "fake", "aws_region_name": "us-east-1"},
     "own-price": {"input_cost_per_token": 0.001, "output_cost_per_token": 0.002},
+    "one-slot": {"max_parallel_requests": 1},
     "free": {"input_cost_per_token": 0, "output_cost_per_token": 0},
 }
 

@@ -7,6 +7,7 @@ The prompt is `mode NAME`. The modes:
     silent  reports no usage        break   breaks a stream after its text; with `abort`, `large` does before it
     empty   has no output           fail    the model `large` answers 500; with `fail-small`, the model `small` does
     late    answers 504             overloaded  opens a stream with that error, unless the model is a small one
+    mute    stops a stream before its text, until `proceed`
 
 A test can add `usage` and `fields` to every answer, or set whole `answers` by the end of their path.
 """
@@ -174,6 +175,9 @@ class Handler(BaseHTTPRequestHandler):
             if not request.get("stream"):
                 self.wfile.write(json.dumps(whole).encode())
                 return
+            if mode == "mute":
+                self.send_events(head[:2] if "message" in head[0] else [])
+                self.server.proceed.wait()
             self.send_events(head)
             if mode == "stall":
                 self.server.proceed.wait()

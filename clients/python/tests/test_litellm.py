@@ -8,6 +8,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from itertools import product
 from pathlib import Path
 from typing import Any
@@ -174,7 +175,7 @@ def test_a_fallback_needs_room_at_its_own_price(user: User) -> None:
     user.ask("fail-small", model="small-or-large", n=100_000, max_tokens=1, status=500)
     assert user.models.calls == 0
     user.ask("fail-small", model="small-or-large", stream=True)
-    user.ask(model="large-or-small", n=100_000, max_tokens=1, status=400)
+    user.ask(model="large-or-small", n=100_000, max_tokens=1, status=429)
     assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 0]
     user.assert_charged()
 
@@ -208,22 +209,28 @@ def test_no_charge_is_lost_when_the_leader_is_killed(user: User) -> None:
 
 
 @full
-def test_a_consumer_key_admits_nothing_and_a_call_may_outlive_its_hold(user: User, tmp_path: Path) -> None:
+def test_a_consumer_key_admits_nothing_and_a_long_call_keeps_its_hold(user: User, tmp_path: Path) -> None:
     def quorate(*arguments: str) -> Any:
         command = [os.environ["QUORATE_BIN"], "--output", "json", *arguments]
         return json.loads(subprocess.check_output(command, env=user.cluster.environment))
+
+    def holds() -> Any:
+        return user.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=user.scope)).holds
+
+    def is_renewed(first_expiry: int) -> None:
+        assert [hold for hold in holds() if hold.expires_at_ms > first_expiry + 3000]
 
     def loss_is_logged() -> None:
         assert f"charged for {user.scope}:input_tokens=9 " in (tmp_path / "proxy.log").read_text()
 
     token = quorate("auth", "key", "create", user.name, "--role", "consumer", "--scope", "llm")["token"]
-    environment = user.cluster.environment | {"QUORATE_TOKEN": token, "QUORATE_LITELLM_TTL_SECONDS": "1"}
+    environment = user.cluster.environment | {"QUORATE_TOKEN": token, "QUORATE_LITELLM_TTL_SECONDS": "3"}
     with start_proxy(tmp_path, user.models.url, environment) as user.port:
         assert user.ask(status=403) == "the quota ledger refused this call: PERMISSION_DENIED"
         quorate("auth", "grant", user.name, "gateway", "llm")
         with user.send("wait") as connection:
             user.await_calls(1)
-            user.assert_charged({})
+            eventually(partial(is_renewed, holds()[0].expires_at_ms))
             user.models.proceed.set()
             read(connection.getresponse())
         user.assert_charged()

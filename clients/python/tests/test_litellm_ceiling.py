@@ -1,6 +1,7 @@
 """A budget is a ceiling, it can be used, and an estimate is no bill."""
 
 import json
+import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -47,21 +48,59 @@ def test_racing_calls_wait_for_each_other_and_overdraw_by_one_at_most(user: User
 
 
 def test_no_call_is_refused_for_the_estimates_of_running_calls(user: User) -> None:
-    # An unknown model gets a limit of 4,096 tokens, of which a dollar buys 24.
-    assert race([user] * 50, 25, max_tokens=None) == [200] * 50
-    assert {request["max_tokens"] for request in user.models.requests} == {4096}
+    # A dollar holds 24 of these.
+    assert race([user] * 50, 25, max_tokens=4000) == [200] * 50
     user.assert_charged()
+
+
+def test_dense_text_overdraws_by_one_call_at_most(user: User) -> None:
+    user.markup()
+    # 40 kB of numbers, at the density that LiteLLM's tokenizer finds in them.
+    user.models.usage = {"prompt_tokens": 24_000}
+    statuses = race(
+        [user] * 25, 10, model="gpt-4o", messages=[{"role": "user", "content": "mode wait" + ",1.5" * 10_000}]
+    )
+    assert 429 in statuses
+    assert Decimal("0.9") < user.spent() < Decimal("1.06")
+
+
+def test_a_model_of_unknown_maximum_is_not_cut_below_its_budget(user: User) -> None:
+    user.ask(max_tokens=None)
+    user.limit("cost_usd", "0.01")
+    user.ask(max_tokens=None)
+    assert [request.get("max_tokens") for request in user.models.requests] == [None, 994]
+
+
+def test_a_waiter_is_next_for_the_overdraft(user: User) -> None:
+    def names() -> None:
+        holds = user.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=user.scope)).holds
+        assert "litellm-next" in [hold.name for hold in holds]
+
+    running = user.admin.reserve(Line(user.scope, "cost_usd", "0.01"), name="litellm-overdraft").hold_id
+    with user.send(max_tokens=200_000) as waiter:
+        eventually(names)
+        user.admin.release(running)
+        user.ask(max_tokens=300_000)
+        read(waiter.getresponse())
+    assert [request["max_tokens"] for request in user.models.requests] == [200_000, 300_000]
+    user.assert_charged()
+
+
+def test_a_wallet_that_is_too_low_for_the_input_awaits_credit(user: User) -> None:
+    user.limit("cost_usd", "0.000001")
+    assert user.ask(status=429) == "quota exceeded: cost_usd"
 
 
 @pytest.mark.parametrize("own", ["1", pytest.param("10", marks=full)])
 def test_the_users_of_a_team_overdraw_its_budget_by_one_call_at_most(user: User, own: str, tmp_path: Path) -> None:
     user.limit("cost_usd", "10")
-    user.markup()
     user.models.usage = {"output_tokens": 120_000}
     members = [replace(user, name=f"{user.name}/{number}") for number in range(8)]
     for member in members:
         member.create()
         member.limit("cost_usd", own)
+        # The team cannot price the tokens of a member that has its own markup.
+        (member if own == "1" else user).markup()
     environment = user.cluster.environment | {"QUORATE_LITELLM_SCOPE": f"{user.scope}/{{user_id}}"}
     with start_proxy(tmp_path, user.models.url, environment) as port:
         callers = [replace(user, name=str(number), port=port) for number in range(8)]
@@ -92,11 +131,11 @@ def test_a_stored_conversation_is_held_at_its_last_usage(user: User, stream: boo
     user.markup()
     user.models.usage = {"input_tokens": 50_000}
     answer = user.ask("plain", "responses", model="gpt-5.4", stream=stream, max_output_tokens=100)
-    last = json.loads(answer.split("data: ")[-2])["response"] if stream else json.loads(answer)
+    last = re.findall(r'resp_[^"]+', answer)[-1]
     user.spent()
-    with user.send("wait", "responses", model="gpt-5.4", previous_response_id=last["id"], max_output_tokens=100):
+    with user.send("wait", "responses", model="gpt-5.4", previous_response_id=last, max_output_tokens=100):
         user.await_calls(2)
-        assert user.held("input_tokens") == 50_006
+        assert user.held("input_tokens") == 50_007
 
 
 def test_a_stored_conversation_of_unknown_size_is_answered(user: User) -> None:
@@ -115,7 +154,7 @@ def test_an_idle_rate_covers_an_answer_up_to_its_whole_size(user: User) -> None:
     assert [request["max_tokens"] for request in user.models.requests] == [10_000, 32_000, 10_000]
 
 
-def test_a_waiter_finds_the_room_that_another_worker_returns_unless_it_has_hung_up(user: User) -> None:
+def test_a_waiter_takes_no_slot_and_finds_the_room_of_another_worker_unless_it_has_hung_up(user: User) -> None:
     def denials() -> int:
         request = v1.ListEventsRequest(filter=v1.EventFilter(scope=user.scope, kinds=["denied"]))
         return len(user.admin.call(rpc.Events.ListEvents, request).events)
@@ -126,15 +165,20 @@ def test_a_waiter_finds_the_room_that_another_worker_returns_unless_it_has_hung_
 
         eventually(check)
 
+    other = replace(user, name=f"{user.name}-other")
+    other.create()
     hold = user.admin.reserve(Line(user.scope, "cost_usd", 1)).hold_id
     with user.send():
+        await_denials(1)
+    with user.send("cached", model="one-slot") as connection:
         await_denials(2)
-    with user.send("cached") as connection:
-        await_denials(4)
+        eventually(lambda: other.ask(model="one-slot"))
+        other.assert_charged()
+        user.models.tokens.clear()
         user.admin.release(hold)
         read(connection.getresponse())
-    assert (user.models.calls, denials()) == (1, 4)
     user.assert_charged()
+    assert (user.models.calls, denials()) == (2, 2)
 
 
 @full
@@ -163,14 +207,14 @@ def test_the_provider_gets_a_limit_only_where_the_budget_needs_one(user: User, r
     ("route", "fields", "held"),
     [
         ("responses", {"model": "gpt-4o", "conversation": "conv_1", "max_output_tokens": 100}, "0.321"),
-        (CHAT, {"model": "gpt-4o", "service_tier": "priority"}, "0.001717"),
-        (CHAT, {"model": "gpt-audio", "modalities": ["text", "audio"]}, "0.00641"),
-        (CHAT, {"model": "azure", "max_tokens": None}, "0.009831"),
-        (CHAT, {"model": "own-price"}, "0.204"),
-        ("messages", {"model": CLAUDE, "cache_control": {"type": "ephemeral", "ttl": "1h"}}, "0.001524"),
-        ("messages", {"model": CLAUDE, "tools": SEARCH}, "0.111554"),
-        ("messages", {"model": CLAUDE, "messages": HISTORY}, "0.001551"),
-        ("messages", {"model": CLAUDE, "max_tokens": 0}, "0.000012"),
+        (CHAT, {"model": "gpt-4o", "service_tier": "priority"}, "0.00172125"),
+        (CHAT, {"model": "gpt-audio", "modalities": ["text", "audio"]}, "0.0064125"),
+        (CHAT, {"model": "azure", "max_tokens": None}, "0.00983115"),
+        (CHAT, {"model": "own-price"}, "0.205"),
+        ("messages", {"model": CLAUDE, "cache_control": {"type": "ephemeral", "ttl": "1h"}}, "0.00153"),
+        ("messages", {"model": CLAUDE, "tools": SEARCH}, "0.111623"),
+        ("messages", {"model": CLAUDE, "messages": HISTORY}, "0.001596"),
+        ("messages", {"model": CLAUDE, "max_tokens": 0}, "0.000015"),
     ],
 )
 def test_the_hold_covers_the_dearest_outcome(user: User, route: str, fields: Json, held: str) -> None:
@@ -204,6 +248,15 @@ def test_a_stream_that_opens_with_an_error_costs_nothing(user: User, route: str,
     with user.send("overloaded", route, model=model, stream=True) as connection:
         assert b"three" not in connection.getresponse().read()
     assert (user.spent(), len(user.charges())) == (0, 0)
+
+
+@pytest.mark.parametrize("route", [CHAT, "responses", "messages"])
+def test_a_stream_that_the_callers_timeout_ends_before_its_first_token_pays_its_input(user: User, route: str) -> None:
+    user.markup()
+    with user.send("mute", route, model=CLAUDE, stream=True, timeout=1) as connection:
+        connection.getresponse().read()
+    # The provider has reported 9 tokens, and the request shows 3 or 4.
+    assert Decimal("0.000009") <= user.spent() <= Decimal("0.000042")
 
 
 @full
@@ -308,5 +361,6 @@ def test_each_value_of_a_label_has_its_cap(user: User, label: str, field: str) -
     user.ask(**{field: "one"})
     assert user.headers["x-quorate-remaining-budget"] == "0.0000075"
     assert user.ask(status=429, **{field: "one"}) == f"quota exceeded: cost_usd per month for {label}=*"
+    assert user.headers["x-quorate-remaining-budget"] == "0.0000075"
     user.ask(**{field: "long" * 100})
     assert f"for key={user.name}" in user.ask(status=429, **{field: "three"})

@@ -209,7 +209,7 @@ def finish_batch(user: User) -> None:
 def test_a_batch_is_held_in_full_and_charged_unfetched(user: User) -> None:
     assert "for the model gpt-4o" in start_batch(user, "gpt-5", 400)
     batch = json.loads(start_batch(user))["id"]
-    assert user.held() == Decimal("0.00101")
+    assert user.held() == Decimal("0.0010125")
     finish_batch(user)
     assert user.spent() == Decimal("0.00001625")
     output = json.loads(user.request("GET", f"/v1/batches/{batch}"))["output_file_id"]
@@ -228,7 +228,7 @@ def test_a_batch_counts_for_its_group_whatever_it_claims(user: User, name: str, 
 
 def test_a_batch_runs_on_a_wildcard_deployment(user: User) -> None:
     start_batch(user, group="openai/gpt-4o")
-    assert user.held() == Decimal("0.00101")
+    assert user.held() == Decimal("0.0010125")
     finish_batch(user)
     assert user.spent() == Decimal("0.00001625")
 

@@ -141,6 +141,8 @@ def test_a_working_day(gateway, models):
             assert all("the quota ledger is unavailable" in call.result() for call in refused)
         finally:
             cluster.execute("restart")
+    # The circuit breaker closes with the first answer.
+    eventually(ada.ask)
     assert_billed(ada, unreported)
 
     # Bob races for his last dollar. He can spend it all, and overdraws it by less than one call.

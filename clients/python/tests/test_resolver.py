@@ -173,6 +173,19 @@ def test_a_cancelled_command_is_repeated(node: ScriptedNode, run_async: Callable
     assert first == second or method == "Release"
 
 
+def test_a_commit_that_is_cancelled_before_it_is_sent_is_made(node: ScriptedNode, run_async: Callable) -> None:
+    async def work() -> None:
+        node.answers = {"Reserve": [GRANTED], "Commit": [v1.CommitResponse()], "Release": [RELEASED]}
+        # As if a renewal were under way.
+        async with AsyncClient(node.address) as client, client.hold(LINE) as hold, hold._lock:
+            asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+            await hold.commit()
+
+    with pytest.raises(asyncio.CancelledError):
+        run_async(work())
+    assert (len(ids(node, "Commit")), released(node)) == (1, [])
+
+
 def test_closing_waits_for_tasks_that_were_just_cancelled(node: ScriptedNode, run_async: Callable) -> None:
     async def main() -> None:
         async with AsyncClient(node.address) as client:

@@ -110,15 +110,14 @@ class AsyncHold:
         request.estimated, request.cost = estimated, encode_cost(cost)
         # If this commit fails, actual use can still be charged to an expired hold, but not to a released one.
         self._skip_release |= actual
-        async with self._lock:
-            try:
-                response = await self._resolver.commit(request, self._request)
-            except (OutcomeUnknown, asyncio.CancelledError):
-                # A release could undo the commit, which is repeated in the background.
-                self._skip_release = True
-                raise
+        try:
+            response = await self._resolver.commit(request, self._request, self._lock)
+        except (OutcomeUnknown, asyncio.CancelledError):
+            # A release could undo the commit, which is repeated in the background.
             self._skip_release = True
-            await self._stop_renewing()
+            raise
+        self._skip_release = True
+        await self._stop_renewing()
         return response
 
     async def __aenter__(self) -> Self:

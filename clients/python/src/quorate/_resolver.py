@@ -12,7 +12,7 @@ from typing import Any
 
 from . import rpc, v1
 from ._caller import Caller
-from ._errors import Denied, QuorateError
+from ._errors import Denied, OutcomeUnknown, QuorateError
 from ._method import Method, Request, Response
 
 GONE = ("HOLD_CLOSED", "UNKNOWN_HOLD")
@@ -81,13 +81,18 @@ class Resolver:
         if isinstance(request, v1.ReserveRequest) and (task := self._by_request_id.get(request.request_id)):
             task.cancel()
 
-    async def commit(self, request: v1.CommitRequest, reservation: v1.ReserveRequest) -> v1.CommitResponse:
-        """If it is cancelled or its outcome is unknown, the commit is repeated."""
+    async def commit(
+        self, request: v1.CommitRequest, reservation: v1.ReserveRequest, lock: asyncio.Lock
+    ) -> v1.CommitResponse:
+        """If it is cancelled, even before it was sent, or its outcome is unknown, the commit is repeated."""
         # Actual use can be charged to an expired hold.
-        seconds = REQUEST_ID_SECONDS if request.actual else _lifetime(reservation)
-        return await self._call(
-            rpc.Ledger.Commit, request, lambda sent: self._start(self._repeat(rpc.Ledger.Commit, sent, seconds))
-        )
+        seconds, sent = REQUEST_ID_SECONDS if request.actual else _lifetime(reservation), [request]
+        try:
+            async with lock:
+                return await self._call(rpc.Ledger.Commit, request, sent.append)
+        except (OutcomeUnknown, asyncio.CancelledError):
+            self._start(self._repeat(rpc.Ledger.Commit, sent[-1], seconds))
+            raise
 
     async def release(self, hold_id: int, reservation: v1.ReserveRequest) -> None:
         """If it is cancelled or meets an outage, the release is repeated."""
@@ -141,6 +146,9 @@ class Resolver:
             except QuorateError as error:
                 if not is_transient(error) or time.monotonic() >= deadline:
                     raise
+                if isinstance(error, OutcomeUnknown):
+                    # It has its request id now.
+                    request = error.request or request
             await asyncio.sleep(PAUSE_SECONDS * random.uniform(0.5, 1))
 
     async def _release(self, hold_id: int, reservation: v1.ReserveRequest) -> None:

@@ -178,14 +178,25 @@ impl ScopedHold {
         let releases_on_failure = std::mem::take(&mut self.releases_on_drop) && !message.actual;
         let (client, (reply, answer)) = (self.client.clone(), oneshot::channel());
         self.client.spawn(&self.runtime, async move {
-            let result = Box::pin(client.with_new_id(|id| client.commit(id, message.clone()))).await;
+            let deadline = Instant::now() + limit;
+            let mut result = Box::pin(client.with_new_id(|id| client.commit(id, message.clone()))).await;
+            // Nobody is left to repeat a commit that was never sent.
+            while reply.is_closed()
+                && matches!(result, Err(ClientError::Unavailable { .. }))
+                && Instant::now() < deadline
+            {
+                sleep(client.inner.jitter.shorten(PAUSE)).await;
+                result = Box::pin(client.with_new_id(|id| client.commit(id, message.clone()))).await;
+            }
             let unknown = match &result {
                 Err(ClientError::Unknown { request_id, .. }) => *request_id,
                 _ => None,
             };
-            drop(reply.send(result));
+            let is_unseen_rejection = matches!(reply.send(result), Err(Err(ClientError::Rejected { .. })));
             if let Some(id) = unknown.filter(|_| message.key.is_empty()) {
                 drop(Box::pin(client.repeat(limit, || client.commit(id, message.clone()))).await);
+            } else if is_unseen_rejection && releases_on_failure {
+                drop(Box::pin(client.repeat(limit, || client.release_all(message.hold_id))).await);
             }
         });
         let result = answer.await.map_err(|_| runtime_ended())?;

@@ -186,7 +186,21 @@ async fn an_answer_tells_the_remaining_budget_when_it_is_asked_to() {
         report_budget: true,
         ..Default::default()
     };
-    assert_eq!(bench.ledger.commit(commit).await.expect("a charge").into_inner().remaining_budget, "9");
+    assert_eq!(
+        bench.ledger.commit(commit.clone()).await.expect("a charge").into_inner().remaining_budget,
+        "9"
+    );
+
+    let held = bench.ledger.reserve(spend("1", "small")).await.expect("room").into_inner();
+    let line = v1::HoldAmount { scope: "acme/gone".into(), resource: "cost_usd".into(), amount: "0".into() };
+    let commit = v1::CommitRequest {
+        request_id: id(),
+        hold_id: held.hold_id,
+        lines: vec![line],
+        actual: true,
+        ..commit
+    };
+    assert_eq!(bench.ledger.commit(commit).await.expect("a charge").into_inner().remaining_budget, "");
 
     let untold = v1::ReserveRequest { report_budget: false, ..spend("1", "small") };
     let commands =

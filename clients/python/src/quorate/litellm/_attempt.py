@@ -3,6 +3,7 @@
 import time
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import partial
 from http import HTTPStatus
 from typing import Any
 
@@ -14,7 +15,7 @@ from .. import Denied, QuorateError
 from ._admission import Admission
 from ._batch import estimate_batch
 from ._call_types import BY_TOKEN, INTERACTION
-from ._deployments import deployment_id, model_group
+from ._deployments import deployment_id, model_group, without_slot
 from ._estimate import Estimate
 from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
 from ._meter import Hold, Meter, Order, Use
@@ -120,19 +121,19 @@ async def admit(
         labels, batch, shown = dict(request.labels), None, None
         if deployment and call_type == "acreate_batch":
             batch, shown = await estimate_batch(call, parameters(deployment), settings.output_tokens)
-        order = Order(request.scope, labels, JOB_SECONDS if deployment else settings.ttl, call_type in BY_TOKEN)
+        ttl, on_budget = JOB_SECONDS if deployment else settings.ttl, partial(setattr, request, "budget")
+        order = Order(request.scope, labels, ttl, call_type in BY_TOKEN, bool(deployment), on_budget)
         admission = Admission(meter, order, estimate, batch, time.time() + wait)
-        hold = await admission.run(request.check_caller)
+        hold = await admission.run(request.check_caller, without_slot(deployment_id(call)))
     except HTTPException as error:
         raise Refusal(error) from None
     except (ValueError, TypeError) as error:
         raise Refusal(HTTPException(400, str(error))) from None
     except QuorateError as error:
-        answer, request.budget = answer_to(error, model.label), "" if isinstance(error, Denied) else None
+        answer, request.budget = answer_to(error, model.label), ""
         request.headers.update(answer.headers or {})
         is_capped = isinstance(error, Denied) and any(quota.window or quota.selector for quota in error.blocking)
         raise Refusal(answer, fall_back=settings.fallback and is_capped) from None
-    request.budget = order.remaining_budget
     if admission.limit:
         call.update(estimate.limit(admission.limit))
         request.headers["x-quorate-max-tokens"] = str(admission.limit)

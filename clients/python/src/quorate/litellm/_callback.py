@@ -38,7 +38,7 @@ class QuorateCallback(CustomLogger):
         self._has_resumed = False
         # The proxy loads callbacks while it starts, which is too late for `add_middleware`.
         router = app.router
-        router.middleware_stack = Middleware(router.middleware_stack, self._meter, settings.unmetered, self._resume)
+        router.middleware_stack = Middleware(router.middleware_stack, settings.unmetered, self._resume)
         with suppress(RuntimeError):
             asyncio.get_running_loop().call_soon(self._resume)
 
@@ -124,9 +124,7 @@ class QuorateCallback(CustomLogger):
     ) -> None:
         attempt = self._open.get(id(request_data.get("litellm_logging_obj")))
         if attempt and not _is_auxiliary(attempt.request, request_data, call_type):
-            # The provider has not failed if the caller's own timeout has ended a call that it had accepted.
-            is_cut = attempt.request.has_own_timeout and _is_read_timeout(exception)
-            await self._settle(attempt, attempt.guess(0) if is_cut else Use())
+            await self._settle(attempt, attempt.guess(0) if _is_cut(attempt.request, exception) else Use())
 
     async def async_post_call_failure_hook(
         self, request_data: Mapping[str, Any], original_exception: Exception, **_: object
@@ -138,7 +136,7 @@ class QuorateCallback(CustomLogger):
                 request.is_stopped = True
         else:
             for attempt in self._of_request():
-                await self._settle(attempt, attempt.unlogged(has_failed=True))
+                await self._settle(attempt, attempt.unlogged(not _is_cut(attempt.request, original_exception)))
 
     def _resume(self) -> None:
         if not self._has_resumed:
@@ -194,7 +192,7 @@ class QuorateCallback(CustomLogger):
         if self._take(attempt):
             settlement = self._meter.settle(attempt.hold, use, labels=attempt.labels)
             await asyncio.wait([settlement], timeout=WAIT_SECONDS)
-            attempt.request.budget = settlement.result() if settlement.done() else None
+            attempt.request.budget = settlement.result() if settlement.done() else ""
 
     def _is_open(self, attempt: Attempt) -> bool:
         return self._open.get(id(attempt.log)) is attempt
@@ -204,9 +202,13 @@ class QuorateCallback(CustomLogger):
         return self._is_open(attempt) and bool(self._open.pop(id(attempt.log)))
 
 
-def _is_read_timeout(error: BaseException | None) -> bool:
-    """LiteLLM's `Timeout` also stands for a connection that was never made, and for a provider's 504."""
-    return error is not None and (isinstance(error, ReadTimeout) or _is_read_timeout(error.__context__))
+def _is_cut(request: Request, error: BaseException | None) -> bool:
+    """By the caller's own timeout. LiteLLM's `Timeout` also stands for a 504, or a connection that was never made."""
+    chain: list[BaseException] = []
+    while error and error not in chain:
+        chain.append(error)
+        error = error.__context__
+    return request.has_own_timeout and any(isinstance(cause, ReadTimeout) for cause in chain)
 
 
 def _is_auxiliary(request: Request, call: Mapping[str, Any], call_type: str) -> bool:

@@ -1,6 +1,7 @@
 """The deployments of LiteLLM's router, and the labels that their calls get."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from fnmatch import fnmatchcase
 from typing import Any
 
@@ -28,6 +29,20 @@ def deployment_id(call: Mapping[str, Any]) -> str | None:
     """The router's choice. A call that brings its own API key gets a new id, which the router does not list."""
     info = call.get("model_info") or {}
     return info.get("original_model_id") or info.get("id")
+
+
+@contextmanager
+def without_slot(deployment: str | None) -> Iterator[None]:
+    """The router has counted the call against `max_parallel_requests`, where one user's waiters would shut all out."""
+    router = proxy_server.llm_router
+    slots = router and router.cache.get_cache(f"{deployment}_max_parallel_requests_client", local_only=True)
+    if slots:
+        slots.in_flight -= 1
+    try:
+        yield
+    finally:
+        if slots:
+            slots.in_flight += 1
 
 
 def model_group(deployment: str | None, model: str) -> str | None:

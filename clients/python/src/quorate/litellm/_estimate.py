@@ -19,7 +19,7 @@ from ._tokens import Tokens, get
 
 # The context window and the longest answer of a model that LiteLLM does not know.
 UNKNOWN_LIMIT = 128_000
-# An output limit that such a model is likely to accept.
+# The highest output limit that such a model is likely to accept.
 SAFE_OUTPUT = 4096
 # A lower output limit would leave a stump.
 LEAST_OUTPUT = 256
@@ -56,8 +56,8 @@ class Estimate:
 
     def lowered(self, covered: int) -> int | None:
         """The output limit for a budget that covers so many tokens."""
-        limit = max(min(covered, self.model.max_output or SAFE_OUTPUT), LEAST_OUTPUT + self._thinking_budget())
-        return limit if max(covered, limit) < self.output else None
+        limit = max(covered, LEAST_OUTPUT + self._thinking_budget())
+        return limit if limit < self.output and limit <= (self.model.max_output or SAFE_OUTPUT) else None
 
     def limit(self, output: int) -> dict[str, Any]:
         """The parameters that keep the provider within `output`."""

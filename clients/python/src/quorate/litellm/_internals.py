@@ -13,6 +13,7 @@ NEEDED = {
         "response_cost_calculator _generate_content_result_as_model_response _handle_anthropic_messages_response_logging"
     ),
     "litellm:Router": "get_model_info get_credential_deployment get_deployment_credentials_with_provider",
+    "litellm.router_utils:client_initalization_utils": "MaxParallelRequestsLimit",
     "litellm:AnthropicConfig": "map_reasoning_effort",
     "litellm.batches:batch_utils": (
         "fetch_batch_managed_file_content iter_batch_input_lines batch_cost_is_final handle_completed_batch"

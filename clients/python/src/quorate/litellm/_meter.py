@@ -1,14 +1,16 @@
 """Holds an estimate for each attempt at a model, and settles it. Knows nothing of LiteLLM's hooks."""
 
 import asyncio
-from collections.abc import Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
+from contextvars import Context
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, NamedTuple, Self, TypeVar
 
 from .. import AsyncClient, Fault, Line, OutcomeUnknown, QuorateError, Rejected, rpc, v1
 from .._amounts import encode, encode_cost, milliseconds
+from .._hold import RENEWALS_PER_TTL
 from .._resolver import GONE
 from ._spool import Spool, logger
 from ._tokens import Tokens
@@ -60,9 +62,8 @@ class Order:
     labels: Mapping[str, str]
     ttl: float
     by_token: bool
-    # A waiter polls by dry runs, which the ledger does not record.
-    checks_first: bool = False
-    remaining_budget: str = ""
+    is_job: bool
+    on_budget: Callable[[str], object]
 
 
 def _lines(scope: str, tokens: Tokens) -> list[Line]:
@@ -75,8 +76,7 @@ class Meter:
         self._client = client
         self._spool = spool
         self._can_commit = False
-        self._revision = 0
-        self.waiters: dict[str, list[asyncio.Event]] = {}
+        self._renewals: dict[int, asyncio.Task[None]] = {}
 
     def resume(self) -> None:
         self._spool.replay("*.charge", self._replay)
@@ -91,8 +91,11 @@ class Meter:
                 2 * REPORT_WAIT_SECONDS, self._spool.replay, f"{hold.id}.charge", lambda it: self._replay(it, True)
             )
 
+    async def check(self, order: Order, use: Use, name: str = "", scope: str = "") -> v1.ReserveResponse:
+        return await self.reserve(order, use, name, scope, is_dry_run=True)
+
     async def reserve(
-        self, order: Order, use: Use, name: str = "", scope: str = "", mode: v1.Mode = v1.MODE_STRICT
+        self, order: Order, use: Use, name: str = "", scope: str = "", is_dry_run: bool = False
     ) -> v1.ReserveResponse:
         # One cached token makes the ledger demand its price. Embeddings have neither output nor a cache.
         tokens, scope = use.tokens, scope or order.scope
@@ -102,28 +105,25 @@ class Meter:
         request = v1.ReserveRequest(lines=encode(v1.Line, lines), labels=order.labels, name=name, report_budget=True)
         request.ttl_ms, request.cost = milliseconds(order.ttl), encode_cost(use.cost)
         try:
-            if mode == v1.MODE_CHECK or order.checks_first:
-                answer = await self._client.call(rpc.Ledger.Check, request)
-            if mode != v1.MODE_CHECK:
-                answer = await self._client._reserve_or_release(request)
+            if is_dry_run:
+                return await self._client.call(rpc.Ledger.Check, request)
+            return await self._client._reserve_or_release(request)
         except Rejected as error:
             if error.reason != "UPGRADE_REQUIRED" or use.cost is None:
                 raise
-            return await self.reserve(order, use._replace(cost=None), name, scope, mode)
-        self._revision = answer.revision
-        return answer
+            return await self.reserve(order, use._replace(cost=None), name, scope, is_dry_run)
 
-    async def admit(self, order: Order, estimate: Use, name: str = "") -> Hold:
-        """Reserves, and makes sure that the call can be charged."""
+    async def admit(self, order: Order, estimate: Use, name: str = "", guards: Sequence[int] = ()) -> Hold:
+        """Reserves, makes sure that the call can be charged, and renews the hold until it is settled."""
         unpriced = Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
         # Only a request with a cost learns whether a markup applies.
         answer = await self.reserve(order, estimate._replace(cost=estimate.cost or Decimal(0)), name)
-        hold = Hold(answer.hold_id, order.scope, bool(answer.held_cost))
+        hold = Hold(answer.hold_id, order.scope, bool(answer.held_cost), guards)
         try:
             if needs_price := hold.has_cost and estimate.cost is None:
                 await self._client.release(hold.id)
                 answer = await self.reserve(order, estimate, name)
-                hold = Hold(answer.hold_id, order.scope, False)
+                hold = Hold(answer.hold_id, order.scope, False, guards)
             if not (hold.has_cost or order.by_token):
                 raise unpriced
             if needs_price or not self._can_commit:
@@ -131,26 +131,30 @@ class Meter:
                 if needs_price and not charged:
                     raise unpriced
         except BaseException:
-            self.settle(hold, Use(), wakes=False)
+            self.settle(hold, Use())
             raise
-        order.remaining_budget = answer.remaining_budget
+        order.on_budget(answer.remaining_budget)
+        if not order.is_job:
+            self._renewals[hold.id] = Context().run(spawn, self._renew(hold, order.ttl))
         return hold
 
-    def wake(self, scope: str) -> None:
-        if queue := self.waiters.get(scope):
-            queue[0].set()
-        else:
-            self.waiters.pop(scope, None)
+    async def _renew(self, hold: Hold, ttl: float) -> None:
+        """A call that outlived its hold would no longer count."""
+        while True:
+            await asyncio.sleep(ttl / RENEWALS_PER_TTL)
+            for hold_id in (hold.id, *hold.guards):
+                # An expired hold can still be charged.
+                with suppress(QuorateError):
+                    await self._client.renew(hold_id, ttl)
 
     def settle(
-        self, hold: Hold, use: Use, is_repeat: bool = False, wakes: bool = True, labels: Mapping[str, str] | None = None
+        self, hold: Hold, use: Use, is_repeat: bool = False, labels: Mapping[str, str] | None = None
     ) -> asyncio.Task[str]:
         """In a task of its own, which outlasts a cancelled request and an outage. It gives the remaining budget."""
         self.spool(hold, use)
-        task = spawn(self._settle(hold, use, is_repeat, labels))
-        if wakes:
-            task.add_done_callback(lambda _: self.wake(hold.scope))
-        return task
+        if renewal := self._renewals.pop(hold.id, None):
+            renewal.cancel()
+        return spawn(self._settle(hold, use, is_repeat, labels))
 
     def spool(self, hold: Hold, use: Use) -> None:
         """The next start charges `use`, unless the hold is settled or unspooled before."""
@@ -158,15 +162,6 @@ class Meter:
 
     def unspool(self, hold: Hold) -> None:
         self._spool.remove(f"{hold.id}.charge")
-
-    async def remaining(self, scope: str, labels: Mapping[str, str]) -> str:
-        """Reads the remaining budget where no answer has told it, as after a denial."""
-        request = v1.CheckAllocationRequest(scope=scope, resource="cost_usd", amount="1", labels=labels)
-        request.read.at_least = self._revision
-        with suppress(QuorateError, TimeoutError):
-            async with asyncio.timeout(WAIT_SECONDS):
-                return (await self._client.call(rpc.Ledger.CheckAllocation, request)).available
-        return ""
 
     async def _check_commit(self, hold: Hold) -> Decimal:
         """A dry run. With a wrong role, a missing resource or an old cluster, calls would pass and cost nothing."""
@@ -208,17 +203,16 @@ class Meter:
             await self._settle(Hold(guard, hold.scope, False), Use(), True)
         if is_done:
             self.unspool(hold)
-        return "" if hold.guards else budget
+        return budget
 
     async def _close(self, hold: Hold, use: Use, labels: Mapping[str, str] | None) -> str:
         if use == Use():
-            self._revision = (await self._client.release(hold.id)).revision
+            await self._client.release(hold.id)
             return ""
         lines, cost = encode(v1.HoldAmount, _lines(hold.scope, use.tokens)), use.cost if hold.has_cost else None
         request = v1.CommitRequest(hold_id=hold.id, lines=lines, cost=encode_cost(cost), labels=labels, actual=True)
         request.estimated, request.report_budget = use.estimated, labels is not None
         answer = await self._client.call(rpc.Ledger.Commit, request)
-        self._revision = answer.revision
         for note in answer.notes:
             logger.warning("hold %d: %s", hold.id, note)
         return answer.remaining_budget

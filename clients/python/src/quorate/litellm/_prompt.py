@@ -1,6 +1,7 @@
 """Measures a request. Goes by size, since LiteLLM's counter blocks, and may download tokenizers and images."""
 
 import json
+import string
 from collections import OrderedDict
 from collections.abc import Mapping
 from typing import Any
@@ -8,6 +9,8 @@ from typing import Any
 from ._tokens import get, reported
 
 BYTES_PER_TOKEN = 4
+# At worst, three of these make a token, and any other byte one of its own, as in numbers or ids.
+PROSE, PROSE_BYTES_PER_TOKEN = f"{string.ascii_letters} ".encode(), 3
 ATTACHMENT_TOKENS = 1000
 # Compressed speech takes at least 1,000 bytes a second, and providers count up to 32 tokens for that.
 AUDIO_BYTES_PER_TOKEN = 40
@@ -41,7 +44,7 @@ class Prompt:
     """`known` tokens are in the request, and `further` ones may come with them. `is_open` says: any number."""
 
     def __init__(self, request: Mapping[str, Any]) -> None:
-        self._bytes = self.known = self.audio_tokens = 0
+        self._bytes = self._dense_bytes = self.known = self.audio_tokens = 0
         self.cache_ttls: set[str] = set()
         previous = request.get("previous_response_id")
         self.further = _conversations.get(str(previous), 0)
@@ -56,14 +59,17 @@ class Prompt:
         for tool in request.get("tools") or ():
             if isinstance(tool, dict):
                 self._add_tool(tool)
-        self.known += self._bytes // BYTES_PER_TOKEN + 1
+        likely = self._bytes // BYTES_PER_TOKEN
+        self.known += likely + 1
+        self.further += (self._bytes - self._dense_bytes) // PROSE_BYTES_PER_TOKEN + self._dense_bytes - likely
 
     def _add(self, part: object) -> None:
         if isinstance(part, dict):
             self._note_cache(part.get("cache_control"))
         match part:
             case str():
-                self._bytes += len(part.encode(errors="replace"))
+                self._bytes += len(text := part.encode(errors="replace"))
+                self._dense_bytes += len(text.translate(None, PROSE))
             case int():
                 self._bytes += BYTES_PER_TOKEN
             case (

@@ -3,6 +3,7 @@
 import math
 import time
 from collections.abc import Mapping
+from decimal import Decimal
 from typing import Any
 
 from fastapi import HTTPException
@@ -63,11 +64,15 @@ def _too_large(denial: Denied) -> HTTPException | None:
     for quota in denial.blocking:
         if quota.limit is None or quota.requested is None or quota.requested <= quota.limit or quota.fits_at_ms:
             continue
+        is_cap = quota.window or quota.selector
+        if quota.resource == "cost_usd" and not is_cap:
+            # A credit would raise it.
+            continue
         if quota.limit:
             figures = "" if quota.resource == "cost_usd" else f" ({quota.requested} > {quota.limit})"
             return HTTPException(400, f"this call can never fit: it exceeds the whole limit on {_name(quota)}{figures}")
         # A budget of 0 is a prepaid one that awaits credit.
-        if quota.window or quota.selector:
+        if is_cap:
             return HTTPException(403, f"this call can never fit: the cap on {_name(quota)} is 0")
     return None
 
@@ -77,5 +82,12 @@ def _too_many_requests(denial: Denied) -> HTTPException:
     times = [quota.fits_at_ms or math.inf for quota in denial.blocking]
     # A running call mostly ends long before its hold would expire.
     wait = 1 if isinstance(denial, Busy) else max(times, default=math.inf) / 1000 - time.time()
-    headers = {"retry-after": str(max(math.ceil(wait), 1))} if wait < math.inf else None
+    headers = {"retry-after": str(max(math.ceil(wait), 1))} if wait < math.inf else {}
+    rooms = [
+        it.requested - it.shortfall
+        for it in denial.blocking
+        if it.resource == "cost_usd" and it.shortfall and it.requested
+    ]
+    if rooms:
+        headers["x-quorate-remaining-budget"] = f"{max(min(rooms), Decimal(0)).normalize():f}"
     return HTTPException(429, f"quota exceeded: {', '.join(sorted(limits))}", headers)

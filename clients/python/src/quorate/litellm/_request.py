@@ -12,7 +12,6 @@ from typing import Any
 from fastapi import HTTPException
 from fastapi.responses import JSONResponse
 
-from ._meter import Meter
 from ._tokens import get
 
 # By their names in QUORATE_LITELLM_UNMETERED. The queue lets a caller set prices, and no hook sees a run.
@@ -22,7 +21,7 @@ CLIENT_CLOSED_REQUEST = 499
 
 @dataclass
 class Request:
-    """`scope` pays, once it is known. `sent` has the parts of the answer, while an attempt is unsettled."""
+    """`scope` pays, once it is known. `sent` has the parts of the answer to a call that was admitted."""
 
     asgi: dict[str, Any]
     receive: Callable[[], Awaitable[Any]] | None = None
@@ -31,8 +30,7 @@ class Request:
     labels: dict[str, str] = field(default_factory=dict)
     is_unmetered: bool = False
     has_own_timeout: bool = False
-    # None hides the header. If it is empty, the ledger is asked.
-    budget: str | None = None
+    budget: str = ""
     headers: dict[str, str] = field(default_factory=dict)
     status: int = 0
     sent: list[bytes] = field(default_factory=list)
@@ -67,7 +65,6 @@ current: ContextVar[Request | None] = ContextVar("quorate_request", default=None
 @dataclass
 class Middleware:
     app: Callable[..., Awaitable[None]]
-    meter: Meter
     unmetered: Collection[str]
     on_request: Callable[[], None]
 
@@ -86,7 +83,7 @@ class Middleware:
             if message["type"] == "http.response.start":
                 request.status = message["status"]
                 request.is_stream = b"event-stream" in dict(message.get("headers", ())).get(b"content-type", b"")
-                message["headers"] = await self._headers(request, message.get("headers", ()))
+                message["headers"] = _headers(request, message.get("headers", ()))
             elif request.on_end:
                 request.sent.append(message.get("body", b""))
             await send(message)
@@ -107,13 +104,12 @@ class Middleware:
             while request.on_end:
                 request.on_end.pop()()
 
-    async def _headers(self, request: Request, headers: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
-        if request.budget == "":
-            request.budget = await self.meter.remaining(request.scope, request.labels)
-        if request.budget and request.budget != "unlimited":
-            request.headers["x-quorate-remaining-budget"] = request.budget
-        added = {name.encode(): value.encode() for name, value in request.headers.items()}
-        return [*(header for header in headers if header[0] not in added), *added.items()]
+
+def _headers(request: Request, headers: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+    if request.budget and request.budget != "unlimited":
+        request.headers["x-quorate-remaining-budget"] = request.budget
+    added = {name.encode(): value.encode() for name, value in request.headers.items()}
+    return [*(header for header in headers if header[0] not in added), *added.items()]
 
 
 def _error(status: int, message: str) -> Any:

@@ -2,7 +2,7 @@
 
 use quorate_codec::command::Message;
 use quorate_codec::number;
-use quorate_ledger::{Labels, State};
+use quorate_ledger::{Labels, Path, State};
 use quorate_proto::v1;
 
 use crate::service::call::sight::Sight;
@@ -30,8 +30,11 @@ impl BudgetQuery {
         }))
     }
 
-    pub(super) fn answer(&self, state: &State, sight: &Sight) -> String {
+    /// `None` if the scope is gone: actual use may name the path that it had before a move.
+    pub(super) fn answer(&self, state: &State, sight: &Sight) -> Option<String> {
+        let path = Path::parse(&self.line.scope).ok()?;
+        state.scope_at(&path).filter(|_| sight.sees(path.as_str()))?;
         let room = available(state, sight, &self.line, &self.labels, &[], false, state.time());
-        room.map_or_else(|| "unlimited".into(), number::write)
+        Some(room.map_or_else(|| "unlimited".into(), number::write))
     }
 }

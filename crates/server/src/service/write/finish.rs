@@ -180,7 +180,7 @@ impl Answers<'_> {
         })?;
         let remaining_budget = budget.filter(|_| done.preview.is_none()).and_then(|query| {
             let state = self.service.node.state();
-            (state.revision() >= done.revision).then(|| query.answer(&state, &self.caller.sight))
+            (state.revision() >= done.revision).then(|| query.answer(&state, &self.caller.sight))?
         });
         Ok(CommandResult { key, remaining_budget, ..done })
     }
