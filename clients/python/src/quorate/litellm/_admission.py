@@ -107,6 +107,7 @@ class Admission:
         least = self.estimate.least()
         plan, guards = await self._plan_guards(await self._check_turn(least)), list[int]()
         order = self.order if self.order.is_job else self._brief()
+        # The hold shares this list, so each guard is renewed and released with it.
         hold = await self.meter.admit(order, least, OVERDRAFT, guards)
         try:
             for guard in plan:
