@@ -60,7 +60,7 @@ def run_guide(
 
 
 def run_next_month(page: str, node: Nodes, cwd: Path) -> str:
-    """Goes on with a guide that ran in `cwd`, whose files and one-line functions it keeps."""
+    """Goes on with a guide that ran in `cwd`, whose files and functions it keeps."""
     node.restart_next_month()
-    functions = re.findall(r"(?m)^\w+\(\) \{.*\}\n", "".join(blocks(page)))
+    functions = re.findall(r"(?m)^\w+\(\) \{(?:.*\}\n|.*\n(?:  .*\n)+\}\n)", "".join(blocks(page)))
     return run_script("".join(functions + blocks(page, "tested next month")), node.env, cwd)

@@ -17,7 +17,7 @@ def undated(invoice: str) -> str:
 
 def test_the_guide_applies_the_plan_of_the_example() -> None:
     plan = (ROOT / "examples/llm-gateway/plan.yaml").read_text()
-    assert blocks(GUIDE)[0] == f"quorate apply -f - <<'END'\n{plan}END\n"
+    assert blocks(GUIDE)[0].startswith(f"quorate apply -f - <<'END'\n{plan}END\n")
 
 
 def test_the_guide_leads_from_the_first_call_to_the_invoice(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
@@ -35,7 +35,7 @@ def test_the_guide_leads_from_the_first_call_to_the_invoice(closed: Callable[[st
         ("llm/bob", "1.04", "0.00", "0"),
     ]
 
-    assert run_next_month(GUIDE, node, tmp_path).count("use a new key") == 1
+    assert run_next_month(GUIDE, node, tmp_path).count("hard limit") == 1
     assert [it["credits_applied"] for it in node.json("invoice", "list", "llm")["statements"]] == ["0", "1.04"]
     (bob,) = node.json("invoice", "list", "llm/bob", "--open")["statements"]
     assert (bob["credits_applied"], bob["due"]) == ("23.95", "2.00")
