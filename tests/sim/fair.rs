@@ -190,12 +190,16 @@ impl Fair {
         Some(Command::ExtendBooking(ExtendBookingRequest { booking_id, end_ms, ..Default::default() }))
     }
 
-    /// At times, makes a ride lasting or defers its cost. It needs cluster version 14.
+    /// At times, makes a ride lasting, defers its cost, gives it a run time, or lets its draw wait. It needs cluster
+    /// version 16.
     pub fn add_flags(random: &mut SmallRng, command: &mut Command) {
         if let Command::Reserve(reserve) = command
             && reserve.lines[0].resource == RIDES
         {
             (reserve.lasting, reserve.defer_cost) = (random.random_ratio(1, 4), random.random_ratio(1, 3));
+            reserve.run_ms = random.random_ratio(1, 3).then(|| 2 * random.random_range(LENGTH_MS));
+            reserve.wait_ms =
+                (reserve.booking_id > 0 && random.random()).then(|| random.random_range(LENGTH_MS));
         }
     }
 

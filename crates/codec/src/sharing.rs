@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_ledger::hold::{HoldFlags, JobTerms, RunTime};
-use quorate_ledger::pool::{Cursor, Earmark, NoticeCause, Progress, Scheduling, WaitTerms};
+use quorate_ledger::pool::{Cursor, Draw, Earmark, NoticeCause, Progress, Scheduling, WaitTerms};
 use quorate_ledger::{HoldId, ScopeId};
 use quorate_proto::v1;
 
@@ -33,6 +33,8 @@ pub(super) fn encode_request(hold_id: HoldId, actor: &str, terms: &WaitTerms) ->
         acknowledge_within_ms: terms.acknowledge_within_ms,
         alternatives: Vec::new(),
         labels,
+        booking_id: terms.draw.map_or(0, |draw| draw.booking),
+        drawn_lines: terms.draw.map_or(0, |draw| draw.lines),
     }
 }
 
@@ -48,6 +50,8 @@ pub(super) fn decode_terms(message: &v1::Queued) -> Result<WaitTerms, Corrupt> {
         name: decode_name(&message.name),
         run_ms: message.run_ms,
         acknowledge_within_ms: message.acknowledge_within_ms,
+        draw: (message.booking_id > 0)
+            .then_some(Draw { booking: message.booking_id, lines: message.drawn_lines }),
         tags: decode_tags(WHAT, &origin.job, &origin.consumer, message.labels.clone())?,
     })
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate::client::v1::event::Body;
-use quorate::client::v1::{Event, NoticeCause, Reserved, WaitEnd};
+use quorate::client::v1::{Event, EventLine, NoticeCause, Reserved, WaitEnd};
 
 use super::{Verdict, is_by_time};
 use crate::pool::{GUARANTEE, LIMIT, NOTICE_MS, POOL, TEAMS};
@@ -21,6 +21,10 @@ pub fn check(events: &[Event]) -> Verdict {
 
 fn require(condition: bool, problem: &str) -> Verdict {
     if condition { Ok(()) } else { Err(problem.to_owned()) }
+}
+
+fn is_in_pool(lines: &[EventLine]) -> bool {
+    lines.iter().any(|line| TEAMS.contains(&line.scope.as_str()))
 }
 
 fn taken(used: &str, held: &str) -> u64 {
@@ -50,13 +54,19 @@ impl Pool {
             Some(Body::Queued(it)) => drop(self.deadlines.insert(it.hold_id, it.deadline_ms)),
             Some(Body::Dequeued(it)) => {
                 let deadline = self.deadlines.remove(&it.hold_id).ok_or("it does not wait")?;
-                require(it.cause() == WaitEnd::Cancelled || deadline <= now, "a wait ends early")?;
+                let is_of_booking = it.cause() == WaitEnd::Rejected && !is_in_pool(&it.lines);
+                require(
+                    it.cause() == WaitEnd::Cancelled || is_of_booking || deadline <= now,
+                    "a wait ends early",
+                )?;
             }
-            Some(Body::Reserved(it)) if it.lines.iter().any(|line| TEAMS.contains(&line.scope.as_str())) => {
+            Some(Body::Reserved(it)) if is_in_pool(&it.lines) => {
                 let is_waiting = self.deadlines.remove(&it.hold_id).is_some_and(|deadline| now < deadline);
                 require(is_waiting == is_by_time(event), "a grant has no waiter")?;
                 self.holds.insert(it.hold_id, it.clone());
             }
+            Some(Body::Reserved(it)) => drop(self.deadlines.remove(&it.hold_id)),
+            Some(Body::Preempted(it)) if it.lines.iter().any(|line| !line.scope.starts_with(POOL)) => {}
             Some(Body::Preempted(it)) if it.cause() == NoticeCause::RunTime => {
                 require(self.run_end(it.hold_id) <= now + NOTICE_MS, "a run time ends early")?;
                 if let Some(&end) = self.overdue.get(&it.hold_id) {
@@ -135,7 +145,7 @@ impl Pool {
 
 #[test]
 fn a_second_grant_a_firm_victim_and_a_short_notice_are_found() {
-    use quorate::client::v1::{EventLine, Expired, Preempted, Queued};
+    use quorate::client::v1::{Expired, Preempted, Queued};
     let at = |log_time_ms, body| Event { log_time_ms, body: Some(body), ..Default::default() };
     let queued = |hold_id| at(0, Body::Queued(Queued { hold_id, deadline_ms: 999, ..Default::default() }));
     let grant = |hold_id, held: u64, preemptible| {

@@ -14,6 +14,7 @@ pub(crate) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
             let mut words = scheduling_words(queued.priority, queued.preemptible, queued.confirm_release);
             words.extend(flag_words(queued.lasting, queued.defer_cost));
             words.extend(job_words(0, queued.run_ms(), queued.acknowledge_within_ms.is_some()));
+            words.extend((queued.booking_id > 0).then(|| format!("on booking {}", queued.booking_id)));
             words.extend((!queued.name.is_empty()).then(|| format!("name {}", queued.name)));
             let others = queued.alternatives.iter().skip(1).map(|it| &it.lines);
             let choices = std::iter::once(&queued.lines)

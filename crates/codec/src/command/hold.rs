@@ -40,14 +40,10 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
             Err(Malformed::new("lease", "does not go with a booking, waiting, a priority or preemption"))
         }
         (0, false) => Ok(Command::Reserve(reserve)),
-        (0, true) => {
-            ReserveShared::new(reserve, scheduling, message.wait_ms).map(Box::new).map(Command::ReserveShared)
-        }
         (booking, false) => Ok(Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking }))),
-        (_, true) => Err(Malformed::new(
-            "booking_id",
-            "is for a reservation that does not wait, has no priority and is not preemptible",
-        )),
+        (booking, true) => ReserveShared::new(reserve, scheduling, message.wait_ms)
+            .and_then(|shared| if booking == 0 { Ok(shared) } else { shared.drawing_on(booking) })
+            .map(|shared| Command::ReserveShared(Box::new(shared))),
     };
     with_cost(command?, &message.cost)
 }
@@ -148,6 +144,7 @@ pub(super) fn encode_shared(command: &ReserveShared) -> v1::ReserveRequest {
     let Scheduling { priority, preemptible, confirm_release } = command.scheduling;
     v1::ReserveRequest {
         wait_ms: command.wait_ms,
+        booking_id: command.booking.unwrap_or(0),
         priority,
         preemptible,
         confirm_release,

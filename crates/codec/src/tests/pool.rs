@@ -3,8 +3,8 @@
 use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, Scheduled, WaitEnd};
 use quorate_ledger::hold::{HoldFlags, HoldName, JobTerms, RunTime};
 use quorate_ledger::pool::{
-    Borrowing, Cursor, Earmark, History, LaneHistory, Notice, NoticeCause, PoolRow, Preemptible, Progress,
-    Retired, Scheduling, WaitTerms, Waiter,
+    Borrowing, Cursor, Draw, Earmark, History, LaneHistory, Notice, NoticeCause, PoolRow, Preemptible,
+    Progress, Retired, Scheduling, WaitTerms, Waiter,
 };
 use quorate_ledger::tree::{Pacing, Sharing, Timing};
 use quorate_ledger::value::Window;
@@ -54,6 +54,7 @@ fn terms() -> WaitTerms {
         name: Some("ada".into()),
         run_ms: Some(7),
         acknowledge_within_ms: Some(6),
+        draw: Some(Draw { booking: 5, lines: 4 }),
     }
 }
 
@@ -71,6 +72,7 @@ fn reservations() -> [Command; 7] {
         request(|message| message.wait_ms = Some(1)),
         request(|message| message.priority = -1),
         request(|message| message.run_ms = Some(1)),
+        request(|message| (message.booking_id, message.wait_ms, message.priority) = (7, Some(1), 2)),
         request(|message| message.alternatives = vec![v1::Alternative { lines: message.lines.clone() }]),
         request(|message| message.preemptible = true),
         request(|message| (message.preemptible, message.confirm_release) = (true, true)),
@@ -283,8 +285,6 @@ fn scheduling_fields_that_do_not_go_together_are_named() {
     assert_eq!(refused(request(|it| it.run_ms = Some(0))), "run_ms");
     assert_eq!(refused(request(|it| it.acknowledge_within_ms = Some(1))), "acknowledge_within_ms");
     assert_eq!(refused(request(|it| it.confirm_release = true)), "confirm_release");
-    assert_eq!(refused(request(|it| (it.booking_id, it.wait_ms) = (7, Some(1)))), "booking_id");
-    assert_eq!(refused(request(|it| (it.booking_id, it.priority) = (7, 1))), "booking_id");
     assert_eq!(refused(request(|it| (it.booking_id, it.preemptible) = (7, true))), "booking_id");
 }
 

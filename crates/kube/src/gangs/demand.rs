@@ -140,6 +140,17 @@ impl Gang<'_> {
                 Err(error) if error.precondition() == reason::RUN_TOO_LONG && request.run_ms.is_some() => {
                     request.run_ms = None;
                 }
+                // From cluster version 16 on, a draw queues for the amounts that are not booked.
+                Err(denial)
+                    if request.wait_ms.is_none() && matches!(denial.reason(), Some(Reason::Denied(_))) =>
+                {
+                    request.wait_ms = Some(WAIT_MS);
+                    return match Box::pin(self.kube.client.check(request.clone())).await.map_err(Error::from)
+                    {
+                        Err(error) if error.is_transient() => Err(error),
+                        queued => queued.map(|_| request).or(Err(denial)),
+                    };
+                }
                 checked => return checked.map(|_| request),
             }
         }

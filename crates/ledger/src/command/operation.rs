@@ -127,8 +127,8 @@ impl Command {
                 Action::Reserve(Reservation { booking: Some(it.booking), ..Reservation::of(&it.reserve) })
             }
             Self::ReserveShared(it) => {
-                let ReserveShared { ref reserve, scheduling, wait_ms } = **it;
-                Action::Reserve(Reservation { scheduling, wait_ms, ..Reservation::of(reserve) })
+                let ReserveShared { ref reserve, scheduling, wait_ms, booking } = **it;
+                Action::Reserve(Reservation { scheduling, wait_ms, booking, ..Reservation::of(reserve) })
             }
             Self::Commit(commit) => settle(&commit.hold, Settlement::Commit { commit, close: false }),
             Self::CommitAndClose(commit) => settle(&commit.hold, Settlement::Commit { commit, close: true }),

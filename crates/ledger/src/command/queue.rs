@@ -2,6 +2,7 @@
 
 use super::{Mode, Reserve, check_duration};
 use crate::Malformed;
+use crate::hold::BookingId;
 use crate::pool::Scheduling;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,6 +12,7 @@ pub struct ReserveShared {
     pub scheduling: Scheduling,
     /// How long it may wait in the queue.
     pub wait_ms: Option<u64>,
+    pub booking: Option<BookingId>,
 }
 
 impl ReserveShared {
@@ -27,6 +29,16 @@ impl ReserveShared {
                 ));
             }
         }
-        Ok(Self { reserve, scheduling, wait_ms })
+        Ok(Self { reserve, scheduling, wait_ms, booking: None })
+    }
+
+    pub fn drawing_on(self, booking: BookingId) -> Result<Self, Malformed> {
+        if self.scheduling.preemptible {
+            return Err(Malformed::new("booking_id", "is for a reservation that is not preemptible"));
+        }
+        if self.reserve.choices().nth(1).is_some() {
+            return Err(Malformed::new("alternatives", "do not go with a booking or a lease"));
+        }
+        Ok(Self { booking: Some(booking), ..self })
     }
 }

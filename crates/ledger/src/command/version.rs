@@ -94,6 +94,7 @@ impl Command {
     /// The first cluster version that has it.
     pub fn since(&self) -> Version {
         let by_fields = match self {
+            Self::ReserveShared(shared) if shared.booking.is_some() => 16,
             Self::Reserve(reserve) if reserve.cost.is_some() || reserve.job.is_some() => 15,
             Self::ReserveBooked(booked) if booked.reserve.job.is_some() => 15,
             Self::ReserveShared(shared) if shared.reserve.job.is_some() => 15,
@@ -188,6 +189,9 @@ impl Command {
             }
             Self::Automation(_) if self.since() > 14 => ("auto-creating two levels".to_owned(), self.since()),
             Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
+            Self::ReserveShared(it) if it.booking.is_some() => {
+                ("a draw on a booking that waits or has a priority".to_owned(), self.since())
+            }
             Self::Reserve(it) if it.cost.is_some() => ("a reported cost".to_owned(), self.since()),
             Self::Reserve(_) | Self::ReserveBooked(_) | Self::ReserveShared(_) if self.since() > 14 => {
                 ("a name, an alternative, a run time or an acknowledgement".to_owned(), self.since())

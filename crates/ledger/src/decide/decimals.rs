@@ -113,7 +113,9 @@ impl Finer<'_> {
             let is_over = billed
                 .any(|line| line.hourly.units().saturating_mul(factor(line.key.budget)) > MAX_HOURLY)
                 || !state.money.prices().is_empty()
-                    && Exposure::of_hold(state.tariff(), hold, state.time()).excess_times(factor).is_some();
+                    && Exposure::of_hold(state, state.tariff(), hold, state.time())
+                        .excess_times(factor)
+                        .is_some();
             is_over.then(|| self.overflows("a cost"))
         })
     }

@@ -6,6 +6,7 @@ use std::num::NonZeroU64;
 use smallvec::SmallVec;
 
 use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
+use super::admission::run_cost::RunCost;
 use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::pool::{booking, job};
@@ -39,6 +40,7 @@ pub(crate) fn reserve(
         starts_in: reservation.starts_in,
         waiter,
         new_flags: Some(flags),
+        run_cost: RunCost::Admitted,
         reports_cost: reported.is_some(),
         after: &asked.lines,
         ..Step::new(state, &asked.changes)

@@ -11,6 +11,7 @@ use smallvec::SmallVec;
 
 use super::admission::charge::{Admission, Change, Charge, charges, check_locks};
 use super::admission::overflow::uncountable;
+use super::admission::run_cost::{self, RunCost};
 use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::pool::{job, queue};
@@ -187,10 +188,27 @@ pub(super) fn renew_until(
     expires_at: NonZeroU64,
     new_run: Option<RunTime>,
 ) -> Decided {
-    let step = &mut Step { expires_at: Some(expires_at), new_run, ..Step::keeping(cx.state, hold) };
-    let is_checked = hold.expires_at.is_none_or(|end| expires_at > end);
-    let admission = Admission { hold: Some(hold.id), is_checked, ..Admission::new(cx.now, false) };
-    let admitted = admission::admit(cx, step, admission)?;
+    let (state, old_run) = (cx.state, cx.state.job_terms(hold.id).run);
+    let is_later = hold.expires_at.is_none_or(|end| expires_at > end);
+    let admit = |run_cost, explains| {
+        let step =
+            &mut Step { expires_at: Some(expires_at), new_run, run_cost, ..Step::keeping(state, hold) };
+        let is_checked = is_later || run_cost != RunCost::Kept;
+        admission::admit(
+            cx,
+            step,
+            Admission { hold: Some(hold.id), is_checked, explains, ..Admission::new(cx.now, false) },
+        )
+    };
+    let runs_longer = |new: RunTime| old_run.is_none_or(|old| !old.is_declared || old.ends_at < new.ends_at);
+    let admitted = if new_run.is_some_and(runs_longer) && state.has(rules::RUN_COST) {
+        admit(RunCost::Admitted, true)?
+    } else if run_cost::applies_to(state, hold) {
+        // A job that cannot pay for the rest of a window runs on for as long as it can pay its TTL.
+        admit(RunCost::Held, false).or_else(|_| admit(RunCost::Kept, true))?
+    } else {
+        admit(RunCost::Kept, true)?
+    };
     let body = Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
 }
@@ -379,13 +397,10 @@ fn check_growth(
     let changes: Vec<_> = hold.lines.iter().zip(parts).map(change).collect();
     let growing: Vec<_> = changes.iter().copied().filter(|(.., change)| change.growth() > 0).collect();
     let is_checked = !growing.is_empty();
+    let takes_room =
+        growing.iter().any(|(_, resource, _)| cx.state.resource(*resource).kind == ResourceKind::Capacity);
     if is_checked {
-        let is_victim = cx.state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some());
-        if is_victim
-            && growing
-                .iter()
-                .any(|(_, resource, _)| cx.state.resource(*resource).kind == ResourceKind::Capacity)
-        {
+        if takes_room && cx.state.preemptible(hold.id).is_some_and(|terms| terms.notice.is_some()) {
             return Err(refusal(
                 reason::HOLD_PREEMPTED,
                 format!("hold {} is preempted, and cannot grow", hold.id),
@@ -415,6 +430,7 @@ fn check_growth(
         expires_at: hold.expires_at.filter(|_| has_held(parts)),
         booking: cx.state.booking_of(hold.id),
         reversal,
+        run_cost: if takes_room { RunCost::Admitted } else { RunCost::Kept },
         ..Step::new(cx.state, &changes)
     };
     let admission = Admission {

@@ -310,9 +310,7 @@ impl State {
                 self.remember_unsettled(*hold);
                 self.settle(event, *hold, after.as_ref(), HoldState::Expired);
             }
-            Body::Renewed { hold, expires_at, .. } => {
-                self.change_hold(*hold, event.revision, |hold| hold.expires_at = Some(*expires_at));
-            }
+            Body::Renewed { hold, expires_at, .. } => self.renew(event, *hold, *expires_at),
             Body::CostStarted { hold, .. } => {
                 self.set_hold_flags(*hold, HoldFlags { defer_cost: false, ..self.hold_flags(*hold) });
                 self.change_hold(*hold, event.revision, |_| {});

@@ -1,14 +1,18 @@
 //! Folding events into pools and bookings.
 
+use std::num::NonZeroU64;
+
 use super::hold;
 use crate::event::{QueueChange, QueueEvent, QueueScanned, Touched, WaitEnd};
 use crate::hold::{BookingId, HoldFlags, JobTerms};
 use crate::pool::{
-    Booking, Earmark, LaneHistory, Notice, NoticeCause, PoolKey, PoolRow, Preemptible, Progress, Scheduling,
-    Waiter,
+    BookedWindow, Booking, Earmark, LaneHistory, Notice, NoticeCause, PoolKey, PoolRow, Preemptible,
+    Progress, Scheduling, Waiter,
 };
 use crate::state::{Due, Row, RowKey};
-use crate::{Body, FlatEvent, HoldId, HoldState, LogTime, ResourceKind, Revision, ScopeId, State, rules};
+use crate::{
+    Body, FlatEvent, HoldId, HoldState, LogTime, Place, ResourceKind, Revision, ScopeId, State, rules,
+};
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -267,8 +271,28 @@ impl State {
             && event.touched.first().is_some_and(is_outside)
     }
 
+    /// A new expiry matters to the queue only if it is earlier, or takes a firm hold past the start of a booking.
+    pub(super) fn renew(&mut self, event: &FlatEvent<'_>, id: HoldId, expires_at: NonZeroU64) {
+        let end = |state: &Self| state.planned(state.live_hold(id)?).end.map(NonZeroU64::get);
+        let matters =
+            !self.bookings.is_empty() && self.has(rules::PARKED_WAITERS) && self.preemptible(id).is_none();
+        let old = matters.then(|| end(self).unwrap_or(LogTime::MAX));
+        self.change_hold(id, event.revision, |hold| hold.expires_at = Some(expires_at));
+        let Some(old) = old else { return };
+        let new = end(self).unwrap_or(LogTime::MAX);
+        let opens = |top: &Place| {
+            let from = BookedWindow { start: old, booking: 0, end: 0 };
+            self.bookings.timeline(*top).is_some_and(|it| {
+                new < old || it.windows.range(from..).next().is_some_and(|(window, _)| window.start < new)
+            })
+        };
+        let top = self.demand_of(id).into_iter().map(|(line, _)| self.top_of(line)).find(opens);
+        self.woken.extend(top.map(|top| top.0).filter(|root| self.is_scheduled(*root)));
+    }
+
     /// Notes the trees in which an event may let a waiter proceed.
     fn wake(&mut self, event: &FlatEvent<'_>) {
+        let frees_cost = || event.touched.iter().any(|touched| touched.used_change < -touched.held_change);
         let scope = match event.body {
             // A new hold can be a victim, make its scope a borrower, or move the bottleneck of the head.
             Body::Reserved(reserved) => reserved
@@ -279,8 +303,9 @@ impl State {
                 })
                 .map(|line| line.scope),
             // A lower price shrinks the estimate of a hold.
-            Body::Accrued { .. }
-                if event.touched.iter().all(|touched| touched.used_change >= -touched.held_change) =>
+            Body::Accrued { .. } if !frees_cost() => return,
+            Body::Renewed { .. }
+                if self.has(rules::PARKED_WAITERS) && event.job.is_none() && !frees_cost() =>
             {
                 return;
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use super::{Pool, count, toggle};
+use super::{Draw, Pool, count, toggle};
 use crate::tree::{DEFAULT_NOTICE_MS, Sharing};
 use crate::{Amount, HoldLine, Place, ResourceKind, ScopeId, Tree, rules};
 use View::{
@@ -109,7 +109,7 @@ pub(crate) struct Loads<'a> {
     tree: &'a Tree,
     pub(crate) view: View,
     /// Sorted by place.
-    changes: SmallVec<[(Place, i128); 4]>,
+    changes: SmallVec<[(Place, i128); 8]>,
     new_floor: Option<(Place, i128)>,
 }
 
@@ -152,6 +152,17 @@ impl<'a> Loads<'a> {
         }
     }
 
+    /// The most units that a line can add without raising a load beyond its bound.
+    pub(crate) fn room(&self, line: Place, bound: impl Fn(Place) -> Option<i128>) -> i128 {
+        let (mut room, mut absorbed) = (i128::MAX, 0);
+        for place in self.tree.places_up(line) {
+            let load = self.at(place);
+            room = bound(place).map_or(room, |bound| room.min(absorbed + (bound - load).max(0)));
+            absorbed += (self.floor(place) - load).max(0);
+        }
+        room
+    }
+
     /// Adds the load of a place to a parent, or subtracts it.
     fn attach(&mut self, place: Place, parent: Option<ScopeId>, sign: i128) {
         if let Some(parent) = parent {
@@ -174,9 +185,18 @@ impl<'a> Loads<'a> {
 
 impl Tree {
     pub(crate) fn demand(&self, lines: &[HoldLine]) -> Demand {
-        let capacities =
-            lines.iter().filter(|line| self.resource(line.resource).kind == ResourceKind::Capacity);
-        capacities.map(|line| ((line.scope, line.resource), line.live().units())).collect()
+        self.capacities(lines.iter())
+    }
+
+    /// The demand of the lines that a draw does not cover.
+    pub(crate) fn undrawn(&self, lines: &[HoldLine], draw: Option<Draw>) -> Demand {
+        let is_drawn = |position| draw.is_some_and(|draw| draw.lines.unbounded_shr(position) & 1 == 1);
+        self.capacities((0..).zip(lines).filter(|(position, _)| !is_drawn(*position)).map(|(_, line)| line))
+    }
+
+    fn capacities<'a>(&self, lines: impl Iterator<Item = &'a HoldLine>) -> Demand {
+        let capacities = lines.filter(|line| self.resource(line.resource).kind == ResourceKind::Capacity);
+        capacities.map(|line| (line.place(), line.live().units())).collect()
     }
 
     /// The notice of a hold: at several scopes, the shortest.

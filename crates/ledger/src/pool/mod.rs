@@ -2,6 +2,7 @@
 
 mod booking;
 mod history;
+mod leaders;
 pub(crate) mod legacy;
 mod load;
 mod needs;
@@ -15,11 +16,11 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use crate::access::Identity;
-use crate::hold::{HoldFlags, HoldName, JobTerms, Origin, Tags};
+use crate::hold::{BookingId, HoldFlags, HoldName, JobTerms, Origin, Tags};
 use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId, Tree};
 
 pub use self::{booking::*, history::*};
-pub(crate) use self::{load::*, needs::*, order::*, steps::*, store::*, timeline::*};
+pub(crate) use self::{leaders::*, load::*, needs::*, order::*, steps::*, store::*, timeline::*};
 
 /// The standing of a request in the queue, and of its hold in a reclaim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -43,6 +44,15 @@ pub struct WaitTerms {
     pub name: Option<Arc<str>>,
     pub run_ms: Option<u64>,
     pub acknowledge_within_ms: Option<u64>,
+    pub draw: Option<Draw>,
+}
+
+/// The part of a waiter that a booking covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Draw {
+    pub booking: BookingId,
+    /// A bit for each covered line, from the lowest.
+    pub lines: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -201,6 +211,20 @@ impl Waiter {
         })
     }
 
+    /// The capacities for which it needs room: a booking has that of its drawn lines.
+    pub(crate) fn demand(&self, tree: &Tree) -> Demand {
+        tree.undrawn(&self.lines, self.terms.draw)
+    }
+
+    /// The same of each alternative.
+    pub(crate) fn demands(&self, tree: &Tree) -> impl Iterator<Item = Demand> {
+        self.choices().iter().map(|lines| tree.undrawn(lines, self.terms.draw))
+    }
+
+    pub(crate) fn booking(&self) -> Option<BookingId> {
+        self.terms.draw.map(|draw| draw.booking)
+    }
+
     pub(crate) fn priority(&self) -> i32 {
         self.terms.scheduling.priority
     }
@@ -214,11 +238,12 @@ impl Waiter {
         self.terms.run_ms.or(self.terms.ttl_ms.filter(|_| !self.terms.flags.lasting))
     }
 
-    /// The same with the defaults of its quotas, and its run time.
-    pub(crate) fn spans(&self, tree: &Tree) -> [Option<u64>; 2] {
-        let [ttl, run] = tree.default_spans(self.lines.iter().map(|line| (line.scope, line.resource)));
+    /// The planned end of its hold and the end of its run time, after a start at a time; `LogTime::MAX` for none.
+    pub(crate) fn ends(&self, tree: &Tree, start: LogTime) -> [LogTime; 2] {
+        let [ttl, run] = tree.default_spans(self.lines.iter().map(HoldLine::place));
         let ttl = self.terms.ttl_ms.or(ttl).filter(|_| !self.terms.flags.lasting && !self.terms.commit);
-        [self.terms.run_ms.or(ttl.into_iter().chain(run).min()), self.terms.run_ms.or(run)]
+        let spans = [self.terms.run_ms.or(ttl.into_iter().chain(run).min()), self.terms.run_ms.or(run)];
+        spans.map(|span| span.map_or(LogTime::MAX, |span| start.saturating_add(span)))
     }
 
     pub(crate) fn is_firm(&self) -> bool {

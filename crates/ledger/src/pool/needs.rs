@@ -17,7 +17,7 @@ pub(crate) struct Need {
     /// The time for which a firm request is planned, unless its quotas shorten that.
     pub(crate) span_ms: u64,
     /// Of capacities, sorted.
-    pub(crate) units: SmallVec<[(ResourceId, i128); 2]>,
+    pub(crate) units: SmallVec<[(ResourceId, i128); 3]>,
 }
 
 impl Need {
@@ -31,8 +31,8 @@ impl Need {
                 // The quota of a budget may set a TTL, too.
                 let span_ms =
                     waiter.span_ms().unwrap_or(if demand.len() < lines.len() { 1 } else { u64::MAX });
-                // The guarantees of lines at other scopes are not indexed.
-                if demand.iter().any(|(place, _)| place.0 != waiter.home()) {
+                // The guarantees of lines at other scopes are not indexed, and a draw must see its booking end.
+                if waiter.terms.draw.is_some() || demand.iter().any(|(place, _)| place.0 != waiter.home()) {
                     return Self::default();
                 }
                 demand.sort_unstable();

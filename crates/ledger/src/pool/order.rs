@@ -9,8 +9,8 @@ use ethnum::I256;
 use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
-use super::{HISTORY_DECIMALS, Need, Needs, Pool, View, Waiter, rescaled, toggle};
-use crate::hold::HoldFlags;
+use super::{HISTORY_DECIMALS, Need, Needs, Pool, Resources, View, Waiter, rescaled, resources_of, toggle};
+use crate::hold::{BookingId, HoldFlags};
 use crate::tree::Sharing;
 use crate::{HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, Revision, ScopeId, Tree};
 
@@ -27,13 +27,14 @@ const HISTORY_WEIGHT: i128 = 10;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Shape {
     /// With the number of their alternative.
-    lines: SmallVec<[(usize, Place, i128); 1]>,
+    lines: SmallVec<[(usize, Place, i128); 3]>,
     priority: i32,
     preemptible: bool,
     flags: HoldFlags,
     commit: bool,
     ttl_ms: Option<u64>,
     run_ms: Option<u64>,
+    booking: Option<BookingId>,
     /// Labels select the prices of budgets.
     labels: Option<String>,
 }
@@ -50,7 +51,26 @@ pub(crate) fn shape(tree: &Tree, waiter @ Waiter { terms, .. }: &Waiter) -> Shap
         commit: terms.commit,
         ttl_ms: terms.ttl_ms,
         run_ms: terms.run_ms,
+        booking: waiter.booking(),
         labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
+    }
+}
+
+impl Shape {
+    /// Whether it differs from another only by larger amounts, longer times or a lower priority.
+    pub(crate) fn is_at_least(&self, other: &Self) -> bool {
+        let lasts = |own: Option<u64>, other: Option<u64>| own.is_some() == other.is_some() && own >= other;
+        self.lines.len() == other.lines.len()
+            && self
+                .lines
+                .iter()
+                .zip(&other.lines)
+                .all(|(own, it)| (own.0, own.1) == (it.0, it.1) && own.2 >= it.2)
+            && lasts(self.ttl_ms, other.ttl_ms)
+            && lasts(self.run_ms, other.run_ms)
+            && self.priority <= other.priority
+            && (self.preemptible, self.flags, self.commit) == (other.preemptible, other.flags, other.commit)
+            && (self.booking, &self.labels) == (other.booking, &other.labels)
     }
 }
 
@@ -96,6 +116,8 @@ pub(crate) struct OrderNode {
     /// The first of each of its own classes.
     pub(crate) own: BTreeMap<Turn, Vec<Need>>,
     own_needs: Needs,
+    /// The same, by the capacities of each alternative.
+    pub(super) kinds: BTreeMap<Resources, BTreeSet<Turn>>,
     pub(crate) own_lane: Option<Lane>,
     /// As its parent has it.
     pub(crate) lane: Option<Lane>,
@@ -153,6 +175,14 @@ impl Pool {
         node.depth += sign;
         if let Some(needs) = first.old.and_then(|id| node.own.remove(&Turn { priority, id })) {
             node.own_needs.add(&needs, -1);
+        }
+        for resources in waiter.demands(tree).map(|demand| resources_of(&demand)) {
+            let turns = node.kinds.entry(resources.clone()).or_default();
+            first.old.into_iter().for_each(|id| toggle(turns, Turn { priority, id }, false));
+            turns.extend(first.new.map(|id| Turn { priority, id }));
+            if turns.is_empty() {
+                node.kinds.remove(&resources);
+            }
         }
         if let Some(id) = first.new {
             let needs = Need::of(tree, waiter);
@@ -246,13 +276,11 @@ impl Pool {
         ranks
     }
 
-    /// Whether the guarantee of a place may have room for so many units below it.
-    pub(crate) fn may_cover(&self, tree: &Tree, place: Place, units: i128) -> bool {
+    /// The most units below a place for which its guarantee may have room; negative if it borrows.
+    pub(crate) fn cover(&self, tree: &Tree, place: Place) -> i128 {
         let guarantee = tree.sharing_at(place).guaranteed();
-        units <= guarantee && {
-            let growth = (units - self.load_at(tree, place, View::Kept)).max(0);
-            self.load_at(tree, place, View::Projected) + growth <= guarantee
-        }
+        let idle = guarantee - self.load_at(tree, place, View::Projected);
+        if idle < 0 { -1 } else { guarantee.min(idle + self.load_at(tree, place, View::Kept)) }
     }
 
     /// The lowest priority among a scope's own preemptible holds of the needed resources.
@@ -308,7 +336,7 @@ impl Pool {
             let needs = node.needs.least();
             let mut units = needs.iter().flat_map(|need| &need.units);
             let may_preempt = !node.preempting.is_empty()
-                || units.any(|&(resource, units)| self.may_cover(tree, (scope, resource), units));
+                || units.any(|&(resource, units)| units <= self.cover(tree, (scope, resource)));
             Lane { rank: parent.map_or(*first, |parent| self.rank(tree, parent, scope)), needs, may_preempt }
         });
         let node = self.order.entry(scope).or_default();
@@ -339,28 +367,6 @@ impl Pool {
         }
         found.remove(&scope);
         self.stale_queues.extend(found);
-    }
-
-    /// Adds the first of each top-priority class in a lane of a scope, in order, until there are `most`.
-    pub(crate) fn leaders<'a>(
-        &'a self,
-        scope: ScopeId,
-        lane: ScopeId,
-        most: usize,
-        found: &mut Vec<&'a Waiter>,
-    ) {
-        let Some(node) = self.order_at(lane) else { return };
-        if lane == scope {
-            let top = self.top_priority(scope);
-            let leaders = node.own.keys().take_while(|turn| Some(turn.priority.0) == top);
-            return found.extend(leaders.take(most - found.len()).map(|turn| &*self.waiters[&turn.id]));
-        }
-        for rank in &node.ranks {
-            if found.len() == most {
-                return;
-            }
-            self.leaders(lane, rank.lane, most, found);
-        }
     }
 
     /// Among a scope's own waiters, without claimants.

@@ -244,13 +244,13 @@ impl Pool {
             return self.index_old_waiter(tree, waiter, first, sign);
         }
         self.index_turn(tree, waiter, first, sign);
-        for (place, units) in waiter.choices().iter().flat_map(|lines| tree.demand(lines)) {
+        for (place, units) in waiter.demands(tree).flatten() {
             self.adjust_load(place, View::Wanted, sign as i128 * units);
             self.adjust_load(place, View::FirmWanted, i128::from(waiter.is_firm()) * sign as i128 * units);
         }
         if waiter.is_claimant() && !waiter.is_firm() {
             let order = VictimOrder::new(waiter.priority(), waiter.seniority, waiter.id);
-            for (place, units) in tree.demand(&waiter.lines) {
+            for (place, units) in waiter.demand(tree) {
                 self.adjust_load(place, View::Lent, sign as i128 * units);
                 toggle(&mut self.candidates, (place, order), is_in);
             }
@@ -261,7 +261,7 @@ impl Pool {
         toggle(&mut self.claims, (root, claimant.revision, claimant.id), is_in);
         toggle(&mut self.scanned, (root, claimant.id), is_in);
         let firm = claimant.is_firm().then_some(View::Firm);
-        for (place, units) in tree.demand(&claimant.lines) {
+        for (place, units) in claimant.demand(tree) {
             for view in [View::Claimed, View::Projected, View::Earmarked].into_iter().chain(firm) {
                 self.adjust_load(place, view, if is_in { units } else { -units });
             }
@@ -380,6 +380,11 @@ impl Pool {
     #[inline]
     pub(crate) fn preemptible(&self, id: HoldId) -> Option<&Preemptible> {
         self.preemptible.get(&id)
+    }
+
+    /// Of all trees.
+    pub(crate) fn preemptible_holds(&self) -> impl Iterator<Item = HoldId> {
+        self.preemptible.keys().copied()
     }
 
     /// The preemptible holds of all trees that were admitted after a revision.

@@ -33,7 +33,7 @@ impl State {
         }
         let is_contended = |line| self.pool.is_contended(&self.tree, line);
         waiter.variants().any(|variant| {
-            let has_contended = self.demand(&variant.lines).iter().any(|(line, _)| is_contended(*line));
+            let has_contended = variant.demand(&self.tree).iter().any(|(line, _)| is_contended(*line));
             entitlement::is_covered(self, &variant, |line| !has_contended || is_contended(line))
         })
     }
@@ -60,7 +60,7 @@ impl State {
     }
 
     fn reason_of(&self, cx: Context<'_>, waiter: &Waiter) -> String {
-        let demand = self.demand(&waiter.lines);
+        let demand = waiter.demand(&self.tree);
         let Err(reason) = reclaim::claim(cx, waiter, &mut 0) else {
             return "the queue has yet to reach it".into();
         };
@@ -74,7 +74,7 @@ impl State {
         }
         let mut own = demand.iter().flat_map(|(line, _)| self.bookings.bookings_at(line.0, line.1));
         let open = own
-            .find(|it| it.windows[0].start <= cx.now)
+            .find(|it| it.windows[0].start <= cx.now && waiter.booking().is_none())
             .map(|it| format!(" (its scope has the open booking {}, on which only --booking draws)", it.id));
         self.reason_text(reason) + &open.unwrap_or_default()
     }
@@ -93,6 +93,9 @@ impl State {
                     .into()
             }
             NoReclaim::OtherVictims => "holds that have their notice already will leave enough room".into(),
+            NoReclaim::Drawn => {
+                "its booking is not open, or other holds and waiters have drawn too much of it".into()
+            }
             NoReclaim::Budgets(_) => {
                 "a budget or a rate would not cover it beside the waiters that have reclaimed".into()
             }

@@ -1,26 +1,38 @@
-//! Estimates the start of a waiter, by playing the known ends of holds against the waiters ahead of it.
+//! Estimates the start of a waiter, by playing the known ends of holds, and reclaim, against the waiters ahead of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::Context;
+use crate::decide::pool::reclaim::{self, NoReclaim};
 use crate::decide::pool::{firm, heads, queue};
 use crate::pool::{BookedWindow, Demand, Loads, View, Waiter, overlapping};
 use crate::value::Window;
-use crate::{LogTime, Place, State, rules};
+use crate::{HoldId, HoldLine, LogTime, Place, State, rules};
 
 /// An estimate tells of the holds of others, so it is rounded up to this. That of a claimant tells only of a notice.
 const GRAIN_MS: u64 = 300_000;
 
-/// There is no estimate beyond so many waiters ahead, or so many ends.
+/// There is no estimate beyond so many waiters ahead, ends, or preemptible holds.
 const MAX_AHEAD: usize = 128;
 const MAX_ENDS: usize = 1024;
+const MAX_PREEMPTIBLE: usize = 4096;
 
 struct Outlook<'a> {
     cx: Context<'a>,
     all: Loads<'a>,
     firm: Loads<'a>,
-    /// Each demand with whether it is firm. An empty entry is the end of a booked window.
-    ends: BTreeMap<LogTime, Vec<(Demand, bool)>>,
+    jobs: BTreeMap<HoldId, Job>,
+    /// 0 stands for the present, and for the end of a booked window.
+    ends: BTreeSet<(LogTime, HoldId)>,
+}
+
+/// A hold that will end, or could be preempted.
+struct Job {
+    demand: Demand,
+    /// `None` for a firm one.
+    priority: Option<i32>,
+    notice_ms: u64,
+    has_notice: bool,
 }
 
 impl State {
@@ -33,10 +45,13 @@ impl State {
         let competes =
             |it: &&Waiter| it.choices().iter().flatten().any(|line| resources.contains(&line.resource));
         let waiters = ahead.filter_map(|id| self.waiter(id)).filter(competes).chain([waiter]).take(MAX_AHEAD);
-        let mut pending: Vec<_> =
-            waiters.flat_map(Waiter::variants).filter(|it| queue::lacks_only_room(cx, it)).collect();
+        // A draw may also wait for the other holds of its booking.
+        let variants =
+            waiters.filter(|it| it.booking().is_none() || it.is_claimant()).flat_map(Waiter::variants);
+        let mut pending: Vec<_> = variants.filter(|it| queue::lacks_only_room(cx, it)).collect();
+        pending.retain(|it| !matches!(reclaim::claim(cx, it, &mut 0), Err(NoReclaim::Budgets(_))));
         pending.iter().find(|it| it.id == waiter.id)?;
-        let mut outlook = Outlook::new(cx, waiter);
+        let (mut outlook, mut claimants) = (Outlook::new(cx, waiter)?, BTreeMap::new());
         for _ in 0..MAX_ENDS {
             let time = outlook.advance()?;
             pending.retain(|it| it.id == waiter.id || time < it.terms.deadline);
@@ -45,84 +60,179 @@ impl State {
                 if started.contains(&it.id) {
                     continue;
                 }
+                let is_claimant = it.is_claimant() || claimants.get(&it.id) == Some(&it.alternative());
                 if outlook.start(it, time, &earmarked) {
                     started.push(it.id);
-                } else if it.is_claimant() {
-                    earmarked[0].extend(self.demand(&it.lines));
+                } else if is_claimant
+                    || !claimants.contains_key(&it.id) && outlook.reclaim(it, time, &earmarked)
+                {
+                    claimants.insert(it.id, it.alternative());
+                    earmarked[0].extend(it.demand(&self.tree));
                 } else if earmarked[1].is_empty() && heads::is_safe(cx, it) {
-                    earmarked[1] = self.demand(&it.lines);
+                    earmarked[1] = it.demand(&self.tree);
                 }
             }
             if started.contains(&waiter.id) {
                 return time.checked_next_multiple_of(if waiter.is_claimant() { 1000 } else { GRAIN_MS });
             }
             pending.retain(|it| !started.contains(&it.id));
+            pending.sort_by_key(|it| !it.is_claimant() && !claimants.contains_key(&it.id));
         }
         None
     }
 }
 
 impl<'a> Outlook<'a> {
-    fn new(cx: Context<'a>, waiter: &Waiter) -> Self {
+    fn new(cx: Context<'a>, waiter: &Waiter) -> Option<Self> {
         let (state, root) = (cx.state, cx.state.root_of(waiter.home()));
-        let (mut ends, mut holds) = (BTreeMap::from([(cx.now, Vec::new())]), BTreeMap::new());
-        holds.extend(state.pool.run_ends(root, 0).take(MAX_ENDS).map(|(time, id)| (id, time)));
+        let live = |id| state.live_hold(id).filter(|hold| state.root_of(hold.lines[0].scope) == root);
+        let preemptible: Vec<_> =
+            state.pool.preemptible_holds().filter_map(live).take(MAX_PREEMPTIBLE).collect();
+        if preemptible.len() == MAX_PREEMPTIBLE {
+            return None;
+        }
+        let mut ends: BTreeMap<_, _> =
+            state.pool.run_ends(root, 0).take(MAX_ENDS).map(|(time, id)| (id, time)).collect();
         if waiter.is_head() {
-            let guests =
-                state.pool.guests(waiter.seniority).take(MAX_ENDS).filter_map(|id| state.live_hold(id));
+            let guests = state.pool.guests(waiter.seniority).filter_map(live);
             let borrows = |line: Place| {
                 state.taken_at(line) > state.sharing_at(line).guaranteed() || line.0 == waiter.home()
             };
             let leaving = guests.filter(|it| state.demand(&it.lines).iter().any(|(line, _)| borrows(*line)));
-            holds.extend(leaving.map(|it| (it.id, cx.now.saturating_add(state.tree.notice_of(&it.lines)))));
+            ends.extend(leaving.map(|it| (it.id, cx.now.saturating_add(state.tree.notice_of(&it.lines)))));
         }
-        holds
-            .extend(state.pool.notices(root).filter(|(_, it)| !it.is_overdue).map(|(id, it)| (id, it.until)));
-        for (id, time) in holds {
-            ends.entry(time.max(cx.now))
-                .or_default()
-                .push((state.demand_of(id), state.preemptible(id).is_none()));
-        }
-        for window in state.bookings.timelines_at(root).flat_map(|it| it.windows.keys().take(MAX_ENDS)) {
-            ends.entry(window.end.max(cx.now)).or_default();
-        }
-        Self { cx, all: state.loads(View::Current), firm: state.loads(View::Firm), ends }
+        ends.extend(state.pool.notices(root).filter(|(_, it)| !it.is_overdue).map(|(id, it)| (id, it.until)));
+        let jobs = ends.keys().filter_map(|id| live(*id)).chain(preemptible).map(|hold| {
+            let terms = state.preemptible(hold.id);
+            let job = Job::new(state, &hold.lines, terms.map(|it| it.priority));
+            (hold.id, Job { has_notice: terms.is_some_and(|it| it.notice.is_some()), ..job })
+        });
+        let windows = state.bookings.timelines_at(root).flat_map(|it| it.windows.keys().take(MAX_ENDS));
+        let others = windows.map(|window| (0, window.end)).chain([(0, cx.now)]);
+        Some(Self {
+            cx,
+            all: state.loads(View::Current),
+            firm: state.loads(View::Firm),
+            jobs: jobs.collect(),
+            ends: ends.into_iter().chain(others).map(|(id, time)| (time.max(cx.now), id)).collect(),
+        })
     }
 
     fn advance(&mut self) -> Option<LogTime> {
-        let (time, ended) = self.ends.pop_first()?;
-        for (demand, is_firm) in ended {
-            self.all.add_all(&demand, -1);
-            self.firm.add_all(&demand, -i128::from(is_firm));
+        let &(time, _) = self.ends.first()?;
+        while self.ends.first().is_some_and(|(next, _)| *next == time) {
+            if let Some(job) = self.ends.pop_first().and_then(|(_, id)| self.jobs.remove(&id)) {
+                self.all.add_all(&job.demand, -1);
+                self.firm.add_all(&job.demand, -i128::from(job.priority.is_none()));
+            }
         }
         Some(time)
     }
 
-    /// Starts a waiter if it fits beside the blocked claimants, and if firm beside the first blocked safe waiter.
+    /// The places at which a waiter would raise some loads beyond their bound, beside the bookings of a span.
+    fn excess(
+        &self,
+        waiter: &Waiter,
+        loads: Loads<'_>,
+        span: Window,
+        bound: &dyn Fn(Place) -> Option<i128>,
+    ) -> Vec<Place> {
+        let (state, demand) = (self.cx.state, waiter.demand(&self.cx.state.tree));
+        let mut places: Vec<_> = state.spread(&demand).into_keys().collect();
+        let without = loads.with(&booked(state, &places, span.start, span.end), 1);
+        let with = without.clone().with(&demand, 1);
+        places.retain(|it| bound(*it).is_some_and(|bound| with.at(*it) > bound.max(without.at(*it))));
+        places
+    }
+
+    fn short(&self, waiter: &Waiter, loads: Loads<'_>, time: LogTime) -> Vec<Place> {
+        let span = Window { start: time, end: time.saturating_add(1) };
+        self.excess(waiter, loads, span, &|place| self.cx.state.enforced_ceiling(place, self.cx.now))
+    }
+
+    /// Beside the first blocked safe waiter. A claimant has passed already.
+    fn passes_firm_formula(&self, waiter: &Waiter, time: LogTime, head: &Demand) -> bool {
+        let (state, [end, run_end]) = (self.cx.state, waiter.ends(&self.cx.state.tree, time));
+        let (loads, bound) = (self.firm.clone().with(head, 1), |place| firm::bound(state, place, run_end));
+        !waiter.is_firm()
+            || waiter.is_claimant()
+            || self.excess(waiter, loads, Window { start: time, end }, &bound).is_empty()
+    }
+
+    /// Starts a waiter if it fits beside the blocked claimants.
     fn start(&mut self, waiter: &Waiter, time: LogTime, [claimed, head]: &[Demand; 2]) -> bool {
-        let (state, demand) = (self.cx.state, self.cx.state.demand(&waiter.lines));
-        let places: Vec<_> = state.spread(&demand).into_keys().collect();
-        let [planned_end, end] = waiter.spans(&state.tree).map(|span| Some(time.saturating_add(span?)));
-        let planned_end = planned_end.unwrap_or(LogTime::MAX);
-        let fits = |loads: Loads<'_>, until, bound: &dyn Fn(Place) -> Option<i128>| {
-            let without = loads.with(&booked(state, &places, time, until), 1);
-            let with = without.clone().with(&demand, 1);
-            places.iter().all(|it| bound(*it).is_none_or(|bound| with.at(*it) <= bound.max(without.at(*it))))
-        };
-        let adds_firm = waiter.is_firm() && !waiter.is_claimant();
-        let ceiling = |place| state.enforced_ceiling(place, self.cx.now);
-        if !fits(self.all.clone().with(claimed, 1), time.saturating_add(1), &ceiling)
-            || adds_firm
-                && !fits(self.firm.clone().with(head, 1), planned_end, &|place| firm::bound(state, place))
+        let state = self.cx.state;
+        if !self.short(waiter, self.all.clone().with(claimed, 1), time).is_empty()
+            || !self.passes_firm_formula(waiter, time, head)
         {
             return false;
         }
-        self.all.add_all(&demand, 1);
-        self.firm.add_all(&demand, adds_firm.into());
-        if let Some(end) = end {
-            self.ends.entry(end).or_default().push((demand, waiter.is_firm()));
-        }
+        let job = Job::new(state, &waiter.lines, (!waiter.is_firm()).then(|| waiter.priority()));
+        let job = Job { demand: waiter.demand(&state.tree), ..job };
+        self.all.add_all(&job.demand, 1);
+        self.firm.add_all(&job.demand, (waiter.is_firm() && !waiter.is_claimant()).into());
+        self.jobs.insert(waiter.id, job);
+        let [_, end] = waiter.ends(&state.tree, time);
+        self.ends.extend((end < LogTime::MAX).then_some((end, waiter.id)));
         true
+    }
+
+    /// Gives notice to the newest holds that a waiter may preempt, if they make its room.
+    fn reclaim(&mut self, waiter: &Waiter, time: LogTime, [claimed, head]: &[Demand; 2]) -> bool {
+        let (state, demand) = (self.cx.state, waiter.demand(&self.cx.state.tree));
+        let leaving = self.jobs.values().filter(|job| job.has_notice);
+        let mut loads =
+            leaving.fold(self.all.clone().with(claimed, 1), |loads, job| loads.with(&job.demand, -1));
+        let mut short = self.short(waiter, loads.clone(), time);
+        if short.is_empty() || !self.passes_firm_formula(waiter, time, head) {
+            return false;
+        }
+        let with = loads.clone().with(&demand, 1);
+        let is_within = |place: Place| with.at(place) <= state.sharing_at(place).guaranteed();
+        let contested = demand
+            .iter()
+            .map(|(line, _)| *line)
+            .filter(|line| state.is_shared(*line) && short.iter().any(|it| it.1 == line.1));
+        // The outermost scope whose guarantee covers each contested line.
+        let sides: Option<Vec<_>> =
+            contested.map(|line| state.places_up(line).filter(|it| is_within(*it)).last()).collect();
+        let mut victims = Vec::new();
+        for (id, job) in self.jobs.iter().rev().filter(|(_, job)| job.priority.is_some() && !job.has_notice) {
+            let may_preempt = |&(line, _): &(Place, i128)| {
+                let borrows_beside = |side: &Place| {
+                    let mut own_side = state.places_up(line).take_while(|it| !state.is_below(*side, *it));
+                    let is_sibling =
+                        state.scope(side.0).parent.is_some_and(|it| state.is_below(line, (it, side.1)));
+                    is_sibling
+                        && !state.is_below(line, *side)
+                        && own_side.all(|it| loads.at(it) > state.sharing_at(it).guaranteed())
+                };
+                short.iter().any(|it| state.is_below(line, *it))
+                    && (sides.iter().flatten().any(borrows_beside)
+                        || line.0 == waiter.home() && job.priority < Some(waiter.priority()))
+            };
+            if job.demand.iter().any(may_preempt) {
+                loads.add_all(&job.demand, -1);
+                victims.push(*id);
+                short = self.short(waiter, loads.clone(), time);
+            }
+        }
+        for (id, job) in self.jobs.iter_mut().filter(|(id, _)| short.is_empty() && victims.contains(id)) {
+            job.has_notice = true;
+            self.ends.insert((time.saturating_add(job.notice_ms), *id));
+        }
+        short.is_empty()
+    }
+}
+
+impl Job {
+    fn new(state: &State, lines: &[HoldLine], priority: Option<i32>) -> Self {
+        Self {
+            demand: state.demand(lines),
+            priority,
+            notice_ms: state.tree.notice_of(lines),
+            has_notice: false,
+        }
     }
 }
 

@@ -172,7 +172,8 @@ impl State {
 
     /// The capacities of a live hold or of a waiter.
     pub(crate) fn demand_of(&self, id: HoldId) -> Demand {
-        self.demand(self.lines_named(id).unwrap_or_default())
+        let of_waiter = || self.waiter(id).map(|waiter| waiter.demand(&self.tree)).unwrap_or_default();
+        self.live_hold(id).map_or_else(of_waiter, |hold| self.demand(&hold.lines))
     }
 
     /// Whether the scheduler has work in a tree: waiters, notices, or bookings that may preempt.

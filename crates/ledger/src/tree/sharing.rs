@@ -172,11 +172,12 @@ impl Tree {
 
     /// The TTL and the run time that quotas give a hold of some lines.
     pub(crate) fn default_spans(&self, lines: impl Iterator<Item = Place>) -> [Option<u64>; 2] {
-        let quotas: Vec<_> =
-            lines.flat_map(|line| self.places_up(line)).filter_map(|it| self.quota_at(it)).collect();
-        let ttl =
-            quotas.iter().filter_map(|it| it.policy.terms().default_ttl_ms.or(it.policy.terms().max_ttl_ms));
-        [ttl.min(), quotas.iter().filter_map(|quota| quota.max_run_ms()).min()]
+        let quotas = lines.flat_map(|line| self.places_up(line)).filter_map(|it| self.quota_at(it));
+        quotas.fold([None; 2], |[ttl, run], quota| {
+            let terms = quota.policy.terms();
+            let own_ttl = terms.default_ttl_ms.or(terms.max_ttl_ms);
+            [ttl.into_iter().chain(own_ttl).min(), run.into_iter().chain(quota.max_run_ms()).min()]
+        })
     }
 
     /// The topmost limit of a path.

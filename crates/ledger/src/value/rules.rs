@@ -115,3 +115,13 @@ pub const FAIR_SHARING: Since = Since(15);
 pub(crate) const BOOKINGS_PREEMPT: Since = Since(15);
 /// A booking does not cover the part of a forced draw that exceeds it.
 pub(crate) const OVERDRAFTS: Since = Since(15);
+/// A job needs room only until its end, and a running one yields only to a booking that takes its room.
+pub(crate) const ADMITTED_ONCE: Since = Since(16);
+/// An uncommitted hold with a declared run time holds its cost until the running windows of its budgets end.
+pub(crate) const RUN_COST: Since = Since(16);
+/// A fallback with fewer lines does not replace an alternative that is free to borrow.
+pub(crate) const PREFERRED_ALTERNATIVES: Since = Since(16);
+/// A team has heads, and a scope a top priority, for each set of contended resources.
+pub(crate) const HEADS_BY_RESOURCE: Since = Since(16);
+/// A pass skips the waiters that one of their lines blocks, and a heartbeat wakes no queue.
+pub(crate) const PARKED_WAITERS: Since = Since(16);

@@ -512,9 +512,6 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         confirm_release: arguments.has_word("confirm_release"),
     };
     let is_shared = wait_ms.is_some() || scheduling != Scheduling::default();
-    if is_shared && booking.is_some() {
-        return Err("a draw on a booking is firm, and does not wait".into());
-    }
     let reserve =
         command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags)));
     let flags = HoldFlags {
@@ -524,12 +521,13 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
     };
     Ok(reserve.and_then(|reserve| reserve.with_flags(flags).with_job(job)).and_then(
         |reserve| match booking {
+            _ if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
+                .and_then(|shared| booking.into_iter().try_fold(shared, command::ReserveShared::drawing_on))
+                .map(Box::new)
+                .map(Command::ReserveShared),
             Some(booking) => {
                 Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking })))
             }
-            None if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
-                .map(Box::new)
-                .map(Command::ReserveShared),
             None if arguments.has_word("lease") => reserve.into_lease().map(Command::Reserve),
             None => Ok(Command::Reserve(reserve)),
         },

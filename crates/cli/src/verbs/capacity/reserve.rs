@@ -56,19 +56,13 @@ pub struct ReserveArgs {
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     booking: Option<u64>,
     /// Wait in the queue for up to this long, and reclaim a guarantee; an interrupt gives up the place
-    #[arg(long, value_name = "DURATION", value_parser = span, conflicts_with_all = ["partial", "force", "booking"])]
+    #[arg(long, value_name = "DURATION", value_parser = span, conflicts_with_all = ["partial", "force"])]
     wait: Option<u64>,
     /// Return as soon as the request is granted or queued, with exit code 0
     #[arg(long, requires = "wait")]
     no_block: bool,
     /// A higher one is granted earlier, and preempted later
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 0,
-        allow_negative_numbers = true,
-        conflicts_with = "booking"
-    )]
+    #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
     priority: i32,
     /// Borrow the idle guarantees of others, which can reclaim them after a notice
     #[arg(long, conflicts_with = "booking")]

@@ -47,7 +47,7 @@ impl Run<'_> {
             let examined = self.old_examine(id, stage);
             may_stop = !matches!(examined, Examined::Blocked(_));
             match examined {
-                Examined::Blocked(cost) => pass.block(stage, id, cost),
+                Examined::Blocked(cost) | Examined::Hopeless(cost) => pass.block(stage, id, cost),
                 Examined::Left => has_granted = true,
                 Examined::Changed => pass = Pass::default(),
             }

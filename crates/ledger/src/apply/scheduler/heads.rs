@@ -1,4 +1,5 @@
-//! Appoints heads. A team has at most one safe and one unsafe head, each of the top priority of its scope.
+//! Appoints heads. For each set of contended resources, a team has at most one safe and one unsafe head, each of the top
+//! priority of its scope.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +8,7 @@ use super::Run;
 use crate::decide::pool::heads::is_safe;
 use crate::decide::pool::{firm, queue};
 use crate::event::QueueChange;
-use crate::pool::{Demand, Earmark, Turn, View, Waiter};
+use crate::pool::{Demand, Earmark, Resources, Turn, View, Waiter};
 use crate::value::Setting;
 use crate::{Body, HoldId, HoldLine, LogTime, Place, ScopeId};
 
@@ -23,16 +24,21 @@ const MAX_COMPARED: usize = 256;
 /// The grants of one request that count as overtaking.
 const MAX_GRANTS: usize = 4;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Seat {
     team: ScopeId,
+    contest: Resources,
     is_safe: bool,
 }
 
 impl Run<'_> {
     fn seat(&self, waiter: &Waiter) -> Seat {
         let team = self.state.pool.team_of(&self.state.tree, waiter.home());
-        Seat { team, is_safe: is_safe(self.context(), waiter) }
+        Seat {
+            team,
+            contest: self.state.pool.contest_of(&self.state.tree, waiter),
+            is_safe: is_safe(self.context(), waiter),
+        }
     }
 
     fn seats(&self, root: ScopeId) -> BTreeSet<Seat> {
@@ -46,7 +52,7 @@ impl Run<'_> {
     fn leaders(&self, scope: ScopeId, most: usize) -> Vec<&Waiter> {
         let mut found = Vec::new();
         for rank in self.state.pool.order_at(scope).into_iter().flat_map(|node| &node.ranks).take(most) {
-            self.state.pool.leaders(scope, rank.lane, most, &mut found);
+            self.state.pool.leaders(&self.state.tree, (scope, rank.lane), most, &mut found);
         }
         found
     }
@@ -55,8 +61,7 @@ impl Run<'_> {
     pub(super) fn review_heads(&mut self, root: ScopeId) {
         let mut seats = BTreeSet::new();
         let replaced = self.state.pool.heads(root).filter(|head| {
-            self.state.pool.top_priority(head.home()) > Some(head.priority())
-                || !seats.insert(self.seat(head))
+            self.state.pool.is_outranked(&self.state.tree, head) || !seats.insert(self.seat(head))
         });
         for id in replaced.map(|head| head.id).collect::<Vec<_>>() {
             self.change(id, QueueChange::Earmarked(None));
@@ -83,8 +88,10 @@ impl Run<'_> {
     }
 
     /// Gives a free seat to the oldest waiter that qualifies, and says whether there was one.
-    fn appoint(&mut self, seat: Seat, seats: &mut BTreeSet<Seat>) -> bool {
-        if seats.iter().filter(|it| it.is_safe == seat.is_safe).count() >= MAX_HEADS || !seats.insert(seat) {
+    fn appoint(&mut self, seat: &Seat, seats: &mut BTreeSet<Seat>) -> bool {
+        if seats.iter().filter(|it| it.is_safe == seat.is_safe).count() >= MAX_HEADS
+            || !seats.insert(seat.clone())
+        {
             return false;
         }
         let mut waiters = self.leaders(seat.team, MAX_COMPARED);
@@ -94,8 +101,11 @@ impl Run<'_> {
         let mut steps = 0;
         let mut variants = waiters.into_iter().flat_map(Waiter::variants);
         let oldest = variants.find(|it| {
-            steps += self.steps_of(it);
-            self.seat(it) == seat && queue::lacks_only_room(self.context(), it)
+            let (pool, tree) = (&self.state.pool, &self.state.tree);
+            pool.contest_of(tree, it) == seat.contest && !pool.is_outranked(tree, it) && {
+                steps += self.steps_of(it);
+                self.seat(it) == *seat && queue::lacks_only_room(self.context(), it)
+            }
         });
         let oldest = oldest.map(std::borrow::Cow::into_owned);
         drop(variants);
@@ -108,13 +118,15 @@ impl Run<'_> {
 
     /// The places at which a waiter lacks room beside a further demand, with the part of its request that is free.
     fn shortages(&self, waiter: &Waiter, further: &Demand) -> BTreeMap<Place, i128> {
-        let (state, demand) = (&*self.state, self.state.demand(&waiter.lines));
+        let (state, demand) = (&*self.state, waiter.demand(&self.state.tree));
         let [claimed, firm] =
             [View::Claimed, View::Firm].map(|it| state.loads(it).with(further, 1).with(&demand, 1));
+        let [_, run_end] = waiter.ends(&state.tree, self.now);
         let short = state.spread(&demand).into_iter().filter_map(|(place, asked)| {
             let by_limit = claimed.at(place) - state.enforced_ceiling(place, self.now)?;
-            let by_guarantees =
-                firm::ceiling(state, place).filter(|_| waiter.is_firm()).map(|it| firm.at(place) - it);
+            let by_guarantees = firm::ceiling(state, place, run_end)
+                .filter(|_| waiter.is_firm())
+                .map(|it| firm.at(place) - it);
             let excess = by_limit.max(by_guarantees.unwrap_or(0));
             (excess > 0).then_some((place, asked - excess))
         });
@@ -128,10 +140,10 @@ impl Run<'_> {
             for other in
                 state.pool.order_at(scope).into_iter().flat_map(|it| it.ranks.range(..rank)).take(MAX_HEADS)
             {
-                state.pool.leaders(scope, other.lane, ahead.len() + MAX_OVERTAKEN, &mut ahead);
+                state.pool.leaders(&state.tree, (scope, other.lane), ahead.len() + MAX_OVERTAKEN, &mut ahead);
             }
         }
-        state.pool.leaders(home, home, ahead.len() + MAX_OVERTAKEN, &mut ahead);
+        state.pool.leaders(&state.tree, (home, home), ahead.len() + MAX_OVERTAKEN, &mut ahead);
         ahead.retain(|it| {
             let is_ahead = it.home() != home || it.turn() < turn;
             is_ahead && it.earmark.is_none() && self.aged_at(it) <= self.now
@@ -145,18 +157,22 @@ impl Run<'_> {
         let competes = |waiter: &Waiter| {
             let short = self.shortages(waiter, demand);
             let mut common =
-                state.spread(&state.demand(&waiter.lines)).into_keys().filter(|it| places.contains_key(it));
+                state.spread(&waiter.demand(&state.tree)).into_keys().filter(|it| places.contains_key(it));
             common.any(|it| {
                 short.contains_key(&it)
                     || state.bookings.is_booked(it)
                     || waiter.is_firm() && is_earmarked(it)
             })
         };
-        let variants = ahead.iter().flat_map(|waiter| waiter.variants());
-        let wanted: Vec<_> = variants.filter(|it| competes(it)).map(|it| self.seat(&it)).collect();
-        let mut seats = self.seats(root);
+        let (mut seats, mut wanted) = (self.seats(root), Vec::new());
+        for variant in ahead.iter().flat_map(|waiter| waiter.variants()) {
+            let seat = self.seat(&variant);
+            if !seats.contains(&seat) && !wanted.contains(&seat) && competes(&variant) {
+                wanted.push(seat);
+            }
+        }
         self.spend(ahead.iter().map(|waiter| self.steps_of(waiter)).sum());
-        wanted.into_iter().filter(|seat| self.appoint(*seat, &mut seats)).count() > 0
+        wanted.into_iter().filter(|seat| self.appoint(seat, &mut seats)).count() > 0
     }
 
     /// A request that does not queue is decided at once, so the waiters that it overtook get their heads afterwards.
@@ -197,6 +213,6 @@ impl Run<'_> {
         self.spend(leaders.iter().map(|waiter| self.sweep_steps(waiter)).sum());
         let Some((aged_at, seat)) = first else { return false };
         self.retry_by(Some(aged_at).filter(|time| *time > self.now));
-        aged_at <= self.now && self.appoint(seat, &mut self.seats(root))
+        aged_at <= self.now && self.appoint(&seat, &mut self.seats(root))
     }
 }

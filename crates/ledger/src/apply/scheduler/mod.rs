@@ -4,6 +4,7 @@
 mod heads;
 mod notices;
 mod pass;
+mod prospect;
 mod walk;
 
 use super::{Recorder, legacy};
@@ -102,6 +103,8 @@ impl Scheduler {
 pub(super) enum Examined {
     /// With its cost, in decisions.
     Blocked(usize),
+    /// The same, and so is any larger request of its scope.
+    Hopeless(usize),
     /// The waiter has left, and the blocked ones stay blocked.
     Left,
     /// An earmark has changed.
@@ -201,7 +204,7 @@ impl Run<'_> {
                     cursor.repeats.then_some(Cursor { next: 0, moved_at: self.now, repeats: false }),
                 );
             };
-            if let Examined::Blocked(more) = (self.algorithm.examine)(self, id) {
+            if let Examined::Blocked(more) | Examined::Hopeless(more) = (self.algorithm.examine)(self, id) {
                 cost += more;
             }
             cursor = Cursor { next: id.saturating_add(1), moved_at: self.now, ..cursor };

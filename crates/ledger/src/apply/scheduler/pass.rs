@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use super::walk::{Stage, Walk};
+use super::prospect::Stage;
+use super::walk::Walk;
 use super::{Examined, Run};
 use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
 use crate::decide::pool::{firm, forecast, queue};
 use crate::event::{QueueChange, WaitEnd};
 use crate::pool::{Demand, Earmark, View, Waiter};
-use crate::{Body, Decision, Event, HoldId, Rejection, ScopeId};
+use crate::{Body, Decision, Event, HoldId, Rejection, ScopeId, rules};
 
 /// The claimants whose terms are checked although their room is not free yet.
 const CHECKED_CLAIMANTS: usize = 16;
@@ -64,7 +65,8 @@ impl Run<'_> {
             let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
             self.spend(self.steps_of(&waiter));
             if let Err(rejection) = self.decide(&waiter)
-                && !matches!(rejection, Rejection::Denied(_) | Rejection::Locked(_))
+                && !matches!(rejection, Rejection::Denied(_))
+                && !queue::is_suspended(&rejection)
             {
                 self.dismiss(id, WaitEnd::Rejected(rejection.into()));
             }
@@ -97,7 +99,7 @@ impl Run<'_> {
         let (cx, state) = (self.context(), &*self.state);
         let (mut ahead, mut due, mut count) = (state.loads(View::Current), Vec::new(), 0);
         for claimant in state.pool.claimants(root) {
-            let demand = state.demand(&claimant.lines);
+            let demand = claimant.demand(&state.tree);
             let mut bounds = ceilings(cx, state.spread(&demand).into_keys());
             let is_short =
                 bounds.iter().any(|(place, ceiling)| state.load_at(*place, View::Projected) > *ceiling);
@@ -133,6 +135,10 @@ impl Run<'_> {
                 }
                 match self.examine(id) {
                     Examined::Blocked(cost) => walk.block(self.state, &waiter, cost),
+                    Examined::Hopeless(cost) => {
+                        walk.block(self.state, &waiter, cost);
+                        walk.park(self.state, &waiter);
+                    }
                     Examined::Left if self.scheduler.budget > 0 && !waiter.is_head() => {}
                     Examined::Left | Examined::Changed => return false,
                 }
@@ -165,11 +171,29 @@ impl Run<'_> {
                 self.retry_by(queue::retry_at(self.context(), &waiter, &blocking));
                 self.preempt(&waiter, &mut steps)
             }
-            Err(Rejection::Locked(_)) => self.drop_earmark(&waiter),
+            Err(rejection) if queue::is_suspended(&rejection) => {
+                let booking = waiter.booking().and_then(|id| self.state.bookings.get(id));
+                self.retry_by(booking.map(|it| it.windows[0].start).filter(|start| *start > self.now));
+                self.give_up(&waiter, true)
+            }
             Err(rejection) => self.dismiss(id, WaitEnd::Rejected(rejection.into())),
         };
         self.spend(steps);
-        if let Examined::Blocked(_) = examined { Examined::Blocked(steps / DECISION_STEPS) } else { examined }
+        match examined {
+            Examined::Blocked(_) => Examined::Blocked(steps / DECISION_STEPS),
+            Examined::Hopeless(_) => Examined::Hopeless(steps / DECISION_STEPS),
+            changed => changed,
+        }
+    }
+
+    /// For a waiter that can neither start nor keep an earmark.
+    fn give_up(&mut self, waiter: &Waiter, is_monotonic: bool) -> Examined {
+        match self.drop_earmark(waiter) {
+            Examined::Blocked(cost) if is_monotonic && self.state.has(rules::PARKED_WAITERS) => {
+                Examined::Hopeless(cost)
+            }
+            examined => examined,
+        }
     }
 
     fn dismiss(&mut self, id: HoldId, end: WaitEnd) -> Examined {
@@ -179,7 +203,7 @@ impl Run<'_> {
 
     fn start(&mut self, waiter: &Waiter, decision: Decision) -> Examined {
         let lines = &waiter.choices()[decision.job.as_ref().map_or(0, |job| job.alternative.into())];
-        if self.overtakes(waiter, &self.state.demand(lines)) {
+        if self.overtakes(waiter, &self.state.tree.undrawn(lines, waiter.terms.draw)) {
             return Examined::Changed;
         }
         self.record(decision);
@@ -194,8 +218,10 @@ impl Run<'_> {
     /// A claimant keeps to its alternative, and takes further victims if its room has shrunk.
     fn preempt(&mut self, waiter: &Waiter, steps: &mut usize) -> Examined {
         let mut variants = waiter.variants().filter(|it| it.is_claimant() == waiter.is_claimant());
+        let mut is_monotonic = true;
         let claim = variants.find_map(|it| {
             let claim = reclaim::claim(self.context(), &it, steps);
+            is_monotonic &= claim.as_ref().is_err_and(|it| it.is_monotonic());
             if let Err(NoReclaim::Budgets(refill)) = claim {
                 self.retry_by(refill);
             }
@@ -203,12 +229,12 @@ impl Run<'_> {
         });
         let Some((victims, chosen)) = claim else {
             let stays = waiter.is_head() && queue::lacks_only_room(self.context(), waiter);
-            return if stays { Examined::Blocked(1) } else { self.drop_earmark(waiter) };
+            return if stays { Examined::Blocked(1) } else { self.give_up(waiter, is_monotonic) };
         };
         if victims.is_empty() && waiter.is_claimant() {
             return Examined::Blocked(1);
         }
-        if self.overtakes(waiter, &self.state.demand(&chosen.lines)) {
+        if self.overtakes(waiter, &chosen.demand(&self.state.tree)) {
             return Examined::Changed;
         }
         victims.iter().for_each(|victim| self.record(victim.event(self.context(), waiter.id, |until| until)));

@@ -1,54 +1,42 @@
 //! Finds the next waiter that may fit or preempt. Shares change with each grant, so each step starts at the root.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use super::LOOKAHEAD;
+use super::prospect::{Known, Prospect, Prospects, Stage};
 use crate::decide::Context;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::pool::{firm, forecast, shared};
-use crate::pool::{Demand, Lane, Loads, Need, OrderNode, Turn, View, Waiter};
-use crate::{HoldId, Place, ScopeId, State};
+use crate::pool::{Demand, Lane, OrderNode, Shape, Turn, Waiter, shape};
+use crate::{HoldId, ScopeId, State, rules};
 
 /// The steps that one stage spends on the blocked waiters of a team, and on those of all teams.
 const TEAM_STEPS: usize = LOOKAHEAD * DECISION_STEPS;
 const STAGE_STEPS: usize = 8 * TEAM_STEPS;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// Those that may stay within a guarantee.
-    Entitled,
-    Any,
-}
+/// So many waiters are ruled out by their needs in one step.
+const PARKED_PER_STEP: usize = 32;
 
 pub(super) struct Walk {
     root: ScopeId,
     stage: Stage,
     /// The undrawn lines of open bookings.
     booked: Demand,
+    known: RefCell<Known>,
     /// A grant makes no room, so these stay blocked.
     blocked: BTreeSet<HoldId>,
-    /// These and the next two last for one stage.
+    /// By scope: blocked requests, none of which would be helped by asking for more.
+    hopeless: BTreeMap<ScopeId, Vec<Shape>>,
+    /// These and the next three last for one stage.
     skipped: BTreeSet<HoldId>,
+    /// The last turn that was reached in each scope.
+    reached: BTreeMap<ScopeId, Turn>,
     done: BTreeSet<(ScopeId, ScopeId)>,
     spent: BTreeMap<Option<ScopeId>, usize>,
     unpaid: usize,
     is_cut_off: bool,
-}
-
-/// The loads against which needs are tested.
-struct Room<'a> {
-    cx: Context<'a>,
-    claimed: Loads<'a>,
-    firm: Loads<'a>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Prospect {
-    /// The firm formula fails, which no victim changes.
-    None,
-    /// Only by priority, or by a guarantee further down.
-    Preempting,
-    Open,
 }
 
 impl Walk {
@@ -58,8 +46,11 @@ impl Walk {
             root,
             stage: Stage::Entitled,
             booked: open.map(|opening| opening.change).unwrap_or_default(),
+            known: RefCell::default(),
             blocked: BTreeSet::new(),
+            hopeless: BTreeMap::new(),
             skipped: BTreeSet::new(),
+            reached: BTreeMap::new(),
             done: BTreeSet::new(),
             spent: BTreeMap::new(),
             unpaid: 0,
@@ -68,7 +59,7 @@ impl Walk {
     }
 
     pub(super) fn begin(&mut self, stage: Stage) {
-        (self.skipped, self.done, self.spent, self.is_cut_off) = Default::default();
+        (self.skipped, self.reached, self.done, self.spent, self.is_cut_off) = Default::default();
         self.stage = stage;
     }
 
@@ -91,6 +82,18 @@ impl Walk {
         self.charge(state, waiter.home(), decisions * DECISION_STEPS);
     }
 
+    /// Blocks the requests of its scope that are at least as large, too.
+    pub(super) fn park(&mut self, state: &State, waiter: &Waiter) {
+        self.hopeless.entry(waiter.home()).or_default().push(shape(&state.tree, waiter));
+    }
+
+    fn is_parked(&self, state: &State, scope: ScopeId, id: HoldId) -> bool {
+        self.hopeless.get(&scope).is_some_and(|smaller| {
+            let own = shape(&state.tree, &state.pool.waiters()[&id]);
+            smaller.iter().any(|it| own.is_at_least(it))
+        })
+    }
+
     fn pass_over(&mut self, state: &State, scope: ScopeId) {
         self.unpaid += 1;
         self.charge(state, scope, 1);
@@ -102,9 +105,13 @@ impl Walk {
         }
     }
 
+    fn steps_left(&self, team: Option<ScopeId>) -> usize {
+        let left = |payer, most: usize| most.saturating_sub(self.spent.get(&payer).copied().unwrap_or(0));
+        left(None, STAGE_STEPS).min(if team.is_some() { left(team, TEAM_STEPS) } else { usize::MAX })
+    }
+
     fn is_spent(&mut self, team: Option<ScopeId>) -> bool {
-        let spent = |payer| self.spent.get(&payer).copied().unwrap_or(0);
-        let is_spent = spent(None) >= STAGE_STEPS || team.is_some() && spent(team) >= TEAM_STEPS;
+        let is_spent = self.steps_left(team) == 0;
         self.is_cut_off |= is_spent;
         is_spent
     }
@@ -117,16 +124,18 @@ impl Walk {
     pub(super) fn next(&mut self, cx: Context<'_>) -> Option<HoldId> {
         let node = cx.state.pool.order_at(self.root).filter(|_| !self.is_spent(None))?;
         cx.state.pool.heads(self.root).map(|head| head.id).find(|id| self.is_new(*id)).or_else(|| {
-            let [claimed, firm] =
-                [View::Claimed, View::Firm].map(|it| cx.state.loads(it).with(&self.booked, 1));
             self.unpaid += self.booked.len();
-            self.in_subtree(&Room { cx, claimed, firm }, self.root, node)
+            let known = std::mem::take(&mut self.known);
+            let found =
+                self.in_subtree(&Prospects::new(cx, self.stage, &self.booked, &known), self.root, node);
+            self.known = known;
+            found
         })
     }
 
-    fn in_subtree(&mut self, room: &Room<'_>, scope: ScopeId, node: &OrderNode) -> Option<HoldId> {
-        let state = room.cx.state;
-        let ranks = match room.prospect(self.stage, scope, &node.lane.as_ref()?.needs, true) {
+    fn in_subtree(&mut self, tree: &Prospects<'_>, scope: ScopeId, node: &OrderNode) -> Option<HoldId> {
+        let state = tree.cx.state;
+        let ranks = match tree.room(scope, true).prospect(&node.lane.as_ref()?.needs) {
             Prospect::None => return None,
             Prospect::Preempting => &node.preempting,
             Prospect::Open => &node.ranks,
@@ -141,8 +150,8 @@ impl Walk {
                 return None;
             }
             let found = match lane == scope {
-                true => self.in_scope(room, scope, node),
-                false => self.in_subtree(room, lane, state.pool.order_at(lane)?),
+                true => self.in_scope(tree, scope, node),
+                false => self.in_subtree(tree, lane, state.pool.order_at(lane)?),
             };
             if found.is_some() {
                 return found;
@@ -153,86 +162,51 @@ impl Walk {
         None
     }
 
-    fn in_scope(&mut self, room: &Room<'_>, scope: ScopeId, node: &OrderNode) -> Option<HoldId> {
-        let (state, stage, Lane { needs, .. }) = (room.cx.state, self.stage, node.own_lane.as_ref()?);
+    fn in_scope(&mut self, tree: &Prospects<'_>, scope: ScopeId, node: &OrderNode) -> Option<HoldId> {
+        let (state, stage, Lane { needs, .. }) = (tree.cx.state, self.stage, node.own_lane.as_ref()?);
         let (team, lowest) =
             (state.pool.team_of(&state.tree, scope), state.pool.lowest_priority(scope, needs));
-        let is_hopeful = |prospect, priority: i32| {
-            prospect == Prospect::Open
-                || prospect == Prospect::Preempting && stage == Stage::Any && priority > lowest
+        let mut room = tree.room(scope, false);
+        let best = room.prospect(needs);
+        let is_hopeful = |priority: i32| {
+            best == Prospect::Open || best == Prospect::Preempting && stage == Stage::Any && priority > lowest
         };
-        let best = room.prospect(stage, scope, needs, false);
-        let top = state.pool.top_priority(scope).filter(|top| is_hopeful(best, *top))?;
+        let top = state.pool.top_priority(scope).filter(|top| is_hopeful(*top))?;
         if node.own.len() > 1 && needs.iter().all(|need| need.is_firm) {
             let swept =
                 needs.iter().flat_map(|it| &it.units).map(|it| firm::sweep_size(state, (self.root, it.0)));
             let steps = DECISION_STEPS + swept.sum::<usize>();
             self.unpaid += steps;
-            if !needs.iter().any(|need| shared::has_firm_room(room.cx, scope, need, top)) {
+            if !needs.iter().any(|need| shared::has_firm_room(tree.cx, scope, need, top)) {
                 self.charge(state, scope, steps);
                 return None;
             }
         }
-        let hopeful = node.own.iter().take_while(|(turn, _)| is_hopeful(best, turn.priority.0));
-        for (&Turn { priority, id }, needs) in hopeful {
+        let per_step = if state.has(rules::PARKED_WAITERS) { PARKED_PER_STEP } else { 1 };
+        let (most, mut passed, mut found) = (self.steps_left(Some(team)) * per_step, 0, None);
+        let mut reached = self.reached.get(&scope).copied();
+        let rest = node.own.range((reached.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        for (&turn @ Turn { priority, id }, needs) in rest.take_while(|(turn, _)| is_hopeful(turn.priority.0))
+        {
             if !self.is_new(id) {
                 continue;
             }
-            if self.is_spent(Some(team)) {
-                return None;
+            if passed == most {
+                self.is_cut_off = true;
+                break;
             }
-            if is_hopeful(room.prospect(stage, scope, needs, false), priority.0) {
-                return Some(id);
+            reached = Some(turn);
+            if needs.iter().any(|need| room.may_help(need, priority.0, lowest))
+                && !self.is_parked(state, scope, id)
+            {
+                found = Some(id);
+                break;
             }
-            self.skip(state, &state.pool.waiters()[&id]);
+            passed += 1;
         }
-        None
-    }
-}
-
-impl Room<'_> {
-    /// The best among some needs at a scope, or anywhere in its subtree.
-    fn prospect(&self, stage: Stage, scope: ScopeId, needs: &[Need], is_subtree: bool) -> Prospect {
-        let Context { state, now, .. } = self.cx;
-        // The floors below a scope may absorb a need there.
-        let exceeds = |loads: &Loads<'_>,
-                       floors,
-                       (line, units): (Place, i128),
-                       bound: &dyn Fn(Place) -> Option<i128>| {
-            let absorbed = if is_subtree { state.load_at(line, floors) } else { 0 };
-            let mut with = loads.clone();
-            with.add(line, (units - absorbed).max(0));
-            state
-                .places_up(line)
-                .any(|it| bound(it).is_some_and(|bound| with.at(it) > bound.max(loads.at(it))))
-        };
-        let ceiling = |place| state.enforced_ceiling(place, now);
-        let is_full = |(line, units)| {
-            state
-                .places_up(line)
-                .any(|it| ceiling(it).is_some_and(|ceiling| state.taken_at(it) + units > ceiling))
-                || exceeds(&self.claimed, View::Kept, (line, units), &ceiling)
-        };
-        let is_covered = |(line, units): (Place, i128)| {
-            state.places_up(line).any(|place| state.pool.may_cover(&state.tree, place, units))
-                && (state.pool.is_contended(&state.tree, line)
-                    || state.bookings.is_booked((state.root_of(scope), line.1)))
-        };
-        let prospects = needs.iter().map(|need| {
-            let lines = || need.units.iter().map(|&(resource, units)| ((scope, resource), units));
-            if need.is_firm
-                && lines().any(|it| exceeds(&self.firm, View::Promised, it, &|at| firm::ceiling(state, at)))
-            {
-                Prospect::None
-            } else if need.units.is_empty()
-                || stage == Stage::Any && !lines().any(is_full)
-                || lines().any(is_covered)
-            {
-                Prospect::Open
-            } else {
-                Prospect::Preempting
-            }
-        });
-        prospects.max().unwrap_or(Prospect::None)
+        self.reached.extend(reached.map(|turn| (scope, turn)));
+        self.unpaid += passed / per_step;
+        self.charge(state, scope, passed / per_step);
+        found
     }
 }

@@ -5,6 +5,7 @@ use std::num::NonZeroU64;
 
 use super::charge::{self, Admission, Change};
 use super::overflow::uncountable;
+use super::run_cost::{self, RunCost};
 use super::{LineChange, Step};
 use crate::decide::price::check_priced;
 use crate::decide::{Context, Decided, admission, lease, legacy, settle};
@@ -41,6 +42,21 @@ struct Item {
     /// In units × milliseconds: the remainder, and what accrues until the hold expires.
     remainder: i128,
     ahead: i128,
+    /// Likewise, from the expiry on: the cost of a run time within the running windows.
+    of_run: i128,
+}
+
+impl Item {
+    /// The units that it holds for its capacities.
+    fn held_ahead(&self, run_cost: RunCost) -> i128 {
+        let units =
+            |ahead: i128| if ahead > 0 { divide_up(ahead.saturating_add(self.remainder), HOUR) } else { 0 };
+        let of_run = units(self.ahead.saturating_add(self.of_run));
+        match run_cost {
+            RunCost::Kept => of_run.min(self.held_before - self.held - self.accrued).max(units(self.ahead)),
+            RunCost::Held | RunCost::Admitted => of_run,
+        }
+    }
 }
 
 type Items = BTreeMap<CostKey, Item>;
@@ -132,7 +148,7 @@ fn bill(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option
     let is_deferred =
         |line: &HoldLine| flags.defer_cost && state.resource(line.resource).kind == ResourceKind::Capacity;
     let billable = || step.after.iter().filter(|line| state.is_billable(line) && !is_deferred(line));
-    billable().for_each(|line| add_line(state, &mut items, line, &labels, time, step));
+    billable().for_each(|line| add_line(cx, &mut items, line, &labels, time, step));
     let price_change = billable()
         .filter_map(|line| state.tariff().next_change(line.scope, line.resource, time.saturating_add(1)))
         .min();
@@ -145,8 +161,7 @@ fn bill(cx: Context<'_>, step: &Step<'_>, admission: Admission) -> Result<Option
     let may_cap = admission.caps_cost || !admission.is_checked && state.width() == Width::Narrow;
     for (key, item) in items {
         let zero = state.zero(key.budget);
-        let ahead =
-            if item.ahead > 0 { divide_up(item.ahead.saturating_add(item.remainder), HOUR) } else { 0 };
+        let ahead = item.held_ahead(step.run_cost);
         let room = rooms.entry(key.budget).or_insert_with(|| Countable::of(state, key, step.after));
         // Setting a price by label checks no hold, so only a step that can be refused raises such an estimate.
         let is_kept = !admission.is_checked && item.held > 0 && state.is_priced_by_label(key, &labels, time);
@@ -336,13 +351,14 @@ fn budget_flows(
 
 /// What a line costs from a time on.
 fn add_line(
-    state: &State,
+    cx: Context<'_>,
     items: &mut Items,
     line: &HoldLine,
     labels: &Labels,
     time: LogTime,
     step: &Step<'_>,
 ) {
+    let state = cx.state;
     let flows = |amount, time| state.tariff().flows(line.scope, line.resource, amount, time);
     if state.resource(line.resource).kind == ResourceKind::Budget {
         return budget_flows(state, step, (line.scope, line.resource), labels, line.held, time)
@@ -350,13 +366,19 @@ fn add_line(
             .for_each(|flow| item(items, line.scope, flow).held += flow.units);
     }
     flows(line.live(), time).iter().for_each(|flow| item(items, line.scope, flow).hourly += flow.units);
-    let (mut from, end) = (time, step.expires_at.map_or(0, NonZeroU64::get));
+    let (mut from, expiry) = (time, step.expires_at.map_or(0, NonZeroU64::get));
+    let end = run_cost::run_end(state, step.run(state), step.expires_at).unwrap_or(expiry);
     while from < end {
         let to =
             state.tariff().next_change(line.scope, line.resource, from + 1).map_or(end, |next| next.min(end));
         for flow in flows(line.live(), from) {
             let item = item(items, line.scope, &flow);
-            item.ahead = item.ahead.saturating_add(flow.units.saturating_mul((to - from).into()));
+            let cost = |from: LogTime, to: LogTime| flow.units.saturating_mul(to.saturating_sub(from).into());
+            item.ahead = item.ahead.saturating_add(cost(from, to.min(expiry)));
+            if to > expiry {
+                let horizon = run_cost::horizon(cx, (line.scope, flow.budget));
+                item.of_run = item.of_run.saturating_add(cost(from.max(expiry), to.min(horizon)));
+            }
         }
         from = to;
     }
@@ -398,7 +420,8 @@ pub(crate) fn due(cx: Context<'_>, id: HoldId) -> Decided {
 /// Charges the cost that a hold has accrued by a time.
 pub(crate) fn accrue(cx: Context<'_>, hold: &PackedHold, due: LogTime) -> Decided {
     let admission = Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::accrued(due)) };
-    let step = &mut Step { accrues_until: Some(due), ..Step::keeping(cx.state, hold) };
+    let run_cost = if run_cost::can_hold(cx, hold, due) { RunCost::Held } else { RunCost::Kept };
+    let step = &mut Step { accrues_until: Some(due), run_cost, ..Step::keeping(cx.state, hold) };
     let admitted = admission::admit(cx, step, admission)?;
     let body = Body::Accrued { hold: hold.id, origin: hold.origin(), through: due };
     Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })

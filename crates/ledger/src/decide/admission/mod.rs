@@ -5,11 +5,13 @@ pub(super) mod charge;
 pub(super) mod explain;
 mod label_caps;
 pub(super) mod overflow;
+pub(crate) mod run_cost;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use self::charge::{Admission, Change, Charge, Over};
+use self::run_cost::RunCost;
 use super::pool::{self, booking};
 use super::{Context, quota_name};
 use crate::event::{ItemizedCost, Overrun, Touched};
@@ -57,6 +59,7 @@ pub(crate) struct Step<'a> {
     /// `None` keeps those of `before`.
     pub(super) new_flags: Option<HoldFlags>,
     pub(super) new_run: Option<RunTime>,
+    pub(super) run_cost: RunCost,
     /// As in a `Reservation`.
     pub(super) starts_in: Option<u64>,
     /// The scope of a move, which has charges and no lines.
@@ -184,8 +187,10 @@ pub(super) fn admit<'a>(
             step.reversal.filter(|it| it.offsets.contains_key(&(charge.scope.id, charge.resource)));
         let receipted = reversal.filter(|it| admission.is_checked && !it.parts.is_empty());
         if let Some(quota) = charge.quota().filter(|_| charge.needs_room(admission) || receipted.is_some()) {
-            let is_vacated =
-                step.starts_in.is_some() && cx.state.resource(charge.resource).kind == ResourceKind::Capacity;
+            // No victim makes room for a drawn line.
+            let is_vacated = step.starts_in.is_some()
+                && cx.state.resource(charge.resource).kind == ResourceKind::Capacity
+                && step.booking.is_none_or(|it| it.lines.iter().all(|line| line.resource != charge.resource));
             if charge.needs_room(admission) && !is_vacated {
                 findings.add(charge, over_limit());
             }
@@ -205,8 +210,12 @@ pub(super) fn admit<'a>(
         }
     }
 
-    // Bookings, guarantees and earmarks: room that is kept for others.
+    // Bookings, guarantees, earmarks and running jobs: room that is kept for others.
     let mut intrusions = pool::intrusions(cx, step, admission);
+    let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());
+    if let Some(billing) = billing.filter(|_| step.run_cost == RunCost::Admitted) {
+        intrusions.extend(run_cost::overruns(cx, step, billing));
+    }
     let is_blocked = !findings.denied.is_empty() || !findings.uncountable.is_empty();
     if is_blocked || !intrusions.is_empty() && !admission.force {
         return Err(findings.rejection(cx, intrusions, admission));
@@ -215,7 +224,6 @@ pub(super) fn admit<'a>(
 
     // Time cannot be refused, so the hold's later cost must be countable now.
     if step.accrues_until.is_none() {
-        let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());
         overflow::check_step(cx, step, billing, admission.is_checked)?;
     }
     Ok(Admitted { touched, overruns: findings.overruns, cost })

@@ -9,8 +9,9 @@ use std::num::NonZeroU64;
 
 use quorate_base::reason;
 
-use super::Step;
+use super::{Step, run_cost};
 use crate::decide::{Context, quota_name};
+use crate::hold::RunTime;
 use crate::money::{Billing, CostKey, Tariff};
 use crate::outcome::precondition_failed;
 use crate::tree::Planned;
@@ -27,12 +28,16 @@ pub(crate) fn uncountable(state: &State, (scope, resource): Place) -> Rejection 
     Rejection::Uncountable(vec![quota_name(state, state.scope(scope), resource)])
 }
 
+fn paid_until(state: &State, run: Option<RunTime>, expires_at: Option<NonZeroU64>) -> Option<LogTime> {
+    run_cost::run_end(state, run, expires_at).or(expires_at.map(NonZeroU64::get))
+}
+
 /// The units and the hourly units of a hold, by line and by cost.
 pub(crate) struct Exposure(BTreeMap<CostKey, (i128, i128)>);
 
 impl Exposure {
-    pub(crate) fn of_hold(tariff: Tariff<'_>, hold: &PackedHold, now: LogTime) -> Self {
-        Self::of(tariff, &hold.lines, hold.expires_at, now)
+    pub(crate) fn of_hold(state: &State, tariff: Tariff<'_>, hold: &PackedHold, now: LogTime) -> Self {
+        Self::of(tariff, &hold.lines, paid_until(state, state.job_terms(hold.id).run, hold.expires_at), now)
             .at_least(tariff.tree, tariff.money.billing(hold.id))
     }
 
@@ -48,13 +53,13 @@ impl Exposure {
         self
     }
 
-    fn of(tariff: Tariff<'_>, lines: &[HoldLine], expires_at: Option<NonZeroU64>, now: LogTime) -> Self {
+    fn of(tariff: Tariff<'_>, lines: &[HoldLine], paid_until: Option<LogTime>, now: LogTime) -> Self {
         let mut exposure = BTreeMap::new();
         for line @ &HoldLine { scope, resource, .. } in lines {
             let accrues = tariff.tree.resource(resource).kind == ResourceKind::Capacity;
             let amount = if accrues { line.live() } else { line.held };
             // Committed capacity outlives the time to live.
-            let end = expires_at.map(NonZeroU64::get).filter(|_| amount == line.held);
+            let end = paid_until.filter(|_| amount == line.held);
             let hours = end.map_or(CENTURY_HOURS, |end| (end.saturating_sub(now) / HOUR_MS).into()) + 2;
             let next_change = |time: &LogTime| {
                 let next = tariff.next_change(scope, resource, time.checked_add(1)?);
@@ -157,8 +162,9 @@ pub(super) fn check_step(
     {
         return Ok(());
     }
-    let before = step.before.map(|hold| Exposure::of_hold(tariff, hold, cx.now));
-    let after = Exposure::of(tariff, step.after, step.expires_at, cx.now).at_least(&cx.state.tree, billing);
+    let before = step.before.map(|hold| Exposure::of_hold(cx.state, tariff, hold, cx.now));
+    let end = paid_until(cx.state, step.run(cx.state), step.expires_at);
+    let after = Exposure::of(tariff, step.after, end, cx.now).at_least(&cx.state.tree, billing);
     let mut growth = Growth::default();
     if grows {
         growth.add(tariff, before.as_ref(), &after);
@@ -187,7 +193,8 @@ pub(crate) fn check_repricing(
     };
     let (mut violations, mut growth) = (Vec::new(), Growth::default());
     for hold in state.holds_with(within, is_affected, |_| true) {
-        let [before, after] = [state.tariff(), tariff].map(|tariff| Exposure::of_hold(tariff, hold, cx.now));
+        let [before, after] =
+            [state.tariff(), tariff].map(|tariff| Exposure::of_hold(state, tariff, hold, cx.now));
         match after.excess() {
             None => growth.add(tariff, Some(&before), &after),
             Some((_, budget)) if before.excess().is_none() && violations.len() < MOST_NAMED => {

@@ -4,6 +4,7 @@ use super::earmarks;
 use crate::decide::Context;
 use crate::decide::admission::Step;
 use crate::decide::admission::charge::Admission;
+use crate::decide::pool::firm::Blame;
 use crate::decide::pool::{booked, firm, forecast, shared};
 use crate::event::Overrun;
 use crate::pool::{Jump, View};
@@ -25,10 +26,12 @@ pub(crate) fn shared_intrusions(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun
     let (_, demand) = shared::growth(cx.state, step);
     let loads = firm::loads_without(cx.state, step, &demand);
     let jumps = || firm::jumps_of(cx, step);
+    let check: firm::Check<'_> =
+        &|cx, with, without, demand| firm::overruns(cx, with, without, demand, LogTime::MAX);
     let mut found = match firm::is_booked(cx.state, step) {
         _ if !step.is_firm(cx.state) => Vec::new(),
-        true => firm::sweep(cx, &loads, jumps(), firm::bookings, step.before, &firm::overruns),
-        false => firm::overruns(cx, &loads.clone().with(&demand, 1), &loads, &demand),
+        true => firm::sweep(cx, &loads, jumps(), firm::bookings, step.before, check, Blame::Any),
+        false => check(cx, &loads.clone().with(&demand, 1), &loads, &demand),
     };
     earmarks::add_intrusions(cx, step, &demand, &mut found);
     found
@@ -45,7 +48,7 @@ pub(crate) fn unlent(
     let is_guarded = |top| is_kept(top) && (is_booking || state.bookings.is_booked(top));
     jumps.retain(|jump| is_guarded(state.top_of(jump.place)));
     let loads = state.loads(View::Current);
-    firm::sweep(cx, &loads, jumps, firm::bookings, hold, &|then, with, without, demand| {
+    let check: firm::Check<'_> = &|then, with, without, demand| {
         let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
             let applies = is_kept(place) && (is_booking || forecast::is_booked_at(state, place, then.now));
             let bound = state.enforced_ceiling(place, cx.now).filter(|_| applies)?;
@@ -55,7 +58,8 @@ pub(crate) fn unlent(
             Some(shared::overrun(state, place, Rule::Booked, asked.max(shortfall), shortfall, can_fit))
         });
         found.collect()
-    })
+    };
+    firm::sweep(cx, &loads, jumps, firm::bookings, hold, check, Blame::Any)
 }
 
 /// The deadlines of the holds of a view, among the first of all trees.

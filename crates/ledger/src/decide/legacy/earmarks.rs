@@ -114,12 +114,13 @@ fn behind_head(cx: Context<'_>, demand: &Demand, waiter: Option<&Waiter>, is_fir
     }
     if !head.terms.scheduling.preemptible {
         let loads = state.loads(View::Firm).with(&wanted, 1);
-        let found = common()
-            .filter(|_| is_firm)
-            .find_map(|line| earmark(state, &loads, demand, line, firm::ceiling(state, line.0)?, 0));
+        let found = common().filter(|_| is_firm).find_map(|line| {
+            earmark(state, &loads, demand, line, firm::ceiling(state, line.0, LogTime::MAX)?, 0)
+        });
         let is_short = |place: &Place| {
             loads.change(*place) > 0
-                && firm::ceiling(state, *place).is_some_and(|ceiling| loads.at(*place) > ceiling)
+                && firm::ceiling(state, *place, LogTime::MAX)
+                    .is_some_and(|ceiling| loads.at(*place) > ceiling)
         };
         if found.is_some() || places.keys().any(is_short) {
             return found;

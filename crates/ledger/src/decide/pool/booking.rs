@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use quorate_base::reason;
 
 use super::booked::{Excess, MOST_NAMED, Outlook};
+use super::firm::Blame;
 use super::forecast::{self, Forecast};
 use super::{firm, heads};
 use crate::command::CreateBooking;
@@ -15,7 +16,7 @@ use crate::decide::{Context, Decided, legacy, quota_name};
 use crate::event::EventLine;
 use crate::hold::{BookingId, PlannedHold};
 use crate::outcome::{BookingConflict, precondition_failed};
-use crate::pool::{BookedLine, Booking, BookingEnd, Demand, Jump, MAX_DRAWS, View, during};
+use crate::pool::{BookedLine, Booking, BookingEnd, Demand, Draw, Jump, MAX_DRAWS, View, Waiter, during};
 use crate::value::{Window, time_text};
 use crate::{
     Body, Decision, HoldLine, LogTime, Malformed, Place, Rejection, ResourceKind, State, refusal, rules,
@@ -46,7 +47,7 @@ pub(crate) fn create(cx: Context<'_>, command: &CreateBooking) -> Decided {
     let jumps = lines.iter().flat_map(|line| {
         windows.iter().flat_map(|window| during((line.scope.id, line.resource), *window, line.amount.units()))
     });
-    firm::check_booking(cx, jumps.collect())?;
+    firm::check_booking(cx, jumps.collect(), Blame::Any)?;
     firm::check_window_limit(cx, &demand, windows.len())?;
     check_earmarks(cx, &demand, &windows)?;
     windows[0].start = opening(cx, View::Claimed, &demand, windows[0]);
@@ -80,7 +81,7 @@ pub(crate) fn extend(cx: Context<'_>, booking: &Booking, end: LogTime) -> Decide
     if !conflicts.is_empty() {
         return Err(Rejection::Unbookable { conflicts, earliest: None });
     }
-    firm::check_booking(cx, firm)?;
+    firm::check_booking(cx, firm, Blame::Any)?;
 
     check_earmarks(cx, &demand, &[added])?;
     Ok(Decision::plain(Body::BookingExtended {
@@ -298,4 +299,31 @@ pub(crate) fn check_left(cx: Context<'_>, booking: &Booking, step: &Step<'_>) ->
     } else {
         Err(precondition_failed(reason::BOOKING_EXCEEDED, violations))
     }
+}
+
+/// Whether a rejection is for a window that has yet to open, or for an amount that other holds have drawn.
+pub(crate) fn is_taken(rejection: &Rejection) -> bool {
+    matches!(rejection, Rejection::PreconditionFailed { reason, .. }
+        if [reason::BOOKING_NOT_OPEN, reason::BOOKING_EXCEEDED].contains(&&**reason))
+}
+
+/// The lines that a booking covers; `None` if it never could.
+pub(super) fn draw(state: &State, booking: &Booking, lines: &[HoldLine]) -> Option<Draw> {
+    let drawn =
+        (0..u64::BITS).zip(lines).filter(|(_, line)| state.tree.line_drawn_on(booking, line).is_some());
+    let bits = drawn.map(|(position, _)| 1 << position).sum();
+    (bits != 0 && covers(state, booking, lines.iter())).then_some(Draw { booking: booking.id, lines: bits })
+}
+
+fn covers<'a>(state: &State, booking: &Booking, lines: impl Iterator<Item = &'a HoldLine>) -> bool {
+    booking.lines.iter().zip(state.drawn_by(booking, lines)).all(|(line, drawn)| drawn <= line.amount)
+}
+
+/// Whether the booking of a waiter has enough for it beside its holds and its claimants.
+pub(super) fn covers_claim(state: &State, waiter: &Waiter) -> bool {
+    let Some(booking) = waiter.booking().and_then(|id| state.bookings.get(id)) else { return true };
+    let claimants =
+        state.pool.claimants(state.root_of(waiter.home())).filter(|it| it.booking() == Some(booking.id));
+    let holds = booking.holds.iter().filter_map(|id| state.live_hold(*id)).flat_map(|hold| &hold.lines);
+    covers(state, booking, claimants.chain([waiter]).flat_map(|it| &it.lines).chain(holds))
 }

@@ -1,8 +1,10 @@
 //! Firm holds and bookings cannot be reclaimed, so they must leave every guarantee its room at all times.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 
 use quorate_base::reason;
+use smallvec::SmallVec;
 
 use super::shared::overrun;
 use crate::decide::admission::Step;
@@ -22,26 +24,36 @@ pub(crate) const MAX_EXPIRIES: usize = 16_384;
 const MAX_BOOKED_WINDOWS: usize = 16_384;
 
 /// The bound on the firm load of a place with guarantees below it.
-pub(crate) fn ceiling(state: &State, place: Place) -> Option<i128> {
-    (state.load_at(place, View::Promised) > 0).then(|| bound(state, place)).flatten()
+pub(crate) fn ceiling(state: &State, place: Place, until: LogTime) -> Option<i128> {
+    (state.load_at(place, View::Promised) > 0).then(|| bound(state, place, until)).flatten()
 }
 
-/// The lowest ceiling of any place from now on.
-pub(crate) fn bound(state: &State, place: Place) -> Option<i128> {
-    lowest_ceiling(state, place, state.quota_at(place)?, None)
+/// The lowest ceiling of any place before a time.
+pub(crate) fn bound(state: &State, place: Place, until: LogTime) -> Option<i128> {
+    let mut cuts = cuts(state, place, state.quota_at(place)?, None).into_iter();
+    cuts.rfind(|cut| cut.from < until).map(|cut| cut.ceiling)
 }
 
-/// From now on, through scheduled changes, overrides and the ends of loans other than `returned`.
-pub(crate) fn lowest_ceiling(
+/// A ceiling that is lower than all before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Cut {
+    pub(crate) from: LogTime,
+    pub(crate) ceiling: i128,
+}
+
+/// The present ceiling and the lower ones to come: by scheduled changes, overrides and the ends of loans other than
+/// `returned`.
+pub(crate) fn cuts(
     state: &State,
     place: Place,
     quota: &Quota,
     returned: Option<Revision>,
-) -> Option<i128> {
+) -> SmallVec<[Cut; 1]> {
+    let mut cuts: SmallVec<_> = quota.assured().map(|ceiling| Cut { from: 0, ceiling }).into_iter().collect();
     let loans = returns(state, place.0, place.1).filter(|(id, back)| Some(*id) != returned && back.1 < 0);
     let mut loans = loans.map(|(_, back)| back).peekable();
     if quota.schedule().is_empty() && loans.peek().is_none() {
-        return quota.assured();
+        return cuts;
     }
     let limits = coming_limits(state, state.time(), quota, state.zero(place.1), loans);
     // A change may also bring a soft limit, or lie under a raising override.
@@ -51,21 +63,53 @@ pub(crate) fn lowest_ceiling(
         if let Planned::Change { policy, fields } = &item.plan {
             later.replace_policy(later.policy.changed(policy, fields.as_deref()), item.start);
         }
-        Some(later.assured())
+        Some((item.start, later.assured()))
     });
-    limits.into_iter().map(|(_, limit)| limit).chain(lasting).chain([quota.assured()]).flatten().min()
+    let from = |time| if state.has(rules::ADMITTED_ONCE) { time } else { 0 };
+    cuts.extend(
+        limits
+            .into_iter()
+            .chain(lasting)
+            .filter_map(|(time, it)| Some(Cut { from: from(time), ceiling: it? })),
+    );
+    cuts.sort_unstable();
+    cuts.dedup_by(|later, earlier| later.ceiling >= earlier.ceiling);
+    cuts
 }
 
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, demand: &Demand) -> Vec<Overrun> {
-    let loads = loads_without(cx.state, step, demand);
-    let found = overruns(cx, &loads.clone().with(demand, 1), &loads, demand);
+    let (state, loads) = (cx.state, loads_without(cx.state, step, demand));
+    let run_end =
+        step.run(state).map_or(LogTime::MAX, |run| run.ends_at.saturating_add(step.starts_in.unwrap_or(0)));
+    let mut found = overruns(cx, &loads.clone().with(demand, 1), &loads, demand, run_end);
+    found.extend(into_cuts(cx, step, run_end));
     // Without bookings the firm load only falls.
-    if !found.is_empty() || !is_booked(cx.state, step) {
+    if !found.is_empty() || !is_booked(state, step) {
         return found;
     }
+    let jumps = jumps_of(cx, step);
     // A draw adds load only after its window, when a first combination may be over.
-    let windows = if step.booking.is_none() { binding_bookings } else { bookings };
-    sweep(cx, &loads, jumps_of(cx, step), windows, step.before, &overruns)
+    if step.booking.is_some() {
+        let check: Check<'_> = &|cx, with, without, demand| overruns(cx, with, without, demand, run_end);
+        return sweep(cx, &loads, jumps, bookings, step.before, check, Blame::Any);
+    }
+    let end = step.planned(state).end.map_or(LogTime::MAX, NonZeroU64::get);
+    let check: Check<'_> = &|cx, with, without, demand| overruns(cx, with, without, demand, end);
+    sweep(cx, &loads, jumps, binding_bookings, step.before, check, Blame::Bookings)
+}
+
+/// A longer run must fit the cuts that it newly reaches.
+fn into_cuts(cx: Context<'_>, step: &Step<'_>, end: LogTime) -> Vec<Overrun> {
+    let state = cx.state;
+    let Some(old) = step.extended(state).and_then(|hold| state.job_terms(hold.id).run) else {
+        return Vec::new();
+    };
+    let (held, loads) = (state.demand(step.after), state.loads(View::Firm));
+    let mut found = overruns(cx, &loads, &loads.clone().with(&held, -1), &held, end);
+    found.retain(|it| {
+        bound(state, (it.scope, it.resource), end) != bound(state, (it.scope, it.resource), old.ends_at)
+    });
+    found
 }
 
 /// The demand of a claimant is part of the firm load already.
@@ -78,17 +122,22 @@ pub(crate) fn is_booked(state: &State, step: &Step<'_>) -> bool {
     step.after.iter().any(|line| state.bookings.is_booked(state.top_of(line.place())))
 }
 
-/// A place at which a demand raises a load beyond its bound, beside the bookings before a time; and its shortfall.
+/// A place at which a demand raises a load beyond its bound, were a waiter to start now; and its shortfall.
 pub(super) fn excess(
     cx: Context<'_>,
     mut without: Loads<'_>,
     demand: &Demand,
     places: &[Place],
-    until: LogTime,
+    waiter: &Waiter,
 ) -> Option<(Place, i128)> {
     let state = cx.state;
-    let bounds: Vec<_> = places.iter().filter_map(|place| Some((*place, bound(state, *place)?))).collect();
-    let tops: BTreeSet<_> = places.iter().map(|place| state.top_of(*place)).collect();
+    let [planned_end, run_end] = waiter.ends(&state.tree, cx.now);
+    // A booking preempts a borrower, so only an open one is in its way.
+    let until = if waiter.is_firm() { planned_end } else { cx.now.saturating_add(1) };
+    let bounds: SmallVec<[_; 8]> =
+        places.iter().filter_map(|place| Some((*place, bound(state, *place, run_end)?))).collect();
+    let tops = places.iter().filter(|_| !state.bookings.is_empty()).map(|place| state.top_of(*place));
+    let tops: BTreeSet<_> = tops.collect();
     let mut jumps: Vec<_> = tops.into_iter().flat_map(|top| binding_bookings(cx, top, until)).collect();
     jumps.sort_unstable_by_key(|jump| (jump.time, jump.units));
     let (mut with, mut jumps) = (without.clone().with(demand, 1), jumps.into_iter());
@@ -146,8 +195,10 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
     Err(refusal(reason::TOO_MANY_BOOKINGS, problem))
 }
 
-pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>) -> Result<(), Rejection> {
-    let mut found = sweep(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, &overruns);
+pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>, blame: Blame) -> Result<(), Rejection> {
+    let end = jumps.iter().map(|jump| jump.time).max().unwrap_or(0);
+    let check: Check<'_> = &|cx, with, without, demand| overruns(cx, with, without, demand, end);
+    let mut found = sweep(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, check, blame);
     if !cx.state.has(rules::BOOKINGS_PREEMPT) {
         found.extend(legacy::unlent(cx, jumps, None, true));
     }
@@ -216,20 +267,35 @@ fn expiries<'a>(
         .collect()
 }
 
-/// The highest firm load of a place from now on.
-pub(crate) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place) -> i128 {
+/// The highest firm load of a place from a time on. A hold without a run time may be renewed until then.
+pub(crate) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place, from: LogTime) -> i128 {
+    let (state, top) = (cx.state, cx.state.top_of(place));
+    let mut running = loads.clone();
+    let ended = state.pool.run_ends(top.0, 0).take_while(|(end, _)| *end <= from).take(MAX_EXPIRIES);
+    for (_, id) in ended.filter(|(_, id)| state.preemptible(*id).is_none()) {
+        running.add_all(&state.demand_of(id), -1);
+    }
     // A move may bring bookings from anywhere in the tree.
-    let mut jumps = bookings(cx, cx.state.top_of(place), LogTime::MAX);
+    let mut jumps = bookings(cx, top, LogTime::MAX);
+    jumps.iter_mut().for_each(|jump| jump.time = jump.time.max(from));
     jumps.extend(expiries(cx, loads.view, jumps.iter(), None));
     jumps.sort_by_key(|jump| (jump.time, jump.units));
-    jumps.into_iter().fold(loads.at(place), |peak, Jump { place: line, units, .. }| {
+    jumps.into_iter().fold(running.at(place), |peak, Jump { place: line, units, .. }| {
         loads.add(line, units);
-        peak.max(loads.at(place))
+        if units > 0 { peak.max(loads.at(place)) } else { peak }
     })
 }
 
+/// The overruns that count against some jumps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Blame {
+    Any,
+    /// Those that a booking makes worse. The jumps have their room otherwise, also after a forced change.
+    Bookings,
+}
+
 /// Finds the overruns at the time of its context, from the loads with and without a demand.
-type Check<'a> = &'a dyn Fn(Context<'_>, &Loads<'_>, &Loads<'_>, &Demand) -> Vec<Overrun>;
+pub(crate) type Check<'a> = &'a dyn Fn(Context<'_>, &Loads<'_>, &Loads<'_>, &Demand) -> Vec<Overrun>;
 
 /// The first overruns that some jumps cause, beside the booked windows and the expiries of other holds.
 pub(crate) fn sweep(
@@ -239,8 +305,10 @@ pub(crate) fn sweep(
     windows: fn(Context<'_>, Place, LogTime) -> Vec<Jump>,
     hold: Option<&PackedHold>,
     check: Check<'_>,
+    blame: Blame,
 ) -> Vec<Overrun> {
     let state = cx.state;
+    let blame = if state.has(rules::ADMITTED_ONCE) { blame } else { Blame::Any };
     own.retain(|jump| state.is_shared(jump.place));
     if own.iter().all(|jump| jump.units <= 0) {
         return Vec::new();
@@ -249,35 +317,56 @@ pub(crate) fn sweep(
     own.iter().for_each(|jump| *lasting.entry(jump.place).or_default() += jump.units);
     let until = own.iter().map(|jump| jump.time).max().filter(|_| lasting.values().all(|units| *units <= 0));
     let tops: BTreeSet<Place> = lasting.keys().map(|place| state.top_of(*place)).collect();
-    let mut others: Vec<Jump> =
+    let booked: Vec<Jump> =
         tops.into_iter().flat_map(|top| windows(cx, top, until.unwrap_or(LogTime::MAX))).collect();
-    others.extend(hold.into_iter().flat_map(|hold| expiry(cx, hold)));
+    let mut ends: Vec<Jump> = hold.into_iter().flat_map(|hold| expiry(cx, hold)).collect();
     // Most requests fit without the search for expiries.
-    if first_intrusions(cx, loads, &own, &others, check).is_empty() {
+    if first_intrusions(cx, loads, [&own, &booked, &ends], check, blame).is_empty() {
         return Vec::new();
     }
-    others.extend(expiries(cx, loads.view, own.iter().chain(&others), hold));
-    first_intrusions(cx, loads, &own, &others, check)
+    ends.extend(expiries(cx, loads.view, own.iter().chain(&booked).chain(&ends), hold));
+    first_intrusions(cx, loads, [&own, &booked, &ends], check, blame)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Own,
+    Booking,
+    Expiry,
 }
 
 fn first_intrusions(
     cx: Context<'_>,
     loads: &Loads<'_>,
-    own: &[Jump],
-    others: &[Jump],
+    [own, booked, ends]: [&[Jump]; 3],
     check: Check<'_>,
+    blame: Blame,
 ) -> Vec<Overrun> {
-    let mut jumps: Vec<_> =
-        own.iter().map(|jump| (jump, true)).chain(others.iter().map(|jump| (jump, false))).collect();
+    let sources = [(own, Source::Own), (booked, Source::Booking), (ends, Source::Expiry)];
+    let mut jumps: Vec<_> = sources
+        .into_iter()
+        .flat_map(|(jumps, source)| jumps.iter().map(move |jump| (jump, source)))
+        .collect();
     jumps.sort_by_key(|(jump, _)| jump.time);
-    let (mut with, mut without, mut lines) = (loads.clone(), loads.clone(), BTreeMap::<Place, i128>::new());
+    let [mut with, mut without, mut unbooked] = [(); 3].map(|()| loads.clone());
+    let mut lines = BTreeMap::<Place, i128>::new();
     for moment in jumps.chunk_by(|(one, _), (other, _)| one.time == other.time) {
-        for &(&Jump { place, units, .. }, is_own) in moment {
+        for &(&Jump { place, units, .. }, source) in moment {
             with.add(place, units);
-            if is_own { *lines.entry(place).or_default() += units } else { without.add(place, units) }
+            if source == Source::Own {
+                *lines.entry(place).or_default() += units
+            } else {
+                without.add(place, units)
+            }
+            if source != Source::Booking {
+                unbooked.add(place, units);
+            }
         }
         let demand: Demand = lines.iter().map(|(place, units)| (*place, *units)).collect();
-        let found = check(Context { now: moment[0].0.time, ..cx }, &with, &without, &demand);
+        let mut found = check(Context { now: moment[0].0.time, ..cx }, &with, &without, &demand);
+        found.retain(|it| {
+            blame == Blame::Any || with.at((it.scope, it.resource)) > unbooked.at((it.scope, it.resource))
+        });
         if !found.is_empty() {
             return found;
         }
@@ -285,16 +374,17 @@ fn first_intrusions(
     Vec::new()
 }
 
-/// The places at which a demand raises the firm load beyond its bound.
+/// The places at which a demand that lasts until a time raises the firm load beyond its bound.
 pub(crate) fn overruns(
     cx: Context<'_>,
     with: &Loads<'_>,
     without: &Loads<'_>,
     demand: &Demand,
+    until: LogTime,
 ) -> Vec<Overrun> {
     let state = cx.state;
     let found = state.spread(demand).into_iter().filter_map(|(place, asked)| {
-        let bound = ceiling(state, place)?;
+        let bound = ceiling(state, place, until)?;
         let shortfall = Some(with.at(place) - bound.max(without.at(place))).filter(|it| *it > 0)?;
         let alone = state.loads(View::Promised).with(demand, 1);
         let can_fit = alone.at(place) <= bound || alone.change(place) <= 0;

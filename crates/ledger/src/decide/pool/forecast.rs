@@ -11,7 +11,7 @@ use crate::decide::Context;
 use crate::hold::BookingId;
 use crate::pool::{BookedWindow, Demand, Loads, View};
 use crate::value::Window;
-use crate::{HoldId, HoldLine, LogTime, Place, ScopeId, State};
+use crate::{HoldId, HoldLine, LogTime, Place, ScopeId, State, rules};
 
 /// Later openings count as part of the last.
 const MAX_OPENINGS: usize = 8;
@@ -232,15 +232,24 @@ fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, c
         .map(|&(_, id)| (is_renewable(id), id))
         .collect();
     ending.sort_unstable();
-    let mut firm = state.loads(View::Firm).with(booked, 1);
+    let mut unbooked = state.loads(View::Firm);
+    let mut firm = unbooked.clone().with(booked, 1);
     for (is_renewable, hold) in ending.into_iter().filter_map(|(it, id)| Some((it, state.live_hold(id)?))) {
         for line in state.planned(hold).lines.iter().filter(|line| state.is_below(line.place(), pool)) {
             let (place, mut units) = (line.place(), line.held.units());
             if is_renewable {
                 let without = firm.clone().with(&vec![(place, units)], -1);
-                let excess = |above| Some(firm.at(above) - firm::bound(state, above)?.max(without.at(above)));
-                units = state.places_up(place).filter_map(excess).fold(0, i128::max);
+                let is_booked =
+                    |above: &Place| !state.has(rules::ADMITTED_ONCE) || firm.at(*above) > unbooked.at(*above);
+                let excess = |above| {
+                    Some(
+                        firm.at(above)
+                            - firm::bound(state, above, at.saturating_add(1))?.max(without.at(above)),
+                    )
+                };
+                units = state.places_up(place).filter(is_booked).filter_map(excess).fold(0, i128::max);
             }
+            unbooked.add(place, -units);
             firm.add(place, -units);
             change.push((place, -units));
         }

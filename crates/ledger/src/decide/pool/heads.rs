@@ -1,5 +1,7 @@
 //! The earmarks of heads. They bind only firm requests: a preemptible one passes as a guest.
 
+use smallvec::SmallVec;
+
 use super::firm;
 use super::shared::overrun;
 use crate::decide::Context;
@@ -46,44 +48,40 @@ pub(crate) fn in_the_way<'a>(
     let state = cx.state;
     demand.iter().find(|(_, units)| *units > 0)?;
     heads.find_map(|head| {
-        let (wanted, own) = (state.demand(&head.lines), state.spread(demand));
+        let (wanted, own) = (head.demand(&state.tree), state.spread(demand));
         let (common, apart): (Vec<_>, Vec<_>) =
             wanted.iter().flat_map(|(line, _)| state.places_up(*line)).partition(|it| own.contains_key(it));
         common.first()?;
-        let mut loads = firm.clone().with(&wanted, 1);
+        let (mut loads, [_, run_end]) = (firm.clone().with(&wanted, 1), head.ends(&state.tree, cx.now));
         // The head starts only once its team is within its own limits, so it needs no more than those from above.
         for place in apart {
-            let excess = firm::bound(state, place).map_or(0, |bound| loads.at(place) - bound);
+            let excess = firm::bound(state, place, run_end).map_or(0, |bound| loads.at(place) - bound);
             loads.add(place, -excess.clamp(0, loads.change(place).max(0)));
         }
-        let found = firm::excess(cx, loads, demand, &common, horizon(cx, head))?;
+        let found = firm::excess(cx, loads, demand, &common, head)?;
         (is_safe(cx, head) && !end.is_some_and(|end| is_blocked_until(state, head, end))).then_some(found)
     })
 }
 
-/// The time before which bookings bear on a waiter.
-fn horizon(cx: Context<'_>, waiter: &Waiter) -> LogTime {
-    let span = if waiter.is_firm() { waiter.spans(&cx.state.tree)[0] } else { Some(1) };
-    span.map_or(LogTime::MAX, |span| cx.now.saturating_add(span))
-}
-
 /// Whether a waiter passes the firm formula beside lasting holds and bookings alone.
 pub(crate) fn is_safe(cx: Context<'_>, waiter: &Waiter) -> bool {
-    let demand = cx.state.demand(&waiter.lines);
-    let places: Vec<_> = cx.state.spread(&demand).into_keys().collect();
-    firm::excess(cx, cx.state.loads(View::Lasting), &demand, &places, horizon(cx, waiter)).is_none()
+    let demand = waiter.demand(&cx.state.tree);
+    let places: SmallVec<[_; 8]> = demand.iter().flat_map(|(line, _)| cx.state.places_up(*line)).collect();
+    firm::excess(cx, cx.state.loads(View::Lasting), &demand, &places, waiter).is_none()
 }
 
 /// Whether firm holds that are lasting, or have later run ends, keep a head from starting before a time.
 fn is_blocked_until(state: &State, head: &Waiter, time: LogTime) -> bool {
-    let wanted = state.demand(&head.lines);
+    let wanted = head.demand(&state.tree);
     let mut loads = state.loads(if head.is_firm() { View::FirmLasting } else { View::Kept });
     let later = state.pool.run_ends(state.root_of(head.home()), time).take(MAX_RUN_ENDS);
     later
         .filter(|(_, id)| state.preemptible(*id).is_none())
         .for_each(|(_, id)| loads.add_all(&state.demand_of(id), 1));
     let with = loads.clone().with(&wanted, 1);
-    let is_over =
-        |place| firm::bound(state, place).is_some_and(|bound| with.at(place) > bound.max(loads.at(place)));
+    let [_, run_end] = head.ends(&state.tree, time);
+    let is_over = |place| {
+        firm::bound(state, place, run_end).is_some_and(|bound| with.at(place) > bound.max(loads.at(place)))
+    };
     state.spread(&wanted).into_keys().any(is_over)
 }

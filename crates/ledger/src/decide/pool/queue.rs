@@ -2,18 +2,21 @@
 
 use quorate_base::reason;
 
-use super::shared;
+use super::{booking, shared};
 use crate::command::{Line, Mode, Reservation, Reserve};
+use crate::decide::admission::run_cost;
 use crate::decide::lines::{event_line, event_lines};
 use crate::decide::reserve::{self, held_lines};
 use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueEvent};
 use crate::hold::Origin;
+use crate::money::HOUR;
 use crate::outcome::Blocking;
-use crate::pool::{WaitTerms, Waiter};
+use crate::pool::{WaitTerms, Waiter, rescaled};
 use crate::tree::Rule;
 use crate::{
-    Body, Decision, HoldId, HoldLine, LogTime, Rejection, ResourceId, ResourceKind, State, malformed, refusal,
+    Body, Decision, HoldId, HoldLine, LogTime, Rejection, ResourceId, ResourceKind, State, malformed,
+    refusal, rules,
 };
 
 pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> Decided {
@@ -38,17 +41,32 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
         Ok(decision) => return Ok(decision),
         Err(rejections) => rejections,
     };
-    // A lock is told before any ceiling.
-    let is_possible = |(lines, rejection): (&Vec<HoldLine>, &Rejection)| match rejection {
-        Rejection::Locked(_) => shared::fits_empty_pool(cx, &cx.state.demand(lines)),
-        rejection => may_lift(rejection),
-    };
     let choices = choices.into_iter().collect::<Option<Vec<_>>>();
-    let Some((wait_ms, choices)) =
-        wait_ms.zip(choices.filter(|it| it.iter().zip(&rejections).any(is_possible)))
-    else {
-        return Err(merged(rejections));
+    let Some((wait_ms, choices)) = wait_ms.zip(choices) else { return Err(merged(rejections)) };
+    let booked = reservation.booking.and_then(|id| cx.state.bookings.get(id));
+    let draw = booked.and_then(|booking| booking::draw(cx.state, booking, &choices[0]));
+    // A lock, or a booking that is not open, is told before any ceiling.
+    let is_possible = |(lines, rejection): (&Vec<HoldLine>, &Rejection)| match rejection {
+        Rejection::Denied(_) => may_lift(rejection),
+        _ => is_suspended(rejection) && shared::fits_empty_pool(cx, &cx.state.tree.undrawn(lines, draw)),
     };
+    let is_possible = choices.iter().zip(&rejections).any(is_possible);
+    // A draw that could never start is told why now, and not when its window opens.
+    if let Some(booking) = booked.filter(|_| rejections.iter().any(is_suspended)) {
+        draw.ok_or_else(|| {
+            refusal(
+                reason::BOOKING_EXCEEDED,
+                format!("booking {} has too little of these resources at or above these scopes", booking.id),
+            )
+        })?;
+        match reserve::reserve(cx, Reservation { booking: None, ..reservation }, None, true) {
+            Err(Rejection::Denied(_) | Rejection::Locked(_)) if is_possible => {}
+            undrawn => drop(undrawn?),
+        }
+    }
+    if !is_possible {
+        return Err(merged(rejections));
+    }
     let tags = reserve.tags.clone();
     let origin = Origin::of(cx.actor.clone(), tags.as_deref());
     let terms = WaitTerms {
@@ -61,6 +79,7 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
         name: reserve.name().cloned(),
         run_ms: reserve.job.as_ref().and_then(|job| job.run_ms),
         acknowledge_within_ms: reserve.job.as_ref().and_then(|job| job.acknowledge_within_ms),
+        draw,
     };
     Ok(Decision::plain(Body::Queue(Box::new(QueueEvent {
         hold: cx.state.next_hold(),
@@ -89,19 +108,35 @@ fn check_name(cx: Context<'_>, reserve: &Reserve) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// The first alternative that fits with the fewest borrowing lines, or the rejection of each.
+/// The first alternative that fits, unless a later one borrows in fewer lines; or the rejection of each.
 fn choose(state: &State, decided: impl Iterator<Item = Decided>) -> Result<Decision, Vec<Rejection>> {
     let (mut granted, mut rejections) = (Vec::new(), Vec::new());
     decided.for_each(|it| it.map_or_else(|it| rejections.push(it), |it| granted.push(it)));
-    let borrowing = |decision: &Decision| {
-        let Body::Reserved(reserved) = &decision.body else { return 0 };
-        let lines =
-            reserved.lines.iter().map(|it| ((it.scope, it.resource), it.held.units() + it.used.units()));
-        let is_covered =
-            |line, units| state.places_up(line).any(|it| state.pool.may_cover(&state.tree, it, units));
-        lines.filter(|&(line, units)| !is_covered(line, units)).count()
+    // The numbers of its capacities that no guarantee covers, and of all of them.
+    let count = |decision: &Decision| {
+        let Body::Reserved(reserved) = &decision.body else { return (0, 0) };
+        let lines = reserved.lines.iter().filter(|it| {
+            state.resource(it.resource).kind == ResourceKind::Capacity
+                || !state.has(rules::PREFERRED_ALTERNATIVES)
+        });
+        let borrowed = lines.clone().filter(|line| {
+            let units = line.held.units() + line.used.units();
+            !state.places_up((line.scope, line.resource)).any(|it| units <= state.pool.cover(&state.tree, it))
+        });
+        (borrowed.count(), lines.count())
     };
-    granted.into_iter().min_by_key(borrowing).ok_or(rejections)
+    let chosen = granted.into_iter().reduce(|chosen, later| {
+        let [(borrowed, lines), (later_borrowed, later_lines)] = [&chosen, &later].map(count);
+        // A fallback that only leaves out a borrowed line has no guarantee in its place.
+        let is_as_large = later_lines >= lines || !state.has(rules::PREFERRED_ALTERNATIVES);
+        if later_borrowed < borrowed && is_as_large { later } else { chosen }
+    });
+    chosen.ok_or(rejections)
+}
+
+/// Whether a waiter stays in the queue after a rejection that is no denial.
+pub(crate) fn is_suspended(rejection: &Rejection) -> bool {
+    matches!(rejection, Rejection::Locked(_)) || booking::is_taken(rejection)
 }
 
 fn may_lift(rejection: &Rejection) -> bool {
@@ -140,7 +175,7 @@ pub(crate) fn probe(cx: Context<'_>, waiter: &Waiter, delay_ms: u64) -> Decided 
 
 /// Whether nothing but other holds, heads and bookings keeps the lines of a waiter out.
 pub(crate) fn lacks_only_room(cx: Context<'_>, waiter: &Waiter) -> bool {
-    let demand = cx.state.demand(&waiter.lines);
+    let demand = waiter.demand(&cx.state.tree);
     !demand.is_empty()
         && shared::fits_empty_pool(cx, &demand)
         && match probe(cx, waiter, 0) {
@@ -150,7 +185,15 @@ pub(crate) fn lacks_only_room(cx: Context<'_>, waiter: &Waiter) -> bool {
 }
 
 fn decide(cx: Context<'_>, waiter: &Waiter, starts_in: Option<u64>, explains: bool) -> Decided {
-    let WaitTerms { scheduling, flags, commit, ttl_ms, tags, .. } = waiter.terms.clone();
+    let WaitTerms { scheduling, flags, commit, ttl_ms, tags, draw, .. } = waiter.terms.clone();
+    if let Some(id) = waiter.booking()
+        && booking::draw(cx.state, cx.state.booking(id)?, &waiter.lines) != draw
+    {
+        return Err(refusal(
+            reason::HAS_BOOKINGS,
+            format!("a scope of its lines has moved into or out of booking {id}"),
+        ));
+    }
     let lines = event_lines(cx.state, &waiter.lines).into_iter().map(|line| Line {
         scope: line.path,
         resource: line.name,
@@ -163,7 +206,7 @@ fn decide(cx: Context<'_>, waiter: &Waiter, starts_in: Option<u64>, explains: bo
         .with_flags(flags);
     reserve::reserve(
         cx,
-        Reservation { scheduling, starts_in, ..Reservation::of(&reserve) },
+        Reservation { scheduling, starts_in, booking: waiter.booking(), ..Reservation::of(&reserve) },
         Some(waiter),
         explains,
     )
@@ -225,7 +268,38 @@ pub(crate) fn retry_at(cx: Context<'_>, waiter: &Waiter, blocking: &[Blocking]) 
         .iter()
         .flatten()
         .filter_map(|line| state.tariff().next_change(line.scope, line.resource, now.saturating_add(1)));
-    times.chain(prices).filter(|time| *time > now && *time < LogTime::MAX).min()
+    let shorter = blocking.iter().filter_map(|blocking| affordable_at(cx, waiter, blocking));
+    times.chain(prices).chain(shorter).filter(|time| *time > now && *time < LogTime::MAX).min()
+}
+
+/// Once a run would outlast the window of a budget, its cost within that window falls with time.
+fn affordable_at(cx: Context<'_>, waiter: &Waiter, blocking: &Blocking) -> Option<LogTime> {
+    let (state, run_ms) = (cx.state, waiter.terms.run_ms.filter(|_| cx.state.has(rules::RUN_COST))?);
+    let place = (state.scope_at(&blocking.quota.scope)?.id, state.resource_id(&blocking.quota.resource)?);
+    let end = run_cost::allowances(cx, place)
+        .find(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit)?
+        .end;
+    let shortfall = rescaled(
+        blocking.shortfall.mantissa(),
+        blocking.shortfall.scale(),
+        state.resource(place.1).decimals.into(),
+    );
+    let times = waiter.choices().iter().filter_map(|lines| {
+        let accruing = lines.iter().filter(|line| {
+            state.resource(line.resource).kind == ResourceKind::Capacity
+                && state.is_within(line.scope, place.0)
+        });
+        let flows =
+            accruing.flat_map(|line| state.tariff().flows(line.scope, line.resource, line.held, cx.now));
+        let hourly =
+            flows.filter(|flow| flow.budget == place.1).map(|flow| flow.units).fold(0, i128::saturating_add);
+        let delay_ms = u64::try_from(shortfall.saturating_mul(HOUR).checked_div(hourly)?).ok()?;
+        let time = end.saturating_sub(run_ms).max(cx.now).checked_add(delay_ms.max(1))?;
+        // The cost of its TTL is held in any case.
+        let [default_ttl, _] = state.tree.default_spans(lines.iter().map(HoldLine::place));
+        (time.checked_add(waiter.terms.ttl_ms.or(default_ttl)?)? <= end).then_some(time)
+    });
+    times.min().filter(|_| end < LogTime::MAX)
 }
 
 impl State {

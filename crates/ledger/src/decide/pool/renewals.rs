@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::booked::{MOST_NAMED, Outlook};
-use super::firm;
+use super::firm::{self, Blame};
 use super::forecast::{self, Forecast};
 use crate::decide::Context;
 use crate::hold::BookingId;
@@ -102,7 +102,7 @@ fn over_guarantee(
     window: Window,
 ) -> Option<(LogTime, Vec<Renewal>)> {
     let state = cx.state;
-    firm::ceiling(state, place)?;
+    firm::ceiling(state, place, window.end)?;
     let is_guaranteed = |line| {
         let mut unbooked = state.places_up(line).take_while(|above| {
             state.bookings.timeline(*above).is_none_or(|timeline| !timeline.lines.contains_key(&booking.id))
@@ -116,7 +116,7 @@ fn over_guarantee(
     let jumps = renewals.iter().flat_map(|&(_, Jump { place: line, time: expiry, units })| {
         during(line, Window { start: expiry.max(window.start), ..window }, units)
     });
-    firm::check_booking(cx, jumps.collect()).err().map(|_| (window.start, renewals))
+    firm::check_booking(cx, jumps.collect(), Blame::Bookings).err().map(|_| (window.start, renewals))
 }
 
 /// Draws, victims and run times are expected to end. From cluster version 15 on, borrowers are preempted instead.

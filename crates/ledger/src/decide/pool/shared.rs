@@ -132,7 +132,7 @@ fn into_openings(cx: Context<'_>, step: &Step<'_>) -> Option<Overrun> {
 
 fn claimed_before(state: &State, root: ScopeId, revision: Revision) -> Loads<'_> {
     let earlier = state.pool.claimants(root).take_while(|claimant| claimant.revision < revision);
-    earlier.fold(state.loads(View::Current), |loads, claimant| loads.with(&state.demand(&claimant.lines), 1))
+    earlier.fold(state.loads(View::Current), |loads, claimant| loads.with(&claimant.demand(&state.tree), 1))
 }
 
 /// A booking at short notice waits for its own victims, and takes no room of earlier bookings or claimants.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use quorate_base::reason;
 
 use crate::decide::Context;
+use crate::decide::pool::firm::Cut;
 use crate::decide::pool::forecast::{self, Forecast};
 use crate::decide::pool::{booked, firm};
 use crate::pool::{Loads, View};
@@ -19,7 +20,8 @@ struct Balance {
     promised: i128,
     /// The bound on `promised`; the topmost limit needs none.
     guarantee: Option<i128>,
-    firm: i128,
+    /// The most by which the firm load will exceed a ceiling.
+    firm_excess: i128,
     /// The lowest from now on.
     ceiling: Option<i128>,
 }
@@ -60,9 +62,10 @@ impl Balance {
                 format!("{need} {name} would be guaranteed within {path}, over its ceiling of {bound}"),
                 self.guaranteed() <= before.guaranteed(),
             )
-        } else {
-            worsened(|it| (it.firm, it.ceiling))?;
+        } else if self.firm_excess > before.firm_excess {
             (format!("firm holds or bookings within {path} would take {name} guaranteed to others"), true)
+        } else {
+            return None;
         };
         let advice = if yields_to_force {
             "lower them first, or force the change"
@@ -167,18 +170,15 @@ impl<'a> Scenario<'a> {
             .filter(|(at, _)| *at == place)
             .map(|(_, quota)| quota)
             .or_else(|| state.quota_at(place));
-        let ceiling = quota.and_then(|quota| firm::lowest_ceiling(state, place, quota, self.returned));
+        let cuts = quota.map(|quota| firm::cuts(state, place, quota, self.returned)).unwrap_or_default();
         let guarantee = quota
             .and_then(|quota| quota.policy.sharing().guarantee)
             .map(Amount::units)
             .or_else(|| state.tree.limit_above(place).map(|_| 0));
         let promised = self.loads[0].at(place);
-        let firm = if promised > 0 && ceiling.is_some() {
-            firm::peak(self.cx, self.loads[1].clone(), place)
-        } else {
-            0
-        };
-        Balance { promised, guarantee, firm, ceiling }
+        let excess = |cut: &Cut| firm::peak(self.cx, self.loads[1].clone(), place, cut.from) - cut.ceiling;
+        let firm_excess = cuts.iter().filter(|_| promised > 0).map(excess).fold(0, i128::max);
+        Balance { promised, guarantee, firm_excess, ceiling: cuts.last().map(|cut| cut.ceiling) }
     }
 
     fn conflicts(self) -> Vec<Conflict> {

@@ -215,6 +215,9 @@ impl Replay {
                 drop_preconditions(&mut shared.reserve);
                 // Its client would have acknowledged a grant at any other time too.
                 shared.reserve.job.iter_mut().for_each(|job| job.acknowledge_within_ms = None);
+                if let Some(id) = &mut shared.booking {
+                    *id = self.id_in_fork(*id)?;
+                }
             }
             Command::ReserveBooked(booked) => {
                 drop_preconditions(&mut booked.reserve);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_ledger::event::{QueueChange, QueueEvent, Reserved};
 use quorate_ledger::pool::{Earmark, NoticeCause, Waiter};
 use quorate_ledger::tree::Rule;
-use quorate_ledger::{Body, Event, HoldId, LogTime, Rejection, ResourceId, State};
+use quorate_ledger::{Body, Command, Event, HoldId, LogTime, Quota, Rejection, ResourceId, State};
 
 use super::model::{Job, Model};
 use super::{Checked, RESOURCES, resource_id};
@@ -34,6 +34,13 @@ pub fn lacking(obstacle: &Rejection) -> Option<Vec<Rule>> {
         (is_room && RESOURCES.contains(&blocking.quota.resource.as_str())).then_some(blocking.rule)
     });
     rules.collect()
+}
+
+/// The rules by which a denial lacks room; `None` if it lacks only money.
+fn rules_of_room(rejection: &Rejection) -> Option<Vec<Rule>> {
+    let Rejection::Denied(blocking) = rejection else { return None };
+    let of_room = blocking.iter().filter(|it| RESOURCES.contains(&it.quota.resource.as_str()));
+    Some(of_room.map(|it| it.rule).collect()).filter(|rules: &Vec<_>| !rules.is_empty())
 }
 
 fn has_bookings(state: &State) -> bool {
@@ -191,6 +198,51 @@ impl Laws {
             }
             _ => {}
         }
+        Ok(())
+    }
+
+    /// A job is admitted once, and for its own time.
+    pub fn check_refusal(&mut self, command: &Command, rejection: &Rejection, now: LogTime) -> Checked {
+        let (state, Some(rules)) = (&self.state, rules_of_room(rejection)) else { return Ok(()) };
+        let is_booked_before = |end| state.bookings_from(0).any(|booking| booking.windows[0].start < end);
+        let (reserve, is_drawn) = match command {
+            _ if state.version() < 16 => return Ok(()),
+            Command::Renew(renew) => {
+                let is_declared = state.job_terms(renew.hold).run.is_some_and(|run| run.is_declared);
+                ensure!(
+                    state.preemptible(renew.hold).is_none()
+                        && !is_declared
+                        && is_booked_before(now + renew.ttl_ms),
+                    "only a booking that a firm job would enter denies its renewal",
+                    rejection
+                );
+                return Ok(());
+            }
+            Command::Reserve(reserve) => (reserve, false),
+            Command::ReserveShared(shared) => (&shared.reserve, shared.booking.is_some()),
+            _ => return Ok(()),
+        };
+        let run_ms =
+            reserve.job.as_ref().filter(|job| job.alternatives.is_empty()).and_then(|job| job.run_ms);
+        let Some(end) = run_ms.filter(|_| rules.contains(&Rule::Guaranteed) && !is_drawn).map(|it| now + it)
+        else {
+            return Ok(());
+        };
+        let model = self.model(now);
+        let changes = model.nodes.iter().filter_map(|node| node.key).any(|(scope, resource)| {
+            let schedule = state.scope(scope).quota(resource).map_or(&[][..], Quota::schedule);
+            schedule.iter().any(|item| item.start < end) || state.loans(scope, resource).next().is_some()
+        });
+        if changes || is_booked_before(end) || model.waiters.iter().any(Job::is_claimant) {
+            return Ok(());
+        }
+        let lines = reserve.lines().iter().filter_map(|line| {
+            let place = model.place(state.scope_at(&line.scope)?.id, state.resource_id(&line.resource)?)?;
+            Some((place, line.amount.mantissa()))
+        });
+        let job = Job { lines: lines.collect(), is_firm: true, ..Job::default() };
+        ensure!(!model.admits(&job), "nothing that begins after its end refuses a job", rejection);
+        self.count("a refused run", true);
         Ok(())
     }
 

@@ -13,6 +13,7 @@
 //! | `kueue` | the cases of Kueue's unit tests |
 //! | `fairness` | the shares of backlogged teams over time |
 //! | `work` | the work of one entry, counted in allocations |
+//! | `backlog` | the same for heartbeats and releases beside jobs of several resources |
 //! | `scale` | long queues, the bounds on work, and fairness over time |
 
 /// Fails with the name of a law, and the evidence on a second line.
@@ -24,6 +25,7 @@ macro_rules! ensure {
     };
 }
 
+mod backlog;
 mod cases;
 mod fairness;
 mod kueue;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::pool::Earmark;
+use quorate_ledger::pool::{Earmark, Waiter};
 use quorate_ledger::{Amount, HoldId, LogTime, Quota, ResourceId, ScopeId, State};
 
 /// A scope with a resource: the position of a node.
@@ -95,7 +95,7 @@ impl Model {
         for waiter in state.waiters_from(0) {
             model.waiters.push(Job {
                 id: waiter.id,
-                lines: model.lines(&waiter.lines),
+                lines: model.undrawn(waiter, &waiter.lines),
                 priority: waiter.terms.scheduling.priority,
                 is_firm: !waiter.terms.scheduling.preemptible,
                 earmark: waiter.earmark,
@@ -114,6 +114,13 @@ impl Model {
             .iter()
             .filter_map(|line| Some((self.place(line.scope, line.resource)?, line.live().units())))
             .collect()
+    }
+
+    /// A booking has the room of the lines that a waiter draws.
+    pub fn undrawn(&self, waiter: &Waiter, lines: &[HoldLine]) -> Vec<Line> {
+        let drawn = waiter.terms.draw.map_or(0, |draw| draw.lines);
+        let undrawn = lines.iter().enumerate().filter(|(position, _)| drawn >> position & 1 == 0);
+        self.lines(&Vec::from_iter(undrawn.map(|(_, line)| *line)))
     }
 
     pub fn waiter(&self, id: HoldId) -> &Job {

@@ -30,6 +30,7 @@ const COMMON: &[&str] = &[
 ];
 const SINCE_15: &[&str] = &[
     "a reclaim",
+    "a refused run",
     "a victim by priority",
     "a victim of a booking",
     "a victim of a cut",
@@ -160,7 +161,7 @@ impl Random {
                 &[" preemptible", " preemptible", " preemptible confirm_release"],
             ),
             self.maybe(50, &[" priority=1", " priority=2", " priority=3"]),
-            self.maybe(25, &[" commit", " ttl=1m", " ttl=4m", " ttl=1m lasting", " defer_cost"]),
+            self.maybe(35, &[" commit", " ttl=1m", " ttl=1m", " ttl=4m", " ttl=1m lasting", " defer_cost"]),
         ];
         if self.is_new() && self.chance(25) {
             let other = format!(" or={}", self.line(&path));
@@ -182,7 +183,7 @@ impl Random {
             0 => format!("resize {name} {place}={}", self.rng.random_range(0..=self.largest)),
             1 => format!("release {name} {place}=1"),
             2 => format!("commit {name} {place}=1{}", self.maybe(50, &[" keep"])),
-            3 => format!("renew {name} {}", self.pick(&["30s", "10m"])),
+            3 | 6 => format!("renew {name} {}", self.pick(&["30s", "90s", "10m"])),
             4 if state.hold_flags(hold).defer_cost => format!("start_cost {name}"),
             5 if self.is_new() => format!("update {name} {}", self.pick(&["priority=2", "for=5m"])),
             _ => format!("release {name}"),
@@ -196,7 +197,7 @@ impl Random {
         let (small, large) = (self.rng.random_range(1..=5), self.rng.random_range(3..=14));
         let (quota, force) =
             (format!("{path} {resource}"), self.maybe(50 * u32::from(self.may_force), &[" force"]));
-        let later = self.maybe(25, &[" effective_in=1m"]);
+        let later = self.maybe(35, &[" effective_in=1m", " effective_in=5m"]);
         Some(match kind {
             1 | 3 | 5 if self.is_new() && self.chance(50) => {
                 match self.maybe(60, &["max_run=4m", "half_life=1m", "notice=5m"]) {
@@ -214,7 +215,10 @@ impl Random {
             ),
             8 => format!("patch {quota} soft={large} grace={span}{later}{force}"),
             9 => format!("patch {quota} burst={} max_burst={span}", large + 5),
-            10 => format!("override {quota} {large} end_in=4m{}{force}", self.maybe(50, &[" start_in=1m"])),
+            10 => {
+                let window = self.pick(&["end_in=4m", "start_in=1m end_in=4m", "start_in=5m end_in=9m"]);
+                format!("override {quota} {large} {window}{force}")
+            }
             11 => format!("transfer {resource} {path} {other} {small} until_in={span}{force}"),
             12 => format!("{} {quota} reason=audit", self.pick(&["lock", "unlock"])),
             13 => format!("patch {quota} rate={large}/{span}"),
@@ -238,16 +242,19 @@ impl Random {
         let id = self.any(|state| state.bookings_from(0).map(|booking| booking.id).collect())?;
         let (name, state) = (self.name_of(id), &self.trial.state);
         let line = state.bookings_from(id).next()?.lines[0];
-        let line = format!(
-            "{}@{}={}",
-            state.scope(line.scope).path,
-            state.resource(line.resource).name,
-            line.amount
-        );
-        match self.rng.random_range(0..6) {
+        let scope = state.scope(line.scope).path.to_string();
+        let line = format!("{scope}@{}={}", state.resource(line.resource).name, line.amount);
+        match self.rng.random_range(0..7) {
             0 => Some(format!("cancel_booking {name}")),
             4 => Some(format!("extend_booking {name} end_in=6m")),
             1..4 => Some(format!("reserve {line} booking={name}{}", self.maybe(30, &[" commit"]))),
+            _ if self.trial.state.version() > 15 => {
+                let unbooked = self.line(&scope);
+                Some(format!(
+                    "reserve {line} {unbooked} booking={name} wait=9d{}",
+                    self.maybe(30, &[" for=3m"])
+                ))
+            }
             _ => None,
         }
     }

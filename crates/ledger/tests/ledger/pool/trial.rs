@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::command::Batch;
-use quorate_ledger::{Command, HoldId, LogTime, Request, State, apply, preview};
+use quorate_ledger::{Command, HoldId, LogTime, Outcome, Request, State, apply, preview};
 
 use super::laws::Laws;
 use super::shrink::Broken;
@@ -70,8 +70,11 @@ impl Trial {
                 preview(&mut self.state, self.now, &request);
             } else {
                 self.classify(step);
-                let revision = self.enter(&[request])?;
-                self.named.extend(step.split_once("named=").map(|(_, name)| name.into()).zip(revision));
+                let outcome = self.enter(std::slice::from_ref(&request))?.remove(0);
+                self.named.extend(step.split_once("named=").map(|(_, name)| (name.into(), outcome.revision)));
+                if let Err(rejection) = &outcome.verdict {
+                    self.laws.check_refusal(&request.command, rejection, self.now)?;
+                }
             }
         }
         for ticks in 0.. {
@@ -103,8 +106,7 @@ impl Trial {
         self.laws.is_calm &= !self.laws.has_forced && step.lines().all(keeps_calm);
     }
 
-    /// The revision of the request's outcome.
-    fn enter(&mut self, requests: &[Request]) -> Checked<Option<u64>> {
+    fn enter(&mut self, requests: &[Request]) -> Checked<Vec<Outcome>> {
         let is_compared = self.is_thorough && !self.named.is_empty();
         let others =
             is_compared.then(|| [State::from_rows(self.state.rows()).unwrap(), self.laws.state.clone()]);
@@ -121,7 +123,7 @@ impl Trial {
             );
         }
         applied.events.iter().try_for_each(|event| self.laws.follow(event))?;
-        Ok(applied.outcomes.first().map(|outcome| outcome.revision))
+        Ok(applied.outcomes)
     }
 
     pub fn replay(empty: &State, is_thorough: bool, steps: &[String]) -> Option<Broken> {

@@ -56,11 +56,13 @@ fn an_arrival_does_not_examine_the_other_waiters() {
 
 #[test]
 fn the_backlog_of_one_team_hides_no_other_and_a_cursor_reaches_its_end() {
-    let mut ledger = pool(NEWEST, 4000, &["", "", ""]);
-    ledger.grant("reserve acme/b@gpu=3998");
-    let hold = ledger.grant("reserve acme/c@gpu=2");
-    for amount in 3..2103 {
-        ledger.grant(&format!("reserve acme/a@gpu={amount} wait=1d"));
+    let mut ledger = pool(NEWEST, 1000, &["", "", ""]);
+    ledger.grant("quota acme cpu 1000");
+    ledger.grant("lock acme cpu reason=repair");
+    let hold = ledger.grant("reserve acme/c@gpu=1000");
+    // None of them is as large as another, so each takes a decision.
+    for amount in 1..300 {
+        ledger.grant(&format!("reserve acme/a@gpu={amount} acme/a@cpu={} wait=1d", 300 - amount));
     }
     let [last, other] = ["a", "b"].map(|team| ledger.grant(&format!("reserve acme/{team}@gpu=1 wait=1d")));
     ledger.grant(&format!("release {hold}"));

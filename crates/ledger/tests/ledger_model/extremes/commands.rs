@@ -372,7 +372,9 @@ impl Draw<'_> {
             run_ms: self.maybe(percent, Self::duration),
             acknowledge_within_ms: wait_ms.and(self.maybe(percent, Self::duration)),
         };
-        command::ReserveShared::new(reserve.with_job(job).ok()?, scheduling, wait_ms).ok()
+        let shared = command::ReserveShared::new(reserve.with_job(job).ok()?, scheduling, wait_ms).ok()?;
+        let draws = self.state.version() > 15 && !preemptible && self.chance(30);
+        if draws { shared.drawing_on(self.booking()).ok() } else { Some(shared) }
     }
 
     /// Mostly a live hold, and amounts for some of its lines.

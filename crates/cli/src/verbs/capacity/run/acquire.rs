@@ -27,7 +27,7 @@ pub(super) async fn acquire(
     signals: &mut Signals,
 ) -> Result<(Lease, v1::ReserveResponse), Failure> {
     let deadline = Instant::now() + wait;
-    let mut may_queue = request.booking_id == 0;
+    let mut may_queue = true;
     loop {
         let sent_at = Instant::now();
         let left_ms = u64::try_from(deadline.saturating_duration_since(sent_at).as_millis()).ok();
@@ -186,9 +186,9 @@ fn is_verdict(error: &ClientError) -> bool {
         && !matches!(error.reason(), None | Some(Reason::RequestIdExpired(_)))
 }
 
-/// Such as a cluster below version 14, or a full queue. Any other precondition fails again without the queue.
+/// Such as an older cluster or node, or a full queue. Any other fault of the request fails again without the queue.
 fn refuses_a_place(error: &ClientError) -> bool {
-    matches!(error.reason(), Some(Reason::PreconditionFailed(_)))
+    matches!(error.reason(), Some(Reason::PreconditionFailed(_) | Reason::Malformed(_)))
         || matches!(error, ClientError::Rejected { status, .. } if status.code() == Code::Unimplemented)
 }
 

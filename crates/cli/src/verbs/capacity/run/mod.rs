@@ -64,13 +64,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "DURATION", value_parser = span)]
     wait: Option<u64>,
     /// A higher one is granted earlier, and preempted later
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 0,
-        allow_negative_numbers = true,
-        conflicts_with = "booking"
-    )]
+    #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
     priority: i32,
     /// Borrow the idle guarantees of others, which can reclaim them after a notice
     #[arg(long, conflicts_with = "booking")]

@@ -37,6 +37,7 @@ pub(crate) enum NoReclaim {
     FirmRoom,
     BehindHead,
     OtherVictims,
+    Drawn,
     /// With the next time at which they may suffice.
     Budgets(Option<LogTime>),
     Backoff,
@@ -45,6 +46,13 @@ pub(crate) enum NoReclaim {
     NoGuarantee(ResourceId),
     OverGuarantee(ResourceId),
     TooFewBorrowers(ResourceId),
+}
+
+impl NoReclaim {
+    /// Whether it also holds for any larger or longer request.
+    pub(crate) fn is_monotonic(self) -> bool {
+        matches!(self, Self::NotRoom | Self::FirmRoom | Self::BehindHead | Self::Drawn | Self::Budgets(_))
+    }
 }
 
 impl Victim {
@@ -70,7 +78,7 @@ pub(crate) fn ceilings(cx: Context<'_>, places: impl Iterator<Item = Place>) -> 
 
 /// The victims for the lines of a waiter that does not fit; none if those of others make its room.
 pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Result<Vec<Victim>, NoReclaim> {
-    let (state, demand) = (cx.state, cx.state.demand(&waiter.lines));
+    let (state, demand) = (cx.state, waiter.demand(&cx.state.tree));
     let notices =
         demand.iter().filter(|_| !waiter.is_claimant()).map(|(line, _)| booking::notice(state, *line));
     let probed = queue::probe(cx, waiter, notices.max().unwrap_or(0)).map_err(|it| beyond_victims(&it))?;
@@ -82,6 +90,9 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     let victims = victims?;
     if waiter.is_claimant() {
         return Ok(victims);
+    }
+    if !booking::covers_claim(state, waiter) {
+        return Err(NoReclaim::Drawn);
     }
     if victims.is_empty() {
         // A claim keeps notices in force, so a borrower gets none.
@@ -95,7 +106,9 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
 }
 
 fn beyond_victims(rejection: &Rejection) -> NoReclaim {
-    let Rejection::Denied(blocking) = rejection else { return NoReclaim::NotRoom };
+    let Rejection::Denied(blocking) = rejection else {
+        return if booking::is_taken(rejection) { NoReclaim::Drawn } else { NoReclaim::NotRoom };
+    };
     let has_only = |rules: &[Rule]| blocking.iter().all(|blocking| rules.contains(&blocking.rule));
     if has_only(&[Rule::Earmarked]) {
         NoReclaim::BehindHead

@@ -36,7 +36,7 @@ struct Chosen {
 
 impl<'a> Search<'a> {
     pub(super) fn new(cx: Context<'a>, waiter: &'a Waiter, openings: &'a [Opening]) -> Self {
-        let (state, demand) = (cx.state, cx.state.demand(&waiter.lines));
+        let (state, demand) = (cx.state, waiter.demand(&cx.state.tree));
         let mut candidates = Candidates::new(cx, openings);
         let before = candidates.loads.clone().with(&demand, -i128::from(waiter.is_claimant()));
         candidates.loads = before.clone().with(&demand, 1);

@@ -3,13 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_ledger::event::{QueueChange, QueueEvent, Reserved};
-use quorate_ledger::pool::{Earmark, NoticeCause};
-use quorate_ledger::{Body, Event, HoldId, LogTime, Revision, State};
+use quorate_ledger::hold::RunTime;
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::pool::{Draw, Earmark, NoticeCause};
+use quorate_ledger::{Body, Event, HoldId, LogTime, Quota, Revision, State};
 
-use super::super::Checked;
 use super::super::laws::Tally;
 use super::super::model::Job;
-use super::view::{View, resource};
+use super::super::{Checked, resource_id};
+use super::view::View;
+
+const COST: &str = "cost_usd";
+
+/// The TTL of each renewal.
+const HEARTBEAT_MS: u64 = 120_000;
 
 #[derive(Default)]
 pub struct Judge {
@@ -127,7 +134,7 @@ impl Judge {
                     .filter(|it| promised[it.0] > 0);
                 let is_within =
                     |side: Option<usize>| side.is_some_and(|it| loads[it] <= model.nodes[it].guarantee);
-                let is_short = |common| short.iter().any(|it| resource(*it) == resource(common));
+                let is_short = |common| short.iter().any(|it| after.resource(*it) == after.resource(common));
                 ensure!(
                     sides.clone().any(|it| is_within(it.1))
                         && sides.clone().all(|it| is_within(it.1) || !is_short(it.0)),
@@ -151,6 +158,9 @@ impl Judge {
         if matches!(&event.body, Body::Annotated(it) if it.booking.is_some()) {
             let sums = view.model.sums(view.model.holds.iter().chain([&job]));
             ensure!(view.fits(&job, &sums), "no draw passes a limit", reserved.hold);
+            if terms.queued.is_some() {
+                self.count("a draw from the queue");
+            }
             return Ok(());
         }
         ensure!(view.model.admits(&job), "each grant passes both formulas", reserved.hold);
@@ -181,7 +191,8 @@ impl Judge {
     pub fn check_rest(&mut self, now: LogTime) -> Checked {
         let view = View::of(&self.state, now);
         let contended = view.contended();
-        let guaranteed = view.choices.iter().filter(|it| view.is_guaranteed(it, contended));
+        let waiters = Vec::from_iter(view.choices.iter().filter(|it| self.lacks_only_room(it.id, now)));
+        let guaranteed = waiters.iter().filter(|it| view.is_guaranteed(it, contended));
         let since = guaranteed.map(|it| (it.id, self.guaranteed_since.get(&it.id).copied().unwrap_or(now)));
         self.guaranteed_since = since.collect();
         if let Some((id, since)) = self.guaranteed_since.iter().min_by_key(|(_, since)| **since) {
@@ -193,7 +204,7 @@ impl Judge {
             self.count("a guaranteed waiter");
         }
         self.awaited.retain(|id| {
-            view.choices.iter().any(|it| it.id == *id && view.has_top_priority(it) && view.is_safe(it))
+            waiters.iter().any(|it| it.id == *id && view.has_top_priority(it, contended) && view.is_safe(it))
         });
         let due = || view.bookings.iter().filter(|booking| booking.since <= now + self.notice_ms);
         let is_victim = |id: &HoldId| {
@@ -203,15 +214,57 @@ impl Judge {
             let is_claimed = view.choices.iter().any(Job::is_claimant) || due().next().is_some();
             ensure!(is_claimed, "a notice ends with the last claim", victim);
         }
-        for waiter in view.choices.iter().filter(|it| !it.is_firm && self.state.victims().next().is_none()) {
+        for waiter in
+            waiters.iter().copied().filter(|it| !it.is_firm && self.state.victims().next().is_none())
+        {
             let loads = view.loads(view.model.holds.iter().chain(due()).chain([waiter]));
             ensure!(!view.fits(waiter, &loads), "5. a preemptible waiter that fits starts", waiter.id);
+        }
+        self.check_budget(now)
+    }
+
+    /// The promises assume that no budget is in the way, and that a booking has the amount of its draw.
+    fn lacks_only_room(&self, id: HoldId, now: LogTime) -> bool {
+        let waiter = self.state.waiter(id).unwrap();
+        let has_budget = || {
+            self.state
+                .path_up(waiter.lines[0].scope)
+                .any(|it| it.quota(resource_id(&self.state, COST)).is_some())
+        };
+        let is_open = |draw: Draw| {
+            self.state.booking(draw.booking).is_ok_and(|it| it.windows[0].start <= now && !it.claimed)
+        };
+        waiter.terms.draw.is_none_or(is_open) && !has_budget()
+    }
+
+    fn check_budget(&self, now: LogTime) -> Checked {
+        let cost = resource_id(&self.state, COST);
+        for scope in self.state.subtree(self.state.trees().next().unwrap().id) {
+            let Some(limit) = scope.quota(cost).and_then(Quota::effective) else { continue };
+            let taken = self.state.standing(scope.id, scope.account(cost).unwrap(), now).taken();
+            ensure!(taken <= limit, "jobs with heartbeats stay within their budget", (taken, limit));
         }
         Ok(())
     }
 
-    /// Of a denied renewal.
-    pub fn check_renewal(&self, id: HoldId, now: LogTime) -> Checked {
+    pub fn check_renewal(&mut self, id: HoldId, denial: &[Blocking], now: LogTime) -> Checked {
+        let (hold, run) = (self.state.hold(id).unwrap(), self.state.job_terms(id).run);
+        if let Some(budget) = denial.iter().find(|it| it.quota.resource.as_str() == COST) {
+            let quota =
+                self.state.scope_at(&budget.quota.scope).unwrap().quota(resource_id(&self.state, COST));
+            let period = quota.unwrap().period_at(now);
+            let is_unpaid = |run: RunTime| {
+                period.is_some_and(|it| {
+                    hold.created_at < it.start || it.end < run.ends_at.min(now + HEARTBEAT_MS)
+                })
+            };
+            ensure!(run.is_none_or(is_unpaid), "a run has its money within the window of its start", id);
+            self.count("an empty budget");
+            return Ok(());
+        }
+        ensure!(run.is_none(), "a run time has its room", id);
+        let is_entered = self.state.bookings_from(0).any(|it| it.windows[0].start < now + HEARTBEAT_MS);
+        ensure!(is_entered, "only a booking that a job would enter denies its renewal", id);
         let view = View::of(&self.state, now);
         let (hold, loads) = (
             view.model.holds.iter().find(|it| it.id == id).unwrap(),

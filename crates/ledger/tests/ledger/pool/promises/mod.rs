@@ -47,7 +47,7 @@ fn check_runs(usual: u64) {
         (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
     let tally = search(first..first + runs);
     println!("{tally:?}");
-    assert!(runs < usual || tally.len() == 10, "{tally:?}");
+    assert!(runs < usual || tally.len() == 12, "{tally:?}");
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! Runs the steps of a script under the promises. The operator sends each, unless it begins with `tenant`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::value::version::NEWEST;
-use quorate_ledger::{Event, HoldId, LogTime, Outcome, Request, State, apply, preview};
+use quorate_ledger::{Event, HoldId, LogTime, Outcome, Rejection, Request, State, apply, preview};
 
 use super::super::shrink::Broken;
 use super::super::{Checked, ledger};
@@ -83,7 +84,20 @@ impl Trial {
         };
         let actor = Identity::named(if self.state.has_auth() { principal } else { "" }).sign("");
         let id = request_id(self.now, self.log.len() as u64 + 100);
+        let is_first_free = arguments.key("or").is_some() && self.is_first_free(rest, &actor);
         let outcome = self.enter(step, &[Request { actor, ..request(id, "", command) }])?.remove(0);
+        if let Some(hold) = self.state.hold(outcome.revision).filter(|_| is_first_free) {
+            ensure!(
+                hold.lines.len() >= arguments.lines().unwrap().len(),
+                "no fallback of fewer lines is taken beside free room",
+                step
+            );
+        }
+        if let ("renew", Err(rejection)) = (verb, &outcome.verdict)
+            && let Rejection::Denied(blocking) = &**rejection
+        {
+            self.judge.check_renewal(arguments.word(0).unwrap().parse().unwrap(), blocking, self.now)?;
+        }
         if matches!(verb, "reserve" | "book") {
             let name = arguments.key("named").map_or(format!("h{}", outcome.revision), Into::into);
             if arguments.key("named").is_none() {
@@ -93,6 +107,18 @@ impl Trial {
         }
         let granted = outcome.verdict.is_ok().then_some(outcome.revision);
         self.check_answer(verb, &arguments, granted).map(|()| granted)
+    }
+
+    /// Whether a job would start at once without its alternatives.
+    fn is_first_free(&mut self, job: &str, actor: &Arc<str>) -> bool {
+        let words = job.split(' ').filter(|word| !["or=", "wait="].iter().any(|it| word.starts_with(it)));
+        let command =
+            parse::command("reserve", &Arguments::of_text(&Vec::from_iter(words).join(" ")), self.now);
+        let request = Request {
+            actor: actor.clone(),
+            ..request(request_id(self.now, 0), "", command.unwrap().unwrap())
+        };
+        preview(&mut self.state, self.now, &request).outcomes[0].verdict.is_ok()
     }
 
     fn check_answer(&mut self, verb: &str, arguments: &Arguments, granted: Option<u64>) -> Checked {
@@ -111,11 +137,7 @@ impl Trial {
             ("reserve", None, Some(id)) => {
                 let booking = self.state.booking(id.parse().unwrap());
                 let is_open = booking.is_ok_and(|it| it.windows[0].start <= self.now && !it.claimed);
-                ensure!(!is_open, "an open booking has its room", id);
-            }
-            ("renew", None, _) => {
-                let hold = self.state.live_hold(arguments.word(0).unwrap().parse().unwrap());
-                hold.map_or(Ok(()), |hold| self.judge.check_renewal(hold.id, self.now))?;
+                ensure!(!is_open || arguments.lines().unwrap().len() > 1, "an open booking has its room", id);
             }
             _ => {}
         }
@@ -163,5 +185,5 @@ fn with_air(step: &str) -> String {
 }
 
 fn is_assumed(step: &str) -> bool {
-    ["resource ", "quota acme ", "init_auth "].iter().any(|start| step.starts_with(start))
+    ["resource ", "quota acme ", "price ", "init_auth "].iter().any(|start| step.starts_with(start))
 }

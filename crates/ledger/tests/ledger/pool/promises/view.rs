@@ -1,10 +1,9 @@
 //! The terms of the promises, computed from rows alone.
 
 use quorate_ledger::pool::Earmark;
-use quorate_ledger::{LogTime, State};
+use quorate_ledger::{LogTime, Name, State};
 
 use super::super::model::{Job, Model, Place};
-use super::super::{RESOURCES, resource_id};
 
 pub struct View {
     pub model: Model,
@@ -13,16 +12,26 @@ pub struct View {
     /// Each alternative of each waiter.
     pub choices: Vec<Job>,
     lasting: Vec<Job>,
+    /// Places cycle through so many.
+    resources: usize,
 }
 
-/// Places alternate between the resources.
-pub fn resource(place: Place) -> usize {
-    place % RESOURCES.len()
-}
+/// Three types of GPU, and the resources of their hosts.
+pub const JOB_RESOURCES: [&str; 5] = ["gpu", "cpu", "a100", "l4", "mem"];
+
+/// By resource.
+type Contended = [bool; JOB_RESOURCES.len()];
 
 impl View {
+    pub fn resource(&self, place: Place) -> usize {
+        place % self.resources
+    }
+
     pub fn of(state: &State, now: LogTime) -> Self {
-        let model = Model::of(state, &RESOURCES.map(|name| resource_id(state, name)), now);
+        let resources = Vec::from_iter(
+            JOB_RESOURCES.iter().filter_map(|it| state.resource_id(&Name::parse(it).unwrap())),
+        );
+        let model = Model::of(state, &resources, now);
         let bookings = state.bookings_from(0).map(|booking| {
             let lines = booking.lines.iter().zip(state.drawn(booking));
             let lines = lines.filter_map(|(it, drawn)| {
@@ -31,10 +40,17 @@ impl View {
             Job { lines: lines.collect(), is_firm: true, since: booking.windows[0].start, ..Job::default() }
         });
         let choices = state.waiters_from(0).zip(&model.waiters).flat_map(|(row, job)| {
-            row.choices().iter().map(|lines| Job { lines: model.lines(lines), ..job.clone() })
+            row.choices().iter().map(|lines| Job { lines: model.undrawn(row, lines), ..job.clone() })
         });
+        let choices = choices.filter(|it| !it.lines.is_empty());
         let lasting = model.holds.iter().filter(|hold| state.hold_flags(hold.id).lasting).cloned();
-        Self { bookings: bookings.collect(), choices: choices.collect(), lasting: lasting.collect(), model }
+        Self {
+            bookings: bookings.collect(),
+            choices: choices.collect(),
+            lasting: lasting.collect(),
+            resources: resources.len(),
+            model,
+        }
     }
 
     pub fn loads<'a>(&self, jobs: impl IntoIterator<Item = &'a Job>) -> Vec<i128> {
@@ -64,24 +80,24 @@ impl View {
     }
 
     /// By resource: holds and waiters would exceed a limit, or it blocks a firm waiter.
-    pub fn contended(&self) -> [bool; 2] {
-        let (mut contended, model) = ([false; 2], &self.model);
+    pub fn contended(&self) -> Contended {
+        let (mut contended, model) = (Contended::default(), &self.model);
         let wanted = self.loads(model.holds.iter().chain(&self.bookings).chain(&self.choices));
         for waiter in &self.choices {
             model
                 .over_ceilings(waiter, &wanted)
                 .into_iter()
-                .for_each(|place| contended[resource(place)] = true);
+                .for_each(|place| contended[self.resource(place)] = true);
         }
         for waiter in self.choices.iter().filter(|it| it.is_firm && !it.is_claimant()) {
             for head in self.heads().filter(|head| head.id != waiter.id).map(Some).chain([None]) {
-                if waiter.lines.iter().any(|line| !contended[resource(line.0)]) {
+                if waiter.lines.iter().any(|line| !contended[self.resource(line.0)]) {
                     let loads =
                         self.firm_loads(self.firm().chain(&self.bookings).chain(head).chain([waiter]));
                     model
                         .over_ceilings(waiter, &loads)
                         .into_iter()
-                        .for_each(|place| contended[resource(place)] = true);
+                        .for_each(|place| contended[self.resource(place)] = true);
                 }
             }
         }
@@ -89,9 +105,9 @@ impl View {
     }
 
     /// The condition of the first promise.
-    pub fn is_guaranteed(&self, waiter: &Job, contended: [bool; 2]) -> bool {
+    pub fn is_guaranteed(&self, waiter: &Job, contended: Contended) -> bool {
         let nodes = &self.model.nodes;
-        let lines = || waiter.lines.iter().filter(|line| contended[resource(line.0)]);
+        let lines = || waiter.lines.iter().filter(|line| contended[self.resource(line.0)]);
         let jobs = || self.admitted().chain(&self.bookings).filter(|it| it.id != waiter.id).chain([waiter]);
         lines().all(|&(place, units)| units <= nodes[place].guarantee) && {
             let heads = || self.heads().filter(|head| head.id != waiter.id);
@@ -117,8 +133,15 @@ impl View {
         self.model.scope(one.lines[0].0) == self.model.scope(other.lines[0].0)
     }
 
-    pub fn has_top_priority(&self, waiter: &Job) -> bool {
-        self.model.waiters.iter().all(|it| it.priority <= waiter.priority || !self.is_at_home_of(it, waiter))
+    /// Among the waiters of its scope that ask for one of its contended resources, or all if it has none.
+    pub fn has_top_priority(&self, waiter: &Job, contended: Contended) -> bool {
+        let own =
+            Vec::from_iter(waiter.lines.iter().map(|it| self.resource(it.0)).filter(|it| contended[*it]));
+        let competes =
+            |other: &Job| own.is_empty() || other.lines.iter().any(|it| own.contains(&self.resource(it.0)));
+        self.choices
+            .iter()
+            .all(|it| it.priority <= waiter.priority || !self.is_at_home_of(it, waiter) || !competes(it))
     }
 
     /// The lowest place above a line that is also above a job's scope, and the line's side of it.

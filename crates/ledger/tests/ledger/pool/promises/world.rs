@@ -7,8 +7,9 @@ use quorate_ledger::{Body, HoldId};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
-use super::super::{Checked, RESOURCES};
+use super::super::Checked;
 use super::trial::{TENANT, Trial};
+use super::view::JOB_RESOURCES;
 use crate::print;
 
 const STEP_MS: u64 = 60_000;
@@ -16,13 +17,19 @@ const STEP_MS: u64 = 60_000;
 /// The steps that stand for "eventually".
 const PATIENCE: usize = 1500;
 
+/// The types of GPU, and the resources of their hosts, as positions in `JOB_RESOURCES`.
+const GPUS: [usize; 3] = [0, 2, 3];
+const HOST: [usize; 2] = [1, 4];
+
+/// Its jobs send heartbeats, and may have a budget.
+const PAYER: &str = "acme/b";
+
 /// Keeps so many jobs of one kind waiting.
 #[derive(Clone)]
 struct Stream {
     scope: String,
-    /// The largest amount of each resource.
-    sizes: [u32; 2],
-    is_either: bool,
+    /// Of each alternative: its resources, with the largest amount of each.
+    choices: Vec<Vec<(usize, u32)>>,
     terms: String,
     backlog: usize,
     percent: u32,
@@ -40,7 +47,9 @@ pub struct World {
     rng: SmallRng,
     pub trial: Trial,
     extends_bookings: bool,
+    /// The first so many of `JOB_RESOURCES` are asked for.
     resources: usize,
+    has_budget: bool,
     scopes: Vec<String>,
     streams: Vec<Stream>,
     tasks: BTreeMap<HoldId, Task>,
@@ -56,7 +65,8 @@ impl World {
         Self {
             trial: Trial::new(seed % 32 == 1),
             extends_bookings: seed % 3 == 1,
-            resources: rng.random_range(1..=3).min(2),
+            resources: [1, 2, 2, 5, 5][rng.random_range(0..5)],
+            has_budget: rng.random_ratio(1, 4),
             scopes: Vec::new(),
             streams: Vec::new(),
             tasks: BTreeMap::new(),
@@ -99,24 +109,35 @@ impl World {
     }
 
     fn plant(&mut self) -> Checked {
-        let (sizes, notice) =
-            ([(); 2].map(|()| self.rng.random_range(6..=16u32)), self.rng.random_range(0..3u64));
+        let resources = &JOB_RESOURCES[..self.resources.max(2)];
+        let (mut sizes, notice) =
+            ([(); 5].map(|()| self.rng.random_range(6..=16u32)), self.rng.random_range(0..3u64));
+        // Hosts are scarce in some clusters, and ample in others.
+        for host in HOST.into_iter().filter(|_| resources.len() > 2) {
+            sizes[host] *= self.pick(&[1, 3, 50]);
+        }
         let window = self.pick(&["0s", "0s", "3m"]);
         self.set_up(&format!("settings backfill_window={window}"))?;
-        self.set_up("resource air unit=unit decimals=0 kind=capacity")?;
-        for (name, size) in RESOURCES.into_iter().zip(sizes).chain([("air", 1_000_000)]) {
+        for name in resources[2..].iter().chain(&["air"]) {
+            self.set_up(&format!("resource {name} unit=unit decimals=0 kind=capacity"))?;
+        }
+        let is_priced = self.has_budget || self.chance(30);
+        for name in resources.iter().filter(|_| is_priced) {
+            self.set_up(&format!("price {name} 60 per_hour"))?;
+        }
+        for (name, size) in resources.iter().copied().zip(sizes).chain([("air", 1_000_000)]) {
             self.set_up(&format!("quota acme {name} {size} notice={notice}m half_life=10m"))?;
         }
         // Each scope with the guarantees that it has left for its children, and its limits.
         let mut scopes = vec![("acme".to_owned(), sizes, sizes)];
-        let shared = self.pick(&[0, 1, 1, 2, 2, 2, 2, 2]);
+        let shared = self.pick(&[0, 1, 1, 2, 4, 5, 5, 5]);
         for name in ('a'..).take(self.rng.random_range(2..=7)) {
             let parent = if name < 'c' { 0 } else { self.rng.random_range(..scopes.len()) };
             let (path, mut guarantees, mut limits) =
-                (format!("{}/{name}", scopes[parent].0), [0; 2], scopes[parent].2);
+                (format!("{}/{name}", scopes[parent].0), [0; 5], scopes[parent].2);
             self.set_up(&format!("scope {path}"))?;
             self.set_up(&format!("quota {path} air inherit guarantee={}", u8::from(parent == 0)))?;
-            for (index, resource) in RESOURCES.iter().enumerate().take(shared) {
+            for (index, resource) in resources.iter().enumerate().take(shared) {
                 let left = &mut scopes[parent].1[index];
                 let guarantee = self.rng.random_range(*left / 4..=(*left * 3).div_ceil(4));
                 (*left, guarantees[index]) = (*left - guarantee, guarantee);
@@ -130,6 +151,10 @@ impl World {
             }
             scopes.push((path, guarantees, limits));
         }
+        if self.has_budget {
+            let budget = self.pick(&["100 period=10m", "40 period=7m", "300"]);
+            self.set_up(&format!("quota {PAYER} cost_usd {budget}"))?;
+        }
         self.set_up("init_auth root")?;
         let role = self.pick(&["manager", "admin"]);
         self.set_up(&format!("grant {TENANT} {role} acme/a"))?;
@@ -139,21 +164,36 @@ impl World {
         Ok(())
     }
 
+    /// A type of GPU, mostly with the resources of its host.
+    fn lines(&mut self, host: &[usize]) -> Vec<(usize, u32)> {
+        let gpu = self.pick(&GPUS[..self.resources.div_ceil(2)]);
+        [gpu].iter().chain(host).map(|resource| (*resource, self.pick(&[1, 2, 3, 5, 9]))).collect()
+    }
+
     fn stream(&mut self, firm_percent: u32) -> Stream {
-        let mut sizes = [(); 2].map(|()| self.pick(&[1, 2, 3, 5, 9]));
-        if self.resources == 1 || self.chance(40) {
-            sizes[1 - self.rng.random_range(..self.resources)] = 0;
+        let host = &HOST[..if self.chance(30) { 0 } else { self.resources / 2 }];
+        let mut choices = vec![self.lines(host)];
+        match self.rng.random_range(0..12) {
+            0 | 1 => choices.push(self.lines(host)),
+            2 | 3 if !host.is_empty() => choices.push(self.lines(host).split_off(1)),
+            4 | 5 if !host.is_empty() => choices[0] = self.lines(host).split_off(1),
+            _ => {}
         }
+        let scope = self.pick(&self.scopes.clone());
+        let spans = ["ttl=2m", "ttl=2m", "for=4m ttl=2m", "for=12m ttl=2m", "for=10m", "lasting"];
         let terms = [
             self.maybe(100 - firm_percent, &["preemptible"]),
             self.maybe(40, &["priority=1", "priority=2"]),
-            self.maybe(40, &["ttl=2m", "ttl=2m", "for=10m", "for=4m ttl=2m", "lasting"]),
+            if self.has_budget && scope.starts_with(PAYER) {
+                self.pick(&spans[..4])
+            } else {
+                self.maybe(55, &spans)
+            },
             self.maybe(90, &["wait=99d"]),
         ];
         Stream {
-            scope: self.pick(&self.scopes.clone()),
-            sizes,
-            is_either: self.chance(15),
+            scope,
+            choices,
             terms: terms.join(" "),
             backlog: self.rng.random_range(1..=2),
             percent: self.pick(&[15, 50, 100]),
@@ -167,7 +207,7 @@ impl World {
     }
 
     fn arrive(&mut self) -> Checked {
-        for (stream, Stream { scope, sizes, is_either, terms, backlog, percent }) in
+        for (stream, Stream { scope, choices, terms, backlog, percent }) in
             self.streams.clone().into_iter().enumerate()
         {
             let waiting = self
@@ -177,16 +217,16 @@ impl World {
             if waiting.count() >= backlog || !self.chance(percent) {
                 continue;
             }
-            let asked = RESOURCES.iter().zip(sizes).filter(|(_, size)| *size > 0);
-            let mut lines: Vec<_> = asked
-                .map(|(name, size)| {
-                    format!("{scope}@{name}={}", self.rng.random_range(size.div_ceil(2)..=size))
-                })
-                .collect();
-            if let [_, other] = &mut lines[..]
-                && is_either
-            {
-                *other = format!("or={other}");
+            let mut line = |&(resource, size): &(usize, u32)| {
+                format!(
+                    "{scope}@{}={}",
+                    JOB_RESOURCES[resource],
+                    self.rng.random_range(size.div_ceil(2)..=size)
+                )
+            };
+            let mut lines: Vec<_> = choices[0].iter().map(&mut line).collect();
+            for other in &choices[1..] {
+                lines.push(format!("or={}", Vec::from_iter(other.iter().map(&mut line)).join(",")));
             }
             let (command, steps_left) =
                 (format!("reserve {} {terms}", lines.join(" ")), self.rng.random_range(1..10));
@@ -232,10 +272,14 @@ impl World {
     }
 
     fn book(&mut self) -> Checked {
-        let (scope, resource) = (self.pick(&self.scopes.clone()), self.pick(&RESOURCES[..self.resources]));
+        let (scope, resource) =
+            (self.pick(&self.scopes.clone()), self.pick(&JOB_RESOURCES[..self.resources]));
         let (line, start) =
             (format!("{scope}@{resource}={}", self.rng.random_range(1..=5)), self.rng.random_range(0..7u64));
         let end = start + self.rng.random_range(1..7);
+        if self.has_budget && scope.starts_with(PAYER) {
+            return Ok(());
+        }
         let id = self.send(&format!("book {line} start_in={start}m end_in={end}m"))?;
         self.bookings.extend(id.map(|id| (id, line)));
         Ok(())
@@ -255,7 +299,18 @@ impl World {
         self.bookings.retain(|id, _| self.trial.state.booking(*id).is_ok_and(|booking| !booking.claimed));
         for (id, line) in self.bookings.clone() {
             if self.trial.state.booking(id).unwrap().windows[0].start <= self.trial.now && self.chance(70) {
-                self.send(&format!("reserve {line} booking=h{id}"))?;
+                let (scope, booked) = line.split_once('@').unwrap();
+                let other = self.pick(&JOB_RESOURCES[..self.resources]);
+                let unbooked = format!("{scope}@{other}={} wait=99d", self.rng.random_range(1..=3));
+                let unbooked = if booked.starts_with(other) || self.chance(50) { "" } else { &unbooked };
+                if !self
+                    .trial
+                    .state
+                    .waiters_from(0)
+                    .any(|it| it.terms.draw.is_some_and(|draw| draw.booking == id))
+                {
+                    self.send(&format!("reserve {line} {unbooked} booking=h{id}"))?;
+                }
             }
         }
         Ok(())
@@ -263,7 +318,8 @@ impl World {
 
     fn trick(&mut self) -> Checked {
         let own: Vec<_> = self.scopes.iter().filter(|it| it.starts_with("acme/a")).cloned().collect();
-        let (scope, other, resource) = (self.pick(&own), self.pick(&own), self.pick(&RESOURCES));
+        let (scope, other, resource) =
+            (self.pick(&own), self.pick(&own), self.pick(&JOB_RESOURCES[..self.resources.max(2)]));
         let amount = self.rng.random_range(1..6);
         let lines = match self.rng.random_range(0..8) {
             0 => vec![format!("patch {scope} {} limit=inherit notice=3650d", self.pick(&[resource, "air"]))],

@@ -6,7 +6,8 @@ use quorate_ledger::access::{Rights, permission_denied};
 use quorate_ledger::hold::HoldLine;
 use quorate_ledger::outcome::Note;
 use quorate_ledger::pool::Waiter;
-use quorate_ledger::{Grant, Granted, HoldId, Rejection, ScopeId, State};
+use quorate_ledger::tree::Rule;
+use quorate_ledger::{Grant, Granted, HoldId, Rejection, ResourceKind, ScopeId, State};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
 
@@ -19,6 +20,17 @@ use crate::service::read::quota::usage;
 use crate::service::{Caller, Failure, Service};
 
 const MAX_VICTIM_BYTES: usize = 1 << 20;
+
+/// The expiries of holds ignore reclaim and the queue, so only the estimate says when a waiter gets room.
+fn omit_expiries(state: &State, rejection: &mut Rejection) {
+    let Rejection::Denied(blocking) = rejection else { return };
+    for blocking in blocking.iter_mut().filter(|it| it.rule != Rule::Rate) {
+        let resource = state.resource_id(&blocking.quota.resource);
+        blocking
+            .fits_at
+            .take_if(|_| resource.is_some_and(|id| state.resource(id).kind == ResourceKind::Capacity));
+    }
+}
 
 /// The waiters of a tree with their positions. Counting unseen ones would tell a tenant the demand of others.
 fn ranked<'a>(state: &'a State, sight: &Sight, scope: ScopeId) -> impl Iterator<Item = (u64, &'a Waiter)> {
@@ -148,6 +160,7 @@ impl Service {
         let place = ranked(&state, sight, waiter.lines[0].scope).find(|(_, other)| other.id == id);
         let obstacle = state.obstacle(waiter, now).and_then(|mut rejection| {
             sight.rejection(&mut rejection);
+            omit_expiries(&state, &mut rejection);
             let failure = Failure::rejected(Box::new(rejection), revision, false);
             let labels = waiter.terms.tags.as_ref().map(|tags| tags.labels.clone()).unwrap_or_default();
             explain(&state, &caller.session.rights, failure, 0, now, None, &labels).rejection()

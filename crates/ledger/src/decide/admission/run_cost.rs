@@ -1,0 +1,188 @@
+//! The cost of a declared run time beyond the TTL. A held amount counts in all windows of a budget, so a job holds its
+//! cost only until the first of them ends. The longer windows are checked when a job starts or grows.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroU64;
+
+use super::charge::Admission;
+use super::{Step, admit};
+use crate::decide::{Context, quota_name};
+use crate::event::{Overrun, OverrunReason};
+use crate::hold::RunTime;
+use crate::money::Billing;
+use crate::outcome::Blocking;
+use crate::tree::{Enforcement, Metering, Rule};
+use crate::value::MAX_TOTAL;
+use crate::{Amount, LogTime, PackedHold, Place, Quota, State, rules};
+
+/// The running jobs whose cost counts against a longer window.
+const MAX_JOBS: usize = 4096;
+
+/// How much of the cost of its run a step holds.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum RunCost {
+    /// No more than before.
+    #[default]
+    Kept,
+    /// That of the running windows.
+    Held,
+    /// The same, and the longer windows must have room for the rest.
+    Admitted,
+}
+
+/// The end of a run whose cost is held beyond its expiry.
+pub(super) fn run_end(
+    state: &State,
+    run: Option<RunTime>,
+    expires_at: Option<NonZeroU64>,
+) -> Option<LogTime> {
+    let (run, expiry) = run.zip(expires_at)?;
+    (run.is_declared && run.ends_at > expiry.get() && state.has(rules::RUN_COST)).then_some(run.ends_at)
+}
+
+/// Whether a hold may hold cost beyond its expiry.
+pub(crate) fn applies_to(state: &State, hold: &PackedHold) -> bool {
+    run_end(state, state.job_terms(hold.id).run, hold.expires_at).is_some()
+        && state.billing(hold.id).is_some()
+}
+
+/// Whether the budgets of a hold can pay for its run after an accrual. In a new window, it thus goes before any waiter.
+pub(super) fn can_hold(cx: Context<'_>, hold: &PackedHold, accrued_until: LogTime) -> bool {
+    let state = cx.state;
+    if !applies_to(state, hold) || hold.is_expired(cx.now) {
+        return false;
+    }
+    let lines = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
+    let mut windows =
+        lines.flat_map(|it| state.places_up((it.key.scope, it.key.budget))).flat_map(|it| allowances(cx, it));
+    // As in a move, new windows count only the held cost.
+    let are_new = windows.all(|it| it.start >= accrued_until || it.end == LogTime::MAX);
+    let metering = if are_new { Metering::moving(cx.now) } else { Metering::taking(cx.now) };
+    let step = &mut Step { run_cost: RunCost::Held, ..Step::keeping(state, hold) };
+    admit(cx, step, Admission { metering, explains: false, ..Admission::new(cx.now, false) }).is_ok()
+}
+
+/// A limit or a cap, in its running window.
+pub(crate) struct Allowance {
+    pub(crate) rule: Rule,
+    pub(crate) limit: Amount,
+    used: Amount,
+    start: LogTime,
+    /// `LogTime::MAX` without a period.
+    pub(crate) end: LogTime,
+}
+
+pub(crate) fn allowances(cx: Context<'_>, place: Place) -> impl Iterator<Item = Allowance> {
+    let account = cx.state.account(place.0, place.1);
+    let counted = account.and_then(|it| Some((it.used, it.quota.as_ref().filter(|it| is_counted(it))?)));
+    counted.into_iter().flat_map(move |(used, quota)| {
+        let (used, start, end) =
+            quota.period_at(cx.now).map_or((used, 0, LogTime::MAX), |it| (it.used, it.start, it.end));
+        let limit = quota.ceiling_in(cx.state, cx.now).map(|it| Allowance {
+            rule: it.rule,
+            limit: it.amount,
+            used,
+            start,
+            end,
+        });
+        let caps = quota.caps_at(cx.now).map(|(cap, current)| Allowance {
+            rule: Rule::Cap,
+            limit: cap.amount,
+            used: current.used,
+            start: current.window.start,
+            end: current.window.end,
+        });
+        limit.into_iter().chain(caps)
+    })
+}
+
+fn is_counted(quota: &Quota) -> bool {
+    quota.policy.terms().enforcement != Enforcement::Off
+}
+
+/// The first end of a window at or above a place. A rate has no window in which to hold.
+pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
+    let ends = cx.state.places_up(line).filter_map(|place| {
+        let quota = cx.state.quota_at(place).filter(|quota| is_counted(quota))?;
+        let of_labels = quota.all_caps_at(cx.now).map(|(_, current)| current.window.end);
+        let of_rate = quota.tokens_at(cx.now).map(|_| cx.now);
+        allowances(cx, place).map(|it| it.end).chain(of_labels).chain(of_rate).min()
+    });
+    ends.min().unwrap_or(LogTime::MAX)
+}
+
+/// The units that a run will cost a place before a time, and does not hold.
+fn unheld(state: &State, billing: &Billing, place: Place, until: LogTime) -> i128 {
+    let lines = billing
+        .lines
+        .iter()
+        .filter(|it| billing.prepaid && state.is_below((it.key.scope, it.key.budget), place));
+    lines
+        .map(|line| (billing.accrued(line, until).0 - line.held.units()).clamp(0, MAX_TOTAL))
+        .fold(0, i128::saturating_add)
+}
+
+/// The longer windows that cannot pay for a job beside the running ones.
+pub(super) fn overruns(cx: Context<'_>, step: &Step<'_>, billing: &Billing) -> Vec<Overrun> {
+    let (state, mut found, mut seen) = (cx.state, Vec::new(), BTreeSet::new());
+    let own_end = run_end(state, step.run(state), step.expires_at);
+    let accruing = billing.lines.iter().filter(|line| !line.hourly.is_zero() && state.has(rules::RUN_COST));
+    for line in accruing.map(|line| (line.key.scope, line.key.budget)).collect::<BTreeSet<_>>() {
+        let held_until = horizon(cx, line);
+        let is_enforced = |place: &Place| state.quota_at(*place).is_some_and(Quota::is_enforced);
+        for place in state.places_up(line).filter(is_enforced).filter(|place| seen.insert(*place)) {
+            for allowance in allowances(cx, place).filter(|it| it.end > held_until) {
+                let own = own_end.map_or(0, |end| unheld(state, billing, place, end.min(allowance.end)));
+                let others = unheld_by_others(cx, step, place, held_until, allowance.end);
+                found.extend(overrun(cx, step, place, &allowance, own, others));
+            }
+        }
+    }
+    found
+}
+
+fn unheld_by_others(cx: Context<'_>, step: &Step<'_>, place: Place, from: LogTime, until: LogTime) -> i128 {
+    let state = cx.state;
+    let runs = state.pool.run_ends(state.root_of(place.0), from).take(MAX_JOBS);
+    let others =
+        runs.filter(|(_, id)| step.before.is_none_or(|hold| hold.id != *id)).filter_map(|(_, id)| {
+            let end = run_end(state, state.job_terms(id).run, state.live_hold(id)?.expires_at)?;
+            Some(unheld(state, state.billing(id)?, place, end.min(until)))
+        });
+    others.fold(0, i128::saturating_add)
+}
+
+/// `None` also if the held cost alone does not fit, which the limit itself says.
+fn overrun(
+    cx: Context<'_>,
+    step: &Step<'_>,
+    (scope, resource): Place,
+    &Allowance { rule, limit, used, end, .. }: &Allowance,
+    own: i128,
+    others: i128,
+) -> Option<Overrun> {
+    let state = cx.state;
+    let charge = step.charges.iter().find(|it| (it.scope.id, it.resource) == (scope, resource));
+    let growth = charge.map_or(0, |it| it.change.growth());
+    let held = state.account(scope, resource)?.held.units() + state.accruing(scope, resource, cx.now);
+    let room = limit.units() - used.units() - held;
+    let (asked, number) = (growth.saturating_add(own), |units| limit.total(units).number());
+    let shortfall = asked.saturating_add(others).saturating_sub(room);
+    if shortfall <= 0 || growth > room.max(0) || own == 0 && others == 0 {
+        return None;
+    }
+    let resets = end < LogTime::MAX;
+    let waiting_can_help = asked <= limit.units() - if resets { 0 } else { used.units() };
+    let blocking = Blocking {
+        quota: quota_name(state, state.scope(scope), resource),
+        rule,
+        limit: limit.number(),
+        used: used.number(),
+        held: number(held.saturating_add(others)),
+        requested: number(asked),
+        shortfall: number(shortfall),
+        waiting_can_help,
+        fits_at: (resets && waiting_can_help).then_some(end),
+    };
+    Some(Overrun { scope, resource, blocking, reason: OverrunReason::Forced })
+}
