@@ -109,6 +109,47 @@ def test_a_command_that_handles_its_notice_keeps_its_exit_code(closed: Callable[
     assert str(holds(pool)[-1]["hold_id"]) == claimant
 
 
+@pytest.mark.parametrize(("script", "code"), [("{CHILD}; true", 124), ("trap 'exit 7' TERM; {CHILD} & wait", 7)])
+def test_the_child_of_a_shell_gets_the_rest_of_the_notice(pool: Nodes, consumer: str, script: str, code: int) -> None:
+    flags = f"{ML}=4 --preemptible --ttl 15s --grace 1ms {consumer}"
+    with job(pool, flags, script.format(CHILD=f"({STUBBORN})")) as run:
+        pid = line(run.stdout)
+        reserve(pool, f"{WEB}=2 --wait 1h --no-block")
+        assert line(run.stdout) == "SIGTERM"
+        eventually(events, pool, "renewed", events(pool, "renewed") + 2)
+        run.send_signal(signal.SIGINT)
+        assert line(run.stdout) == "SIGINT"
+        os.kill(int(pid), signal.SIGUSR1)
+        assert run.wait(TIMEOUT) == code
+    assert (events(pool, "released"), events(pool, "expired")) == (1, 0)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("is_withdrawn", [False, True])
+def test_the_child_of_a_shell_is_stopped_when_its_notice_ends(pool: Nodes, consumer: str, is_withdrawn: bool) -> None:
+    pool.run("quota", "set", "acme", "concurrent_gpus", "4", "--notice", "15s")
+    with job(pool, f"{ML}=4 --preemptible --grace 2s --notice-signal INT {consumer}", f"({STUBBORN}) & wait") as run:
+        pid = line(run.stdout)
+        claimant = reserve(pool, f"{WEB}=2 --wait 1h --no-block")
+        assert line(run.stdout) == "SIGINT"
+        if is_withdrawn:
+            pool.run("release", claimant)
+        assert (run.communicate(timeout=TIMEOUT)[0], run.returncode) == (b"SIGTERM\n", 124)
+        is_gone(pid)
+    assert (events(pool, "released"), events(pool, "expired")) == (1, 0)
+
+
+def test_leftovers_are_stopped_at_once_after_a_withdrawn_notice(pool: Nodes, consumer: str) -> None:
+    with job(pool, f"{ML}=4 --preemptible --notice-signal URG {consumer}", "sleep 600 & echo $!; exec cat") as run:
+        pid = line(run.stdout)
+        claimant = reserve(pool, f"{WEB}=2 --wait 1h --no-block")
+        assert "is preempted" in line(run.stderr)
+        pool.run("release", claimant)
+        assert "its notice is withdrawn" in line(run.stderr)
+        assert (run.communicate(timeout=TIMEOUT), run.returncode) == ((b"", b""), 0)
+        is_gone(pid)
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("ttl", ["1h", "15s"])
 def test_a_command_that_ignores_its_notice_is_killed_before_its_hold_ends(pool: Nodes, consumer: str, ttl: str) -> None:

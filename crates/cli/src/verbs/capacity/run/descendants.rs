@@ -45,8 +45,10 @@ impl Descendants {
         self.status
     }
 
-    pub(super) fn signal_child(&self, signal: Signal) {
-        if let Some(Err(error)) = self.child.map(|child| kill_process(child, signal)) {
+    /// Signals the child, or once that has ended, the processes that it has left.
+    pub(super) fn signal(&self, signal: Signal) {
+        let Some(child) = self.child else { return self.signal_all(&[signal]) };
+        if let Err(error) = kill_process(child, signal) {
             report(&format!("pass on signal {}: {error}", signal.as_raw()));
         }
     }
@@ -80,7 +82,7 @@ impl Descendants {
         }
     }
 
-    fn any_left(&mut self) -> bool {
+    pub(super) fn any_left(&mut self) -> bool {
         self.reap() && (self.inherited.is_empty() || !self.list().is_empty())
     }
 

@@ -54,7 +54,7 @@ async fn relay(grace: Duration) -> io::Result<u8> {
             // The terminal has sent it to the command too, and many take a second one for "abort".
             saw_ctrl_c |= signal == Signal::INT;
         } else {
-            processes.signal_child(signal);
+            processes.signal(signal);
         }
     };
     let code = descendants::exit_code(status);

@@ -43,7 +43,7 @@ pub(super) struct Announcer(Vec<JoinHandle<()>>);
 
 impl Announcer {
     pub(super) fn announce(&mut self, processes: &Descendants, signal: NoticeSignal, text: String) {
-        processes.signal_child(signal.into());
+        processes.signal(signal.into());
         self.say(text);
     }
 

@@ -135,10 +135,15 @@ async fn time_to_retry(client: &Client, error: &ClientError) -> Duration {
     let Some(Reason::Denied(denied)) = error.reason() else { return RESYNC };
     let times = denied.blocking.iter().flat_map(|blocking| [blocking.fits_at_ms, blocking.period_ends_at_ms]);
     let Some(at_ms) = times.filter(|ms| *ms > 0).min() else { return RESYNC };
+    RESYNC.min(time_until(client, at_ms).await)
+}
+
+/// The time that is left until a log time.
+pub(super) async fn time_until(client: &Client, at_ms: u64) -> Duration {
     // The clock of this machine may be wrong, but an older release does not tell the time.
     let time = client.get_time(v1::GetTimeRequest {}).await;
     let log_time_ms = time.map_or_else(|_| now_ms(), |time| time.log_time_ms.max(time.time_of_day_ms));
-    RESYNC.min(Duration::from_millis(at_ms.saturating_sub(log_time_ms)))
+    Duration::from_millis(at_ms.saturating_sub(log_time_ms))
 }
 
 #[cfg(test)]

@@ -5,13 +5,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use quorate_client::{ClientError, Lease, LeaseEvent, granted_lines, v1};
+use quorate_client::{Client, ClientError, Lease, LeaseEvent, granted_lines, v1};
 use quorate_describe::sentence;
 use rustix::process::{Signal, setsid};
+use tokio::time::sleep;
 
 use super::acquire::acquire;
 use super::descendants::Descendants;
 use super::notice::Announcer;
+use super::recheck::time_until;
 use super::signals::Signals;
 use super::{
     FAILED, HOLD_LOST, NOT_EXECUTABLE, NOT_FOUND, RunArgs, descendants, exit_with, launcher, report, settle,
@@ -27,6 +29,13 @@ enum End {
     Exited(u8),
     HoldLost(String),
     LauncherKilled,
+}
+
+/// The last notice that the command got.
+#[derive(Clone, Copy)]
+struct Notice {
+    until_ms: u64,
+    is_withdrawn: bool,
 }
 
 impl RunArgs {
@@ -51,7 +60,7 @@ impl RunArgs {
             return exit_with(code);
         }
         let mut announcer = Announcer::default();
-        let end = self.attend(&mut lease, &mut processes, &mut signals, &mut announcer).await;
+        let end = self.attend(client, &mut lease, &mut processes, &mut signals, &mut announcer).await;
         // Before any message: writing to a full pipe blocks. The hold lasts for the grace without a renewal.
         let has_stopped = processes.stop(lease.grace()).await;
         announcer.flush().await;
@@ -76,33 +85,45 @@ impl RunArgs {
         exit_with(code)
     }
 
-    /// Renews the hold and passes its news on, until the command or the hold ends.
+    /// Renews the hold and passes its news on, until the command or the hold ends. If the command ends during a notice,
+    /// the processes that it leaves get the rest of that notice.
     async fn attend(
         &self,
+        client: &Client,
         lease: &mut Lease,
         processes: &mut Descendants,
         signals: &mut Signals,
         announcer: &mut Announcer,
     ) -> End {
-        let killed_by_notice = signals::exit_code(Signal::from(self.notice_signal).as_raw());
-        let mut is_preempted = false;
-        loop {
+        let mut notice: Option<Notice> = None;
+        let mut exit_code = None;
+        let end = loop {
+            let has_exited = exit_code.is_some();
+            // The lease ends no withdrawn notice, and a leftover daemon must not keep the hold for ever.
+            let withdrawn = notice.filter(|notice| has_exited && notice.is_withdrawn);
             let event = tokio::select! {
                 biased;
-                end = follow(processes, signals) => return match end {
-                    End::Exited(code) if is_preempted && code == killed_by_notice => {
-                        let why = if lease.is_out_of_time() { "its run time ends" } else { "it was preempted" };
-                        End::HoldLost(why.to_owned())
+                end = follow(processes, signals, has_exited) => {
+                    let End::Exited(code) = end else { return end };
+                    exit_code = Some(code);
+                    if has_exited || notice.is_none_or(|notice| notice.is_withdrawn) || !processes.any_left() {
+                        break end;
                     }
-                    end => end,
-                },
+                    let news = "the command has ended; its other processes get the rest of the notice";
+                    announcer.announce(processes, self.notice_signal, news.to_owned());
+                    continue;
+                }
+                Some(why) = async {
+                    sleep(Box::pin(time_until(client, withdrawn?.until_ms)).await).await;
+                    Some("its notice ends".to_owned())
+                } => LeaseEvent::Lost(why),
                 event = Box::pin(lease.next()) => event,
             };
             let time = |ms| utc_and_distance(ms, now_ms());
             let (signal, news) = match event {
-                LeaseEvent::Lost(why) => return End::HoldLost(why),
+                LeaseEvent::Lost(why) => break exit_code.map_or(End::HoldLost(why), End::Exited),
                 LeaseEvent::Preempted { until_ms } => {
-                    is_preempted = true;
+                    notice = Some(Notice { until_ms, is_withdrawn: false });
                     let news = if lease.is_out_of_time() {
                         "reaches the end of its run time at"
                     } else {
@@ -110,8 +131,8 @@ impl RunArgs {
                     };
                     (self.notice_signal, format!("{news} {}", time(until_ms)))
                 }
-                // `is_preempted` stays: the command may still die of the signal that it got.
                 LeaseEvent::NoticeWithdrawn => {
+                    notice = notice.map(|notice| Notice { is_withdrawn: true, ..notice });
                     announcer.say(format!("hold {} runs on: its notice is withdrawn", lease.hold_id()));
                     continue;
                 }
@@ -123,6 +144,15 @@ impl RunArgs {
                 }
             };
             announcer.announce(processes, signal, format!("hold {} {news}", lease.hold_id()));
+        };
+        let killed_by_notice = signals::exit_code(Signal::from(self.notice_signal).as_raw());
+        match end {
+            // Also after a withdrawal: the command may still die of the signal that it got.
+            End::Exited(code) if notice.is_some() && code == killed_by_notice => {
+                let why = if lease.is_out_of_time() { "its run time ends" } else { "it was preempted" };
+                End::HoldLost(why.to_owned())
+            }
+            end => end,
         }
     }
 
@@ -155,9 +185,12 @@ impl RunArgs {
     }
 }
 
-async fn follow(processes: &mut Descendants, signals: &mut Signals) -> End {
+/// Forwards signals until the command has ended, and with `awaits_all` its descendants too.
+async fn follow(processes: &mut Descendants, signals: &mut Signals, awaits_all: bool) -> End {
     loop {
-        if let Some(status) = processes.status() {
+        if let Some(status) = processes.status()
+            && !(awaits_all && processes.any_left())
+        {
             return End::Exited(descendants::exit_code(status));
         }
         if launcher::is_dead() {
@@ -165,7 +198,7 @@ async fn follow(processes: &mut Descendants, signals: &mut Signals) -> End {
         }
         let signal = signals.next().await;
         if signal != Signal::CHILD {
-            processes.signal_child(signal);
+            processes.signal(signal);
         }
     }
 }
