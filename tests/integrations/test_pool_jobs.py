@@ -158,6 +158,39 @@ def test_a_firm_job_gets_the_notice_of_its_run_time(pool: Nodes, consumer: Nodes
     assert "the run time of hold" in history(pool)
 
 
+def is_renewed_for(pool: Nodes, seconds: int) -> None:
+    *_, event = [None, *pool.json_lines("events", "list", "--kind", "renewed")]
+    assert event
+    assert event["renewed"]["expires_at_ms"] - event["log_time_ms"] == seconds * 1000
+
+
+def test_a_firm_job_with_a_run_time_is_renewed_for_as_long_as_is_allowed(pool: Nodes, consumer: Nodes) -> None:
+    with job(consumer, f"{H100}=1 --for 7d", "echo $QUORATE_HOLD; exec cat") as it:
+        hold = line(it.stdout)
+        eventually(is_renewed_for, pool, 480)
+        run(pool, "quota set acme h100 --patch --max-ttl 3m")
+        # A new run time brings the next renewal forward.
+        run(consumer, f"hold extend {hold} --for 6d")
+        eventually(is_renewed_for, pool, 180)
+        assert (it.communicate(timeout=TIMEOUT), it.returncode) == ((b"", b""), 0)
+
+
+@pytest.mark.parametrize(
+    ("commands", "seconds"),
+    [
+        (["quota set acme h100 --patch --max-ttl 2m"], 120),
+        (["price set h100 60 --per hour", "quota set acme cost_usd 5"], 60),
+    ],
+)
+def test_the_long_ttl_costs_a_job_no_alternative(pool: Nodes, commands: list[str], seconds: int) -> None:
+    for command in commands:
+        run(pool, command)
+    with job(pool, f"{H100}=1 --or {A100}=1 --for 7d", "echo $QUORATE_LINES; exec cat") as it:
+        assert line(it.stdout) == f"{H100}=1"
+        eventually(is_renewed_for, pool, seconds)
+        assert (it.communicate(timeout=TIMEOUT), it.returncode) == ((b"", b""), 0)
+
+
 def test_a_run_time_bounds_renewals_and_can_be_extended(pool: Nodes, consumer: Nodes) -> None:
     run(pool, "quota set acme h100 --patch --max-run 4h")
     hold = reserve(consumer, f"{H100}=1 --for 1h --ttl 10m --key k")

@@ -1,5 +1,6 @@
 //! A hold that is renewed, and that warns its holder before it ends.
 
+use std::cmp::min_by_key;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
@@ -55,6 +56,8 @@ pub struct Lease {
     client: Client,
     hold_id: u64,
     ttl_ms: u64,
+    /// Below `ttl_ms` after [`Lease::prefer_ttl`].
+    requested_ttl_ms: u64,
     grace: Duration,
     is_preemptible: bool,
     watch: HoldWatch,
@@ -129,6 +132,7 @@ impl Lease {
             client: client.reading(Read::Linearizable),
             hold_id: grant.hold_id,
             ttl_ms: request.ttl_ms(),
+            requested_ttl_ms: request.ttl_ms(),
             grace: grace.min(ttl / 2),
             is_preemptible: request.preemptible,
             watch: HoldWatch::new(client, grant),
@@ -137,7 +141,8 @@ impl Lease {
             renew_at: sent_at + ttl / 5,
             expiry: Deadline::new(sent_at, ttl, ttl, grace),
             notice: None,
-            run_end: None,
+            // An upper bound, in case the hold cannot be read.
+            run_end: request.run_ms.map(|ms| Instant::now() + Duration::from_millis(ms)),
             ends: None,
             undelivered: None,
             problem: None,
@@ -157,6 +162,15 @@ impl Lease {
             }
         }
         Ok(lease)
+    }
+
+    /// Renews for longer than the request's time to live, beginning at once, so that the work outlasts a longer outage.
+    ///
+    /// The lease falls back to the quotas' `max_ttl` if that is less, and to the request's time to live after a denial.
+    pub fn prefer_ttl(&mut self, ttl_ms: u64) {
+        if ttl_ms > self.ttl_ms {
+            (self.ttl_ms, self.renew_at) = (ttl_ms, Instant::now());
+        }
     }
 
     /// The id of the hold.
@@ -298,6 +312,18 @@ impl Lease {
 
     /// A denial is retried too: there may be room before the hold expires.
     fn note_failure(&mut self, error: ClientError) {
+        let allowed_ms = match error.reason() {
+            Some(Reason::TtlTooLong(long)) => long.maximum_ms.max(self.requested_ttl_ms),
+            Some(Reason::Denied(_)) => self.requested_ttl_ms,
+            _ => self.ttl_ms,
+        };
+        if allowed_ms < self.ttl_ms {
+            (self.ttl_ms, self.renew_at) = (allowed_ms, Instant::now());
+            // The next renewal may shorten the hold even if its answer is lost.
+            let shorter = Deadline::new(self.renew_at, self.ttl(), self.ttl(), self.grace);
+            self.expiry = min_by_key(self.expiry, shorter, |deadline| deadline.kill_at);
+            return;
+        }
         self.is_closed = matches!(error.reason(), Some(Reason::HoldClosed(_) | Reason::UnknownHold(_)));
         self.renew_at = Instant::now() + MAX_RETRY_PAUSE.min(self.ttl() / 20);
         self.problem = Some(error.to_string());
@@ -350,6 +376,13 @@ mod tests {
             let Deadline { stop_at, kill_at } = Deadline::new(now, seconds(left), seconds(60), seconds(10));
             assert_eq!((stop_at - now, kill_at - now), (seconds(stop), seconds(kill)));
         }
+    }
+
+    #[test]
+    fn a_time_to_live_of_eight_minutes_outlasts_an_outage_of_five() {
+        let (now, ttl) = (Instant::now(), Duration::from_mins(8));
+        let last_retry = now + ttl / 5 + Duration::from_mins(5) + MAX_RETRY_PAUSE;
+        assert!(last_retry < Deadline::new(now, ttl, ttl, Duration::from_secs(30)).stop_at);
     }
 
     #[test]

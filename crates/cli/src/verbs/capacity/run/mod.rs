@@ -36,6 +36,10 @@ const NOT_EXECUTABLE: u8 = 126;
 const NOT_FOUND: u8 = 127;
 
 const MIN_TTL_MS: u64 = 1_000;
+const DEFAULT_TTL_MS: u64 = 60_000;
+/// Outlasts an outage of five minutes. A fifth passes between renewals and a tenth is the margin, which leaves 336 s
+/// for the outage, a grace of up to 30 s and the pause of 5 s before a retry.
+const LONG_TTL_MS: u64 = 480_000;
 const DEFAULT_GRACE_MS: u64 = 10_000;
 
 const HELP: &str = "\
@@ -84,9 +88,10 @@ pub struct RunArgs {
     /// Draw on this booking; with --wait, wait for its window
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     booking: Option<u64>,
-    /// How long the hold outlives its last renewal; at least 1s
-    #[arg(long, value_name = "DURATION", value_parser = span, default_value = "1m")]
-    ttl: u64,
+    /// How long the hold outlives its last renewal; at least 1s [default: 1m; a firm hold with --for is renewed for
+    /// 8m, or for the quotas' --max-ttl if less]
+    #[arg(long, value_name = "DURATION", value_parser = span)]
+    ttl: Option<u64>,
     /// Time between SIGTERM and SIGKILL; at most half of --ttl [default: 10s, or a quarter of --ttl if less]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     grace: Option<u64>,
@@ -110,11 +115,24 @@ pub struct RunArgs {
 impl RunArgs {
     /// A node that hangs must leave time to renew at another.
     pub(crate) fn try_timeout(&self) -> Duration {
-        ClientOptions::default().try_timeout.min(Duration::from_millis(self.ttl / 6))
+        ClientOptions::default().try_timeout.min(Duration::from_millis(self.ttl_ms() / 6))
+    }
+
+    fn ttl_ms(&self) -> u64 {
+        self.ttl.unwrap_or(DEFAULT_TTL_MS)
+    }
+
+    /// Only renewals ask for the long one: a reservation would pass over an alternative whose `max_ttl` is less.
+    fn renewal_ttl_ms(&self) -> u64 {
+        self.ttl.unwrap_or(if self.terms.run.is_some() && !self.preemptible {
+            LONG_TTL_MS
+        } else {
+            DEFAULT_TTL_MS
+        })
     }
 
     fn grace(&self) -> Result<Duration, Failure> {
-        checked_grace(self.ttl, self.grace).map_err(|problem| Failure::Usage(problem.to_owned()))
+        checked_grace(self.ttl_ms(), self.grace).map_err(|problem| Failure::Usage(problem.to_owned()))
     }
 
     fn request(&self) -> Result<v1::ReserveRequest, Failure> {
@@ -123,7 +141,7 @@ impl RunArgs {
             alternatives: self.terms.alternatives.clone(),
             run_ms: self.terms.run,
             mode: v1::Mode::Strict.into(),
-            ttl_ms: Some(self.ttl),
+            ttl_ms: Some(self.ttl_ms()),
             priority: self.priority,
             preemptible: self.preemptible,
             booking_id: self.booking.unwrap_or_default(),
@@ -173,7 +191,25 @@ fn report(text: &str) {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        run: RunArgs,
+    }
+
+    #[test]
+    fn only_a_firm_hold_with_a_run_time_and_no_ttl_is_renewed_for_long() {
+        for (flags, seconds) in
+            [("--for 7d", 480), ("--for 7d --preemptible", 60), ("--for 7d --ttl 1m", 60), ("--wait 1h", 60)]
+        {
+            let line = Line::parse_from(format!("run a:gpu=1 {flags} -- true").split(' '));
+            assert_eq!(line.run.renewal_ttl_ms(), seconds * 1_000, "{flags}");
+        }
+    }
 
     #[test]
     fn a_schedule_that_leaves_no_time_to_renew_is_refused() {

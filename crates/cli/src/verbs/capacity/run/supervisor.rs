@@ -54,6 +54,7 @@ impl RunArgs {
                 }
                 result => result?,
             };
+        lease.prefer_ttl(self.renewal_ttl_ms());
         let (hold_id, lines) = (lease.hold_id(), granted_lines(&request, &grant));
         if let Err(code) = self.start(&grant, lines, &mut processes, &mut signals) {
             settle::release(client, hold_id).await;
