@@ -10,6 +10,7 @@ use quorate_describe::escape;
 use super::command::Command;
 use super::{help, key, start};
 use crate::args::global::Global;
+use crate::args::job;
 use crate::call::credentials;
 use crate::verbs::operate::bench;
 
@@ -78,6 +79,12 @@ fn read(words: Vec<OsString>) -> Result<CommandLine, clap::Error> {
 fn read_with(mut definition: clap::Command, words: &[OsString]) -> Result<CommandLine, clap::Error> {
     let matches = definition.try_get_matches_from_mut(words)?;
     let mut line = CommandLine::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))?;
+    if let Some((name, verb)) = matches.subcommand()
+        && let Err(problem) = job::check_order(verb)
+    {
+        let verb = definition.find_subcommand_mut(name).expect("it was parsed");
+        return Err(verb.error(clap::error::ErrorKind::ArgumentConflict, problem));
+    }
     line.command = start::with_given(line.command, &matches);
     match &key::given(&matches)[..] {
         [] => {}
@@ -214,6 +221,27 @@ mod tests {
         ] {
             let error = parsed(words).expect_err(words);
             assert_eq!(error.exit_code(), 2, "{words}");
+        }
+    }
+
+    #[test]
+    fn lines_on_both_sides_of_an_alternative_are_refused_with_the_right_spelling() {
+        let (a, b, c, d) = ("s:a=1", "s:b=1", "s:c=1", "s:d=1");
+        for (words, spelling) in [
+            (format!("reserve {a} {b} --or {c} {d}"), format!("{a} {b} --or {c},{d}")),
+            (format!("run {a} --or={b} --for 1h {c} --or {d} -- true"), format!("{a} --or {b},{c} --or {d}")),
+            (format!("reserve {a} --or {b} -- {c}"), format!("{a} --or {b},{c}")),
+        ] {
+            let error = parsed(&words).expect_err(&words);
+            assert_eq!(error.exit_code(), 2);
+            assert!(error.to_string().contains(&format!("commas: {spelling}\n")), "{error}");
+        }
+        for words in [
+            format!("reserve {a} --for 1h {b} --or {c},{d} --or {c}"),
+            format!("reserve --or={c},{d} --or={c} -- {a} {b}"),
+            format!("run --or {c} {a} {b} -- echo --or {d}"),
+        ] {
+            assert!(parsed(&words).is_ok(), "{words}");
         }
     }
 
