@@ -9,6 +9,7 @@ from datetime import datetime
 from pathlib import Path
 
 import pytest
+import requests
 from harness import eventually
 from jobs import STUBBORN, TIMEOUT, events, holds, is_gone, job, line
 from nodes import Nodes, start_nodes
@@ -201,6 +202,21 @@ def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, c
         eventually(events, pool, "renewed", events(pool, "renewed") + 2)
         run.send_signal(signal.SIGUSR1)
         assert (run.communicate(timeout=TIMEOUT), run.returncode) == ((b"", b""), 9)
+
+
+@pytest.mark.parametrize(
+    ("version", "flag", "looks"),
+    [(15, "", True), (15, "--for 1h", False), (15, "--preemptible", False), (14, "--preemptible", True)],
+)
+def test_a_job_looks_only_for_bookings_that_can_deny_it(tmp_path: Path, version: int, flag: str, looks: bool) -> None:
+    with start_nodes(tmp_path, version=version) as node:
+        with job(furnish(node), f"{ML}=1 --ttl 10s --grace 1ms {flag}") as run:
+            eventually(events, node, "renewed", 3)
+            run.communicate(timeout=TIMEOUT)
+        metrics = requests.get(f"http://{node.http[1]}/metrics", timeout=TIMEOUT).text
+        (calls,) = re.findall(r'(?i)quorate_request_duration_seconds_count\{operation="renew"\} (\d+)', metrics)
+        # The end of the job may cut one renewal short.
+        assert (int(calls) > events(node, "renewed") + 1) == looks
 
 
 @pytest.mark.full

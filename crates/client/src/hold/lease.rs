@@ -9,7 +9,7 @@ use super::lookahead::Lookahead;
 use super::watch::HoldWatch;
 use crate::v1::event::Body;
 use crate::v1::rejection::Reason;
-use crate::{Client, ClientError, Read, granted_lines, v1};
+use crate::{Client, ClientError, Read, v1};
 
 /// Between renewals that fail.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -136,7 +136,7 @@ impl Lease {
             grace: grace.min(ttl / 2),
             is_preemptible: request.preemptible,
             watch: HoldWatch::new(client, grant),
-            lookahead: Lookahead::new(grant.hold_id, granted_lines(request, grant)),
+            lookahead: Lookahead::new(request, grant),
             renewed_ms: None,
             renew_at: sent_at + ttl / 5,
             expiry: Deadline::new(sent_at, ttl, ttl, grace),

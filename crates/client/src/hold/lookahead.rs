@@ -1,9 +1,10 @@
 //! The time from which a booking will deny the renewals of a hold.
 //!
 //! It is bisected with dry runs: a holder may not be allowed to read bookings, and not every booking needs its room.
+//! Beside a long queue a dry run is costly, so searches are rare.
 
 use crate::v1::rejection::Reason;
-use crate::{Client, ClientError, v1};
+use crate::{Client, ClientError, granted_lines, v1};
 
 const HORIZON_MS: u64 = 366 * 86_400_000;
 const RESOLUTION_MS: u64 = 500;
@@ -11,6 +12,9 @@ const RESOLUTION_MS: u64 = 500;
 const TOLERANCE_MS: u64 = 10_000;
 /// So many refusals in a row end the search for good. A single one may be a token that was being replaced.
 const MAX_REFUSALS: u8 = 3;
+const MAX_PAUSE_MS: u64 = 300_000;
+/// From this cluster version on, a booking preempts a preemptible hold, and denies none of its renewals.
+const BOOKINGS_PREEMPT: u32 = 15;
 
 #[derive(Debug)]
 pub(super) struct Lookahead {
@@ -21,28 +25,47 @@ pub(super) struct Lookahead {
     /// The last result, in log time.
     known_ms: Option<u64>,
     refusals: u8,
+    is_preemptible: bool,
+    /// No booking can deny a renewal.
+    is_needless: bool,
+    /// The log times of the first and the last search that succeeded.
+    searched_ms: Option<(u64, u64)>,
 }
 
 impl Lookahead {
-    pub(super) fn new(hold_id: u64, lines: &[v1::Line]) -> Self {
+    pub(super) fn new(request: &v1::ReserveRequest, grant: &v1::ReserveResponse) -> Self {
+        let lines = granted_lines(request, grant);
         let resources =
             lines.iter().map(|line| line.resource.clone()).filter(|name| name != "cost_usd").collect();
-        Self { hold_id, resources, horizon_ms: HORIZON_MS, known_ms: None, refusals: 0 }
+        Self {
+            hold_id: grant.hold_id,
+            resources,
+            horizon_ms: HORIZON_MS,
+            known_ms: None,
+            refusals: 0,
+            is_preemptible: request.preemptible,
+            is_needless: request.run_ms.is_some(),
+            searched_ms: None,
+        }
     }
 
-    /// The time, unless it was returned before or the search fails. `now_ms` is log time. Cancel-safe.
+    /// The time, unless it was returned before, no search is due or the search fails. `now_ms` is log time. Cancel-safe.
     pub(super) async fn new_conflict(&mut self, client: &Client, now_ms: u64) -> Option<u64> {
-        if self.refusals >= MAX_REFUSALS {
+        if self.is_needless || self.refusals >= MAX_REFUSALS || !is_due(self.searched_ms, now_ms) {
             return None;
         }
         let found = self.search(client, now_ms).await;
         self.refusals =
             if matches!(found, Err(ClientError::Rejected { .. })) { self.refusals + 1 } else { 0 };
-        found.ok().flatten()
+        let found = found.ok()?;
+        self.searched_ms = Some((self.searched_ms.map_or(now_ms, |(first, _)| first), now_ms));
+        found
     }
 
     async fn search(&mut self, client: &Client, now_ms: u64) -> Result<Option<u64>, ClientError> {
-        if !self.is_booked_within(client, HORIZON_MS).await? {
+        self.is_needless = self.is_preemptible
+            && Box::pin(client.get_time(v1::GetTimeRequest {})).await?.cluster_version >= BOOKINGS_PREEMPT;
+        if self.is_needless || !self.is_booked_within(client, HORIZON_MS).await? {
             self.known_ms = None;
             return Ok(None);
         }
@@ -83,5 +106,26 @@ impl Lookahead {
     fn is_booking(&self, blocking: &v1::Blocking) -> bool {
         matches!(blocking.rule(), v1::Rule::Booked | v1::Rule::Guaranteed | v1::Rule::Hidden)
             && self.resources.contains(&blocking.resource)
+    }
+}
+
+/// The pause between searches doubles, up to its maximum.
+fn is_due(searched_ms: Option<(u64, u64)>, now_ms: u64) -> bool {
+    searched_ms.is_none_or(|(first, last)| now_ms >= last + last.saturating_sub(first).min(MAX_PAUSE_MS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn searches_become_rarer_until_they_are_five_minutes_apart() {
+        let mut seconds = vec![12];
+        for now in (24..1_000).step_by(12) {
+            if is_due(seconds.last().map(|last| (12_000, last * 1_000)), now * 1_000) {
+                seconds.push(now);
+            }
+        }
+        assert_eq!(seconds, [12, 24, 36, 60, 108, 204, 396, 696, 996]);
     }
 }
