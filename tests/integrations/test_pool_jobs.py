@@ -188,7 +188,9 @@ def test_the_long_ttl_costs_a_job_no_alternative(pool: Nodes, commands: list[str
     with job(pool, f"{H100}=1 --or {A100}=1 --for 7d", "echo $QUORATE_LINES; exec cat") as it:
         assert line(it.stdout) == f"{H100}=1"
         eventually(is_renewed_for, pool, seconds)
+        assert "granted alternative 0" in line(it.stderr)
         assert (it.communicate(timeout=TIMEOUT), it.returncode) == ((b"", b""), 0)
+    assert events(pool, "rejected") == 1
 
 
 def test_a_run_time_bounds_renewals_and_can_be_extended(pool: Nodes, consumer: Nodes) -> None:
