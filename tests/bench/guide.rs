@@ -56,6 +56,36 @@ fn single_jobs_wait_for_the_pool_and_those_of_a_batch_are_denied() {
     let report = measured("pool --size 20 --count 100 --spawn 1");
     assert!(done(&report) < 100 && report["outcomes"]["denied"] == 100 - done(&report), "{report}");
     assert!((17.0..=64.0).contains(&figure(&report, "most_gpus_in_use")), "{report}");
+    let [granted, tried] =
+        ["granted_job", "operation"].map(|of| figure(&report, &format!("node_cpu_per_{of}_us")));
+    assert!((granted * done(&report) as f64 - tried * 100.0).abs() < 1.0, "{report}");
+}
+
+#[test]
+fn renewals_and_releases_are_measured_beside_each_backlog() {
+    let report = measured("pool --load backlog --count 100 --duration 1ms --spawn 1");
+    assert!(done(&report) >= 4 * 20 && figure(&report, "waiters_started_by_releases") > 0.0, "{report}");
+    for operation in ["renewal", "release"] {
+        let [alone, beside, ratio] = ["0_waiters_us", "100_waiters_us", "100_against_none"]
+            .map(|name| figure(&report, &format!("{operation}_beside_{name}")));
+        assert!(alone > 0.0 && (beside / alone - ratio).abs() < 0.01, "{report}");
+    }
+    assert!(report["figures"]["renewal_beside_1000_waiters_us"].is_null(), "{report}");
+}
+
+#[test]
+fn every_job_of_kueues_load_finishes() {
+    // The first large jobs are among these, and each fills its queue's quota.
+    let report = measured("pool --load kueue --count 450 --spawn 1");
+    assert_eq!(done(&report), 450);
+    for name in ["utilization_with_a_backlog", "useful_utilization"] {
+        assert!((0.001..=100.0).contains(&figure(&report, name)), "{report}");
+    }
+    for class in ["small", "medium", "large"] {
+        let [mean, longest] =
+            ["mean", "longest"].map(|it| figure(&report, &format!("{it}_wait_of_{class}_jobs_s")));
+        assert!(0.0 < mean && mean <= longest, "{report}");
+    }
 }
 
 #[test]
@@ -64,6 +94,7 @@ fn options_that_a_guide_cannot_honour_are_refused() {
         ("gateway --scopes 5 --spawn 1", 2, "leave --scopes"),
         ("gateway --to all --spawn 1", 2, "one client"),
         ("pool --skew hot --spawn 1", 2, "leave --skew"),
+        ("pool --load kueue --size 10 --spawn 1", 2, "its own pace"),
         ("pool --restore missing.backup --spawn 1", 1, "was not restored"),
         ("pool --restore tests/compat/format-14/ledger.backup --spawn 1", 2, "of an open cluster"),
     ] {

@@ -77,7 +77,8 @@ fn small_tree(words: &str) -> &'static str {
 fn measured(words: &str) -> Value {
     let directory = Directory::new();
     // So many calls, however long they take.
-    let until = if words.contains("--count") { "--duration 10m" } else { "" };
+    let until =
+        if words.contains("--count") && !words.contains("--duration") { "--duration 10m" } else { "" };
     let words = format!("{words} {until} {} --output json", small_tree(words));
     let output = directory.command(&words).output().expect("it runs");
     assert_eq!(output.status.code(), Some(0), "{}", ended(&words, &output));

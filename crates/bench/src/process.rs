@@ -3,9 +3,18 @@
 //! Everything here answers with nothing where it cannot be known: on another system than Linux, for
 //! a process of somebody else, or for an address of another machine.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::IpAddr;
 use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::BenchError;
+
+/// Processes are idle once they have taken at most a tenth of a core each for this long.
+const IDLE_SPAN: Duration = Duration::from_millis(20);
+const IDLE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// What a process takes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -41,6 +50,45 @@ impl Usage {
             written: written.map(|(now, then)| now.saturating_sub(then)),
             ..self
         }
+    }
+}
+
+/// The CPU time of each thread of some processes, in nanoseconds. [`Usage`] counts only whole ticks.
+pub(super) struct ThreadTimes(BTreeMap<std::ffi::OsString, u64>);
+
+impl ThreadTimes {
+    pub(super) fn of(pids: &[u32]) -> Option<Self> {
+        let mut times = BTreeMap::new();
+        for pid in pids {
+            // Threads vanish while they are read.
+            times.extend(fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten().filter_map(|thread| {
+                let time = number(&fs::read_to_string(thread.path().join("schedstat")).ok()?, "")?;
+                Some((thread.file_name(), time))
+            }));
+        }
+        times.values().any(|time| *time > 0).then_some(Self(times))
+    }
+
+    /// Waits for the work that the processes have deferred.
+    pub(super) async fn once_idle(pids: &[u32]) -> Result<Self, BenchError> {
+        let read = || Self::of(pids).ok_or_else(|| BenchError::Plan("a node has ended".to_owned()));
+        let (deadline, mut before) = (Instant::now() + IDLE_PATIENCE, read()?);
+        while Instant::now() < deadline {
+            sleep(IDLE_SPAN).await;
+            let after = read()?;
+            if after.since(&before) <= IDLE_SPAN.mul_f64(pids.len() as f64 / 10.0) {
+                return Ok(after);
+            }
+            before = after;
+        }
+        Err(BenchError::Plan("the nodes do not become idle".to_owned()))
+    }
+
+    /// Of all threads together.
+    pub(super) fn since(&self, earlier: &Self) -> Duration {
+        let grown =
+            |(thread, time): (_, &u64)| time.saturating_sub(earlier.0.get(thread).copied().unwrap_or(0));
+        Duration::from_nanos(self.0.iter().map(grown).sum())
     }
 }
 

@@ -112,6 +112,11 @@ impl Site {
         }
     }
 
+    /// `None` unless all nodes run on this machine.
+    pub(super) fn pids(&self) -> Option<Vec<u32>> {
+        self.nodes.iter().map(|seat| seat.pid).collect()
+    }
+
     /// What the nodes have taken so far.
     pub(super) fn usage(&self) -> Vec<NodeUse> {
         let usage = |(number, seat): (usize, &Seat)| NodeUse {

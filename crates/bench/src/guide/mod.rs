@@ -4,10 +4,14 @@
 //! |---|---|
 //! | `gateway` | metered calls of an LLM gateway |
 //! | `pool` | jobs in a shared GPU pool |
+//! | `backlog` | renewals and releases beside a long queue |
+//! | `kueue` | the jobs of Kueue's scalability test |
 //! | `footprint` | the memory of a gateway's user |
 
+mod backlog;
 pub(super) mod footprint;
 mod gateway;
+mod kueue;
 mod pool;
 
 use std::sync::Arc;
@@ -26,7 +30,7 @@ use crate::load::{self, Taken};
 use crate::meter::{Measured, Meter};
 use crate::site::Site;
 use crate::spawn::Cluster;
-use crate::{BenchError, Figure, Observer, Outcomes, Plan, Report, Target, Work};
+use crate::{BenchError, Figure, NodeUse, Observer, Outcomes, Plan, Report, Target, Work};
 
 /// The time to live of holds, and the deadline of the set-up's calls.
 const TEN_MINUTES_MS: u64 = 600_000;
@@ -36,6 +40,8 @@ const TEN_MINUTES_MS: u64 = 600_000;
 pub enum Guide {
     Gateway(GatewayOptions),
     Pool,
+    Backlog,
+    Kueue,
 }
 
 /// An operation is a gateway call or a job, and takes two commands.
@@ -125,6 +131,8 @@ pub(super) async fn run(
             run.measure(Arc::new(gateway)).await?
         }
         Guide::Pool => run.measure(Arc::new(Pool::set_up(tenant, run.batch_size()).await?)).await?,
+        Guide::Backlog => Box::pin(backlog::measure(&run, tenant)).await?,
+        Guide::Kueue => Box::pin(kueue::measure(&run, tenant)).await?,
     };
     report.notes.extend(cluster.is_none().then(|| format!("left behind on the cluster: {root}")));
     report.facts.push(("tree", root));
@@ -164,12 +172,7 @@ impl Run<'_> {
 
         let operations = measured.outcomes.tried().max(1) as f64;
         let mut figures = vec![catch_up];
-        let cpu: Option<Duration> = taken.nodes.iter().map(|node| node.usage.map(|usage| usage.cpu)).sum();
-        figures.extend(cpu.map(|cpu| Figure {
-            name: "node CPU per operation",
-            value: cpu.as_secs_f64() * 1e6 / taken.nodes.len() as f64 / operations,
-            unit: "us",
-        }));
+        figures.extend(cpu_per("node CPU per operation", &taken.nodes, operations));
         figures.extend(bytes_before.zip(bytes_after).map(|(before, after)| Figure {
             name: "stored per operation",
             value: (after as f64 - before as f64) / operations,
@@ -184,18 +187,10 @@ impl Run<'_> {
                     format!("{} over a connection to {}", plan.clients, self.site.words(Target::Leader)),
                 ),
             ],
-            measured: measured.length,
             throughput_of: Some(W::UNIT),
-            outcomes: measured.outcomes,
-            calls: measured.calls,
             latency_of: if self.batch_size().is_some() { "of both batches" } else { "of both commands" },
-            latency: measured.latency,
             figures,
-            intervals: measured.intervals,
-            nodes: taken.nodes,
-            generator: taken.generator,
-            problem: None,
-            notes: Vec::new(),
+            ..report(measured, taken)
         };
         workload.verify(&mut report).await?;
         Ok(report)
@@ -241,6 +236,35 @@ impl Run<'_> {
         cluster.wait_until_idle().await?;
         Ok((catch_up, Some(cluster.mean_state_bytes()?)))
     }
+}
+
+/// The parts of a report that all loads share.
+fn report(measured: Measured, taken: Taken) -> Report {
+    Report {
+        facts: Vec::new(),
+        measured: measured.length,
+        throughput_of: None,
+        outcomes: measured.outcomes,
+        calls: measured.calls,
+        latency_of: "",
+        latency: measured.latency,
+        figures: Vec::new(),
+        intervals: measured.intervals,
+        nodes: taken.nodes,
+        generator: taken.generator,
+        problem: None,
+        notes: Vec::new(),
+    }
+}
+
+/// The mean CPU time of the nodes, divided by `count`.
+fn cpu_per(name: &'static str, nodes: &[NodeUse], count: f64) -> Option<Figure> {
+    let cpu: Duration = nodes.iter().map(|node| node.usage.map(|usage| usage.cpu)).sum::<Option<_>>()?;
+    Some(Figure { name, value: cpu.as_secs_f64() * 1e6 / nodes.len() as f64 / count, unit: "us" })
+}
+
+fn cpu_per_granted_job(report: &Report) -> Option<Figure> {
+    cpu_per("node CPU per granted job", &report.nodes, report.outcomes.done.max(1) as f64)
 }
 
 fn patient(plan: &Plan) -> ClientOptions {

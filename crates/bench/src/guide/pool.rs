@@ -12,8 +12,8 @@ use quorate_client::{Client, WaitOutcome, new_request_id, v1};
 use tokio::sync::Mutex;
 
 use super::{
-    TEN_MINUTES_MS, Tenant, Workload, create_scope, done, expect_amount, line, policy, register, send_batch,
-    set_quota,
+    TEN_MINUTES_MS, Tenant, Workload, cpu_per_granted_job, create_scope, done, expect_amount, line, policy,
+    register, send_batch, set_quota,
 };
 use crate::draw::Random;
 use crate::{BenchError, Figure, Outcomes, Report};
@@ -117,6 +117,7 @@ impl Workload for Pool {
         let mut changes = self.changes.lock().await;
         let peak = peak_within(self.gpus, &mut changes)?;
         let queued = self.queued.load(Relaxed) as f64 / (changes.len() / 2).max(1) as f64;
+        report.figures.extend(cpu_per_granted_job(report));
         report.figures.extend([
             Figure { name: "GPUs in the pool", value: self.gpus.into(), unit: "" },
             Figure { name: "most GPUs in use", value: peak as f64, unit: "" },

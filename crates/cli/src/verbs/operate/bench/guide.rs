@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Command};
+use clap::{Args, Command, ValueEnum};
 use quorate_bench::{GatewayOptions, Guide, Options, Skew, Work};
 use quorate_engine::backup::verify::verify;
 
@@ -61,6 +61,35 @@ impl GatewayArgs {
     }
 }
 
+#[derive(Debug, Args)]
+pub(super) struct PoolArgs {
+    #[command(flatten)]
+    pub(super) shared: GuideArgs,
+    /// Which jobs are run
+    #[arg(long, value_enum, default_value_t = Load::Guide)]
+    load: Load,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Load {
+    /// Three teams share 64 GPUs; single jobs queue, and those of a batch may be denied
+    Guide,
+    /// Renewals and releases of 480 jobs beside 0 to 10,000 waiters, or up to --count; each for --duration
+    Backlog,
+    /// The 15,000 jobs of Kueue's scalability test in real time, or the first --count
+    Kueue,
+}
+
+impl PoolArgs {
+    pub(super) fn guide(&self) -> Guide {
+        match self.load {
+            Load::Guide => Guide::Pool,
+            Load::Backlog => Guide::Backlog,
+            Load::Kueue => Guide::Kueue,
+        }
+    }
+}
+
 impl GuideArgs {
     pub(super) fn work(&self) -> Work {
         self.size.map_or(Work::Unary, |size| Work::Batch { size: size.into() })
@@ -91,7 +120,14 @@ impl GuideArgs {
             "this mode has the tree and the holds of its guide: leave --scopes, --depth, --ttl and --payload out"
         } else if common.connections > 1 || common.to == Some(To::All) {
             "this mode has one client, which asks the leader: leave --connections and --to out"
-        } else if matches!(guide, Guide::Pool) && common.skew != Skew::Uniform {
+        } else if matches!(guide, Guide::Backlog | Guide::Kueue)
+            && (self.size.is_some()
+                || common.rate.is_some()
+                || common.clients.is_some()
+                || common.warm_up.is_some())
+        {
+            "this load sets its own pace: leave --size, --rate, --clients and --warm-up out"
+        } else if !matches!(guide, Guide::Gateway(_)) && common.skew != Skew::Uniform {
             "the teams of the pool ask equally often: leave --skew out"
         } else if self.restore.as_deref().is_some_and(is_of_closed_cluster) {
             "this backup has authentication on, and the benchmark has none of its keys: give --restore the backup of an open cluster"

@@ -18,7 +18,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use quorate_bench as bench;
 use quorate_bench::{
-    BenchError, Guide, HttpCall, Observer, Options, Place, Plan, Report, Shape, Skew, Target, Work,
+    BenchError, HttpCall, Observer, Options, Place, Plan, Report, Shape, Skew, Target, Work,
 };
 use quorate_client::{ClientOptions, Credentials, Read};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -70,8 +70,8 @@ pub struct BenchArgs {
 enum Mode {
     /// Calls of an LLM gateway: a priced hold, and the commit of its actual use
     Gateway(guide::GatewayArgs),
-    /// Jobs of three teams that share a GPU pool; single jobs queue, and those of a batch may be denied
-    Pool(guide::GuideArgs),
+    /// Jobs of teams that share a pool
+    Pool(guide::PoolArgs),
     /// One reservation per call, each client waiting for its answer
     Unary,
     /// Many reservations per call
@@ -250,7 +250,9 @@ impl BenchArgs {
             Some(Mode::Gateway(arguments)) => {
                 arguments.shared.configure(arguments.guide(), &self.common, &mut options)?;
             }
-            Some(Mode::Pool(arguments)) => arguments.configure(Guide::Pool, &self.common, &mut options)?,
+            Some(Mode::Pool(arguments)) => {
+                arguments.shared.configure(arguments.guide(), &self.common, &mut options)?
+            }
             _ => {}
         }
         if options.http_call.is_some()
@@ -400,7 +402,7 @@ impl Mode {
     fn work(&self) -> Work {
         match *self {
             Self::Gateway(ref arguments) => arguments.shared.work(),
-            Self::Pool(ref arguments) => arguments.work(),
+            Self::Pool(ref arguments) => arguments.shared.work(),
             Self::Unary => Work::Unary,
             Self::Batch { size } => Work::Batch { size: size.into() },
             Self::Stream { window } => Work::Stream { window: window.into() },
