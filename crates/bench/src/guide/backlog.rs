@@ -53,8 +53,30 @@ macro_rules! backlogs {
 const BACKLOGS: [(usize, [[&str; 2]; 2]); 4] = backlogs!(0, 100, 1000, 10000);
 
 struct Job {
-    gpus: usize,
+    /// In the order of [`RESOURCES`].
+    amounts: [usize; 3],
     request: v1::ReserveRequest,
+}
+
+impl Job {
+    fn new(root: &str, number: usize, gpus: usize, random: &mut Random) -> Self {
+        let scope = format!("{root}/team{}", number % TEAMS);
+        let amounts =
+            RESOURCES.map(|(_, _, least, most, _)| gpus * least + random.below(gpus * (most - least) + 1));
+        let lines =
+            RESOURCES.iter().zip(amounts).map(|((name, ..), amount)| line(&scope, name, amount as u64));
+        let request = v1::ReserveRequest {
+            lines: lines.collect(),
+            ttl_ms: Some(LIFETIME_MS),
+            preemptible: random.below(2) == 0,
+            ..Default::default()
+        };
+        Self { amounts, request }
+    }
+
+    fn gpus(&self) -> usize {
+        self.amounts[0]
+    }
 }
 
 struct Backlog {
@@ -81,8 +103,8 @@ pub(super) async fn measure(run: &Run<'_>, tenant: Tenant) -> Result<Report, Ben
         BACKLOGS.into_iter().filter(|(size, _)| plan.count.is_none_or(|most| *size as u64 <= most))
     {
         run.observer.begins(&format!("measuring beside {size} waiters"), 1);
-        let more =
-            (pool.waiting.len()..size).map(|number| pool.job(number, 1 << random.below(4), &mut random));
+        let more = (pool.waiting.len()..size)
+            .map(|number| Job::new(&pool.tenant.root, number, 1 << random.below(4), &mut random));
         pool.enqueue(more.collect()).await?;
         for (at, operation) in [Operation::Renewal, Operation::Release].into_iter().enumerate() {
             let cpu = pool.cpu_time(operation, plan.duration, &pids, &meter).await?.as_secs_f64() * 1e6;
@@ -108,8 +130,13 @@ impl Backlog {
         let root = &tenant.root;
         let teams = || (0..TEAMS).map(|team| format!("{root}/team{team}"));
         tenant.set_up([root.clone()].into_iter().chain(teams()).map(create_scope)).await?;
-        for (resource, unit, _, most, price) in RESOURCES {
-            let guarantee = GPUS_PER_TEAM * most;
+        let gpus = |number: usize| 1 << ((number + number / TEAMS) % 4);
+        let jobs: Vec<_> =
+            (0..TEAMS * JOBS_PER_TEAM).map(|number| Job::new(root, number, gpus(number), random)).collect();
+        for (at, (resource, unit, .., price)) in RESOURCES.into_iter().enumerate() {
+            // No more than the largest team needs, so that a short queue already contends for every resource.
+            let used = |team| jobs[team..].iter().step_by(TEAMS).map(|job| job.amounts[at]).sum();
+            let guarantee = (0..TEAMS).map(used).fold(0, usize::max);
             let limit = policy(Limit::Amount((TEAMS * guarantee).to_string()));
             let share =
                 v1::Policy { guarantee: guarantee.to_string(), ..policy(Limit::Inherit(Default::default())) };
@@ -128,31 +155,10 @@ impl Backlog {
             tenant.set_up(pool.into_iter().chain(shares)).await?;
         }
         let scheduler = tenant.caller("consumer", root).await?;
-        let mut pool = Self { tenant, scheduler, running: Vec::new(), waiting: BTreeMap::new(), started: 0 };
-        let gpus = |number: usize| 1 << ((number + number / TEAMS) % 4);
-        let jobs: Vec<_> =
-            (0..TEAMS * JOBS_PER_TEAM).map(|number| pool.job(number, gpus(number), random)).collect();
         let requests = jobs.iter().map(|job| job.request.clone()).collect();
-        pool.running = reserve(&pool.tenant.admin, requests, v1::Outcome::Granted)
-            .await?
-            .into_iter()
-            .zip(jobs)
-            .collect();
-        Ok(pool)
-    }
-
-    fn job(&self, number: usize, gpus: usize, random: &mut Random) -> Job {
-        let scope = format!("{}/team{}", self.tenant.root, number % TEAMS);
-        let lines = RESOURCES.map(|(resource, _, least, most, _)| {
-            line(&scope, resource, (gpus * least + random.below(gpus * (most - least) + 1)) as u64)
-        });
-        let request = v1::ReserveRequest {
-            lines: lines.into(),
-            ttl_ms: Some(LIFETIME_MS),
-            preemptible: random.below(2) == 0,
-            ..Default::default()
-        };
-        Job { gpus, request }
+        let running =
+            reserve(&tenant.admin, requests, v1::Outcome::Granted).await?.into_iter().zip(jobs).collect();
+        Ok(Self { tenant, scheduler, running, waiting: BTreeMap::new(), started: 0 })
     }
 
     async fn enqueue(&mut self, jobs: Vec<Job>) -> Result<(), BenchError> {
@@ -205,11 +211,11 @@ impl Backlog {
         {
             *hold_id = new;
         }
-        let freed: usize = released.iter().map(|(_, job)| job.gpus).sum();
+        let freed: usize = released.iter().map(|(_, job)| job.gpus()).sum();
         let live = self.live_holds().await?;
         let (ids, jobs): (Vec<_>, Vec<_>) =
             live.iter().filter_map(|id| self.waiting.remove_entry(id)).unzip();
-        let taken: usize = jobs.iter().map(|job| job.gpus).sum();
+        let taken: usize = jobs.iter().map(Job::gpus).sum();
         if taken > freed || (taken == 0 && !self.waiting.is_empty()) {
             return Err(BenchError::Plan(format!(
                 "wrong result: waiters got {taken} of {freed} released GPUs"
