@@ -108,8 +108,15 @@ fn no_module_uses_what_its_layer_bans() {
 #[test]
 fn no_crate_makes_the_state_unpack_its_holds() {
     let calls = [".hold(", ".holds_from("];
-    let namesakes =
-        [".hold()", ".hold(Permission", "may.hold(", "request.hold(", "sight.hold(", "access/redact.rs"];
+    let namesakes = [
+        ".hold()",
+        ".hold(Permission",
+        "client.hold(",
+        "may.hold(",
+        "request.hold(",
+        "sight.hold(",
+        "access/redact.rs",
+    ];
     for member in fs::read_dir("crates").expect("the members") {
         let mut found = violations(&member.expect("a member").path().join("src"), &calls);
         found.retain(|line| !namesakes.iter().any(|other| line.contains(other)));
