@@ -1,5 +1,8 @@
 //! Answers name the side effects of a command, and the booking that is in its way.
 
+use quorate::client::v1::ledger_client::LedgerClient;
+use quorate::client::{new_request_id, v1};
+
 use crate::command_line::Shell;
 use crate::harness::{Cluster, Settings};
 
@@ -40,4 +43,28 @@ async fn a_denied_renewal_names_the_next_booking_and_not_its_own() {
     let next = id(shell.json("booking create o:vcpus=8 --from +2h --until +3h").await);
     shell.answer(&format!("reserve o:vcpus=8 --booking {own} --key job")).await;
     shell.failure("renew --hold-key job 4h", 3, &[&format!("booking {next}")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_tells_the_remaining_budget_with_each_answer() {
+    let cluster = Cluster::form(Settings { nodes: 3, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    shell.answer("scope create o").await;
+    shell.answer("quota set o cost_usd 50").await;
+    let mut follower = LedgerClient::new(cluster.nodes[cluster.follower().await].channel());
+    for left in (0..50).rev() {
+        let line = v1::Line {
+            scope: "o".into(),
+            resource: "cost_usd".into(),
+            amount: "1".into(),
+            ..Default::default()
+        };
+        let request_id = new_request_id().to_string();
+        let request =
+            v1::ReserveRequest { request_id, lines: vec![line], report_budget: true, ..Default::default() };
+        assert_eq!(
+            follower.reserve(request).await.expect("room").into_inner().remaining_budget,
+            left.to_string()
+        );
+    }
 }

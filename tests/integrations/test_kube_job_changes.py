@@ -126,7 +126,7 @@ def test_a_job_with_a_deadline_needs_no_room_beside_later_bookings(pool, vision,
     node.run("booking", "create", f"pool/vision:{GPUS}=8", "--until", "+1h")
     booking = node.json("booking", "list")["bookings"][0]["booking_id"]
     node.run("booking", "create", f"pool/speech:{GPUS}=8", "--from", "+24h", "--until", "+25h")
-    Job(vision, gang(2, 4, booking=booking)).shows("Blocked")
+    Job(vision, gang(2, 4, booking=booking)).shows("Queued")
     Job(vision, gang(2, 4, {"activeDeadlineSeconds": 600}, booking=booking)).runs(2)
 
 

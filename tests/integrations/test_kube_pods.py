@@ -209,7 +209,7 @@ def test_a_pod_with_a_deadline_runs_in_its_booking(pool, vision, node):
     booking = node.json("booking", "list")["bookings"][0]["booking_id"]
     node.run("booking", "create", f"pool/vision:{GPUS}=4", "--from", "+24h", "--until", "+25h")
     vision.create(gpu_pod(4, **queued(booking=booking)))
-    waits(vision, 1, "Blocked")
+    waits(vision, 1, "Queued")
     vision.create(gpu_pod(4, **queued(booking=booking)) | {"spec": pod_spec(4) | {"activeDeadlineSeconds": 600}})
     runs(vision, 1)
 

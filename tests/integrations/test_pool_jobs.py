@@ -237,6 +237,27 @@ def test_a_booking_preempts_a_borrower_by_a_notice(pool: Nodes, consumer: Nodes,
     assert "a booking opens" in history(pool)
 
 
+def test_a_booked_job_reclaims_the_lines_that_it_has_not_booked(pool: Nodes, consumer: Nodes) -> None:
+    run(pool, "quota set acme/ml a100 inherit --guarantee 8")
+    booking = pool.json("booking", "create", f"{H100}=4", "--until", "+2h")["booking_id"]
+    borrower = reserve(pool, "acme/web:a100=16 --preemptible")
+    with job(consumer, f"{H100}=4 {A100}=8 --booking {booking} --priority 1 --wait 1h") as it:
+        assert "waiting" in line(it.stderr)
+        assert f"on booking {booking}" in history(pool)
+        assert get(pool, borrower)["notice_ends_at_ms"]
+        run(pool, f"release {borrower}")
+        assert line(it.stdout).isdigit()
+        assert pool.json("booking", "get", str(booking))["booking"]["lines"][0]["drawn"] == "4"
+
+
+def test_the_estimate_of_a_waiter_counts_on_reclaim(pool: Nodes, consumer: Nodes) -> None:
+    end = int(get(consumer, reserve(consumer, f"{H100}=2 --for 1h"))["ends_at_ms"])
+    reserve(pool, f"{WEB}=6 --preemptible --for 7d")
+    explained = consumer.json("queue", "explain", reserve(consumer, f"{H100}=4 --wait 9d --no-block"))
+    assert 30 <= (int(explained["estimated_start_ms"]) - end) / 60_000 <= 35
+    assert "fits at" not in run(pool, f"queue explain {explained['waiter']['hold']['hold_id']}")
+
+
 @pytest.mark.parametrize(("flag", "is_granted"), [("", True), ("--no-block", True), ("--no-block", False)])
 def test_a_repeat_acknowledges_for_a_killed_reserve(pool: Nodes, consumer: Nodes, flag: str, is_granted: bool) -> None:
     reserve(consumer, f"{H100}=4")

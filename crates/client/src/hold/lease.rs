@@ -58,6 +58,8 @@ pub struct Lease {
     ttl_ms: u64,
     /// Below `ttl_ms` after [`Lease::prefer_ttl`].
     requested_ttl_ms: u64,
+    /// A longer time to live that was denied, and when it is tried again.
+    denied_ttl: Option<(u64, Instant)>,
     grace: Duration,
     is_preemptible: bool,
     watch: HoldWatch,
@@ -147,6 +149,7 @@ impl Lease {
             undelivered: None,
             problem: None,
             is_denied: false,
+            denied_ttl: None,
             is_closed: false,
         };
         // An old grant may have expired since, and one that draws on a booking ends with the window.
@@ -166,7 +169,8 @@ impl Lease {
 
     /// Renews for longer than the request's time to live, beginning at once, so that the work outlasts a longer outage.
     ///
-    /// The lease falls back to the quotas' `max_ttl` if that is less, and to the request's time to live after a denial.
+    /// The lease falls back to the quotas' `max_ttl` if that is less, and for a while to the request's time to live after
+    /// a denial.
     pub fn prefer_ttl(&mut self, ttl_ms: u64) {
         if ttl_ms > self.ttl_ms {
             (self.ttl_ms, self.renew_at) = (ttl_ms, Instant::now());
@@ -286,6 +290,9 @@ impl Lease {
             self.expiry = old_notice.filter(|old| old.kill_at < self.expiry.kill_at).unwrap_or(self.expiry);
             (self.renew_at, self.renewed_ms) = (sent_at, None);
         }
+        if let Some((ttl_ms, _)) = self.denied_ttl.take_if(|(_, at)| renewal.is_ok() && *at <= sent_at) {
+            self.ttl_ms = ttl_ms;
+        }
         renewal.map(drop)
     }
 
@@ -318,6 +325,8 @@ impl Lease {
             _ => self.ttl_ms,
         };
         if allowed_ms < self.ttl_ms {
+            let is_denied = matches!(error.reason(), Some(Reason::Denied(_)));
+            self.denied_ttl = is_denied.then(|| (self.ttl_ms, Instant::now() + self.ttl()));
             (self.ttl_ms, self.renew_at) = (allowed_ms, Instant::now());
             // The next renewal may shorten the hold even if its answer is lost.
             let shorter = Deadline::new(self.renew_at, self.ttl(), self.ttl(), self.grace);

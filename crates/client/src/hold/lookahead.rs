@@ -64,7 +64,9 @@ impl Lookahead {
 
     async fn search(&mut self, client: &Client, now_ms: u64) -> Result<Option<u64>, ClientError> {
         self.is_needless = self.is_preemptible
-            && Box::pin(client.get_time(v1::GetTimeRequest {})).await?.cluster_version >= BOOKINGS_PREEMPT;
+            && Box::pin(client.get_time(v1::GetTimeRequest {}))
+                .await
+                .is_ok_and(|it| it.cluster_version >= BOOKINGS_PREEMPT);
         if self.is_needless || !self.is_booked_within(client, HORIZON_MS).await? {
             self.known_ms = None;
             return Ok(None);

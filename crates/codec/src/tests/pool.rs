@@ -66,7 +66,7 @@ fn request(change: fn(&mut v1::ReserveRequest)) -> Message {
     Message::Reserve(message)
 }
 
-fn reservations() -> [Command; 7] {
+fn reservations() -> [Command; 8] {
     [
         request(|_| {}),
         request(|message| message.wait_ms = Some(1)),
@@ -268,7 +268,7 @@ pub(super) fn rows() -> Vec<Row> {
 #[test]
 fn each_scheduling_field_changes_the_fingerprint() {
     let fingerprints = std::collections::BTreeSet::from(reservations().each_ref().map(batch::fingerprint));
-    assert_eq!(fingerprints.len(), 7);
+    assert_eq!(fingerprints.len(), 8);
     let acknowledged = request(|it| (it.wait_ms, it.acknowledge_within_ms) = (Some(1), Some(2)));
     let command = command::decode(acknowledged).expect("a command");
     let prepared = batch::Prepared::new(Default::default(), "".into(), "".into(), command).request;

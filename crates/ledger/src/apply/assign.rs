@@ -164,12 +164,15 @@ impl Recorder<'_> {
             Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
             _ => return Ok(false),
         };
-        if let Action::Reserve(Reservation { booking: Some(id), .. }) = action {
+        if let Action::Reserve(Reservation { booking: Some(id), wait_ms, .. }) = action {
             let has_rule = |path| self.state.auto_create_cap(path).is_some();
             if !self.state.has(rules::BOOKED_AUTO_CREATE) || !missing.iter().all(has_rule) {
                 return Ok(false);
             }
-            decide::pool::booking::opened(self.context(), *id)?;
+            match wait_ms {
+                Some(_) => self.state.booking(*id)?,
+                None => decide::pool::booking::opened(self.context(), *id)?,
+            };
         }
         self.create_all(missing.iter().collect(), resources)
     }

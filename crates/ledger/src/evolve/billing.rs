@@ -3,12 +3,14 @@
 use ethnum::I256;
 
 use crate::money::{Billing, Burn, HOUR};
+use crate::pool::toggle;
 use crate::state::Due;
 use crate::{HoldId, LogTime, ResourceId, ScopeId, State};
 
 impl State {
     /// Replaces the billing of a hold, with all that follows from it.
     pub(crate) fn set_billing(&mut self, hold: HoldId, billing: Option<Billing>) {
+        self.index_run_cost(hold, false);
         let before = self.money.set_billing(hold, None);
         let due = |billing: &Option<Billing>| billing.as_ref().and_then(|billing| billing.due);
         self.deadlines.reschedule(Due::Billing(hold), due(&before), due(&billing));
@@ -16,6 +18,18 @@ impl State {
         if let Some(billing) = billing {
             self.add_burn(&billing, 1);
             self.money.set_billing(hold, Some(billing));
+            self.index_run_cost(hold, true);
+        }
+    }
+
+    /// A run counts while its terms and its billing exist, so those rows can come and go in any order.
+    #[inline]
+    pub(super) fn index_run_cost(&mut self, id: HoldId, is_in: bool) {
+        if let Some(run) = self.job_terms(id).run.filter(|run| run.is_declared)
+            && let Some(until) =
+                self.billing(id).and_then(Billing::funded_until).filter(|it| *it < run.ends_at)
+        {
+            toggle(&mut self.pool.unfunded, (until, id), is_in);
         }
     }
 

@@ -355,9 +355,15 @@ impl State {
             PoolKey::Preemptible(id) | PoolKey::Flags(id) | PoolKey::Job(id) => Some(id),
             _ => None,
         };
-        hold.into_iter().for_each(|id| self.index_hold(id, false));
+        let index = |state: &mut Self, is_in| {
+            if let Some(id) = hold {
+                state.index_hold(id, is_in);
+                state.index_run_cost(id, is_in);
+            }
+        };
+        index(self, false);
         self.pool.set_row(&self.tree, &mut self.holds, key, row);
-        hold.into_iter().for_each(|id| self.index_hold(id, true));
+        index(self, true);
     }
 
     pub(crate) fn set_booking(&mut self, id: BookingId, booking: Option<Booking>) {

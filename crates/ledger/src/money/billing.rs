@@ -89,6 +89,14 @@ impl BillingLine {
 }
 
 impl Billing {
+    /// The time until which it holds all that it accrues; `None` without a time to live, or without an accrual.
+    pub(crate) fn funded_until(&self) -> Option<LogTime> {
+        let lines = self.lines.iter().filter(|_| self.prepaid);
+        let spans =
+            lines.filter_map(|line| line.held.units().saturating_mul(HOUR).checked_div(line.hourly.units()));
+        Some(self.since.saturating_add(spans.min()?.try_into().unwrap_or(LogTime::MAX)))
+    }
+
     /// The whole units that a line has accrued by a time, and the remainder.
     pub(crate) fn accrued(&self, line: &BillingLine, until: LogTime) -> (i128, i128) {
         let accrued = line.hourly.units().saturating_mul(until.saturating_sub(self.since).into());

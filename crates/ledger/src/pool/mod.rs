@@ -48,7 +48,7 @@ pub struct WaitTerms {
 }
 
 /// The part of a waiter that a booking covers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Draw {
     pub booking: BookingId,
     /// A bit for each covered line, from the lowest.

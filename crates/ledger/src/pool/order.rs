@@ -9,8 +9,10 @@ use ethnum::I256;
 use rust_decimal::Decimal;
 use smallvec::SmallVec;
 
-use super::{HISTORY_DECIMALS, Need, Needs, Pool, Resources, View, Waiter, rescaled, resources_of, toggle};
-use crate::hold::{BookingId, HoldFlags};
+use super::{
+    Draw, HISTORY_DECIMALS, Need, Needs, Pool, Resources, View, Waiter, rescaled, resources_of, toggle,
+};
+use crate::hold::HoldFlags;
 use crate::tree::Sharing;
 use crate::{HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, Revision, ScopeId, Tree};
 
@@ -34,7 +36,7 @@ pub(crate) struct Shape {
     commit: bool,
     ttl_ms: Option<u64>,
     run_ms: Option<u64>,
-    booking: Option<BookingId>,
+    draw: Option<Draw>,
     /// Labels select the prices of budgets.
     labels: Option<String>,
 }
@@ -51,7 +53,7 @@ pub(crate) fn shape(tree: &Tree, waiter @ Waiter { terms, .. }: &Waiter) -> Shap
         commit: terms.commit,
         ttl_ms: terms.ttl_ms,
         run_ms: terms.run_ms,
-        booking: waiter.booking(),
+        draw: terms.draw,
         labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
     }
 }
@@ -70,7 +72,7 @@ impl Shape {
             && lasts(self.run_ms, other.run_ms)
             && self.priority <= other.priority
             && (self.preemptible, self.flags, self.commit) == (other.preemptible, other.flags, other.commit)
-            && (self.booking, &self.labels) == (other.booking, &other.labels)
+            && (self.draw, &self.labels) == (other.draw, &other.labels)
     }
 }
 
@@ -168,6 +170,12 @@ impl Pool {
         old.into_iter().for_each(|id| toggle(&mut self.scanned, (root, id), false));
         self.scanned.extend(new.map(|id| (root, id)));
         First { old, new }
+    }
+
+    /// The later waiters of a waiter's class.
+    pub(crate) fn behind(&self, tree: &Tree, waiter: &Waiter) -> impl Iterator<Item = &Waiter> {
+        let (class, from) = (self.classes.get(&shape(tree, waiter)), waiter.id.saturating_add(1));
+        class.into_iter().flat_map(move |class| class.range(from..)).map(|id| &*self.waiters[id])
     }
 
     pub(super) fn index_turn(&mut self, tree: &Tree, waiter: &Waiter, first: First, sign: isize) {

@@ -53,6 +53,8 @@ pub(crate) struct Pool {
     pub(super) child_notices: BTreeMap<(ScopeId, u64), isize>,
     /// The ends of run times, by root.
     run_ends: BTreeSet<(ScopeId, LogTime, HoldId)>,
+    /// The declared runs that do not hold all their cost, by the time until which they do.
+    pub(crate) unfunded: BTreeSet<(LogTime, HoldId)>,
     claims: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// By root and seniority.
     heads: BTreeSet<(ScopeId, Revision, HoldId)>,
@@ -71,7 +73,7 @@ pub(crate) struct Pool {
     pub(super) stale_queues: BTreeSet<ScopeId>,
 }
 
-pub(super) fn toggle<T: Ord>(set: &mut BTreeSet<T>, item: T, is_in: bool) {
+pub(crate) fn toggle<T: Ord>(set: &mut BTreeSet<T>, item: T, is_in: bool) {
     if is_in {
         set.insert(item)
     } else {

@@ -17,6 +17,9 @@ const MAX_AHEAD: usize = 128;
 const MAX_ENDS: usize = 1024;
 const MAX_PREEMPTIBLE: usize = 4096;
 
+/// Nor after so many visits of a hold in search of victims.
+const MAX_VISITS: usize = 200_000;
+
 struct Outlook<'a> {
     cx: Context<'a>,
     all: Loads<'a>,
@@ -24,6 +27,7 @@ struct Outlook<'a> {
     jobs: BTreeMap<HoldId, Job>,
     /// 0 stands for the present, and for the end of a booked window.
     ends: BTreeSet<(LogTime, HoldId)>,
+    visits: usize,
 }
 
 /// A hold that will end, or could be preempted.
@@ -114,12 +118,13 @@ impl<'a> Outlook<'a> {
             all: state.loads(View::Current),
             firm: state.loads(View::Firm),
             jobs: jobs.collect(),
+            visits: 0,
             ends: ends.into_iter().chain(others).map(|(id, time)| (time.max(cx.now), id)).collect(),
         })
     }
 
     fn advance(&mut self) -> Option<LogTime> {
-        let &(time, _) = self.ends.first()?;
+        let &(time, _) = self.ends.first().filter(|_| self.visits < MAX_VISITS)?;
         while self.ends.first().is_some_and(|(next, _)| *next == time) {
             if let Some(job) = self.ends.pop_first().and_then(|(_, id)| self.jobs.remove(&id)) {
                 self.all.add_all(&job.demand, -1);
@@ -180,6 +185,21 @@ impl<'a> Outlook<'a> {
     /// Gives notice to the newest holds that a waiter may preempt, if they make its room.
     fn reclaim(&mut self, waiter: &Waiter, time: LogTime, [claimed, head]: &[Demand; 2]) -> bool {
         let (state, demand) = (self.cx.state, waiter.demand(&self.cx.state.tree));
+        let with = self.all.clone().with(&demand, 1);
+        let is_covered = |place: Place| with.at(place) <= state.sharing_at(place).guaranteed();
+        let short = self.short(waiter, self.all.clone(), time);
+        let mut lacking = demand.iter().filter(|(line, _)| short.iter().any(|it| it.1 == line.1));
+        let may_have_right =
+            short.is_empty() || lacking.any(|(line, _)| state.places_up(*line).any(is_covered));
+        let may_outrank = || {
+            demand.iter().any(|(line, _)| {
+                state.pool.next_victim(*line, None).is_some_and(|it| it.priority < waiter.priority())
+            })
+        };
+        if !may_have_right && !may_outrank() {
+            return false;
+        }
+        self.visits += self.jobs.len();
         let leaving = self.jobs.values().filter(|job| job.has_notice);
         let mut loads =
             leaving.fold(self.all.clone().with(claimed, 1), |loads, job| loads.with(&job.demand, -1));

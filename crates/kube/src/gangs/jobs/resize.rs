@@ -170,6 +170,10 @@ impl Gang<'_> {
             let mut whole = ledger::total(&now.holds)?;
             usage::add(&mut whole, missing);
             self.check(&demand(whole)?).await?;
+        } else {
+            // A booking refuses that check, so the growth of a draw stays out of the queue.
+            let request = v1::ReserveRequest { wait_ms: None, ..self.check(&further).await? };
+            Box::pin(self.kube.client.check(request)).await?;
         }
         self.enqueue(key, &further).await
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::scheduler::{Algorithm, Examined, Run};
+use super::scheduler::{Algorithm, Blocks, Examined, Run};
 use crate::decide::Context;
 use crate::decide::legacy::{earmarks, reclaim};
 use crate::decide::pool::queue;
@@ -45,9 +45,9 @@ impl Run<'_> {
                 continue;
             };
             let examined = self.old_examine(id, stage);
-            may_stop = !matches!(examined, Examined::Blocked(_));
+            may_stop = !matches!(examined, Examined::Blocked(..));
             match examined {
-                Examined::Blocked(cost) | Examined::Hopeless(cost) => pass.block(stage, id, cost),
+                Examined::Blocked(cost, _) => pass.block(stage, id, cost),
                 Examined::Left => has_granted = true,
                 Examined::Changed => pass = Pass::default(),
             }
@@ -59,13 +59,13 @@ impl Run<'_> {
         self.spend(DECISION_STEPS);
         let waiter = Arc::clone(&self.state.pool.waiters()[&id]);
         if stage == Stage::Entitled && !earmarks::is_entitled(self.state, &waiter) {
-            return Examined::Blocked(1);
+            return Examined::Blocked(1, Blocks::Equal);
         }
         match self.decide(&waiter) {
             _ if waiter.terms.deadline <= self.now => {
                 self.change(id, QueueChange::Dequeued(WaitEnd::TimedOut));
             }
-            Ok(_) if stage == Stage::Outranking => return Examined::Blocked(1),
+            Ok(_) if stage == Stage::Outranking => return Examined::Blocked(1, Blocks::Equal),
             Ok(decision) => self.record(decision),
             Err(Rejection::Denied(blocking)) => return self.denied(&waiter, stage, &blocking),
             Err(Rejection::Locked(_)) => return self.drop_earmark(&waiter),
@@ -84,19 +84,19 @@ impl Run<'_> {
             let stands = !has(Rule::Guaranteed)
                 && (!self.state.pool.is_ready(&self.state.tree, waiter)
                     || reclaim::is_room_coming(self.context(), waiter));
-            return if stands { Examined::Blocked(1) } else { self.drop_earmark(waiter) };
+            return if stands { Examined::Blocked(1, Blocks::Equal) } else { self.drop_earmark(waiter) };
         }
         if stage == Stage::Ageing {
             return self.age(waiter, blocking);
         }
         // Victims are never firm, so they leave no more to firm requests.
         if has(Rule::Guaranteed) {
-            return Examined::Blocked(1);
+            return Examined::Blocked(1, Blocks::Equal);
         }
         let (claim, candidates) = reclaim::search(self.context(), waiter, has(Rule::Booked));
         let cost = candidates / CANDIDATES_PER_WAITER;
         self.spend(cost * DECISION_STEPS);
-        let Some(claim) = claim else { return Examined::Blocked(1 + cost) };
+        let Some(claim) = claim else { return Examined::Blocked(1 + cost, Blocks::Equal) };
         for &(victim, until) in &claim.victims {
             self.change(victim, QueueChange::Preempted { claimant: waiter.id, until, cause: None });
         }
@@ -115,19 +115,19 @@ impl Run<'_> {
     fn age(&mut self, waiter: &Waiter, blocking: &[Blocking]) -> Examined {
         // Without any free room, an earmark would only fix the order early.
         if blocking.iter().any(|blocking| blocking.shortfall >= blocking.requested) {
-            return Examined::Blocked(1);
+            return Examined::Blocked(1, Blocks::Equal);
         }
         let head = self.state.pool.head(self.state.root_of(waiter.home()));
         if head.is_some_and(|head| {
             blocking.iter().all(|blocking| blocking.rule == Rule::Earmarked) || !self.yields(head, waiter)
         }) {
-            return Examined::Blocked(1);
+            return Examined::Blocked(1, Blocks::Equal);
         }
         let head = head.map(|head| head.id);
         let aged_at = waiter.queued_at.saturating_add(self.state.settings().get(Setting::BackfillWindow));
         if aged_at > self.now {
             self.retry_by(Some(aged_at));
-            return Examined::Blocked(LOOKAHEAD);
+            return Examined::Blocked(LOOKAHEAD, Blocks::Equal);
         }
         head.into_iter().for_each(|head| self.change(head, QueueChange::Earmarked(None)));
         self.change(waiter.id, QueueChange::Earmarked(Some(Earmark::Head)));

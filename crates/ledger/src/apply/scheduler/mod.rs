@@ -102,13 +102,21 @@ impl Scheduler {
 
 pub(super) enum Examined {
     /// With its cost, in decisions.
-    Blocked(usize),
-    /// The same, and so is any larger request of its scope.
-    Hopeless(usize),
+    Blocked(usize, Blocks),
     /// The waiter has left, and the blocked ones stay blocked.
     Left,
     /// An earmark has changed.
     Changed,
+}
+
+/// The requests of a blocked waiter's scope that are blocked like it.
+#[derive(Clone, Copy)]
+pub(super) enum Blocks {
+    /// Equal ones, if they have its labels too: a label cap is in its way.
+    Labelled,
+    Equal,
+    /// Equal and larger ones.
+    Larger,
 }
 
 pub(super) struct Run<'a> {
@@ -204,7 +212,7 @@ impl Run<'_> {
                     cursor.repeats.then_some(Cursor { next: 0, moved_at: self.now, repeats: false }),
                 );
             };
-            if let Examined::Blocked(more) | Examined::Hopeless(more) = (self.algorithm.examine)(self, id) {
+            if let Examined::Blocked(more, _) = (self.algorithm.examine)(self, id) {
                 cost += more;
             }
             cursor = Cursor { next: id.saturating_add(1), moved_at: self.now, ..cursor };
@@ -214,7 +222,7 @@ impl Run<'_> {
 
     pub(super) fn drop_earmark(&mut self, waiter: &Waiter) -> Examined {
         if waiter.earmark.is_none() {
-            return Examined::Blocked(1);
+            return Examined::Blocked(1, Blocks::Equal);
         }
         self.change(waiter.id, QueueChange::Earmarked(None));
         Examined::Changed

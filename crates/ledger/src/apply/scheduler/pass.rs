@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use super::prospect::Stage;
 use super::walk::Walk;
-use super::{Examined, Run};
+use super::{Blocks, Examined, Run};
+use crate::decide::admission::run_cost;
 use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
 use crate::decide::pool::{firm, forecast, queue};
 use crate::event::{QueueChange, WaitEnd};
+use crate::outcome::Blocking;
 use crate::pool::{Demand, Earmark, View, Waiter};
+use crate::tree::Rule;
 use crate::{Body, Decision, Event, HoldId, Rejection, ScopeId, rules};
 
 /// The claimants whose terms are checked although their room is not free yet.
@@ -134,11 +137,7 @@ impl Run<'_> {
                     continue;
                 }
                 match self.examine(id) {
-                    Examined::Blocked(cost) => walk.block(self.state, &waiter, cost),
-                    Examined::Hopeless(cost) => {
-                        walk.block(self.state, &waiter, cost);
-                        walk.park(self.state, &waiter);
-                    }
+                    Examined::Blocked(cost, blocks) => walk.block(self.state, &waiter, cost, blocks),
                     Examined::Left if self.scheduler.budget > 0 && !waiter.is_head() => {}
                     Examined::Left | Examined::Changed => return false,
                 }
@@ -159,6 +158,7 @@ impl Run<'_> {
         let heads = self.state.pool.heads(self.state.root_of(waiter.home())).filter(|_| waiter.is_firm());
         waiter.choices().iter().flatten().count() * (DECISION_STEPS - 1)
             + self.sweep_steps(waiter) * (1 + heads.count())
+            + run_cost::steps(self.state)
     }
 
     pub(super) fn examine(&mut self, id: HoldId) -> Examined {
@@ -169,28 +169,27 @@ impl Run<'_> {
             Ok(decision) => self.start(&waiter, decision),
             Err(Rejection::Denied(blocking)) => {
                 self.retry_by(queue::retry_at(self.context(), &waiter, &blocking));
-                self.preempt(&waiter, &mut steps)
+                self.preempt(&waiter, &blocking, &mut steps)
             }
             Err(rejection) if queue::is_suspended(&rejection) => {
                 let booking = waiter.booking().and_then(|id| self.state.bookings.get(id));
                 self.retry_by(booking.map(|it| it.windows[0].start).filter(|start| *start > self.now));
-                self.give_up(&waiter, true)
+                self.give_up(&waiter, Blocks::Larger)
             }
             Err(rejection) => self.dismiss(id, WaitEnd::Rejected(rejection.into())),
         };
         self.spend(steps);
         match examined {
-            Examined::Blocked(_) => Examined::Blocked(steps / DECISION_STEPS),
-            Examined::Hopeless(_) => Examined::Hopeless(steps / DECISION_STEPS),
+            Examined::Blocked(_, blocks) => Examined::Blocked(steps / DECISION_STEPS, blocks),
             changed => changed,
         }
     }
 
     /// For a waiter that can neither start nor keep an earmark.
-    fn give_up(&mut self, waiter: &Waiter, is_monotonic: bool) -> Examined {
+    fn give_up(&mut self, waiter: &Waiter, blocks: Blocks) -> Examined {
         match self.drop_earmark(waiter) {
-            Examined::Blocked(cost) if is_monotonic && self.state.has(rules::PARKED_WAITERS) => {
-                Examined::Hopeless(cost)
+            Examined::Blocked(cost, _) if self.state.has(rules::PARKED_WAITERS) => {
+                Examined::Blocked(cost, blocks)
             }
             examined => examined,
         }
@@ -216,7 +215,7 @@ impl Run<'_> {
     }
 
     /// A claimant keeps to its alternative, and takes further victims if its room has shrunk.
-    fn preempt(&mut self, waiter: &Waiter, steps: &mut usize) -> Examined {
+    fn preempt(&mut self, waiter: &Waiter, blocking: &[Blocking], steps: &mut usize) -> Examined {
         let mut variants = waiter.variants().filter(|it| it.is_claimant() == waiter.is_claimant());
         let mut is_monotonic = true;
         let claim = variants.find_map(|it| {
@@ -228,11 +227,16 @@ impl Run<'_> {
             Some((claim.ok()?, it))
         });
         let Some((victims, chosen)) = claim else {
+            let blocks = match is_monotonic {
+                _ if blocking.iter().any(|it| it.rule == Rule::LabelCap) => Blocks::Labelled,
+                true => Blocks::Larger,
+                false => Blocks::Equal,
+            };
             let stays = waiter.is_head() && queue::lacks_only_room(self.context(), waiter);
-            return if stays { Examined::Blocked(1) } else { self.give_up(waiter, is_monotonic) };
+            return if stays { Examined::Blocked(1, Blocks::Equal) } else { self.give_up(waiter, blocks) };
         };
         if victims.is_empty() && waiter.is_claimant() {
-            return Examined::Blocked(1);
+            return Examined::Blocked(1, Blocks::Equal);
         }
         if self.overtakes(waiter, &chosen.demand(&self.state.tree)) {
             return Examined::Changed;

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use super::LOOKAHEAD;
 use super::prospect::{Known, Prospect, Prospects, Stage};
+use super::{Blocks, LOOKAHEAD};
 use crate::decide::Context;
 use crate::decide::pool::reclaim::DECISION_STEPS;
 use crate::decide::pool::{firm, forecast, shared};
@@ -19,6 +19,9 @@ const STAGE_STEPS: usize = 8 * TEAM_STEPS;
 /// So many waiters are ruled out by their needs in one step.
 const PARKED_PER_STEP: usize = 32;
 
+/// The waiters behind one under a full label cap that are searched for other labels.
+const MAX_SAME_LABELS: usize = 1024;
+
 pub(super) struct Walk {
     root: ScopeId,
     stage: Stage,
@@ -29,6 +32,8 @@ pub(super) struct Walk {
     blocked: BTreeSet<HoldId>,
     /// By scope: blocked requests, none of which would be helped by asking for more.
     hopeless: BTreeMap<ScopeId, Vec<Shape>>,
+    /// A waiter that stands in for the first of its class, which a label cap blocks.
+    relabelled: Option<HoldId>,
     /// These and the next three last for one stage.
     skipped: BTreeSet<HoldId>,
     /// The last turn that was reached in each scope.
@@ -49,6 +54,7 @@ impl Walk {
             known: RefCell::default(),
             blocked: BTreeSet::new(),
             hopeless: BTreeMap::new(),
+            relabelled: None,
             skipped: BTreeSet::new(),
             reached: BTreeMap::new(),
             done: BTreeSet::new(),
@@ -77,14 +83,21 @@ impl Walk {
         self.pass_over(state, waiter.home());
     }
 
-    pub(super) fn block(&mut self, state: &State, waiter: &Waiter, decisions: usize) {
+    pub(super) fn block(&mut self, state: &State, waiter: &Waiter, decisions: usize, blocks: Blocks) {
         self.blocked.insert(waiter.id);
         self.charge(state, waiter.home(), decisions * DECISION_STEPS);
-    }
-
-    /// Blocks the requests of its scope that are at least as large, too.
-    pub(super) fn park(&mut self, state: &State, waiter: &Waiter) {
-        self.hopeless.entry(waiter.home()).or_default().push(shape(&state.tree, waiter));
+        match blocks {
+            Blocks::Labelled => {
+                let labels = |it: &Waiter| it.terms.tags.as_ref().map(|tags| tags.labels.clone());
+                let mut others = state.pool.behind(&state.tree, waiter).take(MAX_SAME_LABELS);
+                let other = others.find(|it| labels(it) != labels(waiter));
+                self.relabelled = other.map(|it| it.id);
+            }
+            Blocks::Equal => {}
+            Blocks::Larger => {
+                self.hopeless.entry(waiter.home()).or_default().push(shape(&state.tree, waiter))
+            }
+        }
     }
 
     fn is_parked(&self, state: &State, scope: ScopeId, id: HoldId) -> bool {
@@ -123,7 +136,12 @@ impl Walk {
     /// Heads come first.
     pub(super) fn next(&mut self, cx: Context<'_>) -> Option<HoldId> {
         let node = cx.state.pool.order_at(self.root).filter(|_| !self.is_spent(None))?;
-        cx.state.pool.heads(self.root).map(|head| head.id).find(|id| self.is_new(*id)).or_else(|| {
+        let relabelled = self.relabelled.take().filter(|id| {
+            let team = cx.state.pool.team_of(&cx.state.tree, cx.state.pool.waiters()[id].home());
+            !self.is_spent(Some(team))
+        });
+        let heads = cx.state.pool.heads(self.root).map(|head| head.id);
+        heads.chain(relabelled).find(|id| self.is_new(*id)).or_else(|| {
             self.unpaid += self.booked.len();
             let known = std::mem::take(&mut self.known);
             let found =

@@ -11,12 +11,13 @@ use crate::event::{Overrun, OverrunReason};
 use crate::hold::RunTime;
 use crate::money::Billing;
 use crate::outcome::Blocking;
-use crate::tree::{Enforcement, Metering, Rule};
+use crate::tree::{Enforcement, Metering, Planned, Rule};
 use crate::value::MAX_TOTAL;
 use crate::{Amount, LogTime, PackedHold, Place, Quota, State, rules};
 
 /// The running jobs whose cost counts against a longer window.
 const MAX_JOBS: usize = 4096;
+const JOBS_PER_STEP: usize = 32;
 
 /// How much of the cost of its run a step holds.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -100,13 +101,24 @@ fn is_counted(quota: &Quota) -> bool {
     quota.policy.terms().enforcement != Enforcement::Off
 }
 
-/// The first end of a window at or above a place. A rate has no window in which to hold.
+/// The first end of a window at or above a place, or the first time at which a ceiling may fall. A rate has no window in
+/// which to hold.
 pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
     let ends = cx.state.places_up(line).filter_map(|place| {
         let quota = cx.state.quota_at(place).filter(|quota| is_counted(quota))?;
         let of_labels = quota.all_caps_at(cx.now).map(|(_, current)| current.window.end);
         let of_rate = quota.tokens_at(cx.now).map(|_| cx.now);
-        allowances(cx, place).map(|it| it.end).chain(of_labels).chain(of_rate).min()
+        let of_schedule = quota.schedule().iter().map(|item| match item.plan {
+            Planned::Override { end, .. } if item.start <= cx.now => end,
+            _ => item.start,
+        });
+        let of_credits = cx.state.open_credits(place).filter_map(|credit| credit.terms.until);
+        let of_loans =
+            cx.state.loans(place.0, place.1).filter(|loan| loan.to == place.0).map(|loan| loan.until);
+        let falls =
+            of_schedule.chain(of_credits).chain(of_loans).chain(quota.raise().and_then(|raise| raise.until));
+        let ends = allowances(cx, place).map(|it| it.end).chain(of_labels).chain(of_rate);
+        ends.chain(falls.filter(|time| *time > cx.now)).min()
     });
     ends.min().unwrap_or(LogTime::MAX)
 }
@@ -122,34 +134,36 @@ fn unheld(state: &State, billing: &Billing, place: Place, until: LogTime) -> i12
         .fold(0, i128::saturating_add)
 }
 
-/// The longer windows that cannot pay for a job beside the running ones.
+/// The windows that cannot pay for the rest of a job beside the rest of the running ones.
 pub(super) fn overruns(cx: Context<'_>, step: &Step<'_>, billing: &Billing) -> Vec<Overrun> {
-    let (state, mut found, mut seen) = (cx.state, Vec::new(), BTreeSet::new());
+    let (state, mut found) = (cx.state, Vec::new());
     let own_end = run_end(state, step.run(state), step.expires_at);
     let accruing = billing.lines.iter().filter(|line| !line.hourly.is_zero() && state.has(rules::RUN_COST));
-    for line in accruing.map(|line| (line.key.scope, line.key.budget)).collect::<BTreeSet<_>>() {
-        let held_until = horizon(cx, line);
-        let is_enforced = |place: &Place| state.quota_at(*place).is_some_and(Quota::is_enforced);
-        for place in state.places_up(line).filter(is_enforced).filter(|place| seen.insert(*place)) {
-            for allowance in allowances(cx, place).filter(|it| it.end > held_until) {
-                let own = own_end.map_or(0, |end| unheld(state, billing, place, end.min(allowance.end)));
-                let others = unheld_by_others(cx, step, place, held_until, allowance.end);
-                found.extend(overrun(cx, step, place, &allowance, own, others));
-            }
+    let places: BTreeSet<_> =
+        accruing.flat_map(|line| state.places_up((line.key.scope, line.key.budget))).collect();
+    for place in places.into_iter().filter(|place| state.quota_at(*place).is_some_and(Quota::is_enforced)) {
+        for allowance in allowances(cx, place) {
+            let own = own_end.map_or(0, |end| unheld(state, billing, place, end.min(allowance.end)));
+            let others = unheld_by_others(state, step, place, allowance.end);
+            found.extend(overrun(cx, step, place, &allowance, own, others));
         }
     }
     found
 }
 
-fn unheld_by_others(cx: Context<'_>, step: &Step<'_>, place: Place, from: LogTime, until: LogTime) -> i128 {
-    let state = cx.state;
-    let runs = state.pool.run_ends(state.root_of(place.0), from).take(MAX_JOBS);
+fn unheld_by_others(state: &State, step: &Step<'_>, place: Place, until: LogTime) -> i128 {
+    let runs =
+        state.pool.unfunded.iter().take_while(|(funded_until, _)| *funded_until < until).take(MAX_JOBS);
     let others =
-        runs.filter(|(_, id)| step.before.is_none_or(|hold| hold.id != *id)).filter_map(|(_, id)| {
-            let end = run_end(state, state.job_terms(id).run, state.live_hold(id)?.expires_at)?;
-            Some(unheld(state, state.billing(id)?, place, end.min(until)))
+        runs.filter(|(_, id)| step.before.is_none_or(|hold| hold.id != *id)).filter_map(|&(_, id)| {
+            Some(unheld(state, state.billing(id)?, place, state.job_terms(id).run?.ends_at.min(until)))
         });
     others.fold(0, i128::saturating_add)
+}
+
+/// The steps that those jobs add to a decision, at most.
+pub(crate) fn steps(state: &State) -> usize {
+    if state.has(rules::RUN_COST) { state.pool.unfunded.len().min(MAX_JOBS) / JOBS_PER_STEP } else { 0 }
 }
 
 /// `None` also if the held cost alone does not fit, which the limit itself says.

@@ -1,6 +1,7 @@
 //! Taking a place in the queue, and leaving it.
 
 use quorate_base::reason;
+use rust_decimal::Decimal;
 
 use super::{booking, shared};
 use crate::command::{Line, Mode, Reservation, Reserve};
@@ -279,11 +280,9 @@ fn affordable_at(cx: Context<'_>, waiter: &Waiter, blocking: &Blocking) -> Optio
     let end = run_cost::allowances(cx, place)
         .find(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit)?
         .end;
-    let shortfall = rescaled(
-        blocking.shortfall.mantissa(),
-        blocking.shortfall.scale(),
-        state.resource(place.1).decimals.into(),
-    );
+    let units = |it: Decimal| rescaled(it.mantissa(), it.scale(), state.resource(place.1).decimals.into());
+    let (shortfall, room) =
+        (units(blocking.shortfall), units(blocking.requested) - units(blocking.shortfall));
     let times = waiter.choices().iter().filter_map(|lines| {
         let accruing = lines.iter().filter(|line| {
             state.resource(line.resource).kind == ResourceKind::Capacity
@@ -294,10 +293,10 @@ fn affordable_at(cx: Context<'_>, waiter: &Waiter, blocking: &Blocking) -> Optio
         let hourly =
             flows.filter(|flow| flow.budget == place.1).map(|flow| flow.units).fold(0, i128::saturating_add);
         let delay_ms = u64::try_from(shortfall.saturating_mul(HOUR).checked_div(hourly)?).ok()?;
-        let time = end.saturating_sub(run_ms).max(cx.now).checked_add(delay_ms.max(1))?;
         // The cost of its TTL is held in any case.
         let [default_ttl, _] = state.tree.default_spans(lines.iter().map(HoldLine::place));
-        (time.checked_add(waiter.terms.ttl_ms.or(default_ttl)?)? <= end).then_some(time)
+        let of_ttl = hourly.saturating_mul(waiter.terms.ttl_ms.or(default_ttl)?.into()) / HOUR;
+        end.saturating_sub(run_ms).max(cx.now).checked_add(delay_ms.max(1)).filter(|_| of_ttl < room)
     });
     times.min().filter(|_| end < LogTime::MAX)
 }

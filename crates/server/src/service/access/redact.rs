@@ -177,7 +177,10 @@ impl Sight {
             | Body::HoldUpdated(v1::HoldUpdated { lines, .. })
             | Body::Earmarked(v1::Earmarked { lines, .. })
             | Body::PreemptionOverdue(v1::PreemptionOverdue { lines, .. }) => self.lines(lines),
-            Body::Queued(v1::Queued { lines, alternatives, .. }) => {
+            Body::Queued(v1::Queued { lines, alternatives, drawn_lines, .. }) => {
+                if !lines.iter().all(|line| self.sees(&line.scope)) {
+                    *drawn_lines = 0;
+                }
                 self.lines(lines);
                 alternatives.iter_mut().for_each(|it| self.lines(&mut it.lines));
             }

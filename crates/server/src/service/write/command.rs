@@ -47,6 +47,9 @@ impl Service {
         } else {
             self.decide(caller, Door::Single, vec![request(caller, message)?]).await
         };
+        if !is_dry_run && envelopes[0].budget.is_some() {
+            answers.await_budgets().await;
+        }
         answers.take_for(envelopes.remove(0))
     }
 }

@@ -17,7 +17,7 @@ use crate::service::{Caller, Failure, Service};
 /// Of how many denials of one call the largest holders are named, if they are asked for.
 const MAX_EXPLAINED: usize = 4;
 
-/// The longest wait for this replica to apply a new waiter.
+/// The longest wait for this replica to apply a new waiter or a spend.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// What came of a command that was carried out, or would be.
@@ -121,13 +121,17 @@ impl Service {
             Box::pin(self.catch_up_for_replays(replays, caller)).await;
         }
         if !waiters.is_empty() {
-            // The requests are queued in any case, so their answers must not miss the deadline for a note.
-            let now = Instant::now();
-            let until = now + MAX_WAIT.min(caller.deadline.saturating_duration_since(now) / 4);
-            drop(Box::pin(self.node.reach(Read::AtLeast(revision), until)).await);
+            self.await_revision(revision, caller).await;
             waiters.into_iter().for_each(|grant| warn_of_short_wait(&self.node.state(), grant));
         }
         self.name_warnings(names, revision, caller.deadline).await
+    }
+
+    /// The commands are decided in any case, so their answers must not miss the deadline for this replica.
+    async fn await_revision(&self, revision: Revision, caller: &Caller) {
+        let now = Instant::now();
+        let until = now + MAX_WAIT.min(caller.deadline.saturating_duration_since(now) / 4);
+        drop(Box::pin(self.node.reach(Read::AtLeast(revision), until)).await);
     }
 }
 
@@ -148,6 +152,12 @@ impl Answers<'_> {
         let mut errors = self.decided.as_slice().iter().map(|decided| decided.as_ref().err());
         let first = errors.clone().next()??;
         errors.all(|error| error.is_some_and(|error| error.kind == ErrorKind::Overloaded)).then_some(first)
+    }
+
+    /// A follower gets an outcome before it has applied the entry, and so before it knows the remaining budget.
+    pub(super) async fn await_budgets(&self) {
+        let revision = self.decided.as_slice().iter().flatten().map(|outcome| outcome.revision).max();
+        self.service.await_revision(revision.unwrap_or(0), self.caller).await;
     }
 
     /// The next answer.

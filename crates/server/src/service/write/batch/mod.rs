@@ -158,7 +158,11 @@ impl<'a> Each<'a> {
     async fn decide(&mut self) -> Answers<'a> {
         self.preparation.rest().await.into_iter().for_each(|draft| self.add_draft(draft));
         let Preparation { service, caller, door, .. } = self.preparation;
-        service.decide(caller, door, std::mem::take(&mut self.requests)).await
+        let answers = service.decide(caller, door, std::mem::take(&mut self.requests)).await;
+        if self.asked.iter().any(|(envelope, _)| envelope.budget.is_some()) {
+            answers.await_budgets().await;
+        }
+        answers
     }
 
     fn results(self, mut answers: Answers<'_>) -> Results {
