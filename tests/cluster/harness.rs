@@ -611,7 +611,8 @@ impl Cluster {
     async fn look_at_digests(&self) -> Option<Vec<NodeStatus>> {
         let mut all = Vec::new();
         for node in self.nodes.iter().filter(|node| node.is_up()) {
-            let status = node.status(true).await?;
+            // A node that is still stalled has no digest.
+            let status = node.status(true).await.filter(|status| !status.digest.is_empty())?;
             let mut digests = self.digests.lock().expect("no panic while locked");
             let known =
                 digests.entry((status.epoch_id, status.revision)).or_insert_with(|| status.digest.clone());
