@@ -17,7 +17,7 @@ use crate::event::Reserved;
 use crate::outcome::Mismatch;
 use crate::pool::Waiter;
 use crate::value::MAX_AMOUNT;
-use crate::{Body, Decision, HoldLine, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
+use crate::{Body, Decision, HoldLine, Place, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
 pub(crate) fn reserve(
@@ -53,11 +53,17 @@ pub(crate) fn reserve(
         let window_end =
             step.booking.filter(|_| !flags.lasting).and_then(|it| NonZeroU64::new(it.windows[0].end));
         let by_ttl = expiry(cx, step.charges.iter().filter_map(quota_of), terms.ttl_ms)?;
-        step.expires_at = by_ttl
-            .into_iter()
-            .chain(window_end)
-            .chain(step.new_run.and_then(|run| NonZeroU64::new(run.ends_at)))
-            .min();
+        let expiry = by_ttl.into_iter().chain(window_end).min();
+        // An expiry holds all cost until then, which a short job must not do for the max-run of its quota.
+        let accrues = || {
+            let is_priced = |(line, _): &(Place, i128)| state.money.is_priced(line.1);
+            expiry.is_none()
+                && !scheduling.confirm_release
+                && state.has(rules::RUN_COST)
+                && state.demand(step.after).iter().any(is_priced)
+        };
+        let run = step.new_run.filter(|run| run.is_declared || !accrues());
+        step.expires_at = expiry.into_iter().chain(run.and_then(|run| NonZeroU64::new(run.ends_at))).min();
     }
     let mut is_cut = false;
     if flags.lease {

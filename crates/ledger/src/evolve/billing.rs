@@ -26,10 +26,11 @@ impl State {
     #[inline]
     pub(super) fn index_run_cost(&mut self, id: HoldId, is_in: bool) {
         if let Some(run) = self.job_terms(id).run.filter(|run| run.is_declared)
-            && let Some(until) =
-                self.billing(id).and_then(Billing::funded_until).filter(|it| *it < run.ends_at)
+            && let Some(billing) = self.billing(id)
+            && let Some(until) = billing.funded_until().filter(|it| *it < run.ends_at)
         {
-            toggle(&mut self.pool.unfunded, (until, id), is_in);
+            let root = self.root_of(billing.lines[0].key.scope);
+            toggle(&mut self.pool.unfunded, (root, until, id), is_in);
         }
     }
 

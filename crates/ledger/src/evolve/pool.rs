@@ -5,6 +5,7 @@ use std::num::NonZeroU64;
 use super::hold;
 use crate::event::{QueueChange, QueueEvent, QueueScanned, Touched, WaitEnd};
 use crate::hold::{BookingId, HoldFlags, JobTerms};
+use crate::money::HOUR;
 use crate::pool::{
     BookedWindow, Booking, Earmark, LaneHistory, Notice, NoticeCause, PoolKey, PoolRow, Preemptible,
     Progress, Scheduling, Waiter,
@@ -13,6 +14,9 @@ use crate::state::{Due, Row, RowKey};
 use crate::{
     Body, FlatEvent, HoldId, HoldState, LogTime, Place, ResourceKind, Revision, ScopeId, State, rules,
 };
+
+/// The claimants of a tree whose money each spend checks.
+const MAX_WATCHED_CLAIMANTS: usize = 16;
 
 impl State {
     pub(crate) fn set_hold_flags(&mut self, id: HoldId, flags: HoldFlags) {
@@ -290,10 +294,44 @@ impl State {
         self.woken.extend(top.map(|top| top.0).filter(|root| self.is_scheduled(*root)));
     }
 
+    /// The scope of a claimant whose run an event may have left unpaid: its victims must get their notices withdrawn.
+    fn claimant_without_money(&self, event: &FlatEvent<'_>) -> Option<ScopeId> {
+        let mut spent = event.touched.iter().filter(|it| {
+            self.has(rules::RUN_COST)
+                && self.resource(it.resource).kind == ResourceKind::Budget
+                && it.used_change > -it.held_change
+        });
+        spent.find_map(|&Touched { scope, resource, .. }| {
+            let mut claimants = self.pool.claimants(self.root_of(scope)).take(MAX_WATCHED_CLAIMANTS);
+            let unpaid = claimants.find(|it| {
+                let lines =
+                    it.lines.iter().filter(|line| self.is_within(line.scope, scope) && !it.terms.commit);
+                let flows = lines
+                    .flat_map(|line| self.tariff().flows(line.scope, line.resource, line.held, self.time));
+                let hourly = flows
+                    .filter(|flow| flow.budget == resource)
+                    .map(|flow| flow.units)
+                    .fold(0, i128::saturating_add);
+                let cost = hourly.saturating_mul(it.terms.run_ms.unwrap_or(0).into()) / HOUR;
+                let caps = self
+                    .account(scope, resource)
+                    .into_iter()
+                    .flat_map(|it| self.cap_rooms(scope, it, self.time));
+                cost > 0
+                    && caps
+                        .map(|(.., room)| room)
+                        .chain(self.room_for_accrual(scope, resource, self.time))
+                        .any(|room| room < cost)
+            });
+            unpaid.map(Waiter::home)
+        })
+    }
+
     /// Notes the trees in which an event may let a waiter proceed.
     fn wake(&mut self, event: &FlatEvent<'_>) {
         let frees_cost = || event.touched.iter().any(|touched| touched.used_change < -touched.held_change);
         let scope = match event.body {
+            _ if let Some(scope) = self.claimant_without_money(event) => Some(scope),
             // A new hold can be a victim, make its scope a borrower, or move the bottleneck of the head.
             Body::Reserved(reserved) => reserved
                 .lines

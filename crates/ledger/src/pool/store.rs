@@ -53,8 +53,8 @@ pub(crate) struct Pool {
     pub(super) child_notices: BTreeMap<(ScopeId, u64), isize>,
     /// The ends of run times, by root.
     run_ends: BTreeSet<(ScopeId, LogTime, HoldId)>,
-    /// The declared runs that do not hold all their cost, by the time until which they do.
-    pub(crate) unfunded: BTreeSet<(LogTime, HoldId)>,
+    /// The declared runs that do not hold all their cost, by root and the time until which they do.
+    pub(crate) unfunded: BTreeSet<(ScopeId, LogTime, HoldId)>,
     claims: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// By root and seniority.
     heads: BTreeSet<(ScopeId, Revision, HoldId)>,

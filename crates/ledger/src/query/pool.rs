@@ -94,7 +94,7 @@ impl State {
             }
             NoReclaim::OtherVictims => "holds that have their notice already will leave enough room".into(),
             NoReclaim::Drawn => {
-                "its booking is not open, or other holds and waiters have drawn too much of it".into()
+                "its booking is not open, ends within a notice, or is drawn by other holds and waiters".into()
             }
             NoReclaim::Budgets(_) => {
                 "a budget or a rate would not cover it beside the waiters that have reclaimed".into()

@@ -95,7 +95,7 @@ impl Walk {
             }
             Blocks::Equal => {}
             Blocks::Larger => {
-                self.hopeless.entry(waiter.home()).or_default().push(shape(&state.tree, waiter))
+                self.hopeless.entry(waiter.home()).or_default().push(shape(&state.tree, waiter));
             }
         }
     }

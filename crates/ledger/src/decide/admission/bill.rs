@@ -42,7 +42,7 @@ struct Item {
     /// In units × milliseconds: the remainder, and what accrues until the hold expires.
     remainder: i128,
     ahead: i128,
-    /// Likewise, from the expiry on: the cost of a run time within the running windows.
+    /// Likewise: the further cost that a declared run holds if it can.
     of_run: i128,
 }
 
@@ -367,18 +367,19 @@ fn add_line(
     }
     flows(line.live(), time).iter().for_each(|flow| item(items, line.scope, flow).hourly += flow.units);
     let (mut from, expiry) = (time, step.expires_at.map_or(0, NonZeroU64::get));
-    let end = run_cost::run_end(state, step.run(state), step.expires_at).unwrap_or(expiry);
+    let run_end = run_cost::run_end(state, step.run(state), step.expires_at);
+    let end = run_end.unwrap_or(expiry);
     while from < end {
         let to =
             state.tariff().next_change(line.scope, line.resource, from + 1).map_or(end, |next| next.min(end));
         for flow in flows(line.live(), from) {
             let item = item(items, line.scope, &flow);
             let cost = |from: LogTime, to: LogTime| flow.units.saturating_mul(to.saturating_sub(from).into());
-            item.ahead = item.ahead.saturating_add(cost(from, to.min(expiry)));
-            if to > expiry {
-                let horizon = run_cost::horizon(cx, (line.scope, flow.budget));
-                item.of_run = item.of_run.saturating_add(cost(from.max(expiry), to.min(horizon)));
-            }
+            let horizon = run_end.map_or(expiry, |_| run_cost::horizon(cx, (line.scope, flow.budget)));
+            // The next window pays for the part of a TTL that lies in it.
+            let least = if horizon > cx.now { horizon.min(expiry) } else { expiry };
+            item.ahead = item.ahead.saturating_add(cost(from, to.min(least)));
+            item.of_run = item.of_run.saturating_add(cost(from.max(least), to.min(horizon.max(expiry))));
         }
         from = to;
     }

@@ -213,9 +213,7 @@ pub(super) fn admit<'a>(
     // Bookings, guarantees, earmarks and running jobs: room that is kept for others.
     let mut intrusions = pool::intrusions(cx, step, admission);
     let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());
-    if let Some(billing) = billing.filter(|_| step.run_cost == RunCost::Admitted) {
-        intrusions.extend(run_cost::overruns(cx, step, billing));
-    }
+    intrusions.extend(run_cost::overruns(cx, step, billing, admission));
     let is_blocked = !findings.denied.is_empty() || !findings.uncountable.is_empty();
     if is_blocked || !intrusions.is_empty() && !admission.force {
         return Err(findings.rejection(cx, intrusions, admission));

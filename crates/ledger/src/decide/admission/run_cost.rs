@@ -1,7 +1,7 @@
-//! The cost of a declared run time beyond the TTL. A held amount counts in all windows of a budget, so a job holds its
-//! cost only until the first of them ends. The longer windows are checked when a job starts or grows.
+//! The cost of a declared run time. A held amount counts in all windows of a budget, so a job holds its cost only until
+//! its *horizon*, where the first of them ends. Each longer window keeps the *rest* of the run from other requests.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
 use super::charge::Admission;
@@ -12,36 +12,35 @@ use crate::hold::RunTime;
 use crate::money::Billing;
 use crate::outcome::Blocking;
 use crate::tree::{Enforcement, Metering, Planned, Rule};
-use crate::value::MAX_TOTAL;
-use crate::{Amount, LogTime, PackedHold, Place, Quota, State, rules};
+use crate::value::{MAX_TOTAL, Window};
+use crate::{Amount, HoldId, Labels, LogTime, PackedHold, Place, Quota, ResourceKind, State, rules};
 
-/// The running jobs whose cost counts against a longer window.
+/// The running jobs of a tree whose rest is kept.
 const MAX_JOBS: usize = 4096;
 const JOBS_PER_STEP: usize = 32;
 
 /// How much of the cost of its run a step holds.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum RunCost {
-    /// No more than before.
+    /// No more than before, but that of its TTL until the horizon.
     #[default]
     Kept,
-    /// That of the running windows.
+    /// All until the horizon. If that is more than before, the longer windows must have room for the rest.
     Held,
-    /// The same, and the longer windows must have room for the rest.
+    /// The same for a new, larger or longer job, whose rest needs room in any case.
     Admitted,
 }
 
-/// The end of a run whose cost is held beyond its expiry.
+/// The end of the declared run of an uncommitted hold.
 pub(super) fn run_end(
     state: &State,
     run: Option<RunTime>,
     expires_at: Option<NonZeroU64>,
 ) -> Option<LogTime> {
     let (run, expiry) = run.zip(expires_at)?;
-    (run.is_declared && run.ends_at > expiry.get() && state.has(rules::RUN_COST)).then_some(run.ends_at)
+    (run.is_declared && state.has(rules::RUN_COST)).then_some(run.ends_at.max(expiry.get()))
 }
 
-/// Whether a hold may hold cost beyond its expiry.
 pub(crate) fn applies_to(state: &State, hold: &PackedHold) -> bool {
     run_end(state, state.job_terms(hold.id).run, hold.expires_at).is_some()
         && state.billing(hold.id).is_some()
@@ -53,9 +52,10 @@ pub(super) fn can_hold(cx: Context<'_>, hold: &PackedHold, accrued_until: LogTim
     if !applies_to(state, hold) || hold.is_expired(cx.now) {
         return false;
     }
-    let lines = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
-    let mut windows =
-        lines.flat_map(|it| state.places_up((it.key.scope, it.key.budget))).flat_map(|it| allowances(cx, it));
+    let (lines, labels) =
+        (state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines), hold.labels());
+    let places = lines.flat_map(|it| state.places_up((it.key.scope, it.key.budget)));
+    let mut windows = places.flat_map(|it| allowances(cx, it, &labels)).map(|it| it.window);
     // As in a move, new windows count only the held cost.
     let are_new = windows.all(|it| it.start >= accrued_until || it.end == LogTime::MAX);
     let metering = if are_new { Metering::moving(cx.now) } else { Metering::taking(cx.now) };
@@ -64,36 +64,46 @@ pub(super) fn can_hold(cx: Context<'_>, hold: &PackedHold, accrued_until: LogTim
 }
 
 /// A limit or a cap, in its running window.
+#[derive(Clone, Copy)]
 pub(crate) struct Allowance {
     pub(crate) rule: Rule,
     pub(crate) limit: Amount,
+    /// The part of the limit that the next window has again.
+    recurring: Amount,
     used: Amount,
-    start: LogTime,
-    /// `LogTime::MAX` without a period.
-    pub(crate) end: LogTime,
+    /// With the accruing units.
+    held: i128,
+    /// Endless without a period.
+    pub(crate) window: Window,
 }
 
-pub(crate) fn allowances(cx: Context<'_>, place: Place) -> impl Iterator<Item = Allowance> {
-    let account = cx.state.account(place.0, place.1);
-    let counted = account.and_then(|it| Some((it.used, it.quota.as_ref().filter(|it| is_counted(it))?)));
-    counted.into_iter().flat_map(move |(used, quota)| {
+/// With the label caps that count some labels.
+pub(crate) fn allowances<'a>(
+    cx: Context<'a>,
+    place: Place,
+    labels: &'a Labels,
+) -> impl Iterator<Item = Allowance> + 'a {
+    let Context { state, now, .. } = cx;
+    let account = state.account(place.0, place.1);
+    let counted = account.and_then(|it| Some((it, it.quota.as_ref().filter(|it| is_counted(it))?)));
+    counted.into_iter().flat_map(move |(account, quota)| {
+        let held = account.held.units() + state.accruing(place.0, place.1, now);
+        let allowance =
+            move |rule, limit, used, window| Allowance { rule, limit, recurring: limit, used, held, window };
         let (used, start, end) =
-            quota.period_at(cx.now).map_or((used, 0, LogTime::MAX), |it| (it.used, it.start, it.end));
-        let limit = quota.ceiling_in(cx.state, cx.now).map(|it| Allowance {
-            rule: it.rule,
-            limit: it.amount,
-            used,
-            start,
-            end,
+            quota.period_at(now).map_or((account.used, 0, LogTime::MAX), |it| (it.used, it.start, it.end));
+        let limit = quota.ceiling_in(state, now).map(|it| Allowance {
+            recurring: quota.effective().map_or(it.amount, |limit| limit.min(it.amount)),
+            ..allowance(it.rule, it.amount, used, Window { start, end })
         });
-        let caps = quota.caps_at(cx.now).map(|(cap, current)| Allowance {
-            rule: Rule::Cap,
-            limit: cap.amount,
-            used: current.used,
-            start: current.window.start,
-            end: current.window.end,
+        let caps =
+            quota.caps_at(now).map(move |(cap, it)| allowance(Rule::Cap, cap.amount, it.used, it.window));
+        let label_caps = state.label_cap_meters(place, now).filter_map(move |meter| {
+            let reading = meter.reading(labels)?;
+            let cap = allowance(Rule::LabelCap, meter.of.cap.amount, reading.used, meter.current.window);
+            Some(Allowance { held: reading.pending.units(), ..cap })
         });
-        limit.into_iter().chain(caps)
+        limit.into_iter().chain(caps).chain(label_caps)
     })
 }
 
@@ -101,13 +111,14 @@ fn is_counted(quota: &Quota) -> bool {
     quota.policy.terms().enforcement != Enforcement::Off
 }
 
-/// The first end of a window at or above a place, or the first time at which a ceiling may fall. A rate has no window in
-/// which to hold.
+/// The first end of a window at or above a place, or the first time at which a ceiling may fall. Under a rate it is now,
+/// since tokens cannot be held for later.
 pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
     let ends = cx.state.places_up(line).filter_map(|place| {
         let quota = cx.state.quota_at(place).filter(|quota| is_counted(quota))?;
-        let of_labels = quota.all_caps_at(cx.now).map(|(_, current)| current.window.end);
-        let of_rate = quota.tokens_at(cx.now).map(|_| cx.now);
+        let of_period =
+            quota.period_at(cx.now).filter(|_| quota.effective().is_some()).map(|period| period.end);
+        let of_caps = quota.all_caps_at(cx.now).map(|(_, current)| current.window.end);
         let of_schedule = quota.schedule().iter().map(|item| match item.plan {
             Planned::Override { end, .. } if item.start <= cx.now => end,
             _ => item.start,
@@ -117,48 +128,43 @@ pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
             cx.state.loans(place.0, place.1).filter(|loan| loan.to == place.0).map(|loan| loan.until);
         let falls =
             of_schedule.chain(of_credits).chain(of_loans).chain(quota.raise().and_then(|raise| raise.until));
-        let ends = allowances(cx, place).map(|it| it.end).chain(of_labels).chain(of_rate);
-        ends.chain(falls.filter(|time| *time > cx.now)).min()
+        let ends = of_caps.chain(of_period).chain(falls).filter(|time| *time > cx.now);
+        ends.chain(quota.tokens_at(cx.now).map(|_| cx.now)).min()
     });
     ends.min().unwrap_or(LogTime::MAX)
 }
 
-/// The units that a run will cost a place before a time, and does not hold.
+/// The units that a hold will cost a place before a time, and does not hold.
 fn unheld(state: &State, billing: &Billing, place: Place, until: LogTime) -> i128 {
-    let lines = billing
-        .lines
-        .iter()
-        .filter(|it| billing.prepaid && state.is_below((it.key.scope, it.key.budget), place));
+    let lines = billing.lines.iter().filter(|it| state.is_below((it.key.scope, it.key.budget), place));
     lines
         .map(|line| (billing.accrued(line, until).0 - line.held.units()).clamp(0, MAX_TOTAL))
         .fold(0, i128::saturating_add)
 }
 
-/// The windows that cannot pay for the rest of a job beside the rest of the running ones.
-pub(super) fn overruns(cx: Context<'_>, step: &Step<'_>, billing: &Billing) -> Vec<Overrun> {
-    let (state, mut found) = (cx.state, Vec::new());
-    let own_end = run_end(state, step.run(state), step.expires_at);
-    let accruing = billing.lines.iter().filter(|line| !line.hourly.is_zero() && state.has(rules::RUN_COST));
-    let places: BTreeSet<_> =
-        accruing.flat_map(|line| state.places_up((line.key.scope, line.key.budget))).collect();
-    for place in places.into_iter().filter(|place| state.quota_at(*place).is_some_and(Quota::is_enforced)) {
-        for allowance in allowances(cx, place) {
-            let own = own_end.map_or(0, |end| unheld(state, billing, place, end.min(allowance.end)));
-            let others = unheld_by_others(state, step, place, allowance.end);
-            found.extend(overrun(cx, step, place, &allowance, own, others));
-        }
-    }
-    found
+/// The other runs of a place's tree whose held cost ends before a time, each with that end.
+fn other_runs<'a>(
+    state: &'a State,
+    step: &Step<'_>,
+    place: Place,
+    until: LogTime,
+) -> impl Iterator<Item = (LogTime, HoldId, &'a Billing)> {
+    let (root, own) = (state.root_of(place.0), step.before.map(|hold| hold.id));
+    let runs = state.pool.unfunded.range((root, 0, 0)..(root, until, 0)).take(MAX_JOBS);
+    runs.filter(move |(.., id)| Some(*id) != own)
+        .filter_map(|&(_, end, id)| Some((end, id, state.billing(id)?)))
 }
 
-fn unheld_by_others(state: &State, step: &Step<'_>, place: Place, until: LogTime) -> i128 {
-    let runs =
-        state.pool.unfunded.iter().take_while(|(funded_until, _)| *funded_until < until).take(MAX_JOBS);
-    let others =
-        runs.filter(|(_, id)| step.before.is_none_or(|hold| hold.id != *id)).filter_map(|&(_, id)| {
-            Some(unheld(state, state.billing(id)?, place, state.job_terms(id).run?.ends_at.min(until)))
-        });
-    others.fold(0, i128::saturating_add)
+/// The rests before a time. A job that could not hold its cost until its horizon has none kept.
+fn rests(cx: Context<'_>, step: &Step<'_>, place: Place, until: LogTime) -> i128 {
+    let mut horizons = BTreeMap::new();
+    let rests = other_runs(cx.state, step, place, until).filter_map(|(held_until, id, billing)| {
+        let lines = billing.lines.iter().map(|it| (it.key.scope, it.key.budget));
+        let horizon = lines.map(|line| *horizons.entry(line).or_insert_with(|| horizon(cx, line))).min()?;
+        let end = cx.state.job_terms(id).run.filter(|_| held_until >= horizon)?.ends_at;
+        Some(unheld(cx.state, billing, place, end.min(until)))
+    });
+    rests.fold(0, i128::saturating_add)
 }
 
 /// The steps that those jobs add to a decision, at most.
@@ -166,26 +172,87 @@ pub(crate) fn steps(state: &State) -> usize {
     if state.has(rules::RUN_COST) { state.pool.unfunded.len().min(MAX_JOBS) / JOBS_PER_STEP } else { 0 }
 }
 
-/// `None` also if the held cost alone does not fit, which the limit itself says.
-fn overrun(
+/// The windows that have room for the held cost of a step, but not for its unheld cost beside the rests of others.
+#[inline]
+pub(super) fn overruns(
     cx: Context<'_>,
     step: &Step<'_>,
+    billing: Option<&Billing>,
+    admission: Admission,
+) -> Vec<Overrun> {
+    let (state, mut found) = (cx.state, Vec::new());
+    if state.holds.jobs.is_empty() && step.new_run.is_none()
+        || !admission.is_checked
+        || !state.has(rules::RUN_COST)
+    {
+        return found;
+    }
+    let expiry = step.expires_at.map_or(0, NonZeroU64::get);
+    let own = billing.zip(run_end(state, step.run(state), step.expires_at));
+    let own = own.map(|(billing, end)| (billing, if step.run_cost == RunCost::Kept { expiry } else { end }));
+    let accruing = own.iter().flat_map(|(billing, _)| &billing.lines);
+    let mut places: BTreeSet<_> =
+        accruing.flat_map(|it| state.places_up((it.key.scope, it.key.budget))).collect();
+    let charged = step.charges.iter().filter(|_| !state.pool.unfunded.is_empty());
+    places.extend(
+        charged
+            .filter(|it| state.resource(it.resource).kind == ResourceKind::Budget)
+            .map(|it| (it.scope.id, it.resource)),
+    );
+    for place in places.into_iter().filter(|place| state.quota_at(*place).is_some_and(Quota::is_enforced)) {
+        let charge = step.charges.iter().find(|it| (it.scope.id, it.resource) == place);
+        let change = charge.map(|it| it.change).unwrap_or_default();
+        let unheld_until =
+            |until: LogTime| own.map_or(0, |(billing, end)| unheld(state, billing, place, end.min(until)));
+        for allowance in allowances(cx, place, &step.labels()) {
+            let (end, is_of_labels) = (allowance.window.end, allowance.rule == Rule::LabelCap);
+            let growth = if admission.metering.spent_at.is_none() && end < LogTime::MAX {
+                change.held
+            } else {
+                change.growth()
+            };
+            let rest = if growth > 0 || step.run_cost != RunCost::Held { unheld_until(end) } else { 0 };
+            if (growth > 0 || rest > 0 || change.accrues()) && growth <= allowance.room().max(0) {
+                let others = if is_of_labels { 0 } else { rests(cx, step, place, end) };
+                let asked = growth.saturating_add(rest);
+                found.extend(
+                    overrun(state, place, allowance, asked, others).filter(|_| rest > 0 || others > 0),
+                );
+            }
+            // The part of a renewal that lies beyond a window is paid by the next one.
+            if step.run_cost == RunCost::Kept && expiry > end && unheld_until(expiry) > 0 {
+                let others = other_runs(state, step, place, LogTime::MAX)
+                    .filter(|_| !is_of_labels)
+                    .filter_map(|(_, id, billing)| {
+                        Some(unheld(state, billing, place, state.live_hold(id)?.expires_at?.get()))
+                    });
+                let next =
+                    Allowance { limit: allowance.recurring, used: allowance.used.clamped(0), ..allowance };
+                let asked = change.held.saturating_add(unheld_until(expiry));
+                found.extend(overrun(state, place, next, asked, others.fold(0, i128::saturating_add)));
+            }
+        }
+    }
+    found
+}
+
+impl Allowance {
+    fn room(&self) -> i128 {
+        self.limit.units() - self.used.units() - self.held
+    }
+}
+
+fn overrun(
+    state: &State,
     (scope, resource): Place,
-    &Allowance { rule, limit, used, end, .. }: &Allowance,
-    own: i128,
+    allowance: Allowance,
+    asked: i128,
     others: i128,
 ) -> Option<Overrun> {
-    let state = cx.state;
-    let charge = step.charges.iter().find(|it| (it.scope.id, it.resource) == (scope, resource));
-    let growth = charge.map_or(0, |it| it.change.growth());
-    let held = state.account(scope, resource)?.held.units() + state.accruing(scope, resource, cx.now);
-    let room = limit.units() - used.units() - held;
-    let (asked, number) = (growth.saturating_add(own), |units| limit.total(units).number());
-    let shortfall = asked.saturating_add(others).saturating_sub(room);
-    if shortfall <= 0 || growth > room.max(0) || own == 0 && others == 0 {
-        return None;
-    }
-    let resets = end < LogTime::MAX;
+    let Allowance { rule, limit, used, held, window, .. } = allowance;
+    let shortfall =
+        Some(asked.saturating_add(others).saturating_sub(allowance.room())).filter(|it| *it > 0)?;
+    let (resets, number) = (window.end < LogTime::MAX, |units| limit.total(units).number());
     let waiting_can_help = asked <= limit.units() - if resets { 0 } else { used.units() };
     let blocking = Blocking {
         quota: quota_name(state, state.scope(scope), resource),
@@ -196,7 +263,7 @@ fn overrun(
         requested: number(asked),
         shortfall: number(shortfall),
         waiting_can_help,
-        fits_at: (resets && waiting_can_help).then_some(end),
+        fits_at: (resets && waiting_can_help).then_some(window.end),
     };
     Some(Overrun { scope, resource, blocking, reason: OverrunReason::Forced })
 }

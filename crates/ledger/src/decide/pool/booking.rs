@@ -319,11 +319,12 @@ fn covers<'a>(state: &State, booking: &Booking, lines: impl Iterator<Item = &'a 
     booking.lines.iter().zip(state.drawn_by(booking, lines)).all(|(line, drawn)| drawn <= line.amount)
 }
 
-/// Whether the booking of a waiter has enough for it beside its holds and its claimants.
-pub(super) fn covers_claim(state: &State, waiter: &Waiter) -> bool {
+/// Whether the booking of a waiter has enough for it at a later time, beside its holds and its claimants.
+pub(super) fn covers_claim(state: &State, waiter: &Waiter, start: LogTime) -> bool {
     let Some(booking) = waiter.booking().and_then(|id| state.bookings.get(id)) else { return true };
     let claimants =
         state.pool.claimants(state.root_of(waiter.home())).filter(|it| it.booking() == Some(booking.id));
     let holds = booking.holds.iter().filter_map(|id| state.live_hold(*id)).flat_map(|hold| &hold.lines);
-    covers(state, booking, claimants.chain([waiter]).flat_map(|it| &it.lines).chain(holds))
+    start < booking.windows[0].end
+        && covers(state, booking, claimants.chain([waiter]).flat_map(|it| &it.lines).chain(holds))
 }

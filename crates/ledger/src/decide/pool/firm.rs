@@ -354,9 +354,9 @@ fn first_intrusions(
         for &(&Jump { place, units, .. }, source) in moment {
             with.add(place, units);
             if source == Source::Own {
-                *lines.entry(place).or_default() += units
+                *lines.entry(place).or_default() += units;
             } else {
-                without.add(place, units)
+                without.add(place, units);
             }
             if source != Source::Booking {
                 unbooked.add(place, units);

@@ -277,9 +277,10 @@ pub(crate) fn retry_at(cx: Context<'_>, waiter: &Waiter, blocking: &[Blocking]) 
 fn affordable_at(cx: Context<'_>, waiter: &Waiter, blocking: &Blocking) -> Option<LogTime> {
     let (state, run_ms) = (cx.state, waiter.terms.run_ms.filter(|_| cx.state.has(rules::RUN_COST))?);
     let place = (state.scope_at(&blocking.quota.scope)?.id, state.resource_id(&blocking.quota.resource)?);
-    let end = run_cost::allowances(cx, place)
-        .find(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit)?
-        .end;
+    let labels = waiter.terms.tags.as_ref().map(|tags| tags.labels.clone()).unwrap_or_default();
+    let mut allowances = run_cost::allowances(cx, place, &labels);
+    let end =
+        allowances.find(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit)?.window.end;
     let units = |it: Decimal| rescaled(it.mantissa(), it.scale(), state.resource(place.1).decimals.into());
     let (shortfall, room) =
         (units(blocking.shortfall), units(blocking.requested) - units(blocking.shortfall));

@@ -139,6 +139,12 @@ impl Random {
             }
             scopes.push((path, guarantees));
         }
+        // A pool that is larger only for now.
+        if self.is_new() && self.chance(20) {
+            let (resource, size) = (self.resources[0], sizes[0]);
+            self.trial.step(&format!("patch acme {resource} limit={}", size + 4))?;
+            self.trial.step(&format!("override acme {resource} {size} start_in=10m end_in=15m"))?;
+        }
         Ok(())
     }
 

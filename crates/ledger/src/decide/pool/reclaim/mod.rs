@@ -81,7 +81,8 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     let (state, demand) = (cx.state, waiter.demand(&cx.state.tree));
     let notices =
         demand.iter().filter(|_| !waiter.is_claimant()).map(|(line, _)| booking::notice(state, *line));
-    let probed = queue::probe(cx, waiter, notices.max().unwrap_or(0)).map_err(|it| beyond_victims(&it))?;
+    let delay_ms = notices.max().unwrap_or(0);
+    let probed = queue::probe(cx, waiter, delay_ms).map_err(|it| beyond_victims(&it))?;
     let notice_ms = if waiter.is_firm() { 0 } else { state.tree.notice_of(&waiter.lines) };
     let openings = forecast::openings_for(cx, state.root_of(waiter.home()), BookingId::MAX, notice_ms);
     let mut search = Search::new(cx, waiter, &openings);
@@ -91,7 +92,7 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     if waiter.is_claimant() {
         return Ok(victims);
     }
-    if !booking::covers_claim(state, waiter) {
+    if !booking::covers_claim(state, waiter, cx.now.saturating_add(delay_ms)) {
         return Err(NoReclaim::Drawn);
     }
     if victims.is_empty() {

@@ -161,7 +161,23 @@ impl World {
         self.scopes = scopes.into_iter().map(|scope| scope.0).skip(self.chance(80).into()).collect();
         let firm_percent = self.pick(&[0, 25, 60]);
         self.streams = (0..self.rng.random_range(3..=7)).map(|_| self.stream(firm_percent)).collect();
+        if self.resources > 2 && self.chance(40) {
+            self.add_mixed_team();
+        }
         Ok(())
+    }
+
+    /// A team with urgent jobs of one type and large ones of another, which a second team wants in small pieces.
+    fn add_mixed_team(&mut self) {
+        let host = (self.pick(&HOST), 1);
+        for (scope, gpus, priority) in
+            [("acme/a", (GPUS[0], 5), 3), ("acme/a", (GPUS[1], 9), 0), (PAYER, (GPUS[1], 1), 0)]
+        {
+            let (choices, terms) =
+                (vec![vec![gpus, host]], format!("preemptible priority={priority} ttl=2m wait=99d"));
+            let stream = Stream { scope: scope.into(), choices, terms, backlog: 2, percent: 100 };
+            self.streams.extend([stream.clone(), stream]);
+        }
     }
 
     /// A type of GPU, mostly with the resources of its host.
