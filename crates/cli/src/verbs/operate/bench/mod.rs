@@ -251,7 +251,7 @@ impl BenchArgs {
                 arguments.shared.configure(arguments.guide(), &self.common, &mut options)?;
             }
             Some(Mode::Pool(arguments)) => {
-                arguments.shared.configure(arguments.guide(), &self.common, &mut options)?
+                arguments.shared.configure(arguments.guide(), &self.common, &mut options)?;
             }
             _ => {}
         }

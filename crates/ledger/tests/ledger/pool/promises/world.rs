@@ -169,14 +169,22 @@ impl World {
 
     /// A team with urgent jobs of one type and large ones of another, which a second team wants in small pieces.
     fn add_mixed_team(&mut self) {
-        let host = (self.pick(&HOST), 1);
-        for (scope, gpus, priority) in
-            [("acme/a", (GPUS[0], 5), 3), ("acme/a", (GPUS[1], 9), 0), (PAYER, (GPUS[1], 1), 0)]
-        {
-            let (choices, terms) =
-                (vec![vec![gpus, host]], format!("preemptible priority={priority} ttl=2m wait=99d"));
-            let stream = Stream { scope: scope.into(), choices, terms, backlog: 2, percent: 100 };
-            self.streams.extend([stream.clone(), stream]);
+        let host = Vec::from_iter(self.chance(50).then_some((HOST[0], 1)));
+        let kinds =
+            [("acme/a", (GPUS[0], 5), 3, 2), ("acme/a", (GPUS[1], 8), 0, 1), (PAYER, (GPUS[1], 1), 0, 3)];
+        for (scope, gpus, priority, count) in kinds {
+            let choices = vec![[&[gpus], &host[..]].concat()];
+            let terms = format!("preemptible priority={priority} ttl=2m wait=99d");
+            self.streams.extend(vec![
+                Stream {
+                    scope: scope.into(),
+                    choices,
+                    terms,
+                    backlog: count,
+                    percent: 100
+                };
+                count
+            ]);
         }
     }
 
