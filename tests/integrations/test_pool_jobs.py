@@ -179,7 +179,7 @@ def test_a_firm_job_with_a_run_time_is_renewed_for_as_long_as_is_allowed(pool: N
     ("commands", "seconds"),
     [
         (["quota set acme h100 --patch --max-ttl 2m"], 120),
-        (["price set h100 60 --per hour", "quota set acme cost_usd 5"], 60),
+        (["price set h100 60 --per hour", "quota set acme cost_usd unlimited --rate 5/1h"], 60),
     ],
 )
 def test_the_long_ttl_costs_a_job_no_alternative(pool: Nodes, commands: list[str], seconds: int) -> None:

@@ -82,8 +82,8 @@ pub struct RunArgs {
     /// Draw on this booking; with --wait, wait for its window
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     booking: Option<u64>,
-    /// How long the hold outlives its last renewal; at least 1s [default: 1m; a firm hold with --for is renewed for
-    /// 8m, or for the quotas' --max-ttl if less]
+    /// How long the hold outlives its last renewal; at least 1s. Without it, a firm hold with --for is renewed for 8m, or
+    /// for the quotas' --max-ttl if less [default: 1m]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     ttl: Option<u64>,
     /// Time between SIGTERM and SIGKILL; at most half of --ttl [default: 10s, or a quarter of --ttl if less]
