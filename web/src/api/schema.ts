@@ -2209,6 +2209,8 @@ export interface components {
       acknowledge_within_ms?: number;
       alternatives: components["schemas"]["EventAlternative"][];
       name: string;
+      booking_id: number;
+      drawn_lines: number;
     };
     Quota: {
       id: string;
