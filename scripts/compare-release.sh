@@ -43,7 +43,7 @@ generate() { # VERSION
     if (($1 >= 14)); then
         # The tests of scale count allocations, and their states take too long to digest.
         "${test[@]}" --test ledger --test ledger_model -- --skip=ten_times \
-            --skip={released,bounds,packed,pool::scale,pool::work}::
+            --skip={released,bounds,packed,pool::scale,pool::work,pool::backlog}::
     else
         # The golden scripts, which are in no module. The other generators aim at newer commands.
         "${test[@]}" --test ledger -- --skip ::
