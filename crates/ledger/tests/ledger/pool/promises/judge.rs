@@ -169,7 +169,10 @@ impl Judge {
         }
         let own = self.appointed.get(&reserved.hold).copied().unwrap_or(Revision::MAX);
         // The event of a firm hold that did not wait has no priority, which may be the top one of its scope.
-        let is_urgent = |head| terms.queued.is_none() && view.is_at_home_of(head, &job);
+        let is_urgent = |head: &Job| {
+            (terms.queued.is_none() || terms.scheduling.priority > head.priority)
+                && view.is_at_home_of(head, &job)
+        };
         for head in view
             .heads()
             .filter(|head| self.appointed[&head.id] < own && view.is_safe(head) && !is_urgent(head))
