@@ -200,6 +200,9 @@ pub(super) fn renew_until(
             Admission { hold: Some(hold.id), is_checked, explains, ..Admission::new(cx.now, false) },
         )
     };
+    if is_later && run_cost::applies_to(state, hold) {
+        run_cost::check_unlocked(state, hold)?;
+    }
     let runs_longer = |new: RunTime| old_run.is_none_or(|old| !old.is_declared || old.ends_at < new.ends_at);
     let admitted = if new_run.is_some_and(runs_longer) && state.has(rules::RUN_COST) {
         admit(RunCost::Admitted, true)?

@@ -210,6 +210,10 @@ pub(super) fn admit<'a>(
         }
     }
 
+    if let Some(moved) = step.moved.filter(|_| cx.state.has(rules::RUN_COST)) {
+        findings.denied.retain(|(charge, blocking)| !run_cost::is_later_cost(cx, moved, charge, blocking));
+    }
+
     // Bookings, guarantees, earmarks and running jobs: room that is kept for others.
     let mut intrusions = pool::intrusions(cx, step, admission);
     let billing = cost.as_ref().and_then(|cost| cost.0.billing.as_ref());

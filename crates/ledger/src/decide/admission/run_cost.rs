@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
-use super::charge::Admission;
+use super::charge::{self, Admission, Change, Charge};
 use super::{Step, admit};
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason};
@@ -13,7 +13,9 @@ use crate::money::Billing;
 use crate::outcome::Blocking;
 use crate::tree::{Enforcement, Metering, Planned, Rule};
 use crate::value::{MAX_TOTAL, Window};
-use crate::{Amount, HoldId, Labels, LogTime, PackedHold, Place, Quota, ResourceKind, State, rules};
+use crate::{
+    Amount, HoldId, Labels, LogTime, PackedHold, Place, Quota, Rejection, ResourceKind, ScopeId, State, rules,
+};
 
 /// The running jobs of a tree whose rest is kept.
 const MAX_JOBS: usize = 4096;
@@ -44,6 +46,31 @@ pub(super) fn run_end(
 pub(crate) fn applies_to(state: &State, hold: &PackedHold) -> bool {
     run_end(state, state.job_terms(hold.id).run, hold.expires_at).is_some()
         && state.billing(hold.id).is_some()
+}
+
+/// A renewal adds no cost to a run, but a lock of its budget still refuses it.
+pub(crate) fn check_unlocked(state: &State, hold: &PackedHold) -> Result<(), Rejection> {
+    let lines = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
+    let accruing = lines.filter(|line| !line.hourly.is_zero());
+    let changes: Vec<_> = accruing.map(|line| (line.key.scope, line.key.budget, Change::of(0, 1))).collect();
+    charge::check_locks(state, &charge::charges(state, changes.into_iter()))
+}
+
+/// Whether a move exceeds a window only by held cost that falls after it, which the next renewals give back.
+pub(super) fn is_later_cost(cx: Context<'_>, moved: ScopeId, charge: &Charge<'_>, blocking: &Blocking) -> bool {
+    let (state, labels) = (cx.state, Labels::default());
+    let windows = allowances(cx, (charge.scope.id, charge.resource), &labels)
+        .filter(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit);
+    let Some(last) = windows.max_by_key(|it| it.window.end) else { return false };
+    let runs = state.holds_within(moved).filter(|hold| applies_to(state, hold));
+    let later = runs.filter_map(|hold| Some((state.billing(hold.id)?, hold.expires_at?.get().max(last.window.end))));
+    let later = later.flat_map(|(billing, from)| {
+        let lines = billing.lines.iter().filter(|line| {
+            !line.hourly.is_zero() && state.is_below((line.key.scope, line.key.budget), (moved, charge.resource))
+        });
+        lines.map(move |line| (line.held.units() - billing.accrued(line, from).0).max(0))
+    });
+    last.limit.total(later.fold(0, i128::saturating_add).min(MAX_TOTAL)).number() >= blocking.shortfall
 }
 
 /// Whether the budgets of a hold can pay for its run after an accrual. In a new window, it thus goes before any waiter.
@@ -134,7 +161,13 @@ pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
     ends.min().unwrap_or(LogTime::MAX)
 }
 
-/// The units that a hold will cost a place before a time, and does not hold.
+/// The units that a hold will cost a place before a time.
+fn cost(state: &State, billing: &Billing, place: Place, until: LogTime) -> i128 {
+    let lines = billing.lines.iter().filter(|it| state.is_below((it.key.scope, it.key.budget), place));
+    lines.map(|line| billing.accrued(line, until).0.min(MAX_TOTAL)).fold(0, i128::saturating_add)
+}
+
+/// The part of that cost that it does not hold.
 fn unheld(state: &State, billing: &Billing, place: Place, until: LogTime) -> i128 {
     let lines = billing.lines.iter().filter(|it| state.is_below((it.key.scope, it.key.budget), place));
     lines
@@ -190,6 +223,7 @@ pub(super) fn overruns(
     let expiry = step.expires_at.map_or(0, NonZeroU64::get);
     let own = billing.zip(run_end(state, step.run(state), step.expires_at));
     let own = own.map(|(billing, end)| (billing, if step.run_cost == RunCost::Kept { expiry } else { end }));
+    let is_renewal = step.before.and_then(|hold| hold.expires_at).is_some_and(|old| old.get() < expiry);
     let accruing = own.iter().flat_map(|(billing, _)| &billing.lines);
     let mut places: BTreeSet<_> =
         accruing.flat_map(|it| state.places_up((it.key.scope, it.key.budget))).collect();
@@ -218,6 +252,11 @@ pub(super) fn overruns(
                 found.extend(
                     overrun(state, place, allowance, asked, others).filter(|_| rest > 0 || others > 0),
                 );
+            }
+            // After a cut, the held cost is no longer there: the job runs until the new limit is spent.
+            if let Some((billing, _)) = own.filter(|_| is_renewal && growth <= 0 && allowance.room() < 0) {
+                let asked = change.used.saturating_add(cost(state, billing, place, expiry.min(end)));
+                found.extend(overrun(state, place, Allowance { held: 0, ..allowance }, asked, 0));
             }
             // The part of a renewal that lies beyond a window is paid by the next one.
             if step.run_cost == RunCost::Kept && expiry > end && unheld_until(expiry) > 0 {
