@@ -213,6 +213,7 @@ impl Pair {
             let Some(request) = self.request(ask) else { continue };
             if self.model.world.refunds_a_live_hold(&request.command)
                 || self.model.world.may_refund_a_former_parent(&request.command)
+                || self.model.world.has_contested_hold() && resizes(&request.command)
             {
                 continue;
             }

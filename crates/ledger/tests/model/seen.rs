@@ -115,6 +115,7 @@ impl World {
         world.consumed.clear();
         world.overdrawn.clear();
         world.debts_left_behind.clear();
+        world.contested.clear();
         world
     }
 }

@@ -7,7 +7,7 @@ use quorate_ledger::{Grant, Granted, Rejection};
 use super::hold::growth_of;
 use super::policy::place_of;
 use super::room::warnings;
-use super::world::{Happened, Place, World, places_up};
+use super::world::{Happened, Hold, Place, World, places_up};
 use super::{malformed, precondition};
 
 impl World {
@@ -34,6 +34,8 @@ impl World {
         self.judge(&growth_of(&places, &Vec::from_iter(amounts.iter().map(|amount| -amount))), false, None)?;
         let before = self.counters();
         for (place, amount) in places.into_iter().zip(amounts) {
+            let has_spent = |hold: &Hold| hold.parts.iter().any(|part| part.place == place && part.used > 0);
+            self.contested.extend(self.holds.iter().filter(|it| has_spent(it.1)).map(|it| *it.0));
             *self.consumed.entry(place).or_default() -= amount;
         }
         self.consumed.retain(|_, used| *used != 0);
@@ -48,6 +50,11 @@ impl World {
         places.iter().zip(amounts).any(|(place, amount)| {
             amount > self.consumed.get(place).copied().unwrap_or(0) && amount <= self.own_spend(place)
         })
+    }
+
+    /// A resize gives back no spend twice, and the model does not know the order of spends.
+    pub fn has_contested_hold(&self) -> bool {
+        self.version >= 15 && self.contested.iter().any(|id| self.holds.contains_key(id))
     }
 
     /// Whether it may cancel the debt of a former parent. The model has no debts; `receipts.golden` has that rule.

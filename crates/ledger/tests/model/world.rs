@@ -200,6 +200,8 @@ pub struct World {
     pub overdrawn: BTreeSet<(u32, String)>,
     /// The resources of which use has moved away from such a quota.
     pub debts_left_behind: BTreeSet<String>,
+    /// The holds whose commits an unnamed refund may have taken back, as the newest spends.
+    pub contested: BTreeSet<u64>,
     pub holds: BTreeMap<u64, Hold>,
     /// Their last state, and the revision that brought them there.
     pub closed: BTreeMap<u64, (HoldState, u64)>,
