@@ -125,3 +125,5 @@ pub(crate) const PREFERRED_ALTERNATIVES: Since = Since(16);
 pub(crate) const HEADS_BY_RESOURCE: Since = Since(16);
 /// A pass skips the waiters that one of their lines blocks, and a heartbeat wakes no queue.
 pub(crate) const PARKED_WAITERS: Since = Since(16);
+/// A waiter that would start only to be preempted in the same pass goes last.
+pub(crate) const DEFERRED_STARTS: Since = Since(16);

@@ -56,7 +56,7 @@ impl Scheduler {
 
     fn run<'a>(&'a mut self, state: &'a mut State, now: LogTime, events: &'a mut Vec<Event>) -> Run<'a> {
         let algorithm = if state.has(rules::FAIR_SHARING) { &FAIR } else { &legacy::ALGORITHM };
-        Run { state, now, events, scheduler: self, algorithm, retry_at: None }
+        Run { state, now, events, scheduler: self, algorithm, retry_at: None, deferred: Vec::new() }
     }
 
     /// Ends the waits and notices that are due, and resumes unfinished work.
@@ -127,6 +127,8 @@ pub(super) struct Run<'a> {
     algorithm: &'static Algorithm,
     /// When time alone may unblock a waiter that was examined.
     retry_at: Option<LogTime>,
+    /// The waiters that start last in a pass.
+    deferred: Vec<HoldId>,
 }
 
 impl Run<'_> {

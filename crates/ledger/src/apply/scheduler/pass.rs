@@ -1,10 +1,11 @@
 //! One pass over a tree: bookings, claimants, and then the waiters in order.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::prospect::Stage;
 use super::walk::Walk;
-use super::{Blocks, Examined, Run};
+use super::{Blocks, ENTRY_BUDGET, Examined, Run};
 use crate::decide::admission::run_cost;
 use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
 use crate::decide::pool::{firm, forecast, queue};
@@ -20,11 +21,26 @@ const CHECKED_CLAIMANTS: usize = 16;
 /// The waiters of a tree that are validated after a change of permissions or terms. The rest are at their turn.
 const VALIDATED_WAITERS: usize = 2048;
 
+/// A pass is repeated only with so many steps left, so that the repeat cannot end before its first event.
+const REPEAT_BUDGET: usize = ENTRY_BUDGET / 2;
+
 fn may_invalidate_waiters(event: &Event) -> bool {
     match &event.body {
         Body::QuotaSet { policy, .. } => policy.terms().max_ttl_ms.or(policy.sharing().max_run_ms).is_some(),
         body => matches!(body, Body::AccessChanged(_) | Body::ScopeMoved { .. } | Body::QuotaDeleted { .. }),
     }
+}
+
+fn preempted_grants(events: &[Event]) -> impl Iterator<Item = HoldId> {
+    let mut granted = BTreeSet::new();
+    events.iter().filter_map(move |event| match event.body.plain() {
+        Body::Reserved(it) => {
+            granted.insert(it.hold);
+            None
+        }
+        Body::Queue(it) if it.change.is_preemption() => granted.get(&it.hold).copied(),
+        _ => None,
+    })
 }
 
 impl Run<'_> {
@@ -77,9 +93,35 @@ impl Run<'_> {
         }
     }
 
+    /// A pass that starts a waiter only to preempt it is rolled back, and repeated with that waiter last.
+    pub(super) fn pass(&mut self, root: ScopeId) -> Option<bool> {
+        if !self.state.has(rules::DEFERRED_STARTS) {
+            return self.rounds(root);
+        }
+        let (first, retry_at, mut deferred) = (self.events.len(), self.retry_at, Vec::new());
+        loop {
+            let savepoint = self.state.savepoint();
+            self.deferred.clone_from(&deferred);
+            let mut result = self.rounds(root);
+            while !self.deferred.is_empty() {
+                self.deferred.remove(0);
+                result = self.rounds(root);
+            }
+            let wasted = preempted_grants(&self.events[first..]).find(|id| !deferred.contains(id));
+            let Some(id) = wasted.filter(|_| self.scheduler.budget >= REPEAT_BUDGET) else {
+                self.state.release(savepoint);
+                return result;
+            };
+            self.state.roll_back(savepoint);
+            self.events.truncate(first);
+            self.retry_at = retry_at;
+            deferred.push(id);
+        }
+    }
+
     /// Whether it reached all waiters that it could help; `None` when the budget ran out. It stops only after an
     /// event, so that a repeat gets further.
-    pub(super) fn pass(&mut self, root: ScopeId) -> Option<bool> {
+    fn rounds(&mut self, root: ScopeId) -> Option<bool> {
         while self.scheduler.budget > 0 {
             let revision = self.state.revision();
             self.make_room_for_bookings(root);
@@ -166,6 +208,7 @@ impl Run<'_> {
         let mut steps = self.steps_of(&waiter);
         let examined = match self.decide(&waiter) {
             _ if waiter.terms.deadline <= self.now => self.dismiss(id, WaitEnd::TimedOut),
+            Ok(_) if self.deferred.contains(&id) => Examined::Blocked(1, Blocks::Equal),
             Ok(decision) => self.start(&waiter, decision),
             Err(Rejection::Denied(blocking)) => {
                 self.retry_by(queue::retry_at(self.context(), &waiter, &blocking));

@@ -57,16 +57,23 @@ pub(crate) fn check_unlocked(state: &State, hold: &PackedHold) -> Result<(), Rej
 }
 
 /// Whether a move exceeds a window only by held cost that falls after it, which the next renewals give back.
-pub(super) fn is_later_cost(cx: Context<'_>, moved: ScopeId, charge: &Charge<'_>, blocking: &Blocking) -> bool {
+pub(super) fn is_later_cost(
+    cx: Context<'_>,
+    moved: ScopeId,
+    charge: &Charge<'_>,
+    blocking: &Blocking,
+) -> bool {
     let (state, labels) = (cx.state, Labels::default());
     let windows = allowances(cx, (charge.scope.id, charge.resource), &labels)
         .filter(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit);
     let Some(last) = windows.max_by_key(|it| it.window.end) else { return false };
     let runs = state.holds_within(moved).filter(|hold| applies_to(state, hold));
-    let later = runs.filter_map(|hold| Some((state.billing(hold.id)?, hold.expires_at?.get().max(last.window.end))));
+    let later =
+        runs.filter_map(|hold| Some((state.billing(hold.id)?, hold.expires_at?.get().max(last.window.end))));
     let later = later.flat_map(|(billing, from)| {
         let lines = billing.lines.iter().filter(|line| {
-            !line.hourly.is_zero() && state.is_below((line.key.scope, line.key.budget), (moved, charge.resource))
+            !line.hourly.is_zero()
+                && state.is_below((line.key.scope, line.key.budget), (moved, charge.resource))
         });
         lines.map(move |line| (line.held.units() - billing.accrued(line, from).0).max(0))
     });

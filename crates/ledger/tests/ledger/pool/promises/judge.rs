@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_ledger::event::{QueueChange, QueueEvent, Reserved};
-use quorate_ledger::hold::RunTime;
+use quorate_ledger::hold::{HoldLine, RunTime};
 use quorate_ledger::outcome::Blocking;
-use quorate_ledger::pool::{Draw, Earmark, NoticeCause};
-use quorate_ledger::{Body, Event, HoldId, LogTime, Quota, Revision, State};
+use quorate_ledger::pool::{Draw, Earmark, NoticeCause, Waiter};
+use quorate_ledger::{Body, Event, HoldId, LogTime, Quota, Revision, Scope, State};
+use rust_decimal::Decimal;
 
 use super::super::laws::Tally;
 use super::super::model::Job;
@@ -17,6 +18,13 @@ const COST: &str = "cost_usd";
 
 /// The TTL of each renewal.
 const HEARTBEAT_MS: u64 = 120_000;
+
+/// The cost of its largest alternative, at the generator's price of 1 for a unit and minute.
+fn highest_cost(waiter: &Waiter) -> Decimal {
+    let units = |lines: &[HoldLine]| lines.iter().map(|line| line.held.number()).sum::<Decimal>();
+    let minutes = waiter.terms.run_ms.unwrap_or(HEARTBEAT_MS) / 60_000;
+    waiter.choices().iter().map(|lines| units(lines)).max().unwrap() * Decimal::from(minutes)
+}
 
 #[derive(Default)]
 pub struct Judge {
@@ -229,15 +237,20 @@ impl Judge {
     /// The promises assume that no budget is in the way, and that a booking has the amount of its draw.
     fn lacks_only_room(&self, id: HoldId, now: LogTime) -> bool {
         let waiter = self.state.waiter(id).unwrap();
-        let has_budget = || {
-            self.state
-                .path_up(waiter.lines[0].scope)
-                .any(|it| it.quota(resource_id(&self.state, COST)).is_some())
+        let cost = resource_id(&self.state, COST);
+        let lacks_money = |scope: &Scope| {
+            let limit = scope.quota(cost).and_then(Quota::effective);
+            limit.is_some_and(|limit| {
+                let taken = self.state.standing(scope.id, scope.account(cost).unwrap(), now).taken();
+                let rivals = self.state.waiters_from(0).filter(|it| it.is_claimant() && it.id != id);
+                let rivals = rivals.filter(|it| self.state.is_within(it.lines[0].scope, scope.id));
+                taken.number() + rivals.chain([waiter]).map(highest_cost).sum::<Decimal>() > limit.number()
+            })
         };
         let is_open = |draw: Draw| {
             self.state.booking(draw.booking).is_ok_and(|it| it.windows[0].start <= now && !it.claimed)
         };
-        waiter.terms.draw.is_none_or(is_open) && !has_budget()
+        waiter.terms.draw.is_none_or(is_open) && !self.state.path_up(waiter.lines[0].scope).any(lacks_money)
     }
 
     fn check_budget(&self, now: LogTime) -> Checked {
