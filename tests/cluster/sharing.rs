@@ -1,11 +1,16 @@
 //! A shared pool through the server: durability, tenancy, HTTP and metrics.
 
+use std::time::Duration;
+
+use quorate::client::{Lease, LeaseEvent, v1};
 use serde_json::{Value, json};
+use tokio::time::Instant;
 use tonic::Code;
 
 use crate::backup::{audit, file, renew, restore_all};
 use crate::command_line::Shell;
 use crate::harness::{Cluster, Settings, eventually};
+use crate::history::line;
 use crate::http::client::{Http, Lines};
 use crate::http::live::server_sent;
 use crate::http::{assert_has, column};
@@ -466,4 +471,34 @@ async fn version_13_refuses_all_of_it_before_the_log() {
         );
     }
     assert_eq!(api.ok("ListQueue", json!({})).await, json!({"revision": before}));
+}
+
+#[tokio::test]
+async fn a_lease_returns_to_its_preferred_ttl_after_a_denial() {
+    const TTL_MS: u64 = 15_000;
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let (shell, client) = (Shell::new(&cluster), cluster.client(0));
+    shell.answer("scope create lab").await;
+    shell.answer("quota set lab concurrent_gpus 1").await;
+    shell.answer("price set concurrent_gpus 1 --per hour").await;
+    let lines = vec![line("lab", "concurrent_gpus", 1)];
+    let request = v1::ReserveRequest { lines, ttl_ms: Some(TTL_MS), ..Default::default() };
+    let sent_at = Instant::now();
+    let grant = client.with_new_id(|id| client.reserve(id, request.clone())).await.expect("a grant");
+    let mut lease = Lease::new(&client, &request, &grant, sent_at, Duration::ZERO).await.expect("a lease");
+
+    assert_eq!(shell.run("quota set lab cost_usd 0 --force").await.code, Some(0));
+    lease.prefer_ttl(TTL_MS + 1000);
+    assert!(matches!(lease.next().await, LeaseEvent::RenewalDenied(_)));
+    shell.answer("quota set lab cost_usd 100").await;
+
+    let is_long = eventually("the preferred TTL", async || {
+        let hold = client.get_hold(grant.hold_id).await.ok()?.hold?;
+        let time = client.get_time(v1::GetTimeRequest {}).await.ok()?;
+        (hold.expires_at_ms > time.log_time_ms.max(time.time_of_day_ms) + TTL_MS).then_some(())
+    });
+    tokio::select! {
+        () = is_long => {}
+        event = lease.next() => panic!("{event:?}"),
+    }
 }
