@@ -5,7 +5,7 @@ use ethnum::I256;
 use crate::money::{Billing, Burn, HOUR};
 use crate::pool::toggle;
 use crate::state::Due;
-use crate::{HoldId, LogTime, ResourceId, ScopeId, State};
+use crate::{HoldId, LogTime, ResourceId, ScopeId, State, rules};
 
 impl State {
     /// Replaces the billing of a hold, with all that follows from it.
@@ -32,6 +32,11 @@ impl State {
             let root = self.root_of(billing.lines[0].key.scope);
             toggle(&mut self.pool.unfunded, (root, until, id), is_in);
         }
+    }
+
+    /// Whether some run holds only a part of its cost. It must hold more at once if the window of that part goes.
+    pub(super) fn has_rests(&self) -> bool {
+        self.has(rules::RUN_COST) && !self.pool.unfunded.is_empty()
     }
 
     pub(crate) fn add_burn(&mut self, billing: &Billing, sign: i128) {

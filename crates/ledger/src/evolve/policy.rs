@@ -16,6 +16,8 @@ impl State {
                     && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
                     || policy.pacing().has_caps()
                         && previous.as_ref().is_none_or(|before| before.with_limit(policy.limit) != *policy)
+                    || self.has_rests()
+                        && previous.as_ref().is_some_and(|before| before.with_limit(policy.limit) != *policy)
                 {
                     self.settle_within(*scope, *resource, at);
                 }
@@ -37,6 +39,9 @@ impl State {
                 });
             }
             Body::QuotaDeleted { scope, resource, version, .. } => {
+                if self.has_rests() {
+                    self.settle_within(*scope, *resource, at);
+                }
                 self.note_ended_increases((*scope, *resource), None);
                 self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;

@@ -191,12 +191,14 @@ pub(super) fn admit<'a>(
             let is_vacated = step.starts_in.is_some()
                 && cx.state.resource(charge.resource).kind == ResourceKind::Capacity
                 && step.booking.is_none_or(|it| it.lines.iter().all(|line| line.resource != charge.resource));
+            let counts =
+                |over: &Over| step.moved.is_none_or(|it| !run_cost::is_later_cost(cx, it, charge, over));
             if charge.needs_room(admission) && !is_vacated {
-                findings.add(charge, over_limit());
+                findings.add(charge, over_limit().filter(counts));
             }
             if !quota.cap_uses().is_empty() {
                 charge::over_caps(cx, charge, quota, admission, receipted)
-                    .for_each(|over| findings.add(charge, Some(over)));
+                    .for_each(|over| findings.add(charge, Some(over).filter(counts)));
             }
             if quota.policy.has_terms() && admission.metering.takes_tokens {
                 findings.add(charge, charge::over_rate(cx, charge, quota, admission));
@@ -208,10 +210,6 @@ pub(super) fn admit<'a>(
         if charge.change.used != 0 || charge.change.held != 0 || reversal.is_some() {
             touched.push(after);
         }
-    }
-
-    if let Some(moved) = step.moved.filter(|_| cx.state.has(rules::RUN_COST)) {
-        findings.denied.retain(|(charge, blocking)| !run_cost::is_later_cost(cx, moved, charge, blocking));
     }
 
     // Bookings, guarantees, earmarks and running jobs: room that is kept for others.

@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
-use super::charge::{self, Admission, Change, Charge};
+use super::charge::{self, Admission, Change, Charge, Over};
 use super::{Step, admit};
 use crate::decide::{Context, quota_name};
 use crate::event::{Overrun, OverrunReason};
 use crate::hold::RunTime;
-use crate::money::Billing;
+use crate::money::{Billing, BillingLine};
 use crate::outcome::Blocking;
 use crate::tree::{Enforcement, Metering, Planned, Rule};
-use crate::value::{MAX_TOTAL, Window};
+use crate::value::{MAX_TOTAL, MAX_UNITS, Window};
 use crate::{
     Amount, HoldId, Labels, LogTime, PackedHold, Place, Quota, Rejection, ResourceKind, ScopeId, State, rules,
 };
@@ -56,28 +56,43 @@ pub(crate) fn check_unlocked(state: &State, hold: &PackedHold) -> Result<(), Rej
     charge::check_locks(state, &charge::charges(state, changes.into_iter()))
 }
 
-/// Whether a move exceeds a window only by held cost that falls after it, which the next renewals give back.
-pub(super) fn is_later_cost(
-    cx: Context<'_>,
-    moved: ScopeId,
-    charge: &Charge<'_>,
-    blocking: &Blocking,
-) -> bool {
-    let (state, labels) = (cx.state, Labels::default());
+/// Whether a move exceeds a window only by held cost that falls after it, which its jobs give back in the next entry.
+pub(super) fn is_later_cost(cx: Context<'_>, moved: ScopeId, charge: &Charge<'_>, over: &Over) -> bool {
+    let (Over::Denied(blocking), labels) = (over, Labels::default()) else { return false };
     let windows = allowances(cx, (charge.scope.id, charge.resource), &labels)
         .filter(|it| it.rule == blocking.rule && it.limit.number() == blocking.limit);
-    let Some(last) = windows.max_by_key(|it| it.window.end) else { return false };
-    let runs = state.holds_within(moved).filter(|hold| applies_to(state, hold));
-    let later =
-        runs.filter_map(|hold| Some((state.billing(hold.id)?, hold.expires_at?.get().max(last.window.end))));
-    let later = later.flat_map(|(billing, from)| {
-        let lines = billing.lines.iter().filter(|line| {
-            !line.hourly.is_zero()
-                && state.is_below((line.key.scope, line.key.budget), (moved, charge.resource))
-        });
-        lines.map(move |line| (line.held.units() - billing.accrued(line, from).0).max(0))
+    windows.max_by_key(|it| it.window.end).is_some_and(|last| {
+        let later = held_after(cx, (moved, charge.resource), last.window.end, None);
+        last.limit.total(later).number() >= blocking.shortfall
+    })
+}
+
+/// The cost that the other runs below a place hold for the time after both their expiry and another time. A run whose
+/// price changes before then counts with nothing.
+fn held_after(cx: Context<'_>, place: Place, time: LogTime, own: Option<HoldId>) -> i128 {
+    let state = cx.state;
+    let runs = state.holds.jobs.keys().take(MAX_JOBS).filter(|id| Some(**id) != own);
+    let runs = runs.filter_map(|id| state.live_hold(*id)).filter(|hold| applies_to(state, hold));
+    let runs = runs.filter_map(|hold| Some((state.billing(hold.id)?, hold.expires_at?.get().max(time))));
+    let later = runs.flat_map(|(billing, from)| {
+        let is_steady = move |line: &&BillingLine| {
+            state
+                .tariff()
+                .next_change(line.key.scope, line.key.priced, cx.now.saturating_add(1))
+                .is_none_or(|it| it >= from)
+        };
+        let lines = lines_below(state, billing, place).filter(|line| !line.hourly.is_zero());
+        lines.filter(is_steady).map(move |line| (line.held.units() - billing.accrued(line, from).0).max(0))
     });
-    last.limit.total(later.fold(0, i128::saturating_add).min(MAX_TOTAL)).number() >= blocking.shortfall
+    later.fold(0, i128::saturating_add).min(MAX_TOTAL)
+}
+
+fn lines_below<'a>(
+    state: &State,
+    billing: &'a Billing,
+    place: Place,
+) -> impl Iterator<Item = &'a BillingLine> {
+    billing.lines.iter().filter(move |it| state.is_below((it.key.scope, it.key.budget), place))
 }
 
 /// Whether the budgets of a hold can pay for its run after an accrual. In a new window, it thus goes before any waiter.
@@ -168,16 +183,9 @@ pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
     ends.min().unwrap_or(LogTime::MAX)
 }
 
-/// The units that a hold will cost a place before a time.
-fn cost(state: &State, billing: &Billing, place: Place, until: LogTime) -> i128 {
-    let lines = billing.lines.iter().filter(|it| state.is_below((it.key.scope, it.key.budget), place));
-    lines.map(|line| billing.accrued(line, until).0.min(MAX_TOTAL)).fold(0, i128::saturating_add)
-}
-
-/// The part of that cost that it does not hold.
+/// The units that a hold will cost a place before a time, and does not hold.
 fn unheld(state: &State, billing: &Billing, place: Place, until: LogTime) -> i128 {
-    let lines = billing.lines.iter().filter(|it| state.is_below((it.key.scope, it.key.budget), place));
-    lines
+    lines_below(state, billing, place)
         .map(|line| (billing.accrued(line, until).0 - line.held.units()).clamp(0, MAX_TOTAL))
         .fold(0, i128::saturating_add)
 }
@@ -247,12 +255,16 @@ pub(super) fn overruns(
             |until: LogTime| own.map_or(0, |(billing, end)| unheld(state, billing, place, end.min(until)));
         for allowance in allowances(cx, place, &step.labels()) {
             let (end, is_of_labels) = (allowance.window.end, allowance.rule == Rule::LabelCap);
-            let growth = if admission.metering.spent_at.is_none() && end < LogTime::MAX {
+            let mut growth = if admission.metering.spent_at.is_none() && end < LogTime::MAX {
                 change.held
             } else {
                 change.growth()
             };
-            let rest = if growth > 0 || step.run_cost != RunCost::Held { unheld_until(end) } else { 0 };
+            let mut rest = if growth > 0 || step.run_cost != RunCost::Held { unheld_until(end) } else { 0 };
+            if let Some(moved) = step.moved.filter(|_| growth > 0 && !is_of_labels) {
+                growth -= held_after(cx, (moved, place.1), end, None).min(growth);
+                rest = rests(cx, step, (moved, place.1), end);
+            }
             if (growth > 0 || rest > 0 || change.accrues()) && growth <= allowance.room().max(0) {
                 let others = if is_of_labels { 0 } else { rests(cx, step, place, end) };
                 let asked = growth.saturating_add(rest);
@@ -260,10 +272,14 @@ pub(super) fn overruns(
                     overrun(state, place, allowance, asked, others).filter(|_| rest > 0 || others > 0),
                 );
             }
-            // After a cut, the held cost is no longer there: the job runs until the new limit is spent.
+            // After a cut, runs no longer have their later cost, and share the new limit from one renewal to the next.
             if let Some((billing, _)) = own.filter(|_| is_renewal && growth <= 0 && allowance.room() < 0) {
-                let asked = change.used.saturating_add(cost(state, billing, place, expiry.min(end)));
-                found.extend(overrun(state, place, Allowance { held: 0, ..allowance }, asked, 0));
+                let lines = || lines_below(state, billing, place).filter(|it| !it.hourly.is_zero());
+                let due: i128 = lines().map(|it| billing.accrued(it, expiry.min(end)).0.min(MAX_UNITS)).sum();
+                let own_held = lines().map(|it| it.held.units()).sum::<i128>() - change.held;
+                let later = held_after(cx, place, 0, step.before.map(|hold| hold.id));
+                let shared = Allowance { held: (allowance.held - own_held - later).max(0), ..allowance };
+                found.extend(overrun(state, place, shared, change.used + due, 0).filter(|_| due > 0));
             }
             // The part of a renewal that lies beyond a window is paid by the next one.
             if step.run_cost == RunCost::Kept && expiry > end && unheld_until(expiry) > 0 {
