@@ -21,8 +21,11 @@ const CHECKED_CLAIMANTS: usize = 16;
 /// The waiters of a tree that are validated after a change of permissions or terms. The rest are at their turn.
 const VALIDATED_WAITERS: usize = 2048;
 
-/// A pass is repeated only with so many steps left, so that the repeat cannot end before its first event.
-const REPEAT_BUDGET: usize = ENTRY_BUDGET / 2;
+/// The repeats of one pass, each of which defers one more waiter.
+const MAX_DEFERRED: usize = 3;
+
+/// A repeat needs so many steps left, so that it does not run out before its first event.
+const REPEAT_BUDGET: usize = ENTRY_BUDGET / 8 * 7;
 
 fn may_invalidate_waiters(event: &Event) -> bool {
     match &event.body {
@@ -33,7 +36,7 @@ fn may_invalidate_waiters(event: &Event) -> bool {
 
 fn preempted_grants(events: &[Event]) -> impl Iterator<Item = HoldId> {
     let mut granted = BTreeSet::new();
-    events.iter().filter_map(move |event| match event.body.plain() {
+    events.iter().filter_map(move |event| match event.flat().body {
         Body::Reserved(it) => {
             granted.insert(it.hold);
             None
@@ -108,7 +111,8 @@ impl Run<'_> {
                 result = self.rounds(root);
             }
             let wasted = preempted_grants(&self.events[first..]).find(|id| !deferred.contains(id));
-            let Some(id) = wasted.filter(|_| self.scheduler.budget >= REPEAT_BUDGET) else {
+            let may_repeat = deferred.len() < MAX_DEFERRED && self.scheduler.budget >= REPEAT_BUDGET;
+            let Some(id) = wasted.filter(|_| may_repeat) else {
                 self.state.release(savepoint);
                 return result;
             };

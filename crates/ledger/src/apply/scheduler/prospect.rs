@@ -70,6 +70,8 @@ struct Bounds {
     sides: SmallVec<[Option<i128>; 4]>,
     is_contended: bool,
     is_booked: bool,
+    /// Holds and claims exceed a limit above it, even if an unlent guarantee has room for the line.
+    is_overclaimed: bool,
     /// The units of the scope's own holds of a lower priority.
     outranked: i128,
 }
@@ -119,6 +121,9 @@ impl<'a> Prospects<'a> {
                 .collect(),
             is_contended: state.pool.is_contended(&state.tree, line),
             is_booked: state.bookings.is_booked(state.top_of(line)),
+            is_overclaimed: state
+                .places_up(line)
+                .any(|it| ceiling(it).is_some_and(|most| self.claimed.at(it) > most)),
             outranked: 0,
         }
     }
@@ -219,7 +224,9 @@ fn is_entitled(lines: &Lines<'_>) -> bool {
 
 /// Whether, at some level, a guarantee covers one line that lacks room and all that the present victims leave short.
 fn may_reclaim(lines: &Lines<'_>, is_exact: bool, freed: fn(&Bounds) -> i128) -> bool {
-    let may_lack = |it: &Bounds, units| it.is_booked || !it.is_free(units) || !is_exact && it.is_contended;
+    let may_lack = |it: &Bounds, units| {
+        it.is_booked || it.is_overclaimed || !it.is_free(units) || !is_exact && it.is_contended
+    };
     (0..lines[0].0.sides.len()).any(|level| {
         let is_covered = |it: &Bounds, units| {
             // A side beyond its guarantee may return within it.

@@ -53,6 +53,11 @@ fn a_waiter_with_nested_lines_is_guaranteed_only_if_each_scope_covers_it() {
 }
 
 #[test]
+fn a_waiter_within_an_unlent_guarantee_claims_behind_earlier_victims() {
+    under_laws(NEWEST, include_str!("unlent_dependent_claim.txt"));
+}
+
+#[test]
 fn two_claims_do_not_count_on_one_unlent_guarantee() {
     under_laws_since_14(include_str!("unlent_in_part.txt"));
     under_laws_since_14(include_str!("unlent_in_sub_team.txt"));
