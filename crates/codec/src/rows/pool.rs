@@ -58,6 +58,12 @@ pub(super) fn encode(row: &PoolRow) -> Message {
             preempted: it.preempted,
             released: it.released,
             appointed_at_ms: it.appointed_at,
+            appointments: Vec::from_iter(it.appointments.iter().map(|(contest, at_ms)| {
+                storage::history_row::Appointment {
+                    resource_ids: contest.iter().map(|resource| resource.0).collect(),
+                    at_ms: *at_ms,
+                }
+            })),
         }),
         PoolRow::Retired(root, it) => Message::Retired(storage::RetiredRow {
             root_scope_id: root.0,
@@ -153,12 +159,16 @@ fn decode_lane(lane: storage::history_row::Lane) -> Result<LaneHistory, Corrupt>
 
 pub(super) fn decode_history(row: storage::HistoryRow) -> Result<PoolRow, Corrupt> {
     let [subtree, own] = [row.subtree, row.own].map(|lane| decode_lane(required(lane, WHAT, "a lane")?));
+    let appointments = row.appointments.into_iter();
     let history = History {
         subtree: subtree?,
         own: own?,
         preempted: row.preempted,
         released: row.released,
         appointed_at: row.appointed_at_ms,
+        appointments: appointments
+            .map(|it| (it.resource_ids.into_iter().map(ResourceId).collect(), it.at_ms))
+            .collect(),
     };
     Ok(PoolRow::History(ScopeId(row.scope_id), history.into()))
 }

@@ -238,7 +238,15 @@ pub(super) fn rows() -> Vec<Row> {
     let retired = PoolRow::Retired(SCOPE, Retired::from([("/a".into(), subtree.clone())]).into());
     let history = PoolRow::History(
         SCOPE,
-        History { subtree, own: LaneHistory::default(), preempted: 5, released: 6, appointed_at: 7 }.into(),
+        History {
+            subtree,
+            own: LaneHistory::default(),
+            preempted: 5,
+            released: 6,
+            appointed_at: 7,
+            appointments: [(vec![RESOURCE], 8)].into(),
+        }
+        .into(),
     );
     let preemptible = |notice| {
         PoolRow::Preemptible(3, Preemptible { priority: -2, confirm_release: true, notice, seniority: 4 })

@@ -11,6 +11,9 @@ use crate::{Body, FlatEvent, HoldId, Place, ResourceKind, ScopeId, State};
 /// The deleted scopes that a tree remembers: those that borrowed the most.
 const MAX_RETIRED: usize = 256;
 
+/// The sets of contended resources for which a team remembers its last head.
+const MAX_CONTESTS: usize = 16;
+
 impl State {
     fn change_history(&mut self, scope: ScopeId, change: impl FnOnce(&Self, &mut History)) {
         let mut history = self.pool.history(scope).cloned().unwrap_or_default();
@@ -94,6 +97,18 @@ impl State {
 
     pub(super) fn note_appointment(&mut self, home: ScopeId) {
         self.change_history(self.pool.team_of(&self.tree, home), |state, it| it.appointed_at = state.time);
+    }
+
+    pub(super) fn note_contest(&mut self, head: HoldId) {
+        let head = &self.pool.waiters()[&head];
+        let contest = self.pool.contest_of(&self.tree, head).to_vec();
+        self.change_history(self.pool.team_of(&self.tree, head.home()), |state, it| {
+            it.appointments.insert(contest, state.time);
+            if it.appointments.len() > MAX_CONTESTS {
+                let oldest = it.appointments.iter().min_by_key(|(_, time)| **time);
+                it.appointments.remove(&oldest.map(|(contest, _)| contest.clone()).unwrap_or_default());
+            }
+        });
     }
 
     /// It survives a rename of the root.

@@ -139,6 +139,9 @@ impl State {
                     (waiter.earmark, waiter.revision, waiter.seniority) = (*earmark, revision, seniority);
                     waiter.lines = hold::lines(lines).to_vec();
                 });
+                if *earmark == Some(Earmark::Head) && self.has(rules::HEADS_BY_RESOURCE) {
+                    self.note_contest(id);
+                }
             }
             &QueueChange::Prioritized(priority) => {
                 self.change_waiter(id, |it| it.terms.scheduling.priority = priority);

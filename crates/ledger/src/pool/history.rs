@@ -24,6 +24,8 @@ pub struct History {
     pub released: Revision,
     /// Of a team: when it last got a head.
     pub appointed_at: LogTime,
+    /// The same for each set of contended resources, from cluster version 16 on.
+    pub appointments: BTreeMap<Vec<ResourceId>, LogTime>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

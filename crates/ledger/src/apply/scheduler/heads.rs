@@ -10,7 +10,7 @@ use crate::decide::pool::{firm, queue};
 use crate::event::QueueChange;
 use crate::pool::{Demand, Earmark, Resources, Turn, View, Waiter};
 use crate::value::Setting;
-use crate::{Body, HoldId, HoldLine, LogTime, Place, ScopeId};
+use crate::{Body, HoldId, HoldLine, LogTime, Place, ScopeId, rules};
 
 /// Of each kind, in one tree.
 const MAX_HEADS: usize = 64;
@@ -70,19 +70,25 @@ impl Run<'_> {
     }
 
     /// Heads go first, so teams that took turns at them would borrow alike whatever their weights. Behind a lower share
-    /// whose heads keep starting, a team gets one head per half-life.
-    fn is_out_of_turn(&self, team: ScopeId, waiter: &Waiter) -> bool {
-        let (state, pool, tree) = (&*self.state, &self.state.pool, &self.state.tree);
+    /// whose heads keep starting, a team gets one head per half-life for each set of contended resources.
+    fn is_out_of_turn(&self, seat: &Seat, waiter: &Waiter) -> bool {
+        let (state, pool, tree, team) = (&*self.state, &self.state.pool, &self.state.tree, seat.team);
         let Some(parent) = state.scope(team).parent else { return false };
         let appointed_at = |team| pool.history(team).map_or(0, |it| it.appointed_at);
-        let is_recent = |place| self.now.saturating_sub(appointed_at(team)) < tree.half_life_below(place);
+        let last = match state.has(rules::HEADS_BY_RESOURCE) {
+            true => {
+                pool.history(team).and_then(|it| it.appointments.get(&seat.contest[..])).copied().unwrap_or(0)
+            }
+            false => appointed_at(team),
+        };
+        let is_recent = |place| self.now.saturating_sub(last) < tree.half_life_below(place);
         let places = waiter.lines.iter().map(|line| (parent, line.resource));
         let places: Vec<_> = places.filter(|it| is_recent(*it) && pool.is_contended(tree, *it)).collect();
         pool.heads(state.root_of(team)).any(|head| {
             let other = pool.team_of(tree, head.home());
             head.lines.iter().any(|line| places.contains(&(parent, line.resource)))
                 && state.is_within(other, parent)
-                && appointed_at(other) > appointed_at(team)
+                && appointed_at(other) > last
                 && pool.rank(tree, parent, other).share < pool.rank(tree, parent, team).share
         })
     }
@@ -111,7 +117,7 @@ impl Run<'_> {
         drop(variants);
         self.spend(steps);
         oldest
-            .filter(|it| !self.is_out_of_turn(seat.team, it))
+            .filter(|it| !self.is_out_of_turn(seat, it))
             .map(|waiter| self.earmark(&waiter, Earmark::Head))
             .is_some()
     }
