@@ -127,3 +127,5 @@ pub(crate) const HEADS_BY_RESOURCE: Since = Since(16);
 pub(crate) const PARKED_WAITERS: Since = Since(16);
 /// A waiter that would start only to be preempted in the same pass goes last.
 pub(crate) const DEFERRED_STARTS: Since = Since(16);
+/// During a backoff, a side that borrows further up reclaims no hold that reaches beyond their common ancestor.
+pub(crate) const CONFINED_BACKOFF: Since = Since(16);

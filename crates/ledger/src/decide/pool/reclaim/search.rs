@@ -7,7 +7,7 @@ use super::{NoReclaim, Victim, entitlement};
 use crate::decide::Context;
 use crate::decide::pool::forecast::{self, Forecast, Opening};
 use crate::pool::{Demand, NoticeCause, View, Waiter};
-use crate::{HoldId, Place, ResourceId, ScopeId, State};
+use crate::{HoldId, Place, ResourceId, ScopeId, State, rules};
 
 pub(super) struct Search<'a> {
     state: &'a State,
@@ -196,8 +196,16 @@ impl<'a> Search<'a> {
     fn borrower(&mut self, level: Place) -> Option<HoldId> {
         let (state, contested) =
             (self.state, self.may_reclaim(level.0).then(|| self.contested(level.0, &self.short))?);
+        // A victim's line in another team may be guaranteed there, and would reclaim the room in turn.
+        let is_confined = self.is_backing_off
+            && state.has(rules::CONFINED_BACKOFF)
+            && state.path_up(level.0).skip(1).any(|above| self.borrowing_line(above.id).is_some());
         self.beside(level, Filter::ANY, &|candidates, id| {
-            state.demand_of(id).into_iter().any(|(line, _)| {
+            let demand = state.demand_of(id);
+            if is_confined && demand.iter().any(|(line, _)| !state.is_within(line.0, level.0)) {
+                return false;
+            }
+            demand.into_iter().any(|(line, _)| {
                 let mut side = state.places_up(line).take_while(|place| place.0 != level.0);
                 contested.iter().any(|it| it.1 == line.1) && side.all(|place| candidates.borrowed(place) > 0)
             })
