@@ -129,3 +129,5 @@ pub(crate) const PARKED_WAITERS: Since = Since(16);
 pub(crate) const DEFERRED_STARTS: Since = Since(16);
 /// During a backoff, a side that borrows further up reclaims no hold that reaches beyond their common ancestor.
 pub(crate) const CONFINED_BACKOFF: Since = Since(16);
+/// A cut is checked against bookings with the notice that it sets.
+pub(crate) const NOTICE_OF_CUT: Since = Since(16);

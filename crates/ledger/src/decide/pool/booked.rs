@@ -148,12 +148,13 @@ impl<'a> Outlook<'a> {
         open.take(MOST_NAMED).map(|booking| booking.id).collect()
     }
 
-    /// The units of the borrowers that are in the way of bookings, and the end of a notice that they get now.
-    fn borrowers(&self, Context { state, now, .. }: Context<'_>) -> (i128, LogTime) {
+    /// The units of the borrowers that are in the way of bookings, and the end of a notice that they get now, which lasts
+    /// at least `new_notice_ms`.
+    fn borrowers(&self, Context { state, now, .. }: Context<'_>, new_notice_ms: u64) -> (i128, LogTime) {
         let ((scope, _), lent) = (self.place, self.timeline.load.at(now) - self.load().at(now));
         let pool = state.tree.coming_pool_of(self.place).unwrap_or(self.place);
-        let end = now
-            .saturating_add(booking::notice(state, pool).max(state.pool.longest_notice(&state.tree, pool)));
+        let notice_ms = booking::notice(state, pool).max(state.pool.longest_notice(&state.tree, pool));
+        let end = now.saturating_add(notice_ms.max(new_notice_ms));
         let Some(excess) = self.first_excess(Window { start: now, end }, lent, true) else { return (0, end) };
         let evicted = forecast::evicted_by(state, state.root_of(scope), excess.at)
             .filter(|(line, _)| state.is_below(*line, self.place));
@@ -319,7 +320,8 @@ pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
     let lowered =
         |time| (time, at(&after.limits, time).filter(|new| at(&before, time).is_none_or(|old| *new < old)));
     after.limits = times.into_iter().map(lowered).collect();
-    let (borrowed, vacated) = after.borrowers(cx);
+    let new_notice_ms = quota.policy.sharing().notice_ms.filter(|_| state.has(rules::NOTICE_OF_CUT));
+    let (borrowed, vacated) = after.borrowers(cx, new_notice_ms.unwrap_or(0));
     let first_excess = |window: &Window| {
         let soon = after.first_excess(Window { end: window.end.min(vacated), ..*window }, borrowed, true);
         soon.map(|it| Excess { holds: it.holds + borrowed, ..it })

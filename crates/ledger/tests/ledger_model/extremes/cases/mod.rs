@@ -19,6 +19,7 @@ fn a_cut_beside_a_borrower_leaves_an_open_booking_its_room() {
     under_laws(include_str!("new_limit.txt"));
     under_laws(include_str!("new_draining_limit.txt"));
     under_laws(include_str!("override.txt"));
+    under_laws(include_str!("new_limit_and_notice.txt"));
 }
 
 #[test]
