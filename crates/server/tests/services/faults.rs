@@ -313,7 +313,9 @@ async fn a_node_whose_disk_is_full_stops_and_has_all_it_acknowledged_when_there_
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     let said = subject.ended().await;
-    assert!(said.contains("append to the log: the disk is full: make room on it"), "{said}");
+    // The projections may still be folding the grant, and so meet the full disk before the log does.
+    let is_full = |write: &str| said.contains(&format!("{write}: the disk is full: make room on it"));
+    assert!(is_full("append to the log") || is_full("fold events: write the state"), "{said}");
     subject.disk.set_free_bytes(1 << 40);
     subject.bench = Subject::start(&subject.disk, &subject.broken).await;
     let release = v1::ReleaseRequest { request_id: id(), hold_id, ..Default::default() };
