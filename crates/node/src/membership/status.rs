@@ -138,6 +138,8 @@ impl ClusterStatus {
         let stall = self.context.peers.stalls().current().filter(Stall::is_overdue);
         let mut status = v1::NodeStatus { stalled: stall.is_some(), ..Default::default() };
         let mut problems = Vec::from_iter(stall.map(|stall| stall.to_string()));
+        // Before the state, so that the revision is never older than the applied index.
+        let of_raft = self.add_raft(&mut status);
         // A stalled `apply` holds the lock of the state.
         if status.stalled {
             let (progress, epochs) = (*self.context.progress.borrow(), self.context.replica.epochs().get());
@@ -147,7 +149,6 @@ impl ClusterStatus {
         } else {
             problems = self.add_state(&mut status, digest).await;
         }
-        let of_raft = self.add_raft(&mut status);
         let of_storage = self.add_storage(&mut status);
         let own = of_raft.into_iter().chain(problems).chain(self.addresses.problem()).chain(of_storage);
         status.problem = own.collect::<Vec<_>>().join("; ");
