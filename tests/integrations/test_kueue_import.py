@@ -1,6 +1,7 @@
 """`apply -f` and `diff -f` with Kueue's ClusterQueues and Cohorts."""
 
 import json
+import random
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,8 @@ EXAMPLE = ROOT / "examples/kueue/queues.yaml"
 CASES = json.loads((ROOT / "crates/ledger/tests/ledger/kueue/cases.json").read_text())["cases"]
 GPU, H100 = "nvidia.com/gpu", "concurrent_gpus.h100"
 Manifest = dict[str, Any]
+ADMITS: Manifest = {"namespaceSelector": {}}
+RECLAIMS: Manifest = ADMITS | {"preemption": {"reclaimWithinCohort": "Any", "withinClusterQueue": "LowerPriority"}}
 
 
 def group(resource: str, nominal: Any, flavor: str = "standard", **limits: Any) -> Manifest:
@@ -51,22 +54,33 @@ def policies(node: Nodes) -> dict[str, dict[str, str]]:
     }
 
 
-def fits(node: Nodes, line: str) -> bool:
-    answer = node.json("reserve", line, "--preemptible", code=None)
+def fits(node: Nodes, *lines: str, firm: bool = False) -> bool:
+    answer = node.json("reserve", *lines, *([] if firm else ["--preemptible"]), code=None)
     if "hold_id" in answer:
         node.run("release", str(answer["hold_id"]))
     return "hold_id" in answer
 
 
+def gpu_pod(scope: str, flavor: str, count: int) -> list[str]:
+    """The lines that `quorate kube` asks for."""
+    return [f"{scope}:concurrent_gpus={count}", f"{scope}:concurrent_gpus.{flavor}={count}"]
+
+
+def flavors(resource: str, quotas: dict[str, Manifest]) -> Manifest:
+    listed = [{"name": name, "resources": [{"name": resource, **quota}]} for name, quota in quotas.items()]
+    return {"coveredResources": [resource], "flavors": listed}
+
+
 def test_the_example_becomes_a_pool(node: Nodes) -> None:
     assert H100 in node.run("diff", "-f", EXAMPLE, code=5).stdout
     assert not policies(node)
-    strict, flavors = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
+    strict, types = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
     assert "queues.yaml:43:21: spec.queueingStrategy: StrictFIFO" in strict
-    assert H100 in flavors
-    assert "unless gpu_types" in flavors
+    assert H100 in types
+    assert "unless gpu_types" in types
     found = policies(node)
     assert found["lab:vcpus"] == {"limit": "175.5", "guarantee": "175.5"}
+    assert found["lab:concurrent_gpus"] == {"limit": "40", "guarantee": "40"}
     assert found["lab:memory_gb"]["limit"] == "1099.511627776"
     assert found[f"lab/research:{H100}"] == {"guarantee": "16", "weight": "2"}
     assert found[f"lab/serving:{H100}"] == {"guarantee": "8", "lend": "4"}
@@ -135,7 +149,7 @@ def test_resources_quantities_and_separate_trees(node: Nodes) -> None:
         queue("b", group("memory", "500M"), cohortName="a", fairSharing={"weight": "750m"}),
         cohort("a", version="v1alpha1", parent="top"),
     ]
-    assert "ClusterQueue b does not list pods" in apply(node, objects)
+    assert "lists no pods, but its pods count in its cohort (ClusterQueue b)" in apply(node, objects)
     found = policies(node)
     limits = {
         "solo:requests.amd.com/gpu": "1000",
@@ -164,9 +178,78 @@ def test_a_later_import_replaces_only_what_kueue_says(node: Nodes) -> None:
     node.run("apply", "-f", "-", stdin=f"scope,resource,limit,guarantee,notice\np/a,{H100},8,8,5m\n")
     apply(node, [queue("a", group(GPU, 6, "h100"), cohort="p")], "--prune")
     assert policies(node) == {
+        "p:concurrent_gpus": {"limit": "6", "guarantee": "6"},
+        "p/a:concurrent_gpus": {"guarantee": "6"},
         f"p:{H100}": {"limit": "6", "guarantee": "6"},
         f"p/a:{H100}": {"guarantee": "6", "notice": "5m"},
+        "p:concurrent_gpus.a100": {"limit": "0", "guarantee": "0"},
+        "p/a:concurrent_gpus.a100": {"guarantee": "0"},
     }
+
+
+def test_a_default_job_borrows_from_a_queue_that_never_reclaims(node: Nodes) -> None:
+    def cohort_with(lender: Manifest, **limits: int) -> str:
+        common = queue("common", group("cpu", 48, **limits), group(GPU, 0), cohortName="lab", **lender)
+        return apply(node, [common, queue("optics", group("cpu", 0), group(GPU, 6), cohortName="lab", **RECLAIMS)])
+
+    for lender in {}, ADMITS:
+        assert "only unlent quota is guaranteed (ClusterQueue common)" in cohort_with(lender)
+        assert fits(node, "lab/optics:concurrent_gpus=6", "lab/optics:vcpus=48", firm=True)
+        assert not fits(node, "lab/optics:vcpus=49")
+        assert not fits(node, "lab/common:concurrent_gpus=1", firm=True)
+    cohort_with(ADMITS, lendingLimit=40)
+    assert [fits(node, f"lab/optics:vcpus={count}", firm=True) for count in (40, 41)] == [True, False]
+    assert fits(node, "lab/common:vcpus=48", firm=True)
+    assert "borrow vcpus from queues that reclaim it" in cohort_with(RECLAIMS)
+    assert [fits(node, "lab/optics:vcpus=1", firm=firm) for firm in (False, True)] == [True, False]
+
+
+def test_pods_count_under_the_sum_of_their_flavors(node: Nodes) -> None:
+    cpus = flavors("cpu", {"owned": {"nominalQuota": 12}, "rented": {"nominalQuota": 20}})
+    apply(node, [queue("optics", cpus, group(GPU, 8, "old"), **RECLAIMS)])
+    assert [fits(node, f"optics:vcpus={count}", firm=True) for count in (32, 33)] == [True, False]
+    both = flavors(GPU, {"old": {"nominalQuota": 8}, "new": {"nominalQuota": 16}})
+    apply(node, [queue("optics", cpus, both, **RECLAIMS)])
+    assert fits(node, *gpu_pod("optics", "new", 16), firm=True)
+    assert not fits(node, *gpu_pod("optics", "old", 9))
+    assert [fits(node, f"optics:concurrent_gpus={count}") for count in (24, 25)] == [True, False]
+    apply(node, [queue("optics", cpus, group(GPU, 16, "new"), **RECLAIMS)])
+    assert fits(node, *gpu_pod("optics", "new", 16), firm=True)
+    assert not fits(node, *gpu_pod("optics", "old", 1))
+
+
+def test_each_of_successive_imports_admits_the_pods_that_kueue_would(node: Nodes) -> None:
+    chance, types = random.Random(1), ["x", "y"]
+
+    def quota() -> Manifest:
+        nominal = chance.choice([0, 0, 3, 8])
+        limits = {"borrowingLimit": chance.randint(0, 6), "lendingLimit": chance.randint(0, nominal)}
+        return {"nominalQuota": nominal} | {key: value for key, value in limits.items() if chance.random() < 0.3}
+
+    for _ in range(6):
+        quotas = {name: {it: quota() for it in types if name == "a" or chance.random() < 0.7} for name in "abc"}
+        specs = {name: chance.choice([ADMITS, RECLAIMS]) for name in quotas}
+        groups = {name: [flavors(GPU, own)] if own else [] for name, own in quotas.items()}
+        apply(node, [queue(name, *groups[name], cohortName="p", **specs[name]) for name in quotas])
+        for name, flavor in [(name, flavor) for name in quotas for flavor in types]:
+            own = quotas[name].get(flavor, {"nominalQuota": 0, "borrowingLimit": 0})
+            others = {other: it[flavor] for other, it in quotas.items() if other != name and flavor in it}
+            lent = {other: it.get("lendingLimit", it["nominalQuota"]) for other, it in others.items()}
+            borrowed = min(sum(lent.values()), own.get("borrowingLimit", 99))
+            room, case = own["nominalQuota"] + borrowed, (quotas, specs, name, flavor)
+            assert not fits(node, *gpu_pod(f"p/{name}", flavor, room + 1)), case
+            assert not room or fits(node, *gpu_pod(f"p/{name}", flavor, room)), case
+            is_lasting = borrowed and any(units and specs[other] is ADMITS for other, units in lent.items())
+            if firm := own["nominalQuota"] or int(bool(is_lasting)):
+                assert fits(node, *gpu_pod(f"p/{name}", flavor, firm), firm=True), case
+
+
+def test_the_notes_of_many_queues_fit_a_screen(node: Nodes) -> None:
+    queues = [queue(f"team-{n}", group(GPU, f"{n}500m"), cohortName="p", stopPolicy="Hold") for n in range(1, 60)]
+    notes = apply(node, [*queues, queue("counted", group("pods", 9), cohortName="p")])
+    assert sum(len(line) // 100 + 1 for line in notes.splitlines()) <= 24, notes
+    assert "ClusterQueue team-3 and 56 more" in notes
+    assert "other values: 58" in notes
 
 
 def test_all_that_is_left_out_is_named(node: Nodes) -> None:

@@ -5,11 +5,13 @@
 //! | `object` | one manifest |
 //! | `unsupported` | the settings that a plan cannot express |
 //! | `resources` | the ledger's resource for each flavor |
-//! | `hierarchy` | the scopes, and their quotas |
+//! | `hierarchy` | the scopes |
+//! | `shares` | their guarantees and limits |
 
 mod hierarchy;
 mod object;
 mod resources;
+mod shares;
 mod unsupported;
 
 pub(super) use self::hierarchy::Hierarchy;

@@ -43,6 +43,10 @@ pub(in crate::plan::document) struct Object {
     pub(super) name: String,
     pub(super) parent: Option<String>,
     pub(super) weight: Option<Decimal>,
+    /// A queue without a `namespaceSelector` takes no jobs.
+    pub(super) admits: bool,
+    /// Whether its jobs preempt those that have borrowed its quota.
+    pub(super) reclaims: bool,
     pub(super) quotas: IndexMap<Flavored, Quota>,
     pub(super) notes: Vec<Problem>,
 }
@@ -85,6 +89,14 @@ impl Object {
         !self.quotas.is_empty()
     }
 
+    pub(in crate::plan::document) fn notes(&self) -> impl Iterator<Item = (&Self, &Problem)> {
+        self.notes.iter().map(move |note| (self, note))
+    }
+
+    pub(super) fn lists(&self, resource: &str) -> bool {
+        self.quotas.keys().any(|listed| listed.resource == resource)
+    }
+
     pub(super) fn failure(&self, text: &str) -> Failure {
         self.at.problem(format!("{self} {text}")).in_file(&self.file)
     }
@@ -112,6 +124,9 @@ impl Object {
             check_fields(sharing, "fairSharing", &["weight"])?;
             optional(sharing, "weight", |weight| self.weight(weight))
         })?;
+        let reclaim = spec.get("preemption").and_then(|it| it.get("reclaimWithinCohort")?.text());
+        self.admits = spec.get("namespaceSelector").is_some();
+        self.reclaims = self.admits && reclaim.is_some_and(|policy| policy != "Never");
         unsupported::note_settings(self, spec, &read)
     }
 

@@ -9,6 +9,9 @@ use crate::plan::document::InFile as _;
 use crate::plan::document::manifest::entries;
 use crate::plan::document::plan_files::note;
 
+const MOST_NOTES: usize = 20;
+const MOST_NAMED: usize = 3;
+
 const RECLAIM: &str = "preemption.reclaimWithinCohort";
 const WITHIN_QUEUE: &str = "preemption.withinClusterQueue";
 const NAMESPACES: &str = "a namespace chooses its scope with the annotation quorate.io/scope";
@@ -80,17 +83,31 @@ fn note_field(object: &mut Object, field: &str, node: &Node) {
     }
 }
 
-/// Prints each note once with all its objects, since defaults repeat in every queue.
-pub(in crate::plan::document) fn report(objects: &[Object]) {
-    let mut groups = IndexMap::new();
-    for object in objects {
-        for Problem { at, field, text } in &object.notes {
-            let group = groups.entry((field, text)).or_insert_with(|| (&object.file, *at, IndexSet::new()));
-            group.2.insert(object.to_string());
-        }
+/// Prints one note for each field, since defaults repeat in every queue.
+pub(in crate::plan::document) fn report<'a>(notes: impl Iterator<Item = (&'a Object, &'a Problem)>) {
+    let mut groups = IndexMap::<_, Vec<_>>::new();
+    for (object, problem) in notes {
+        let subject = if problem.field.is_empty() { &problem.text } else { &problem.field };
+        groups.entry(subject).or_default().push((object, problem));
     }
-    for ((field, text), (file, at, names)) in groups {
-        let text = format!("{text} ({})", Vec::from_iter(names).join(", "));
-        note(&Problem { at, field: field.clone(), text }.in_file(file).to_string());
+    for group in groups.values().take(MOST_NOTES) {
+        let (first, Problem { at, field, text }) = group[0];
+        let (alike, others): (Vec<_>, Vec<_>) = group.iter().partition(|(_, it)| it.text == *text);
+        let names: IndexSet<_> =
+            alike.into_iter().map(|(object, _): &(&Object, _)| object.to_string()).collect();
+        let more =
+            if others.is_empty() { String::new() } else { format!("; other values: {}", others.len()) };
+        let text = format!("{text} ({}{more})", some_of(&Vec::from_iter(names)));
+        note(&Problem { at: *at, field: field.clone(), text }.in_file(&first.file).to_string());
+    }
+    if groups.len() > MOST_NOTES {
+        note(&format!("{} more notes are not shown", groups.len() - MOST_NOTES));
+    }
+}
+
+pub(super) fn some_of(names: &[String]) -> String {
+    match names.split_at_checked(MOST_NAMED) {
+        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => names.join(", "),
     }
 }
