@@ -144,10 +144,34 @@ async fn every_layout_of_a_table_gives_the_same_prices() {
         ("model,input/1M\na,#DIV/0!", "is no price"),
         ("resource,price\n,1", "names no resource"),
         ("model,price\na,1", "expected a header"),
+        ("model,input/1M\nsmall,1\nbig-*,10", ":3: model=big-* looks like a pattern"),
+        ("model,input/1M\n*,1", "leave the cell empty"),
+        ("model,input/1M\n\"a, b\",1", "looks like a list"),
+        ("resource,labels,price\napi_calls,region=eu|us,1", "looks like a pattern"),
+        ("scope,input/1M\no/*,1", "o/* looks like a pattern"),
+        ("model,input/1M\na,0.0000000001", "decimals"),
+        (&format!("Prices\nmodel,input/1M{}\na,1", ",c".repeat(70_000)), ":2: the row has more columns"),
         ("resource,price\nvcpus,1", "bad.csv:2"),
     ] {
         shell.failure(&format!("price import -f {}", save(&shell, "bad.csv", text)), 2, &[said]).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn float_noise_is_rounded_and_a_pattern_is_skipped_with_a_note() {
+    let (_cluster, shell) = with_tokens().await;
+    let noisy = "model,input/1M,output per token\nlarge,0.7999999999999999,7.999999999999999e-07\n* with tax";
+    let (changed, notes) = import(&shell, noisy, "").await;
+    assert!(
+        changed == 2 && notes.contains("decimals of: input/1M in line 2, output per token in line 2"),
+        "{notes}"
+    );
+    assert_eq!(amounts(&shell, "large").await, json!(["0.0000008", "0.0000008"]));
+    let exact = "model,input/1M,output per token\nlarge,0.8,0.0000008";
+    assert_eq!(import(&shell, exact, "").await, (0, String::new()));
+    let models = json!({"big-*": {"input_cost_per_token": 1e-6}, "big[1m]": {"input_cost_per_token": 1e-6}});
+    let (changed, notes) = import(&shell, &models.to_string(), "").await;
+    assert!(changed == 1 && notes.contains("is a pattern or a list: big-*\n"), "{notes}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

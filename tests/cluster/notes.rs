@@ -4,6 +4,7 @@ use quorate::client::v1::ledger_client::LedgerClient;
 use quorate::client::{new_request_id, v1};
 
 use crate::command_line::Shell;
+use crate::files::save;
 use crate::harness::{Cluster, Settings};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -30,6 +31,45 @@ async fn notes_reach_the_callers_that_see_their_scope() {
     assert!(!hidden.contains("note"), "{hidden}");
     let told = shell.json(&format!("{admin} quota set o/a/u api_calls 20")).await;
     assert!(told["notes"][0].as_str().is_some_and(|note| note.contains("takes effect anyway")), "{told}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pattern_that_is_taken_literally_is_named_in_the_answer_and_its_preview() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    let plan = |name, text: &str| format!("apply -f {}", save(&shell, name, text));
+    let template =
+        "templates: [{name: t, quotas: [{resource: vcpus, policy: {limit: 1}}]}]\nscopes: [{path: o}]";
+    for words in [
+        &plan("template.yaml", template),
+        "price set api_calls 1 --label model=big[1m]",
+        "quota set o api_calls 9 --cap 5/day,session=*",
+        "rule put plain --scope o --template t --selector tier=a,env!=b",
+    ] {
+        assert!(!shell.answer(words).await.contains("looks like"), "{words}");
+    }
+    for (words, said) in [
+        ("price set api_calls 1 --label model=big-*", "model=big-* looks like a pattern"),
+        ("price set api_calls 1 --label model=a;b", "model=a;b looks like a list"),
+        ("quota set o api_calls 9 --cap 5/day,model=a|b", "model=a|b looks like a pattern"),
+        ("rule put r --scope o --template t --selector env=b,tier!=pro-*", "tier=pro-* looks like a pattern"),
+        ("scope create o/*", "o/* looks like a pattern"),
+        (
+            &plan("prices.yaml", "prices: [{resource: api_calls, amount: 2, labels: {model: '*'}}]"),
+            "model=* looks",
+        ),
+    ] {
+        let preview =
+            words.strip_prefix("apply").map_or(format!("{words} --preview"), |it| format!("diff{it}"));
+        for words in [&preview, words] {
+            let finished = shell.run(words).await;
+            assert!(finished.stdout.contains(&format!("note: {said}")), "{words}: {finished:?}");
+        }
+    }
+    for row in ["o/team-*,vcpus,1,", "o,api_calls,1,\"5/day,model=a|b\""] {
+        let words = plan("rows.csv", &format!("scope,resource,limit,caps\n{row}"));
+        shell.failure(&words, 2, &["rows.csv:2", "looks like a pattern"]).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,6 +13,7 @@
 //! | `sheet` | the header and the columns of a CSV of quotas or prices |
 //! | `cell_amount`, `cell_date` | numbers and dates as spreadsheets format them |
 //! | `labels` | `KEY=VALUE` |
+//! | `literal` | patterns and lists where a value is taken literally |
 //! | `prices` | price lists |
 
 #![forbid(unsafe_code)]
@@ -24,6 +25,7 @@ pub mod cell_date;
 mod json_syntax;
 pub mod labels;
 pub mod limits;
+pub mod literal;
 pub mod prices;
 pub mod problem;
 pub mod sheet;

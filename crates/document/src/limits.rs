@@ -26,6 +26,9 @@ pub const ALIASED_BYTES: usize = 32 << 20;
 /// Resources, templates, scopes and quotas of a plan.
 pub const PLAN_ITEMS: usize = 1_000_000;
 
+/// Columns of a table: the most that a spreadsheet has.
+pub const COLUMNS: usize = 16_384;
+
 /// Prices of one table, and as many skipped cells.
 pub const PRICES: usize = 200_000;
 

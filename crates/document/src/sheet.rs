@@ -5,6 +5,7 @@ use clap::Args;
 use quorate_base::table::{self, TITLE_ROWS, declared_separator, heading};
 
 use super::cell_date::{cardinal, is_future, is_future_year};
+use super::limits::COLUMNS;
 use super::problem::{Position, Problem, excerpt};
 
 const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
@@ -271,5 +272,13 @@ pub fn check_text(text: &str) -> Result<(), Problem> {
     if let Some(Err(error)) = table::rows(text, b',').next() {
         return Err(Position::new(error.line, 0).problem(error.problem));
     }
-    super::syntax::pasted(text).map_or(Ok(()), Err)
+    super::syntax::pasted(text).map_or(Ok(()), Err)?;
+    let head = |separator| table::rows(text, separator).map_while(Result::ok).take(TITLE_ROWS + 1);
+    separators(text).into_iter().flat_map(head).find(|(_, cells)| cells.len() > COLUMNS).map_or(
+        Ok(()),
+        |(line, _)| {
+            Err(Position::new(line, 0)
+                .problem(format!("the row has more columns than the limit of {COLUMNS}")))
+        },
+    )
 }

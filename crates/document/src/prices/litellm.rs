@@ -7,8 +7,8 @@ use quorate_proto::v1;
 use super::Import;
 use super::unit::{MILLION, cost_decimals, decimal};
 use crate::problem::{Problem, excerpt};
-use crate::syntax;
 use crate::tree::{Documents, Key, Node, Value};
+use crate::{literal, syntax};
 
 const INPUT: &str = "input_cost_per_token";
 
@@ -56,6 +56,8 @@ pub(super) fn read(text: &str, resources: &[v1::Resource]) -> Result<Import, Pro
 fn add_model(import: &mut Import, name: &str, entry: &Node, decimals: u32) -> Result<(), &'static str> {
     let label = [("model".to_owned(), name.to_owned())];
     Labels::new("labels", label.clone()).map_err(|_| "skipped the models whose name is no valid label")?;
+    literal::check_label("model", name)
+        .map_err(|_| "skipped the models whose name is a pattern or a list")?;
     let (mut prices, mut is_rounded) = (Vec::new(), false);
     for (resource, fields) in FIELDS {
         let Some(node) = fields.iter().find_map(|field| entry.get(field)) else { continue };

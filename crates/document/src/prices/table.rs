@@ -1,19 +1,23 @@
 //! A CSV of prices, with a row for each price or a column for each resource.
 
 use quorate_proto::v1;
+use rust_decimal::Decimal;
 
 use super::Import;
 use super::columns::{Column, doubt, rank, unit};
 use super::remarks::{DefaultUnit, check_currency, default_unit, names_other_money, units_in};
 use super::unit::{MILLION, Per, cost_decimals, decimal};
 use crate::cell_amount::Notation;
-use crate::labels;
 use crate::limits::PRICES;
 use crate::problem::{Position, Problem, excerpt};
 use crate::sheet::{ColumnArgs, Sheet, check_text, has_word, is_amount, is_blank, is_total};
+use crate::{labels, literal};
 
 const NO_HEADER: &str = "expected a header with resource and price, or with model and a column for each resource, such as input_tokens; name others with --column THEIRS=OURS";
 const NO_UNIT: &str = "the price has no unit: add --per million or --per unit, or a column \"per\"";
+
+/// Further digits of a spreadsheet's number are floating-point noise.
+const SIGNIFICANT_DIGITS: u32 = 14;
 
 struct Table<'a> {
     resources: &'a [v1::Resource],
@@ -168,7 +172,19 @@ impl Table<'_> {
             }
         }
         row.labels = labels::labels(labels).map_err(|problem| at.problem(problem))?;
-        if lacks_label && !prices.is_empty() {
+        if prices.is_empty() {
+            return Ok(());
+        }
+        for (key, value) in &row.labels {
+            literal::check_label(key, value).map_err(|problem| {
+                at.problem(format!(
+                    "{problem}: give each value a row, and leave the cell empty for all others"
+                ))
+            })?;
+        }
+        literal::check_path(&row.scope)
+            .map_err(|problem| at.problem(format!("{problem}: a price also applies below its scope")))?;
+        if lacks_label {
             import.note("an empty label matches every request", line(at));
         }
         for (heading, resource, of_column, cell) in prices {
@@ -176,8 +192,13 @@ impl Table<'_> {
                 resource: resource.as_ref().unwrap_or(&row.resource).clone(),
                 ..row.clone()
             };
-            self.set_amount(&mut price, cell, [of_column, per], cells)
+            let is_rounded = self
+                .set_amount(&mut price, cell, [of_column, per], cells)
                 .map_err(|problem| at.problem(problem).under(heading))?;
+            if is_rounded {
+                import
+                    .note("rounded the excess decimals of", format!("{} in {}", excerpt(heading), line(at)));
+            }
             import.prices.push((at, price));
         }
         Ok(())
@@ -201,20 +222,20 @@ impl Table<'_> {
         ))
     }
 
-    /// `units` are those that the column and the row name.
+    /// `units` are those that the column and the row name. Returns whether the amount was rounded.
     fn set_amount(
         &self,
         price: &mut v1::PlannedPrice,
         cell: &str,
         units: [Option<Per>; 2],
         row: &[String],
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         if price.resource.is_empty() {
             return Err("the row names no resource".to_owned());
         }
         price.amount = cell.to_lowercase();
         if ["inherit", "required", "optional"].contains(&&*price.amount) {
-            return Ok(());
+            return Ok(false);
         }
         let (number, own) = match cell.split_once('/').or_else(|| cell.split_once(" per ")) {
             Some((number, unit)) => (number.trim(), Some(unit.trim())),
@@ -237,12 +258,29 @@ impl Table<'_> {
         if named.any(|other| other != per) {
             return Err("the price has two different units: keep one".to_owned());
         }
+        let budget = self.resources.iter().find(|known| known.name == price.into);
+        let decimals = budget.map_or(self.decimals, |budget| budget.decimals);
+        let (exact, amount) = (amount, rounded(amount, per, decimals));
+        let is_rounded = amount != exact;
         let (amount, per) = match per {
-            Per::Unit if amount.scale() > self.decimals => (amount.saturating_mul(MILLION), Per::Million),
+            Per::Unit if amount.scale() > decimals => (amount.saturating_mul(MILLION), Per::Million),
             _ => (amount, per),
         };
         (price.amount, price.per_million) = per.convert(amount.normalize().to_string())?;
         price.per_hour = per == Per::Hour;
-        Ok(())
+        Ok(is_rounded)
     }
+}
+
+/// The nearest price that a budget's decimals allow. One that would become free stays, and is refused.
+fn rounded(exact: Decimal, per: Per, decimals: u32) -> Decimal {
+    // Prices per unit and per thousand can be stated per million.
+    let places = decimals
+        + match per {
+            Per::Unit => 6,
+            Per::Thousand => 3,
+            Per::Million | Per::Hour => 0,
+        };
+    let amount = exact.round_sf(SIGNIFICANT_DIGITS).unwrap_or(exact).round_dp(places).normalize();
+    if exact.scale() <= decimals || amount.is_zero() { exact } else { amount }
 }

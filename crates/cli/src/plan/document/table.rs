@@ -8,6 +8,7 @@ use quorate_base::text_file::closest;
 use quorate_base::values::duration;
 use quorate_document::cell_amount::Notation;
 use quorate_document::cell_date::{DateOrder, is_future};
+use quorate_document::literal;
 use quorate_document::problem::{Position, Problem, excerpt};
 use quorate_document::sheet::{
     ColumnArgs, Doubt, Sheet, check_text, has_word, is_amount, is_total, refused_remark, separators,
@@ -275,7 +276,15 @@ impl<'a> Layout<'a> {
                     return Err(at.problem(problem).under(name));
                 }
                 _ if cell.is_empty() => {}
-                ("scope", _) => cell.clone_into(&mut row.scope),
+                ("scope", _) => {
+                    literal::check_path(cell).map_err(|problem| {
+                        at.problem(format!(
+                            "{problem}: give each scope a row, or see: quorate rule put --help"
+                        ))
+                        .under(name)
+                    })?;
+                    cell.clone_into(&mut row.scope);
+                }
                 ("resource", _) => cell.clone_into(&mut row.resource),
                 _ if name.starts_with("autoscale") => {
                     let fields =
@@ -345,6 +354,10 @@ fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<String>
         let (amount, rest) = cell.split_once('/').ok_or_else(|| at.problem(no_cap()))?;
         let (window, rest) = word(rest.trim());
         let (selector, rest) = Some(word(rest)).filter(|it| it.0.contains('=')).unwrap_or(("", rest));
+        if let Some((key, value)) = selector.split_once('=').filter(|(_, value)| *value != "*") {
+            literal::check_label(key, value)
+                .map_err(|problem| at.problem(format!("{problem}: give each value a cap")))?;
+        }
         let comma = if selector.is_empty() { "" } else { "," };
         caps.push(format!("{}/{window}{comma}{selector}", notation.amount(at, amount.trim())?));
         cell = rest;

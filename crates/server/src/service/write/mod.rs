@@ -10,6 +10,7 @@ pub(super) mod finish;
 pub(super) mod identity;
 mod keys;
 mod lease;
+mod literal;
 mod lookalike;
 pub(super) mod prepare;
 mod preview;

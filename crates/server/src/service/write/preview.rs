@@ -10,6 +10,7 @@ use quorate_proto::v1;
 
 use super::charged::has_charge;
 use super::finish::{Answers, Source};
+use super::literal::LiteralNotes;
 use crate::service::read::pool::queue;
 use crate::service::{Caller, Failure, Service};
 
@@ -54,6 +55,7 @@ impl Service {
         }
         let (mut outcome, source) = self.node.preview_with(&request, caller.deadline, look).await?;
         lookup.explain(&mut outcome);
+        LiteralNotes::of([&request.command]).add_to(std::slice::from_mut(&mut outcome));
         Ok(self.finish(caller, vec![outcome], &[has_charge(&request.command)], source).await)
     }
 }

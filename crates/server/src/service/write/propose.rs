@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::charged::has_charge;
 use super::finish::{Answers, Source};
+use super::literal::LiteralNotes;
 use super::prepare::Door;
 use crate::service::{Caller, Service, info_if};
 
@@ -22,6 +23,7 @@ impl Service {
     ) -> Answers<'a> {
         let commands = requests.iter().map(|prepared| &prepared.request.command);
         let (names, charged) = (self.new_names(commands.clone()), Vec::from_iter(commands.map(has_charge)));
+        let notes = LiteralNotes::of(requests.iter().map(|prepared| &prepared.request.command));
         let identified = self.identify(&mut requests, caller.deadline).await;
         let id = requests.first().map(|first| first.request.id).unwrap_or_default();
         let mut decided = match identified {
@@ -29,6 +31,7 @@ impl Service {
             Err(error) => vec![Err(error); requests.len()],
         };
         self.metrics.note_commands(&decided);
+        notes.add_to(&mut decided);
         let is_one = matches!(door, Door::Single | Door::Atomic);
         if is_one && let [Err(error)] = &mut decided[..] {
             *error = self.node.put_off(caller.queue_name(), error.clone());
