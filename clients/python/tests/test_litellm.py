@@ -108,18 +108,27 @@ def test_a_hang_up_pays_for_the_streamed_tokens(user: User, route: str, model: s
     user.assert_charged()
 
 
-@pytest.mark.parametrize(
-    ("route", "prompt"), [pytest.param("completions", 3, marks=full), ("messages", ESTIMATED_INPUT)]
-)
-def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, spool: Path, route: str, prompt: int) -> None:
-    def is_spooled() -> None:
-        assert [prompt, 3, 0] in [json.loads(path.read_text())[1][0] for path in spool.glob("*.charge")]
+def test_a_hang_up_of_translated_messages_pays_for_what_was_streamed(user: User) -> None:
+    def charged_input() -> int:
+        used = user.admin.usage(user.scope, "input_tokens").used
+        # Only newer releases of LiteLLM report this use.
+        assert used in (ESTIMATED_INPUT, user.models.tokens["large", "input_tokens"])
+        return int(used)
 
-    with user.send("stall", route, stream=True) as connection:
+    with user.send("stall", "messages", stream=True) as connection:
+        assert any(b"three" in line for line in connection.getresponse())
+    user.assert_charged({("large", "input_tokens"): eventually(charged_input), ("large", "output_tokens"): 3})
+
+
+def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, spool: Path) -> None:
+    def is_spooled() -> None:
+        assert [3, 3, 0] in [json.loads(path.read_text())[1][0] for path in spool.glob("*.charge")]
+
+    with user.send("stall", "completions", stream=True) as connection:
         assert any(b"three" in line for line in connection.getresponse())
     # A restart during the wait for LiteLLM's report must not lose it.
     eventually(is_spooled)
-    user.assert_charged({("large", "input_tokens"): prompt, ("large", "output_tokens"): 3})
+    user.assert_charged({("large", "input_tokens"): 3, ("large", "output_tokens"): 3})
 
 
 @full
@@ -128,11 +137,11 @@ def test_a_hang_up_is_charged_after_a_restart(user: User, tmp_path: Path) -> Non
         assert list(tmp_path.rglob("*.charge"))
 
     with start_proxy(tmp_path, user.models.url, user.cluster.environment) as user.port:
-        with user.send("stall", "messages", stream=True) as connection:
+        with user.send("stall", "completions", stream=True) as connection:
             assert any(b"three" in line for line in connection.getresponse())
         eventually(is_spooled)
     with start_proxy(tmp_path, user.models.url, user.cluster.environment):
-        user.assert_charged({("large", "input_tokens"): ESTIMATED_INPUT, ("large", "output_tokens"): 3})
+        user.assert_charged({("large", "input_tokens"): 3, ("large", "output_tokens"): 3})
 
 
 @full
