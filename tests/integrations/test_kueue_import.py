@@ -149,7 +149,7 @@ def test_resources_quantities_and_separate_trees(node: Nodes) -> None:
         queue("b", group("memory", "500M"), cohortName="a", fairSharing={"weight": "750m"}),
         cohort("a", version="v1alpha1", parent="top"),
     ]
-    assert "lists no pods, but its pods count in its cohort (ClusterQueue b)" in apply(node, objects)
+    assert "top/a/b: these queues list no pods" in apply(node, objects)
     found = policies(node)
     limits = {
         "solo:requests.amd.com/gpu": "1000",
@@ -182,8 +182,6 @@ def test_a_later_import_replaces_only_what_kueue_says(node: Nodes) -> None:
         "p/a:concurrent_gpus": {"guarantee": "6"},
         f"p:{H100}": {"limit": "6", "guarantee": "6"},
         f"p/a:{H100}": {"guarantee": "6", "notice": "5m"},
-        "p:concurrent_gpus.a100": {"limit": "0", "guarantee": "0"},
-        "p/a:concurrent_gpus.a100": {"guarantee": "0"},
     }
 
 
@@ -193,14 +191,14 @@ def test_a_default_job_borrows_from_a_queue_that_never_reclaims(node: Nodes) -> 
         return apply(node, [common, queue("optics", group("cpu", 0), group(GPU, 6), cohortName="lab", **RECLAIMS)])
 
     for lender in {}, ADMITS:
-        assert "only unlent quota is guaranteed (ClusterQueue common)" in cohort_with(lender)
+        assert "lab/common:vcpus: only unlent quota is guaranteed" in cohort_with(lender)
         assert fits(node, "lab/optics:concurrent_gpus=6", "lab/optics:vcpus=48", firm=True)
         assert not fits(node, "lab/optics:vcpus=49")
         assert not fits(node, "lab/common:concurrent_gpus=1", firm=True)
     cohort_with(ADMITS, lendingLimit=40)
     assert [fits(node, f"lab/optics:vcpus={count}", firm=True) for count in (40, 41)] == [True, False]
     assert fits(node, "lab/common:vcpus=48", firm=True)
-    assert "borrow vcpus from queues that reclaim it" in cohort_with(RECLAIMS)
+    assert "lab/optics:vcpus, lab/common:concurrent_gpus: these have no quota" in cohort_with(RECLAIMS)
     assert [fits(node, "lab/optics:vcpus=1", firm=firm) for firm in (False, True)] == [True, False]
 
 
@@ -213,9 +211,23 @@ def test_pods_count_under_the_sum_of_their_flavors(node: Nodes) -> None:
     assert fits(node, *gpu_pod("optics", "new", 16), firm=True)
     assert not fits(node, *gpu_pod("optics", "old", 9))
     assert [fits(node, f"optics:concurrent_gpus={count}") for count in (24, 25)] == [True, False]
-    apply(node, [queue("optics", cpus, group(GPU, 16, "new"), **RECLAIMS)])
-    assert fits(node, *gpu_pod("optics", "new", 16), firm=True)
-    assert not fits(node, *gpu_pod("optics", "old", 1))
+    notes = apply(node, [queue("optics", cpus, group(GPU, 16, "new"), **RECLAIMS)])
+    assert "concurrent_gpus.old: no manifest lists them" in notes
+    assert policies(node)["optics:concurrent_gpus.old"]["limit"] == "8"
+    assert [fits(node, f"optics:concurrent_gpus={count}") for count in (16, 17)] == [True, False]
+
+
+def test_only_the_quota_within_a_borrowers_reach_is_pooled(node: Nodes) -> None:
+    members = [("z", 0, "closed"), ("y", 4, "closed"), ("p", 10, "other"), ("w", 10, "other")]
+    objects = [queue(name, group("cpu", nominal), cohortName=above, **ADMITS) for name, nominal, above in members]
+    objects += [cohort("closed", group("cpu", 0, borrowingLimit=0), parentName="r"), cohort("other", parentName="r")]
+    apply(node, objects)
+    assert [fits(node, f"r/closed/z:vcpus={count}", firm=True) for count in (4, 5)] == [True, False]
+    assert [fits(node, f"r/other/p:vcpus={count}", firm=True) for count in (10, 11)] == [True, False]
+    # A queue without a selector runs nothing, so all of its quota is open to a small team.
+    shared = queue("shared", group("cpu", 48), cohortName="s")
+    apply(node, [shared, queue("small", group("cpu", 1), cohortName="s", **RECLAIMS)])
+    assert fits(node, "s/small:vcpus=49", firm=True)
 
 
 def test_each_of_successive_imports_admits_the_pods_that_kueue_would(node: Nodes) -> None:
@@ -246,10 +258,10 @@ def test_each_of_successive_imports_admits_the_pods_that_kueue_would(node: Nodes
 
 def test_the_notes_of_many_queues_fit_a_screen(node: Nodes) -> None:
     queues = [queue(f"team-{n}", group(GPU, f"{n}500m"), cohortName="p", stopPolicy="Hold") for n in range(1, 60)]
-    notes = apply(node, [*queues, queue("counted", group("pods", 9), cohortName="p")])
+    slices = [flavors(f"nvidia.com/mig-{n}g", {it: {"nominalQuota": 2} for it in "xy"}) for n in range(7)]
+    notes = apply(node, [*queues, queue("counted", group("pods", 9), cohortName="p"), queue("mig", *slices)])
     assert sum(len(line) // 100 + 1 for line in notes.splitlines()) <= 24, notes
     assert "ClusterQueue team-3 and 56 more" in notes
-    assert "other values: 58" in notes
 
 
 def test_all_that_is_left_out_is_named(node: Nodes) -> None:

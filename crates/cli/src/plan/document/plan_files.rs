@@ -70,7 +70,7 @@ impl PlanFiles {
             }
         }
         self.columns.check_used(&loader.headings).map_err(Failure::Usage)?;
-        kueue::report(loader.kueue.iter().flat_map(kueue::Object::notes));
+        kueue::report(&loader.kueue);
         let has_kueue = loader.kueue.iter().any(kueue::Object::has_quotas);
         if loader.encoder.documents == 0 && loader.hard_limits.is_empty() && !has_kueue {
             let names: Vec<_> = self.file.iter().map(|file| super::name_of(file)).collect();
@@ -282,19 +282,19 @@ impl Loader {
     fn add_kueue(&mut self, known: Vec<v1::Resource>) -> Result<(), Failure> {
         let hierarchy = kueue::Hierarchy::new(std::mem::take(&mut self.kueue))?;
         let known = known.into_iter().chain(self.encoder.planned_resources());
-        let mut notes = Vec::new();
-        for resource in kueue::resources(hierarchy.objects(), known)? {
+        let mut remarks = kueue::Remarks::default();
+        for resource in kueue::resources(hierarchy.objects(), known, &mut remarks)? {
             if resource.is_new {
                 let kueue::Object { file, at, .. } = resource.first;
                 self.encoder.map.enter_file(file);
                 self.add_resource(*at, &resource.target).map_err(|problem| problem.in_file(file))?;
             }
-            for (file, row) in hierarchy.rows(&resource, &mut notes)? {
+            for (file, row) in hierarchy.rows(&resource, &mut remarks)? {
                 self.encoder.map.enter_file(file);
                 self.add_row(row).map_err(|problem| problem.in_file(file))?;
             }
         }
-        kueue::report(notes.iter().map(|(object, note)| (*object, note)));
+        remarks.print();
         Ok(())
     }
 

@@ -89,10 +89,6 @@ impl Object {
         !self.quotas.is_empty()
     }
 
-    pub(in crate::plan::document) fn notes(&self) -> impl Iterator<Item = (&Self, &Problem)> {
-        self.notes.iter().map(move |note| (self, note))
-    }
-
     pub(super) fn lists(&self, resource: &str) -> bool {
         self.quotas.keys().any(|listed| listed.resource == resource)
     }

@@ -9,18 +9,15 @@ use quorate_client::v1;
 use quorate_document::problem::excerpt;
 use rust_decimal::Decimal;
 
+use super::notes::Remarks;
 use super::object::{Flavored, Object};
-use super::unsupported::some_of;
 use crate::call::failure::Failure;
-use crate::plan::document::plan_files::note;
 
 pub(in crate::plan::document) struct Resource<'a> {
     /// As a `ResourceQuota` names it.
     pub(super) name: &'a str,
     /// Its quotas are the sum of theirs.
     pub(super) flavors: Vec<&'a Flavored>,
-    /// Whether it is the one that pods of every flavor count under.
-    pub(super) is_total: bool,
     /// The first object that lists it.
     pub(in crate::plan::document) first: &'a Object,
     pub(in crate::plan::document) target: v1::Resource,
@@ -40,6 +37,7 @@ impl Resource<'_> {
 pub(in crate::plan::document) fn resources<'a>(
     objects: impl Iterator<Item = &'a Object>,
     known: impl Iterator<Item = v1::Resource>,
+    remarks: &mut Remarks,
 ) -> Result<Vec<Resource<'a>>, Failure> {
     let known: BTreeMap<_, _> = known.map(|resource| (resource.name.clone(), resource)).collect();
     let mut listed: IndexMap<&str, IndexMap<&Flavored, &Object>> = IndexMap::new();
@@ -49,7 +47,6 @@ pub(in crate::plan::document) fn resources<'a>(
         }
     }
     let mut resources: IndexMap<String, Resource<'a>> = IndexMap::new();
-    let mut retired = Vec::new();
     for (name, flavors) in listed {
         let plain =
             kubernetes::resources(name).find_map(|name| known.get(name)).cloned().unwrap_or_else(|| {
@@ -57,8 +54,8 @@ pub(in crate::plan::document) fn resources<'a>(
                 v1::Resource { name: name.to_owned(), unit: unit.to_owned(), decimals, kind }
             });
         let resource = |flavors, first, target: v1::Resource| {
-            let (is_total, is_new) = (target.name == plain.name, !known.contains_key(&target.name));
-            Resource { name, flavors, is_total, first, target, is_new }
+            let is_new = !known.contains_key(&target.name);
+            Resource { name, flavors, first, target, is_new }
         };
         let mut found = vec![resource(flavors.keys().copied().collect(), flavors[0], plain.clone())];
         for (&source, &first) in &flavors {
@@ -67,12 +64,22 @@ pub(in crate::plan::document) fn resources<'a>(
             let new = || (flavors.len() > 1).then(|| v1::Resource { name: own.clone(), ..plain.clone() });
             found.extend(known.get(&own).cloned().or_else(new).map(|it| resource(vec![source], first, it)));
         }
-        note_uncounted(name, &found);
-        if found.len() > 1 {
-            // Without a limit of 0, a flavor that no queue lists any more would keep its earlier quota.
-            let prefix = format!("{}.", plain.name);
-            let earlier = known.values().filter(|it| it.name.starts_with(&prefix) && it.kind == plain.kind);
-            retired.extend(earlier.map(|it| resource(Vec::new(), flavors[0], it.clone())));
+        if kubernetes::counted_kind(name).is_none() {
+            remarks.add("quorate kube counts no pod there, so requests must name them", &plain.name);
+        }
+        let of_flavors = match name.ends_with("/gpu") {
+            true => {
+                "pods count only under the sum of these flavors, unless gpu_types of quorate kube names them"
+            }
+            false => "pods count only under the sum of these flavors",
+        };
+        found[1..].iter().for_each(|it| remarks.add(of_flavors, &it.target.name));
+        let prefix = format!("{}.", plain.name);
+        for other in known.keys().filter(|it| it.starts_with(&prefix)) {
+            if found.iter().all(|it| it.target.name != *other) {
+                remarks
+                    .add("no manifest lists them, so their quotas stay; set a retired flavor's to 0", other);
+            }
         }
         for new in found {
             let first = new.first;
@@ -87,30 +94,5 @@ pub(in crate::plan::document) fn resources<'a>(
             }
         }
     }
-    for resource in retired {
-        resources.entry(resource.target.name.clone()).or_insert(resource);
-    }
     Ok(resources.into_values().collect())
-}
-
-fn note_uncounted(name: &str, resources: &[Resource<'_>]) {
-    let is_counted = |it: &&Resource<'_>| it.is_total && kubernetes::counted_kind(name).is_some();
-    let names: Vec<_> =
-        resources.iter().filter(|it| !is_counted(it)).map(|it| excerpt(&it.target.name)).collect();
-    let remark = match resources.iter().find(is_counted) {
-        _ if names.is_empty() => return,
-        Some(total) if name.ends_with("/gpu") => {
-            format!(
-                "pods count only under their sum, {}, unless gpu_types of quorate kube names them",
-                total.target.name
-            )
-        }
-        Some(total) => format!("pods count only under their sum, {}", total.target.name),
-        None => "quorate kube counts no pod there".to_owned(),
-    };
-    note(&format!(
-        "{} is imported as {}: {remark}",
-        excerpt(name.trim_start_matches("requests.")),
-        some_of(&names)
-    ));
 }

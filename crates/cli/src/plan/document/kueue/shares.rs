@@ -2,19 +2,21 @@
 
 use std::collections::{HashMap, HashSet};
 
-use quorate_document::problem::{Problem, excerpt};
 use quorate_document::tree::Node;
 use rust_decimal::Decimal;
 
 use super::hierarchy::{Hierarchy, upwards};
+use super::notes::Remarks;
 use super::object::{COHORT, Flavored, Object};
 use super::resources::Resource;
 use crate::call::failure::Failure;
 use crate::plan::document::table::Row;
 
 const PODS: &str = "pods";
-const LENDER: &str =
-    "never reclaims, and another queue has only what it borrows, so only unlent quota is guaranteed";
+const MAX_LIMIT: u64 = 1_000_000_000_000_000_000;
+const POOLED: &str =
+    "only unlent quota is guaranteed, since these never reclaim and other queues need to borrow it";
+const NO_FIRM_ROOM: &str = "these have no quota of their own, and only preemptible jobs can borrow";
 
 #[derive(Clone, Copy, Default)]
 struct Share {
@@ -31,6 +33,7 @@ struct Share {
 
 impl Share {
     fn add(&mut self, other: Self) {
+        self.nominal = self.nominal.saturating_add(other.nominal);
         self.guarantee = self.guarantee.saturating_add(other.guarantee);
         self.spare = self.spare.saturating_add(other.spare);
         self.kept = self.kept.into_iter().chain(other.kept).reduce(Decimal::saturating_add);
@@ -43,55 +46,58 @@ type Shares<'a> = HashMap<&'a str, Share>;
 
 impl Hierarchy {
     /// The quotas on a resource, each with its file.
-    pub(in crate::plan::document) fn rows<'a>(
-        &'a self,
+    pub(in crate::plan::document) fn rows(
+        &self,
         resource: &Resource<'_>,
-        notes: &mut Vec<(&'a Object, Problem)>,
-    ) -> Result<Vec<(&'a str, Row)>, Failure> {
-        let mut total: Shares<'_> = self.scopes().map(|(path, _)| (path, Share::default())).collect();
-        for &flavor in &resource.flavors {
-            let shares = self.shares(resource, flavor, &HashSet::new())?;
-            let is_stuck = |(path, object): &(&str, &Object)| {
-                object.quotas.contains_key(flavor) && lacks_firm_room(&shares, path, object)
-            };
-            let pooled: HashSet<_> = self.scopes().filter(is_stuck).map(|(path, _)| root(path)).collect();
-            for (path, share) in self.shares(resource, flavor, &pooled)? {
+        remarks: &mut Remarks,
+    ) -> Result<Vec<(&str, Row)>, Failure> {
+        let quota_name = |path| format!("{path}:{}", resource.target.name);
+        let mut total = Shares::new();
+        for flavor in &resource.flavors {
+            for (path, share) in self.shares(resource, flavor, &self.pooled(resource, flavor)?)? {
                 total.entry(path).or_default().add(share);
             }
-            let lenders = self.scopes().filter(|(path, object)| {
-                let has_quota = object.quotas.get(flavor).is_some_and(|quota| !quota.nominal.is_zero());
-                resource.is_total
-                    && has_quota
-                    && object.kind != COHORT
-                    && !object.reclaims
-                    && pooled.contains(root(path))
-            });
-            notes.extend(lenders.map(|(_, object)| (object, object.at.problem(LENDER))));
         }
-        let with_pods: HashSet<_> =
-            self.scopes().filter(|(_, object)| object.lists(PODS)).map(|(path, _)| root(path)).collect();
-        let mut rows = Vec::new();
+        let (mut rows, with_pods) = (Vec::new(), self.roots_with(|object| object.lists(PODS)));
         for (path, object) in self.scopes() {
             // Kueue counts pods only in the queues that list them, and admits them freely elsewhere.
             let share = Some(total[path]).filter(|_| resource.name != PODS || with_pods.contains(root(path)));
-            if resource.is_total && share.is_some() && object.kind != COHORT {
-                if resource.name == PODS && !object.lists(PODS) {
-                    notes
-                        .push((object, object.at.problem("lists no pods, but its pods count in its cohort")));
-                } else if lacks_firm_room(&total, path, object) {
-                    let text = format!(
-                        "must borrow {} from queues that reclaim it, so its jobs must be preemptible",
-                        excerpt(&resource.target.name)
-                    );
-                    notes.push((object, object.at.problem(text)));
+            match share.filter(|_| object.kind != COHORT) {
+                Some(_) if resource.name == PODS && !object.lists(PODS) => {
+                    remarks.add("these queues list no pods, but their pods count in their cohort", path);
                 }
+                Some(it) if it.guarantee < it.nominal => remarks.add(POOLED, &quota_name(path)),
+                Some(_) if lacks_firm_room(&total, path, object) => {
+                    remarks.add(NO_FIRM_ROOM, &quota_name(path))
+                }
+                _ => {}
             }
             rows.push((object.file.as_str(), row(path, object, resource, share)));
         }
         Ok(rows)
     }
 
-    /// In the `pooled` trees, quota that is lent and never reclaimed is no guarantee, so firm holds may use it.
+    fn roots_with(&self, is: impl Fn(&Object) -> bool) -> HashSet<&str> {
+        self.scopes().filter(|(_, object)| is(object)).map(|(path, _)| root(path)).collect()
+    }
+
+    /// The queues that only lend, and all scopes that a queue without firm room could borrow from.
+    fn pooled(&self, resource: &Resource<'_>, flavor: &Flavored) -> Result<HashSet<&str>, Failure> {
+        let in_use = self.roots_with(|object| object.admits);
+        let only_lends =
+            |(path, it): &(&str, &Object)| it.kind != COHORT && !it.admits && in_use.contains(root(path));
+        let mut pooled: HashSet<_> = self.scopes().filter(only_lends).map(|(path, _)| path).collect();
+        let shares = self.shares(resource, flavor, &pooled)?;
+        let stuck = self.scopes().filter(|(path, object)| {
+            object.quotas.contains_key(flavor) && lacks_firm_room(&shares, path, object)
+        });
+        let tops: HashSet<_> = stuck.filter_map(|(path, _)| reach(&shares, path).last()).collect();
+        let paths = self.scopes().map(|(path, _)| path);
+        pooled.extend(paths.filter(|path| upwards(path).skip(1).any(|above| tops.contains(above))));
+        Ok(pooled)
+    }
+
+    /// The quota that a `pooled` scope lends and never reclaims is no guarantee, so firm holds may use it.
     fn shares(
         &self,
         resource: &Resource<'_>,
@@ -110,10 +116,10 @@ impl Hierarchy {
             let nominal = below.nominal.saturating_add(own);
             let lending = convert(quota.and_then(|it| it.lending).filter(|_| parent.is_some()))?;
             let kept = lending.map(|lending| nominal - lending.min(nominal));
-            let guarantee = match parent {
-                None => nominal,
-                Some(_) if pooled.contains(root(path)) && !reclaiming.contains(path) => below.guarantee,
-                Some(_) => below.guarantee.saturating_add(own),
+            let guarantee = match parent.is_some() && pooled.contains(path) {
+                true if reclaiming.contains(path) => below.guarantee.saturating_add(own),
+                true => below.guarantee,
+                false => nominal,
             };
             let guarantee = guarantee.max(kept.unwrap_or_default());
             shares.insert(
@@ -147,11 +153,16 @@ fn root(path: &str) -> &str {
     path.split_once('/').map_or(path, |(root, _)| root)
 }
 
+/// A scope, and its ancestors up to the first that cannot borrow.
+fn reach<'a>(shares: &Shares<'_>, path: &'a str) -> impl Iterator<Item = &'a str> {
+    let borrowing = upwards(path).take_while(|scope| shares[*scope].ceiling > shares[*scope].nominal);
+    upwards(path).take(borrowing.count() + 1)
+}
+
 /// Whether a queue would admit only preemptible jobs, even in an empty pool.
 fn lacks_firm_room(shares: &Shares<'_>, path: &str, object: &Object) -> bool {
-    object.admits
-        && !shares[path].ceiling.is_zero()
-        && upwards(path).all(|scope| shares[scope].spare.is_zero())
+    let Share { nominal, ceiling, .. } = shares[path];
+    object.admits && ceiling > nominal && reach(shares, path).all(|scope| shares[scope].spare.is_zero())
 }
 
 /// Without a share it is unlimited.
@@ -159,7 +170,10 @@ fn row(path: &str, object: &Object, resource: &Resource<'_>, share: Option<Share
     let at =
         resource.flavors.iter().find_map(|it| object.quotas.get(*it)).map_or(object.at, |quota| quota.at);
     let cell = |amount: Option<Decimal>, absent: &str| {
-        Node::from_text(at, &amount.map_or(absent.to_owned(), |it| it.normalize().to_string()))
+        Node::from_text(
+            at,
+            &amount.map_or(absent.to_owned(), |it| it.min(MAX_LIMIT.into()).normalize().to_string()),
+        )
     };
     let limit = share.filter(|it| it.has_limit || object.parent.is_none()).map(|it| it.ceiling);
     // An empty cell clears what an earlier import has set.

@@ -1,16 +1,10 @@
 //! Names the kinds and settings of Kueue that a plan cannot express.
 
-use indexmap::{IndexMap, IndexSet};
 use quorate_document::problem::{Problem, excerpt};
 use quorate_document::tree::{Node, Value};
 
 use super::object::{Object, QUEUE};
-use crate::plan::document::InFile as _;
 use crate::plan::document::manifest::entries;
-use crate::plan::document::plan_files::note;
-
-const MOST_NOTES: usize = 20;
-const MOST_NAMED: usize = 3;
 
 const RECLAIM: &str = "preemption.reclaimWithinCohort";
 const WITHIN_QUEUE: &str = "preemption.withinClusterQueue";
@@ -20,7 +14,9 @@ const FLAVORS: &str = "a request names the flavors that it accepts";
 /// The values of a field that need no note, and what happens instead of the others.
 fn setting(field: &str) -> (&'static [&'static str], &'static str) {
     match field {
-        RECLAIM => (&["Any"], "a guarantee is reclaimed from preemptible holds of any priority"),
+        RECLAIM => {
+            (&["Any"], "only preemptible holds borrow a guarantee, and it is reclaimed at any priority")
+        }
         WITHIN_QUEUE => (&["LowerPriority"], "preemptible holds yield to higher priorities of their scope"),
         "preemption.borrowWithinCohort.policy" => (&["Never"], "priorities count only within a scope"),
         "queueingStrategy" => (&["BestEffortFIFO"], "smaller requests may backfill"),
@@ -80,34 +76,5 @@ fn note_field(object: &mut Object, field: &str, node: &Node) {
             let problem = node.at.problem(format!("{value}is not imported: {instead}"));
             object.notes.push(problem.under(field).under("spec"));
         }
-    }
-}
-
-/// Prints one note for each field, since defaults repeat in every queue.
-pub(in crate::plan::document) fn report<'a>(notes: impl Iterator<Item = (&'a Object, &'a Problem)>) {
-    let mut groups = IndexMap::<_, Vec<_>>::new();
-    for (object, problem) in notes {
-        let subject = if problem.field.is_empty() { &problem.text } else { &problem.field };
-        groups.entry(subject).or_default().push((object, problem));
-    }
-    for group in groups.values().take(MOST_NOTES) {
-        let (first, Problem { at, field, text }) = group[0];
-        let (alike, others): (Vec<_>, Vec<_>) = group.iter().partition(|(_, it)| it.text == *text);
-        let names: IndexSet<_> =
-            alike.into_iter().map(|(object, _): &(&Object, _)| object.to_string()).collect();
-        let more =
-            if others.is_empty() { String::new() } else { format!("; other values: {}", others.len()) };
-        let text = format!("{text} ({}{more})", some_of(&Vec::from_iter(names)));
-        note(&Problem { at: *at, field: field.clone(), text }.in_file(&first.file).to_string());
-    }
-    if groups.len() > MOST_NOTES {
-        note(&format!("{} more notes are not shown", groups.len() - MOST_NOTES));
-    }
-}
-
-pub(super) fn some_of(names: &[String]) -> String {
-    match names.split_at_checked(MOST_NAMED) {
-        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
-        _ => names.join(", "),
     }
 }
