@@ -150,6 +150,7 @@ async fn every_layout_of_a_table_gives_the_same_prices() {
         ("resource,labels,price\napi_calls,region=eu|us,1", "looks like a pattern"),
         ("scope,input/1M\no/*,1", "o/* looks like a pattern"),
         ("model,input/1M\na,0.0000000001", "decimals"),
+        ("model,input/1M\na,0.0000000014", "decimals"),
         (&format!("Prices\nmodel,input/1M{}\na,1", ",c".repeat(70_000)), ":2: the row has more columns"),
         ("resource,price\nvcpus,1", "bad.csv:2"),
     ] {
@@ -169,6 +170,8 @@ async fn float_noise_is_rounded_and_a_pattern_is_skipped_with_a_note() {
     assert_eq!(amounts(&shell, "large").await, json!(["0.0000008", "0.0000008"]));
     let exact = "model,input/1M,output per token\nlarge,0.8,0.0000008";
     assert_eq!(import(&shell, exact, "").await, (0, String::new()));
+    assert_eq!(import(&shell, "model,input/1M\nidp|12,1", " --ignore patterns").await.0, 1);
+    assert_eq!(import(&shell, "model,input/1M\nidp|12,inherit", "").await.0, 1);
     let models = json!({"big-*": {"input_cost_per_token": 1e-6}, "big[1m]": {"input_cost_per_token": 1e-6}});
     let (changed, notes) = import(&shell, &models.to_string(), "").await;
     assert!(changed == 1 && notes.contains("is a pattern or a list: big-*\n"), "{notes}");

@@ -2,13 +2,13 @@
 
 use crate::problem::excerpt;
 
-const WILDCARDS: [char; 4] = ['*', '?', '^', '|'];
+const WILDCARDS: [&str; 6] = ["*", "?", "^", "|", ".+", "[0-9"];
 const SEPARATORS: [&str; 4] = [",", ";", " / ", " or "];
 
 /// Objects to a label that would match only requests with this very text.
 pub fn check_label(key: &str, value: &str) -> Result<(), String> {
     let kind = match value {
-        _ if value.contains(WILDCARDS) => "pattern",
+        _ if WILDCARDS.iter().any(|wildcard| value.contains(wildcard)) => "pattern",
         _ if SEPARATORS.iter().any(|separator| value.contains(separator)) => "list",
         _ => return Ok(()),
     };

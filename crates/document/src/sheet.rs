@@ -36,6 +36,16 @@ impl ColumnArgs {
         self.ignored.iter().any(|name| heading(name) == heading(cell))
     }
 
+    /// Refuses a value that looks like a pattern or a list, unless it is meant literally.
+    pub fn check_literal(&self, checked: Result<(), String>, remedy: &str) -> Result<(), String> {
+        match checked {
+            Err(problem) if !self.ignores("patterns") => {
+                Err(format!("{problem}: {remedy}, or give --ignore patterns"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub fn new_name(&self, cell: &str) -> Option<&str> {
         self.renamed
             .iter()

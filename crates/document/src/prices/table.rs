@@ -21,6 +21,7 @@ const SIGNIFICANT_DIGITS: u32 = 14;
 
 struct Table<'a> {
     resources: &'a [v1::Resource],
+    options: &'a ColumnArgs,
     header: Vec<String>,
     /// The columns that are read, with their positions.
     columns: Vec<(usize, Column)>,
@@ -84,6 +85,7 @@ pub(super) fn read(
     }
     let table = Table {
         resources,
+        options,
         is_per_given,
         header: sheet.header.clone(),
         columns,
@@ -172,19 +174,11 @@ impl Table<'_> {
             }
         }
         row.labels = labels::labels(labels).map_err(|problem| at.problem(problem))?;
-        if prices.is_empty() {
-            return Ok(());
+        // A row that only removes prices may name a pattern that was imported earlier.
+        if prices.iter().any(|(.., cell)| !cell.eq_ignore_ascii_case("inherit")) {
+            self.check_literals(&row).map_err(|problem| at.problem(problem))?;
         }
-        for (key, value) in &row.labels {
-            literal::check_label(key, value).map_err(|problem| {
-                at.problem(format!(
-                    "{problem}: give each value a row, and leave the cell empty for all others"
-                ))
-            })?;
-        }
-        literal::check_path(&row.scope)
-            .map_err(|problem| at.problem(format!("{problem}: a price also applies below its scope")))?;
-        if lacks_label {
+        if lacks_label && !prices.is_empty() {
             import.note("an empty label matches every request", line(at));
         }
         for (heading, resource, of_column, cell) in prices {
@@ -202,6 +196,14 @@ impl Table<'_> {
             import.prices.push((at, price));
         }
         Ok(())
+    }
+
+    fn check_literals(&self, row: &v1::PlannedPrice) -> Result<(), String> {
+        for (key, value) in &row.labels {
+            let remedy = "give each value a row and leave the cell empty for all others";
+            self.options.check_literal(literal::check_label(key, value), remedy)?;
+        }
+        self.options.check_literal(literal::check_path(&row.scope), "name the scope above")
     }
 
     /// Unless an ignored cell of the row names another.
@@ -272,7 +274,7 @@ impl Table<'_> {
     }
 }
 
-/// The nearest price that a budget's decimals allow. One that would become free stays, and is refused.
+/// The nearest price that a budget's decimals allow. If that is noticeably another, the exact one stays, and is refused.
 fn rounded(exact: Decimal, per: Per, decimals: u32) -> Decimal {
     // Prices per unit and per thousand can be stated per million.
     let places = decimals
@@ -282,5 +284,5 @@ fn rounded(exact: Decimal, per: Per, decimals: u32) -> Decimal {
             Per::Million | Per::Hour => 0,
         };
     let amount = exact.round_sf(SIGNIFICANT_DIGITS).unwrap_or(exact).round_dp(places).normalize();
-    if exact.scale() <= decimals || amount.is_zero() { exact } else { amount }
+    if exact.scale() > decimals && (amount - exact).abs() <= exact / MILLION { amount } else { exact }
 }

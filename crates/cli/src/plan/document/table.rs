@@ -268,6 +268,12 @@ impl<'a> Layout<'a> {
         for &(index, name) in &self.known {
             let cell = cells.get(index).map_or("", String::as_str);
             let is_none = cell.eq_ignore_ascii_case("none");
+            let check_literal = |checked, remedy| {
+                self.sheet
+                    .options
+                    .check_literal(checked, remedy)
+                    .map_err(|problem| at.problem(problem).under(name))
+            };
             let duration = DURATIONS.iter().find(|(duration, _)| *duration == name);
             match (name, duration) {
                 _ if cell.is_empty() && COLUMNS[..REQUIRED].contains(&name) => {
@@ -277,12 +283,10 @@ impl<'a> Layout<'a> {
                 }
                 _ if cell.is_empty() => {}
                 ("scope", _) => {
-                    literal::check_path(cell).map_err(|problem| {
-                        at.problem(format!(
-                            "{problem}: give each scope a row, or see: quorate rule put --help"
-                        ))
-                        .under(name)
-                    })?;
+                    check_literal(
+                        literal::check_path(cell),
+                        "give each scope a row, or use an assignment rule",
+                    )?;
                     cell.clone_into(&mut row.scope);
                 }
                 ("resource", _) => cell.clone_into(&mut row.resource),
@@ -316,6 +320,10 @@ impl<'a> Layout<'a> {
                 }
                 ("caps" | "label_caps", _) => {
                     for cap in caps(at, cell, notation).map_err(|problem| problem.under(name))? {
+                        let label = cap.rsplit_once(',').and_then(|(_, label)| label.split_once('='));
+                        if let Some((key, value)) = label.filter(|(_, value)| *value != "*") {
+                            check_literal(literal::check_label(key, value), "give each value a cap")?;
+                        }
                         let kind = if cap.contains('=') || name != "caps" {
                             &mut label_caps
                         } else {
@@ -354,10 +362,6 @@ fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<String>
         let (amount, rest) = cell.split_once('/').ok_or_else(|| at.problem(no_cap()))?;
         let (window, rest) = word(rest.trim());
         let (selector, rest) = Some(word(rest)).filter(|it| it.0.contains('=')).unwrap_or(("", rest));
-        if let Some((key, value)) = selector.split_once('=').filter(|(_, value)| *value != "*") {
-            literal::check_label(key, value)
-                .map_err(|problem| at.problem(format!("{problem}: give each value a cap")))?;
-        }
         let comma = if selector.is_empty() { "" } else { "," };
         caps.push(format!("{}/{window}{comma}{selector}", notation.amount(at, amount.trim())?));
         cell = rest;
