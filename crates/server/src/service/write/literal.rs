@@ -4,7 +4,7 @@ use quorate_document::literal::{check_label, check_path};
 use quorate_ledger::automation::AssignmentRule;
 use quorate_ledger::command::{AutomationChange, NewPolicy, Plan, SetPrice};
 use quorate_ledger::outcome::Note;
-use quorate_ledger::{Command, Outcome, Path};
+use quorate_ledger::{Command, Labels, Outcome, Path};
 
 /// Most notes of one command.
 const MAX_NOTES: usize = 8;
@@ -44,7 +44,7 @@ impl Search {
             Command::SetQuota(command) => self.policy(&command.policy),
             Command::PutTemplate(template) => template.quotas.iter().for_each(|it| self.policy(&it.policy)),
             Command::Automation(change) if let AutomationChange::PutRule(_, rule) = &**change => {
-                self.rule(rule)
+                self.rule(rule);
             }
             Command::ApplyPlan(plan) => self.plan(plan),
             Command::ApplyAndPrune(command) => self.plan(&command.plan),
@@ -73,7 +73,7 @@ impl Search {
 
     fn price(&mut self, price: &SetPrice) {
         // Removing such a price is the remedy.
-        for (key, value) in price.entry.iter().filter(|_| price.amount.is_some()).flat_map(|it| it.iter()) {
+        for (key, value) in price.entry.iter().filter(|_| price.amount.is_some()).flat_map(Labels::iter) {
             self.add(check_label(key, value), "a price without the label applies to all other values");
         }
     }

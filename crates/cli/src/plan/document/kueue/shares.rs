@@ -68,7 +68,7 @@ impl Hierarchy {
                 }
                 Some(it) if it.guarantee < it.nominal => remarks.add(POOLED, &quota_name(path)),
                 Some(_) if lacks_firm_room(&total, path, object) => {
-                    remarks.add(NO_FIRM_ROOM, &quota_name(path))
+                    remarks.add(NO_FIRM_ROOM, &quota_name(path));
                 }
                 _ => {}
             }
