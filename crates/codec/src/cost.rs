@@ -195,6 +195,7 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemizatio
         }))
     };
     Ok(Itemization {
+        exceptions: None,
         items: message.items.iter().map(item).collect::<Result<_, Corrupt>>()?,
         payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
         actual_of: Some(message.hold_id).filter(|id| *id > 0),

@@ -3,7 +3,8 @@
 use quorate_ledger::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
 use quorate_ledger::event::IncreaseEvent;
 use quorate_ledger::state::PlacedIncrease;
-use quorate_ledger::tree::{Increase, IncreaseState, Increases, Raise};
+use quorate_ledger::tree::{CapSelector, Increase, IncreaseState, IncreaseTarget, Increases, Raise};
+use quorate_ledger::value::Every;
 use quorate_ledger::{Body, Command, LogTime, Malformed, Quota, ResourceId, ScopeId, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
@@ -16,6 +17,32 @@ const WHAT: &str = "an increase";
 
 fn given(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
+}
+
+fn decode_target(window: &str, selector: &str, is_guarantee: bool) -> Result<IncreaseTarget, Malformed> {
+    match (given(window), given(selector), is_guarantee) {
+        (None, None, false) => Ok(IncreaseTarget::Limit),
+        (None, None, true) => Ok(IncreaseTarget::Guarantee),
+        (Some(window), selector, false) => Ok(IncreaseTarget::Cap(
+            Every::parse(window).map_err(|problem| Malformed::new("window", problem))?,
+            selector
+                .map(CapSelector::parse)
+                .transpose()
+                .map_err(|problem| Malformed::new("selector", problem))?,
+        )),
+        (None, Some(_), false) => Err(Malformed::new("selector", "needs the window of its cap")),
+        (.., true) => Err(Malformed::new("guarantee", "has no window or selector; those name a cap")),
+    }
+}
+
+/// The window, the selector, and whether it is the guarantee.
+pub fn encode_target(target: &IncreaseTarget) -> (String, String, bool) {
+    match target {
+        IncreaseTarget::Cap(every, selector) => {
+            (every.to_string(), selector.as_ref().map(ToString::to_string).unwrap_or_default(), false)
+        }
+        other => (String::new(), String::new(), *other == IncreaseTarget::Guarantee),
+    }
 }
 
 pub(crate) fn decode_ask(message: &v1::AskIncreaseRequest) -> Result<Command, Malformed> {
@@ -33,6 +60,7 @@ pub(crate) fn decode_ask(message: &v1::AskIncreaseRequest) -> Result<Command, Ma
     let command = AskIncrease {
         scope: path("scope", &message.scope)?,
         resource: name("resource", &message.resource)?,
+        target: decode_target(&message.window, &message.selector, message.guarantee)?,
         amount: number::parse("amount", &message.amount)?,
         until,
         reason: message.reason.as_str().into(),
@@ -41,7 +69,11 @@ pub(crate) fn decode_ask(message: &v1::AskIncreaseRequest) -> Result<Command, Ma
 }
 
 pub(crate) fn encode_ask(command: &AskIncrease) -> v1::AskIncreaseRequest {
+    let (window, selector, guarantee) = encode_target(&command.target);
     v1::AskIncreaseRequest {
+        window,
+        selector,
+        guarantee,
         scope: command.scope.to_string(),
         resource: command.resource.to_string(),
         amount: number::write(command.amount),
@@ -101,7 +133,11 @@ pub fn encode_raise(increase: &Increase) -> Option<v1::Raise> {
 }
 
 fn encode(increase: &Increase) -> v1::Increase {
+    let (window, selector, guarantee) = encode_target(&increase.target);
     v1::Increase {
+        window,
+        selector,
+        guarantee,
         increase_id: increase.id,
         state: encode_state(increase.state),
         amount: increase.asked.amount.to_string(),
@@ -124,6 +160,8 @@ fn decode(message: v1::Increase, resource: ResourceId, decimals: Decimals<'_>) -
     Ok(Increase {
         id: message.increase_id,
         state: decode_state(message.state)?,
+        target: decode_target(&message.window, &message.selector, message.guarantee)
+            .map_err(Corrupt::from_malformed(WHAT))?,
         asked: raise(&message.amount, message.until_ms)?,
         reason: message.reason.into(),
         asked_by: message.asked_by.into(),
@@ -136,10 +174,11 @@ fn decode(message: v1::Increase, resource: ResourceId, decimals: Decimals<'_>) -
 }
 
 pub fn view(state: &State, placed: PlacedIncrease<'_>, now: LogTime) -> v1::Increase {
-    let standing = placed.scope.account(placed.resource).map(|it| state.standing(placed.scope.id, it, now));
+    let [current_limit, current_use] =
+        state.increase_figures(placed, now).map(|it| it.map(|it| it.to_string()).unwrap_or_default());
     v1::Increase {
-        current_limit: standing.and_then(|it| it.limit).map(|limit| limit.to_string()).unwrap_or_default(),
-        current_use: standing.map(|it| it.taken().to_string()).unwrap_or_default(),
+        current_limit,
+        current_use,
         scope: placed.scope.path.to_string(),
         resource: state.resource(placed.resource).name.to_string(),
         ..encode(placed.increase)

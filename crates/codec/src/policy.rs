@@ -5,8 +5,10 @@
 //! its resource. Whether the parts of a policy fit together is the ledger's business.
 
 use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::tree::Exceptions;
 use quorate_ledger::tree::{Clock, Enforcement, OnReduce, Planned, Scheduled, Terms, Timing};
 use quorate_ledger::{Limit, Lock, Malformed, Policy, ResourceId, as_said};
+use quorate_ledger::{ScopeId, State};
 use quorate_proto::v1;
 
 use super::event::{Decimals, amount_at_scale, decode_amount};
@@ -223,6 +225,40 @@ pub(super) fn encode_scheduled(item: &Scheduled) -> v1::Scheduled {
         reason: item.reason.to_string(),
         actor: item.actor.to_string(),
     }
+}
+
+pub(super) fn encode_exceptions(exceptions: &Exceptions) -> v1::Exceptions {
+    v1::Exceptions {
+        fields: mask::encode(&exceptions.fields).paths,
+        values: Some(encode(&exceptions.values)),
+    }
+}
+
+pub(super) fn decode_exceptions(
+    message: &v1::Exceptions,
+    resource: ResourceId,
+    decimals: Decimals<'_>,
+) -> Result<Exceptions, Corrupt> {
+    let fields =
+        mask::decode("exceptions", Some(&quorate_proto::FieldMask { paths: message.fields.clone() }));
+    Ok(Exceptions {
+        fields: fields.map_err(Corrupt::from_malformed(WHAT))?.unwrap_or_default(),
+        values: decode(
+            required(message.values.as_ref(), WHAT, "the values of exceptions")?,
+            resource,
+            decimals,
+        )?,
+    })
+}
+
+/// The names of the patched fields of an assigned quota.
+pub fn exception_names(state: &State, scope: ScopeId, resource: ResourceId) -> Vec<String> {
+    state
+        .exceptions_at((scope, resource))
+        .into_iter()
+        .flat_map(Exceptions::names)
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Something scheduled from its message.

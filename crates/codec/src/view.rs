@@ -376,6 +376,7 @@ pub fn drift(state: &State, drift: &Drift) -> v1::Drift {
         template: quota.template.as_ref().map(policy::encode),
         actual: quota.actual.as_ref().map(policy::encode),
         changed_since: quota.changed_since,
+        exceptions: policy::exception_names(state, drift.scope, quota.resource),
     });
     v1::Drift {
         scope: state.scope(drift.scope).path.to_string(),
@@ -387,7 +388,7 @@ pub fn drift(state: &State, drift: &Drift) -> v1::Drift {
 }
 
 fn label_cap(meter: quorate_ledger::state::LabelCapMeter<'_>) -> v1::CapWindow {
-    let ((value, reading), cap, selector) = (meter.tightest(), meter.of.cap, &meter.of.selector);
+    let ((value, reading), cap, selector) = (meter.tightest(), meter.cap, &meter.of.selector);
     let is_shared = selector.is_per_value() && reading.room < cap.amount.units();
     v1::CapWindow {
         window: cap.every.to_string(),

@@ -18,7 +18,7 @@ pub struct ColumnArgs {
     /// Read a column of a CSV under another name, like 'Team=scope'; may be repeated
     #[arg(long = "column", value_name = "THEIRS=OURS", value_parser = renaming)]
     pub renamed: Vec<(String, String)>,
-    /// Leave this column of a CSV out; may be repeated
+    /// Leave this column of a CSV out; may be repeated. 'patterns' takes values that look like patterns literally
     #[arg(long = "ignore", value_name = "COLUMN")]
     pub ignored: Vec<String>,
 }

@@ -112,6 +112,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".quorate.v1.Itemization.refund")
         .boxed(".quorate.storage.v1.Verdict.returned")
         .boxed(".quorate.v1.Policy.autoscale")
+        .boxed(".quorate.v1.QuotaSet.exceptions")
         .boxed(".quorate.v1.Policy.auto_approve")
         .boxed(".quorate.v1.IncreaseChanged.increase")
         .boxed(".quorate.v1.BatchResult.result.quota")

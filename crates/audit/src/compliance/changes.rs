@@ -21,6 +21,8 @@ pub(super) struct Changes<'a> {
     query: &'a Query,
     /// The authors of pending schedules and loans, by revision. Of all trees, since a scope may move.
     pending: BTreeMap<Revision, Pending>,
+    /// The approvals whose patch is still to follow, by scope and resource.
+    guarantees: BTreeMap<(u32, u32), (Author, Revision)>,
     /// The last change of each template.
     templates: BTreeMap<String, Revision>,
     /// The offsets of the ids of the known epochs.
@@ -35,7 +37,13 @@ struct Pending {
 
 impl<'a> Changes<'a> {
     pub(super) fn new(query: &'a Query) -> Self {
-        Self { query, pending: BTreeMap::new(), templates: BTreeMap::new(), offsets: BTreeSet::new() }
+        Self {
+            query,
+            pending: BTreeMap::new(),
+            guarantees: BTreeMap::new(),
+            templates: BTreeMap::new(),
+            offsets: BTreeSet::new(),
+        }
     }
 
     /// Begins with the pending schedules and loans of a state.
@@ -113,6 +121,11 @@ impl<'a> Changes<'a> {
         if let Some(id) = self.scheduled_by(body) {
             return Some((self.pending.get(&id)?.author.clone(), vec![id]));
         }
+        if let Body::QuotaSet(set) = body
+            && let Some((author, revision)) = self.guarantees.get(&(set.scope_id, set.resource_id))
+        {
+            return Some((author.clone(), vec![*revision]));
+        }
         // Rules and autoscaling explain themselves after their changes.
         let cause = following
             .iter()
@@ -149,6 +162,21 @@ impl<'a> Changes<'a> {
             }
             Body::QuotaTransferred(transfer) if transfer.until_ms > 0 => {
                 self.pending.insert(event.revision, pending(None));
+            }
+            Body::IncreaseChanged(changed)
+                if let Some(increase) = changed.increase.as_ref().filter(|it| it.guarantee) =>
+            {
+                let quota = (changed.scope_id, changed.resource_id);
+                self.guarantees.remove(&quota);
+                if increase.state() == v1::IncreaseState::Approved {
+                    self.guarantees.insert(
+                        quota,
+                        (Author { source: "increase", ..requester(event, body) }, event.revision),
+                    );
+                }
+            }
+            Body::QuotaSet(set) if event.request_id.is_empty() && set.schedule_id == 0 => {
+                self.guarantees.remove(&(set.scope_id, set.resource_id));
             }
             Body::TemplatePut(template) => {
                 self.templates.insert(template.name.clone(), event.revision);
@@ -193,7 +221,13 @@ fn raise_text(increase: &v1::Increase) -> Option<String> {
         (_, "") => "was approved by the policy".into(),
         (_, approver) => format!("was approved by {approver}"),
     };
-    Some(format!("increase {increase_id} of {} {fate}: limit {amount} {term}", increase.asked_by))
+    let raised = match (increase.guarantee, &*increase.window, &*increase.selector) {
+        (true, ..) => format!("guarantee {amount}"),
+        (_, "", _) => format!("limit {amount}"),
+        (_, window, "") => format!("cap {amount}/{window}"),
+        (_, window, selector) => format!("cap {amount}/{window},{selector}"),
+    };
+    Some(format!("increase {increase_id} of {} {fate}: {raised} {term}", increase.asked_by))
 }
 
 fn schedule_id(body: &Body) -> Option<u64> {

@@ -1,6 +1,6 @@
 //! The advice after a denial.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_client::v1::rejection::Reason;
@@ -8,7 +8,8 @@ use quorate_client::{Client, ClientError, v1};
 use quorate_ledger::money::COST;
 
 use super::failure::Failure;
-use crate::render::output::one_line;
+use crate::render::increase::amount_text;
+use crate::render::output::{one_line, quoted};
 
 /// A denial is the answer, so its advice must not delay it for long.
 const ADVICE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,35 +17,33 @@ const ADVICE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_ADVISED_LINES: usize = 4;
 
 /// The advice of the node, with the flags and verbs of its remedies.
-pub(crate) fn advice(quota: &v1::QuotaStanding) -> String {
-    let how = |remedy| match remedy {
-        v1::Remedy::Wait if quota.binding.iter().any(|it| it.kind() == v1::ConstraintKind::Pool) => {
-            Some("\n  to wait: add --wait DURATION to the reservation".to_owned())
-        }
-        v1::Remedy::Borrow => Some("\n  to borrow: add --preemptible to the reservation".to_owned()),
-        v1::Remedy::Ask => {
-            // The scope's own constraints come first.
-            let own = quota
-                .binding
-                .iter()
-                .find(|it| matches!(it.kind(), v1::ConstraintKind::Limit | v1::ConstraintKind::Balance))?;
-            Some(format!(
-                "\n  to ask: quorate increase ask {} {} AMOUNT --reason TEXT",
-                own.scope, own.resource
-            ))
-        }
-        _ => None,
+pub(crate) fn advice(quota: &v1::QuotaStanding, has_waited: bool) -> String {
+    let ask = |(position, it): (usize, &v1::SuggestedIncrease)| {
+        // A quota has one open request at a time.
+        let step = if position == 0 { "to ask" } else { "once that is approved" };
+        let [scope, amount] =
+            [&it.scope, &amount_text(&it.amount, &it.window, &it.selector)].map(|word| quoted(word));
+        let flag = if it.guarantee { " --guarantee" } else { "" };
+        format!("\n  {step}: quorate increase ask {scope} {} {amount}{flag} --reason TEXT", it.resource)
     };
-    one_line(&quota.advice) + &quota.remedies().filter(|_| quota.blocked).filter_map(how).collect::<String>()
+    let is_pool = quota.binding.iter().any(|it| it.kind() == v1::ConstraintKind::Pool);
+    let how = |remedy| match remedy {
+        v1::Remedy::Wait if is_pool && !has_waited => {
+            "\n  to wait: add --wait DURATION to the reservation".to_owned()
+        }
+        v1::Remedy::Borrow => "\n  to borrow: add --preemptible to the reservation".to_owned(),
+        v1::Remedy::Ask => quota.asks.iter().enumerate().map(ask).collect(),
+        _ => String::new(),
+    };
+    one_line(&quota.advice) + &quota.remedies().filter(|_| quota.blocked).map(how).collect::<String>()
 }
 
-/// The questions to ask should a request be denied: about its reported cost, and each scope, resource and amount.
+/// The questions to ask should a request be denied: about each scope, resource and amount.
 pub(crate) fn questions<'a>(
-    lines: impl Iterator<Item = [&'a str; 3]> + Clone,
-    cost: &'a str,
+    lines: impl Iterator<Item = [&'a str; 3]>,
     labels: &BTreeMap<String, String>,
+    has_waited: bool,
 ) -> Vec<v1::GetStandingRequest> {
-    let cost = lines.clone().next().filter(|_| !cost.is_empty()).map(|[scope, ..]| [scope, COST, cost]);
     let question = |line: [&str; 3]| {
         let [scope, resource, amount] = line.map(str::to_owned);
         v1::GetStandingRequest {
@@ -53,20 +52,33 @@ pub(crate) fn questions<'a>(
             amount,
             labels: labels.clone(),
             quotas_only: true,
+            has_waited,
             read: None,
         }
     };
-    cost.into_iter().chain(lines).map(question).collect()
+    lines.map(question).collect()
 }
 
 /// A standing judges a strict, firm request, so other reservations get no advice.
-pub(crate) fn questions_of(request: &v1::ReserveRequest) -> Vec<v1::GetStandingRequest> {
+pub(crate) fn questions_of(request: &v1::ReserveRequest, has_waited: bool) -> Vec<v1::GetStandingRequest> {
     let is_plain = request.mode() != v1::Mode::Partial && !request.preemptible && request.booking_id == 0;
     let lines = request.lines.iter().filter(|_| is_plain);
-    questions(lines.map(|it| [&*it.scope, &*it.resource, &*it.amount]), &request.cost, &request.labels)
+    questions(lines.map(|it| [&*it.scope, &*it.resource, &*it.amount]), &request.labels, has_waited)
 }
 
-/// The advice for each line of a denial that is blocked on its own. A node that cannot answer gives none.
+/// Only the denial knows the cost of all lines together, with a markup and a run time.
+fn cost_question(
+    denied: &v1::rejection::Denied,
+    lines: &[v1::GetStandingRequest],
+) -> Option<v1::GetStandingRequest> {
+    let cost = denied.blocking.iter().rev().find(|it| it.resource == COST && it.requested != "0")?;
+    let line =
+        lines.iter().find(|line| format!("{}/", line.scope).starts_with(&format!("{}/", cost.scope)))?;
+    Some(v1::GetStandingRequest { resource: COST.to_owned(), amount: cost.requested.clone(), ..line.clone() })
+}
+
+/// The advice for the cost of a denial, and for each line that is blocked on its own. A node that cannot answer gives
+/// none.
 pub(crate) async fn after_denial(
     client: &Client,
     failure: &Failure,
@@ -74,12 +86,18 @@ pub(crate) async fn after_denial(
 ) -> Option<String> {
     let Failure::Client(error @ ClientError::Rejected { .. }) = failure else { return None };
     // No wait or top-up changes a replayed denial.
-    let (Some(Reason::Denied(_)), false) = (error.reason(), error.is_replayed()) else { return None };
+    let (Some(Reason::Denied(denied)), false) = (error.reason(), error.is_replayed()) else { return None };
     let ask = async {
-        let mut texts = Vec::new();
-        for question in questions.into_iter().take(MAX_ADVISED_LINES) {
-            let standing = client.get_standing(question).await.ok()?;
-            texts.extend(standing.quotas.iter().filter(|quota| quota.blocked).map(advice));
+        let (mut texts, mut told) = (Vec::new(), BTreeSet::new());
+        for question in cost_question(denied, &questions).into_iter().chain(questions).take(MAX_ADVISED_LINES)
+        {
+            let has_waited = question.has_waited;
+            for quota in client.get_standing(question).await.ok()?.quotas.iter().filter(|quota| quota.blocked)
+            {
+                let known = told.len();
+                told.extend(quota.binding.iter().map(|it| it.description.clone()));
+                texts.extend((told.len() > known).then(|| advice(quota, has_waited)));
+            }
         }
         (!texts.is_empty()).then(|| texts.join("\n"))
     };

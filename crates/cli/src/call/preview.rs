@@ -82,7 +82,7 @@ macro_rules! told {
 
 told! {
     ReleaseResponse RenewResponse RegisterResourceResponse
-    CompactEventsResponse SetPriceResponse CreateBookingResponse.notes ApiKeyResponse
+    CompactEventsResponse SetPriceResponse.notes CreateBookingResponse.notes ApiKeyResponse.notes
     ChangeResponse.notes ResizeResponse.notes ScopeChangeResponse.notes QuotaChangeResponse.notes
     ApplyTemplateResponse.notes TemplateChangeResponse.notes CommitResponse.notes ConsumeResponse.notes
     CreditChangeResponse.notes IncreaseResponse.notes ReportLeaseResponse

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::flags;
 use crate::call::failure::{Failure, unimplemented_text};
-use crate::render::output::one_line;
+use crate::render::output::{one_line, quoted};
 
 fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> String {
     let label = describe::label(rejection);
@@ -80,22 +80,6 @@ fn reads_input(invocation: &[String]) -> bool {
     let names = invocation.iter().zip(invocation.iter().skip(1));
     names.into_iter().any(|(name, file)| ["-f", "--file"].contains(&name.as_str()) && file == "-")
         || invocation.iter().any(|word| ["-f-", "-f=-", "--file=-"].contains(&word.as_str()))
-}
-
-/// A word as a POSIX shell reads it back.
-fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@,+%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        return word.to_owned();
-    }
-    if word.contains(escape::is_unprintable) {
-        let bytes = word.bytes().map(|byte| match byte {
-            b' '..=b'~' if !matches!(byte, b'\'' | b'\\') => char::from(byte).to_string(),
-            _ => format!("\\{byte:03o}"),
-        });
-        return format!("$'{}'", bytes.collect::<String>());
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 impl Failure {

@@ -9,7 +9,7 @@ pub(crate) fn state_text(state: v1::IncreaseState) -> String {
     state.as_str_name().trim_start_matches("INCREASE_STATE_").to_ascii_lowercase()
 }
 
-pub(crate) fn limit_text(amount: &str, until_ms: Option<u64>) -> String {
+fn limit_text(amount: &str, until_ms: Option<u64>) -> String {
     until_ms.map_or_else(|| format!("{amount} with no end"), |ms| format!("{amount} until {}", utc(ms)))
 }
 
@@ -19,7 +19,27 @@ pub(crate) fn raise_text(raise: &v1::Raise) -> String {
 
 /// As approved, or else as asked for.
 pub(crate) fn terms_text(increase: &v1::Increase) -> String {
-    increase.approved.as_ref().map_or_else(|| limit_text(&increase.amount, increase.until_ms), raise_text)
+    match &increase.approved {
+        Some(raise) => target_text(increase, &raise.amount, raise.until_ms),
+        None => target_text(increase, &increase.amount, increase.until_ms),
+    }
+}
+
+/// An amount of the limit, cap or guarantee that a request is about.
+pub(crate) fn target_text(increase: &v1::Increase, amount: &str, until_ms: Option<u64>) -> String {
+    match increase.guarantee {
+        true => format!("a guarantee of {amount}"),
+        false => limit_text(&amount_text(amount, &increase.window, &increase.selector), until_ms),
+    }
+}
+
+/// As `increase ask` takes it.
+pub(crate) fn amount_text(amount: &str, window: &str, selector: &str) -> String {
+    match (window, selector) {
+        ("", _) => amount.to_owned(),
+        (_, "") => format!("{amount}/{window}"),
+        _ => format!("{amount}/{window},{selector}"),
+    }
 }
 
 pub(crate) fn event_text(increase: &v1::Increase) -> String {

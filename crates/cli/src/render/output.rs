@@ -244,6 +244,22 @@ pub(crate) fn replayed(replayed: bool) -> &'static str {
     if replayed { " (replayed)" } else { "" }
 }
 
+/// A word as a POSIX shell reads it back.
+pub(crate) fn quoted(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@,+%".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        return word.to_owned();
+    }
+    if word.contains(quorate_describe::escape::is_unprintable) {
+        let bytes = word.bytes().map(|byte| match byte {
+            b' '..=b'~' if !matches!(byte, b'\'' | b'\\') => char::from(byte).to_string(),
+            _ => format!("\\{byte:03o}"),
+        });
+        return format!("$'{}'", bytes.collect::<String>());
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Mutex};

@@ -288,6 +288,7 @@ pub fn encode(command: &Command) -> Message {
         }
         Command::Conditional(conditional) => hold::encode_conditional(conditional),
         Command::CreateScope(command) => Message::CreateScope(tree::encode_create_scope(command)),
+        Command::PatchScope(command) => Message::UpdateScope(tree::encode_patch_scope(command)),
         Command::UpdateScope(command) => Message::UpdateScope(tree::encode_update_scope(command)),
         Command::MoveScope(command) => Message::MoveScope(tree::encode_move_scope(command)),
         Command::DeleteScope(command) => Message::DeleteScope(tree::encode_delete_scope(command)),

@@ -1,6 +1,6 @@
 //! Commands on scopes and resources.
 
-use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
+use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, PatchScope, UpdateScope};
 use quorate_ledger::tree::{ChildPolicy, Schema};
 use quorate_ledger::{Command, Malformed, Name, Resource, ResourceKind};
 use quorate_proto::v1;
@@ -30,13 +30,30 @@ pub(super) fn encode_create_scope(command: &CreateScope) -> v1::CreateScopeReque
 }
 
 pub(super) fn update_scope(message: v1::UpdateScopeRequest) -> Result<Command, Malformed> {
-    UpdateScope::new(
+    let v1::UpdateScopeRequest { patch, remove_labels, .. } = message;
+    if !patch && !remove_labels.is_empty() {
+        return Err(Malformed::new("remove_labels", "needs patch"));
+    }
+    let said = message.labels.or_else(|| (!remove_labels.is_empty()).then(Default::default));
+    let update = UpdateScope::new(
         path("path", &message.path)?,
-        message.labels.map(|said| labels("labels", said.labels)).transpose()?,
+        said.map(|said| labels("labels", said.labels)).transpose()?,
         schema("schema", &message.schema)?,
         child_policy("child_policy", message.child_policy)?,
-    )
-    .map(Command::UpdateScope)
+    )?;
+    Ok(if patch {
+        Command::PatchScope(PatchScope::new(update, remove_labels)?.into())
+    } else {
+        Command::UpdateScope(update)
+    })
+}
+
+pub(super) fn encode_patch_scope(command: &PatchScope) -> v1::UpdateScopeRequest {
+    v1::UpdateScopeRequest {
+        patch: true,
+        remove_labels: command.removed.clone(),
+        ..encode_update_scope(&command.update)
+    }
 }
 
 pub(super) fn encode_update_scope(command: &UpdateScope) -> v1::UpdateScopeRequest {

@@ -7,7 +7,7 @@ use quorate_ledger::money::{ChargeLine, CostKey, Costing, Posting};
 use quorate_ledger::outcome::Payer;
 use quorate_proto::v1;
 
-use super::timed::is_only_scheduled;
+use super::timed::is_all_in_body;
 use crate::charge;
 use crate::fields::Writer;
 
@@ -18,7 +18,7 @@ pub(super) fn write(event: &mut Writer<'_>, body: &Body) {
     }
     event.number(61, annotated.booking.unwrap_or_default());
     prost::encoding::uint64::encode_packed(62, &annotated.broken, event.0);
-    if let Some(itemization) = body.itemization().filter(|it| !is_only_scheduled(it)) {
+    if let Some(itemization) = body.itemization().filter(|it| !is_all_in_body(it)) {
         event.message(63, |bytes| write_itemization(bytes, itemization));
     }
 }
@@ -57,6 +57,7 @@ fn write_itemization(bytes: &mut Writer<'_>, itemization: &Itemization) {
         payments,
         actual_of,
         scheduled: _,
+        exceptions: _,
         spent_at,
         basis,
         receipt,

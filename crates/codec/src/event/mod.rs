@@ -148,6 +148,7 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
         }
     };
     let scheduled = hold::decode_scheduled(message.body.as_ref())?;
+    let exceptions = policy::decode_exceptions(message.body.as_ref(), decimals)?;
     let annotated = Annotated {
         body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?,
         cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?,
@@ -160,6 +161,9 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
     }
     if scheduled.is_some() {
         body.itemization_mut().scheduled = scheduled;
+    }
+    if exceptions.is_some() {
+        body.itemization_mut().exceptions = exceptions;
     }
     let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
     Ok(Event {
@@ -209,7 +213,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::OverrideSwitched { .. }
         | Body::ClockEnded { .. }
         | Body::QuotaTransferred { .. }
-        | Body::TransferReturned { .. } => policy::encode(body),
+        | Body::TransferReturned { .. } => policy::encode(&event.body),
         Body::Reserved(_)
         | Body::Committed { .. }
         | Body::Released { .. }

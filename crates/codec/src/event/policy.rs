@@ -2,6 +2,7 @@
 
 use quorate_ledger::event::TransferSide;
 use quorate_ledger::tree::ClockKind;
+use quorate_ledger::tree::Exceptions;
 use quorate_ledger::{Body, Policy, ResourceId, ScopeId};
 use quorate_proto::v1;
 
@@ -9,7 +10,8 @@ use super::{Decimals, Message, WHAT, decode_amount, decode_optional, encode_opti
 use crate::{Corrupt, policy, rejection, required};
 
 pub(super) fn encode(body: &Body) -> Message {
-    match body {
+    let exceptions = body.itemization().and_then(|it| it.exceptions.as_deref());
+    match body.plain() {
         Body::QuotaSet { scope, resource, policy, version, previous, drain, scheduled } => {
             Message::QuotaSet(v1::QuotaSet {
                 scope_id: scope.0,
@@ -19,6 +21,7 @@ pub(super) fn encode(body: &Body) -> Message {
                 previous: previous.as_ref().map(policy::encode),
                 drain: encode_optional(*drain),
                 schedule_id: scheduled.unwrap_or_default(),
+                exceptions: exceptions.map(|it| policy::encode_exceptions(it).into()),
                 lasting_limit: None,
                 previous_lasting_limit: None,
             })
@@ -273,4 +276,15 @@ fn decode_clock_kind(clock: i32) -> Result<ClockKind, Corrupt> {
             Err(Corrupt::new(WHAT, format!("{clock} is no kind of clock")))
         }
     }
+}
+
+pub(super) fn decode_exceptions(
+    message: Option<&Message>,
+    decimals: Decimals<'_>,
+) -> Result<Option<Box<Exceptions>>, Corrupt> {
+    let Some(Message::QuotaSet(v1::QuotaSet { resource_id, exceptions: Some(exceptions), .. })) = message
+    else {
+        return Ok(None);
+    };
+    Ok(Some(policy::decode_exceptions(exceptions, ResourceId(*resource_id), decimals)?.into()))
 }

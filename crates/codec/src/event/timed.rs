@@ -21,7 +21,7 @@ pub(super) fn encode_annotations(body: &Body) -> v1::Event {
         cost: annotated.cost.as_ref().map(cost::encode),
         itemization: body
             .itemization()
-            .filter(|itemization| !is_only_scheduled(itemization))
+            .filter(|itemization| !is_all_in_body(itemization))
             .map(cost::encode_itemization),
         booking_id: annotated.booking.unwrap_or_default(),
         broken_booking_ids: annotated.broken.clone(),
@@ -36,13 +36,14 @@ pub(super) fn has_no_annotations(body: &Body) -> bool {
     annotated.cost.is_none()
         && annotated.booking.is_none()
         && annotated.broken.is_empty()
-        && body.itemization().is_none_or(is_only_scheduled)
+        && body.itemization().is_none_or(is_all_in_body)
 }
 
-/// The queue data is encoded in `Reserved`.
-pub(super) fn is_only_scheduled(itemization: &Itemization) -> bool {
-    let scheduled = itemization.scheduled.clone();
-    scheduled.is_some() && *itemization == Itemization { scheduled, ..Itemization::default() }
+/// The queue data is encoded in `Reserved`, and exceptions in `QuotaSet`.
+pub(super) fn is_all_in_body(itemization: &Itemization) -> bool {
+    let (scheduled, exceptions) = (itemization.scheduled.clone(), itemization.exceptions.clone());
+    (scheduled.is_some() || exceptions.is_some())
+        && *itemization == Itemization { scheduled, exceptions, ..Itemization::default() }
 }
 
 pub(super) fn encode(body: &Body) -> Message {

@@ -446,6 +446,10 @@ fn write_quota(bytes: &mut Writer<'_>, quota: &Quota) {
     if let Some(increases) = crate::increase::encode_row(quota) {
         bytes.of(10, &increases);
     }
+    quota.exceptions().into_iter().for_each(|it| bytes.of(11, &policy::encode_exceptions(it)));
+    for (cap_id, cap) in quota.retired_caps() {
+        bytes.of(12, &storage::RetiredCapRow { cap_id: *cap_id, window: Some(timing::encode_cap(cap)) });
+    }
 }
 
 fn decode_quota(
@@ -478,6 +482,13 @@ fn decode_quota(
     if let Some(increases) = row.increases {
         *quota.increases_mut() = crate::increase::decode_row(increases, resource, decimals)?;
     }
+    if let Some(exceptions) = &row.exceptions {
+        quota.set_exceptions(policy::decode_exceptions(exceptions, resource, decimals)?);
+    }
+    let retired = row.retired_caps.into_iter().map(|it| {
+        Ok((it.cap_id, timing::decode_cap(&required(it.window, WHAT, "window")?, resource, decimals)?))
+    });
+    quota.set_retired_caps(retired.collect::<Result<_, Corrupt>>()?);
     Ok(quota)
 }
 

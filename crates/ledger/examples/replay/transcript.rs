@@ -33,7 +33,11 @@ pub fn of(entries: &[&[u8]], show: impl Fn(&[Request], &Applied)) -> String {
             hash.update(event::write_entry(&applied.events, &entry.requests, &entry.commands, position));
             for outcome in applied.outcomes {
                 hash.update(format!("{} {}", outcome.revision, outcome.replayed));
-                hash.update(verdict::encode(&outcome.verdict).encode_to_vec());
+                // Notes are advice for people, which a release may improve at any version.
+                let mut verdict = verdict::encode(&outcome.verdict);
+                verdict.parts.iter_mut().for_each(|part| part.notes.clear());
+                verdict.notes.clear();
+                hash.update(verdict.encode_to_vec());
             }
         };
         if let Some(request) = entry.requests.first().filter(|_| index % ENTRIES_PER_PREVIEW == 1) {

@@ -7,7 +7,7 @@ use quorate_base::reason;
 use super::Recorder;
 use crate::automation::{Assignment, Named, Source};
 use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reservation};
-use crate::decide::quota::automatic;
+use crate::decide::quota::{automatic, exceptions};
 use crate::event::{AutomationEvent, RuleApplied};
 use crate::{
     Body, Decision, Labels, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, decide,
@@ -71,9 +71,16 @@ impl Recorder<'_> {
                     let is_manual = !before.owns(*resource)
                         && (known.contains_key(resource)
                             || self.state.scope(scope).quota(*resource).is_some());
+                    // A blocked quota still has the policy of an earlier template.
+                    let is_another = before.template() != Some(&template.name)
+                        || known.get(resource) == Some(&Source::Blocked);
                     after.quotas.insert(
                         *resource,
-                        if is_manual { Source::Manual } else { self.set(scope, *resource, policy) },
+                        if is_manual {
+                            Source::Manual
+                        } else {
+                            self.set(scope, *resource, policy, is_another)
+                        },
                     );
                 }
                 for resource in
@@ -92,9 +99,10 @@ impl Recorder<'_> {
         changed
     }
 
-    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy) -> Source {
+    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy, is_another: bool) -> Source {
         let (state, scope) = (&*self.state, self.state.scope(id));
         let declared = state.keeping_scaled_limit(scope, resource, declared);
+        let (declared, exceptions) = exceptions::over_template(state, scope, resource, &declared, is_another);
         let Ok(wanted) = state.with_loans(scope, resource, &declared) else { return Source::Blocked };
         let (policy, source) = match automatic::clamped(state, scope, resource, &wanted) {
             Some(clamped) => (clamped, Source::Clamped),
@@ -105,11 +113,11 @@ impl Recorder<'_> {
             Ok(()) => (policy, source),
             Err(_) => (policy.with_guarantee(state.sharing_at((id, resource)).guarantee), Source::Clamped),
         };
-        if scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
+        if exceptions.is_some() || scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
             let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
                 return Source::Blocked;
             };
-            self.record(decision);
+            self.record(Decision { exceptions, ..decision });
         }
         source
     }

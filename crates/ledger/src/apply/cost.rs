@@ -45,8 +45,8 @@ impl<'a> Operation<'a> {
             return Cost::KeysSince(condition.revision);
         }
         match self.action {
-            Action::UpdateScope(UpdateScope { schema: None, child_policy: None, .. }) => Cost::Small,
-            Action::UpdateScope(UpdateScope { path, .. })
+            Action::UpdateScope(UpdateScope { schema: None, child_policy: None, .. }, _) => Cost::Small,
+            Action::UpdateScope(UpdateScope { path, .. }, _)
             | Action::MoveScope(MoveScope { from: path, .. })
             | Action::DeleteScope(DeleteScope { path, .. })
             | Action::EnableInvoices(EnableInvoices { scope: path, .. })

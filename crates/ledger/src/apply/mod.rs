@@ -3,6 +3,7 @@
 mod assign;
 pub(crate) mod bulk;
 mod cost;
+mod differences;
 mod legacy;
 mod non_growing;
 mod notes;
@@ -145,7 +146,7 @@ impl<'a> Applying<'a> {
             state.remember(remembered, kept);
             let revision = state.revision();
             reactor.follow(state, *now, events, first);
-            state.note_clamps(&mut verdict, &events[first..]);
+            state.note_consequences(&mut verdict, &events[first..]);
             scheduler.follow(state, *now, events, first);
             outcomes.push(Outcome { revision, replayed: false, verdict });
         }
@@ -190,7 +191,7 @@ pub fn preview_with<T>(
     }
     applied.outcomes.push(outcome);
     Reactor::for_preview().follow(state, now, &mut applied.events, 0);
-    state.note_clamps(&mut applied.outcomes[0].verdict, &applied.events);
+    state.note_consequences(&mut applied.outcomes[0].verdict, &applied.events);
     scheduler.follow(state, now, &mut applied.events, 0);
     let seen = look(state, &applied);
     state.roll_back(savepoint);

@@ -62,7 +62,7 @@ impl State {
             | Action::Reserve(_)
             | Action::Consume(_)
             | Action::CreateScope(_)
-            | Action::UpdateScope(_)
+            | Action::UpdateScope(..)
             | Action::MoveScope(_)
             | Action::RegisterResource(_)
             | Action::UpdateResource(_)

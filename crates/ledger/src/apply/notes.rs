@@ -2,10 +2,11 @@
 //!
 //! They are advice, outside the replicated state: no event has them, and neither has the answer to a retry.
 
+use super::differences;
 use crate::automation::Source;
-use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, SetQuota, Settlement};
+use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, Settlement};
 use crate::decide::pool::{reclaim, renewals};
-use crate::decide::quota::pending;
+use crate::decide::quota::{exceptions, pending};
 use crate::decide::{Context, credit};
 use crate::event::{AutomationEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
@@ -14,7 +15,7 @@ use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
 use crate::value::{Window, rules, time_text};
-use crate::{Body, Cause, Event, FlatEvent, Limit, Name, Path, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Cause, Event, FlatEvent, Name, Path, Place, Policy, ResourceId, ScopeId, State};
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
@@ -51,22 +52,8 @@ impl State {
         }
         match event.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
-                if let Some(previous) = previous.as_ref().filter(|_| replaces_policy(action, event)) {
-                    self.note_removed(event, *scope, *resource, previous, policy);
-                }
-                let kept = &policy.pacing().label_caps;
-                for old in previous
-                    .iter()
-                    .flat_map(|it| &it.pacing().label_caps)
-                    .filter(|_| event.part.is_none() && !kept.is_empty())
-                {
-                    if kept.iter().all(|new| new.id() != old.id()) {
-                        let text = format!(
-                            "lost the cap {}/{},{}: name all label caps together",
-                            old.cap.amount, old.cap.every, old.selector
-                        );
-                        self.note_at(event, *scope, &text);
-                    }
+                if let Some(previous) = previous {
+                    self.note_lost(part_of(action, event), event, (*scope, *resource), previous, policy);
                 }
                 self.note_conflicts(event, *scope, *resource);
             }
@@ -75,9 +62,16 @@ impl State {
                     .find_scope(*scope)
                     .and_then(|scope| scope.quota(*resource))
                     .map(|quota| quota.policy.clone());
-                if let (Some(old), Planned::Change { policy, fields: None }) = (old, &item.plan) {
-                    self.note_removed(event, *scope, *resource, &old, &old.changed(policy, None));
+                if let (Some(old), Planned::Change { policy, fields }) = (old, &item.plan) {
+                    let new = old.changed(policy, fields.as_deref());
+                    self.note_lost(part_of(action, event), event, (*scope, *resource), &old, &new);
                 }
+            }
+            // A patch names each label that it takes away.
+            Body::ScopeUpdated { .. }
+                if matches!(part_of(action, event), Action::UpdateScope(_, Some(_))) =>
+            {
+                return Ok(grant);
             }
             Body::QuotaDeleted { scope, resource, previous, .. } if previous.timing().period.is_some() => {
                 let name = &self.resource(*resource).name;
@@ -224,9 +218,9 @@ impl State {
         }
     }
 
-    /// Adds the consequences of a request to its answer: clamped limits and guarantees, and ended raises.
+    /// Adds the consequences of a request to its answer: the changes by rules, clamps, and ended raises.
     #[inline]
-    pub(crate) fn note_clamps(&self, verdict: &mut Verdict, events: &[Event]) {
+    pub(crate) fn note_consequences(&self, verdict: &mut Verdict, events: &[Event]) {
         let (Ok(grant), [_, _, ..]) = (verdict, events) else { return };
         let mut notes = grant.notes().to_vec();
         for event in events {
@@ -248,6 +242,7 @@ impl State {
             let clamps = texts.map(|text| Note { scope: Some(scope.clone()), text });
             notes.extend(clamps.take(MAX_NOTES.saturating_sub(notes.len())));
         }
+        notes.extend(differences::by_rules(self, events));
         *grant = grant.clone().with_notes(notes);
     }
 
@@ -255,8 +250,9 @@ impl State {
     fn clamp_texts(&self, path: &Path, name: &Name) -> Option<[Option<String>; 2]> {
         let (scope, resource) = (self.scope_at(path)?, self.resource_id(name)?);
         let wanted = self.template(self.assignment(scope.id)?.template()?)?.policy(resource)?;
-        let (wanted, declared) =
-            (self.keeping_scaled_limit(scope, resource, wanted), self.declared_policy(scope, resource)?);
+        let wanted = self.keeping_scaled_limit(scope, resource, wanted);
+        let (wanted, _) = exceptions::over_template(self, scope, resource, &wanted, false);
+        let declared = self.declared_policy(scope, resource)?;
         let guaranteed = declared.sharing().guaranteed();
         let unmet = wanted.sharing().guarantee.filter(|wanted| wanted.units() > guaranteed);
         let limit = scope
@@ -303,40 +299,22 @@ impl State {
         }
     }
 
-    fn note_removed(
+    fn note_lost(
         &mut self,
+        action: Action<'_>,
         event: &FlatEvent<'_>,
-        scope: ScopeId,
-        resource: ResourceId,
+        place: Place,
         old: &Policy,
         new: &Policy,
     ) {
-        if !old.has_terms() {
+        if self.notes.len() >= MAX_NOTES || !old.has_terms() || old.with_limit(new.limit) == *new {
             return;
         }
-        let plain = Policy::new(Limit::Inherit, Default::default());
-        let has =
-            |policy, field| field != PolicyField::Limit && plain.changed(policy, Some(&[field])) != plain;
-        let removed = PolicyField::named().filter(|(field, _)| has(old, *field) && !has(new, *field));
-        let names: Vec<&str> = removed.map(|(_, name)| name).collect();
-        if !names.is_empty() {
-            let verb = if matches!(event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
-            let text = format!(
-                "{} {verb} these settings: {}; a patch (--patch) keeps the settings that it does not name",
-                self.resource(resource).name,
-                names.join(", ")
-            );
-            self.note_at(event, scope, &text);
+        let patched = if let Action::SetQuota(it) = action { it.fields.as_deref() } else { None };
+        let verb = if matches!(event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
+        if let Some(lost) = differences::unnamed(old, new, patched.filter(|it| **it != PolicyField::each())) {
+            self.note_at(event, place.0, &format!("{} {verb} {lost}", self.resource(place.1).name));
         }
-    }
-}
-
-fn replaces_policy(action: &Action<'_>, event: &FlatEvent<'_>) -> bool {
-    match part_of(action, event) {
-        Action::SetQuota(SetQuota { fields, .. }) => {
-            fields.as_ref().is_none_or(|it| *it == PolicyField::each())
-        }
-        action => matches!(action, Action::ApplyTemplate(_)),
     }
 }
 

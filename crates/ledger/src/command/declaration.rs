@@ -36,6 +36,8 @@ commands! {
     CreateScope(CreateScope) since 12,
     /// Changes the labels of a scope, or what holds for a tree.
     UpdateScope(UpdateScope) since 12,
+    /// The same, but it keeps the labels that it does not name.
+    PatchScope(Box<PatchScope>) since 16,
     /// Moves a scope with everything below it, or renames a root.
     MoveScope(MoveScope) since 12,
     /// Removes a scope on which nothing is taken.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::{check_amount, check_reason};
-use crate::tree::IncreaseId;
+use crate::tree::{IncreaseId, IncreaseTarget};
 use crate::value::END_OF_TIME;
 use crate::{LogTime, Malformed, Name, Path};
 
@@ -13,9 +13,10 @@ use crate::{LogTime, Malformed, Name, Path};
 pub struct AskIncrease {
     pub scope: Path,
     pub resource: Name,
-    /// The new limit.
+    pub target: IncreaseTarget,
+    /// Its new amount.
     pub amount: Decimal,
-    /// When absent, the quota's period and its auto-approval decide.
+    /// When absent, the quota's period, the cap's window and its auto-approval decide.
     pub until: Option<RaiseEnd>,
     pub reason: Arc<str>,
 }
@@ -43,6 +44,9 @@ pub struct DenyIncrease {
     pub reason: Arc<str>,
 }
 
+pub(crate) const LASTING_GUARANTEE: &str =
+    "is for a limit or a cap; a guarantee has no end, so book the time instead";
+
 fn checked_amount(amount: Decimal) -> Result<Decimal, Malformed> {
     check_amount(amount).map_err(|problem| Malformed::new("amount", problem))?;
     Ok(amount.normalize())
@@ -60,6 +64,9 @@ impl AskIncrease {
     pub fn checked(self) -> Result<Self, Malformed> {
         if let Some(RaiseEnd::At(until)) = self.until {
             check_end(until)?;
+        }
+        if self.target == IncreaseTarget::Guarantee && self.until.is_some_and(|it| it != RaiseEnd::Never) {
+            return Err(Malformed::new("until_ms", LASTING_GUARANTEE));
         }
         Ok(Self { amount: checked_amount(self.amount)?, reason: checked_reason(&self.reason, true)?, ..self })
     }

@@ -136,6 +136,7 @@ impl Command {
             Self::ApplyWithGrants(command) => command.plan().name(),
             Self::ReserveBooked(_) | Self::ReserveShared(_) => "Reserve",
             Self::DeleteIdleScope(_) => "DeleteScope",
+            Self::PatchScope(_) => "UpdateScope",
             command => command.name(),
         }
     }

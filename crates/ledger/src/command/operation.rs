@@ -27,7 +27,8 @@ pub(crate) enum Action<'a> {
     Batch(&'a [Command]),
     ClaimKey,
     CreateScope(&'a CreateScope),
-    UpdateScope(&'a UpdateScope),
+    /// A patch comes with the keys that it removes.
+    UpdateScope(&'a UpdateScope, Option<&'a [String]>),
     MoveScope(&'a MoveScope),
     DeleteScope(&'a DeleteScope),
     DeleteIdleScope(&'a Path),
@@ -154,7 +155,8 @@ impl Command {
             Self::Batch(it) => Action::Batch(it.commands()),
             Self::ClaimKey(_) => Action::ClaimKey,
             Self::CreateScope(it) => Action::CreateScope(it),
-            Self::UpdateScope(it) => Action::UpdateScope(it),
+            Self::UpdateScope(it) => Action::UpdateScope(it, None),
+            Self::PatchScope(it) => Action::UpdateScope(&it.update, Some(&it.removed)),
             Self::MoveScope(it) => Action::MoveScope(it),
             Self::DeleteScope(it) => Action::DeleteScope(it),
             Self::DeleteIdleScope(it) => Action::DeleteIdleScope(it),
@@ -238,7 +240,7 @@ impl<'a> Action<'a> {
                 Subject::Booking(*booking)
             }
             Self::CreateScope(CreateScope { path, .. })
-            | Self::UpdateScope(UpdateScope { path, .. })
+            | Self::UpdateScope(UpdateScope { path, .. }, _)
             | Self::MoveScope(MoveScope { from: path, .. })
             | Self::DeleteScope(DeleteScope { path, .. })
             | Self::DeleteIdleScope(path)

@@ -65,6 +65,26 @@ impl UpdateScope {
     }
 }
 
+/// An update whose labels are merged into those of its scope.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PatchScope {
+    pub update: UpdateScope,
+    /// The keys of the labels to take away, ascending.
+    pub removed: Vec<String>,
+}
+
+impl PatchScope {
+    pub fn new(update: UpdateScope, mut removed: Vec<String>) -> Result<Self, Malformed> {
+        removed.sort_unstable();
+        removed.dedup();
+        Labels::new("remove_labels", removed.iter().map(|key| (key.clone(), String::new())))?;
+        match removed.iter().find(|key| update.labels.as_ref().is_some_and(|it| it.get(key).is_some())) {
+            Some(key) => Err(Malformed::new("remove_labels", format!("has {key:?}, which is also set"))),
+            None => Ok(Self { update, removed }),
+        }
+    }
+}
+
 fn check_root(
     path: &Path,
     schema: Option<&Schema>,

@@ -5,6 +5,7 @@ use quorate_base::reason;
 use super::{AccessChange, AutomationChange, Command, PlannedScope, PutTemplate, Request, Subject};
 use crate::access::{Permission, Permissions};
 use crate::automation::{Alert, AlertKind};
+use crate::tree::IncreaseTarget;
 use crate::value::is_basic_text;
 use crate::value::version::{NEWEST, OLDEST, Version};
 use crate::{Labels, Malformed, Name, Path, Rejection, command};
@@ -95,6 +96,7 @@ impl Command {
     pub fn since(&self) -> Version {
         let by_fields = match self {
             Self::ReserveShared(shared) if shared.booking.is_some() => 16,
+            Self::AskIncrease(ask) if ask.target != IncreaseTarget::Limit => 16,
             Self::Reserve(reserve) if reserve.cost.is_some() || reserve.job.is_some() => 15,
             Self::ReserveBooked(booked) if booked.reserve.job.is_some() => 15,
             Self::ReserveShared(shared) if shared.reserve.job.is_some() => 15,
@@ -188,6 +190,10 @@ impl Command {
                 ("an alert on increases".to_owned(), self.since())
             }
             Self::Automation(_) if self.since() > 14 => ("auto-creating two levels".to_owned(), self.since()),
+            Self::AskIncrease(_) if self.since() > 15 => {
+                ("asking for a cap or a guarantee".to_owned(), self.since())
+            }
+            Self::PatchScope(_) => ("merging labels".to_owned(), self.since()),
             Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
             Self::ReserveShared(it) if it.booking.is_some() => {
                 ("a draw on a booking that waits or has a priority".to_owned(), self.since())

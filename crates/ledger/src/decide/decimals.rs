@@ -147,7 +147,10 @@ impl Finer<'_> {
                 Planned::Override { limit, .. } => self.too_large(quota.policy.effective_of(*limit)),
             };
             self.policy_problem(&quota.policy)
-                .or_else(|| self.too_large(quota.raise().map(|raise| raise.amount)))
+                .or_else(|| self.policy_problem(&quota.exceptions()?.values))
+                .or_else(|| {
+                    self.too_large(quota.approved_increases().filter_map(|it| Some(it.approved?.amount)))
+                })
                 .or_else(|| quota.schedule().iter().find_map(|item| scheduled(&item.plan)))
         })
     }

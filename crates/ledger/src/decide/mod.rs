@@ -88,7 +88,7 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
         Action::Reserve(it) => queue::reserve_or_wait(cx, it),
         Action::Settle(hold, it) => settle::settle(cx, hold_named(cx.state, hold, cx.now)?, it),
         Action::CreateScope(it) => tree::create(cx, it),
-        Action::UpdateScope(it) => tree::update(cx, it),
+        Action::UpdateScope(it, removed) => tree::update(cx, it, removed),
         Action::MoveScope(it) => tree::relocate(cx, it),
         Action::DeleteScope(it) => tree::delete(cx, it),
         Action::DeleteIdleScope(it) => idle::delete_idle(cx, it),

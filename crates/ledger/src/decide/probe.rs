@@ -10,8 +10,9 @@ use super::pool::job;
 use super::quota::transfer::most;
 use super::reserve::{check_open, expiry, quota_of, rooms};
 use crate::hold::Tags;
+use crate::money::COST;
 use crate::value::{MAX_AMOUNT, MAX_UNITS};
-use crate::{Amount, HoldLine, LogTime, Path, Rejection, ResourceId, ResourceKind, ScopeId, State};
+use crate::{Amount, HoldLine, LogTime, Path, Quota, Rejection, ResourceId, ResourceKind, ScopeId, State};
 
 /// The search for an upper bound grows by this factor, so it meets a denial before a cost is uncountable.
 const GROWTH: i128 = 256;
@@ -59,7 +60,17 @@ impl Probe<'_> {
         let Self { state, now, scope, resource, .. } = self;
         let flows =
             state.tariff_for(&self.tags.labels).flows(scope, resource, state.zero(resource).clamped(1), now);
-        flows.into_iter().map(|flow| flow.budget).collect()
+        flows.into_iter().map(|flow| flow.budget).chain(self.unknown_cost()).collect()
+    }
+
+    /// The budget that pays a required price, if the labels select none. A request then costs it the least unit or more.
+    pub fn unknown_cost(self) -> Option<ResourceId> {
+        let Self { state, now, scope, resource, tags, .. } = self;
+        let cost = state
+            .tree
+            .last_resource(COST)
+            .filter(|_| state.lacks_price(scope, resource, &tags.labels, now))?;
+        state.path_up(scope).any(|above| above.quota(cost).is_some_and(Quota::governs)).then_some(cost)
     }
 
     fn admit(self, units: i128, explains: bool) -> Result<(), Rejection> {
@@ -68,11 +79,11 @@ impl Probe<'_> {
         let line = [HoldLine { scope, resource, held: zero.clamped(units), used: zero }];
         let is_spend = state.resource(resource).kind == ResourceKind::Budget;
         let change = if is_spend { Change::of(line[0].held.units(), 0) } else { Change::held(line[0].held) };
-        let changes = [(scope, resource, change)];
+        let cost = self.unknown_cost().map(|cost| (scope, cost, Change::of(1, 0)));
+        let changes: Vec<_> = [(scope, resource, change)].into_iter().chain(cost).collect();
         let step = &mut Step {
             tags: Some(tags),
             preemptible,
-            // Without the labels of a required price, only the resource's own quotas can be judged.
             reports_cost: state.lacks_price(scope, resource, &tags.labels, now),
             ..Step::new(state, &changes)
         };

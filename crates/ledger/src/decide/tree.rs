@@ -15,8 +15,8 @@ use crate::pool::Booking;
 use crate::tree::{Account, Level, MAX_LOANS, Metering, Schema, TreeRules};
 use crate::value::MAX_DEPTH;
 use crate::{
-    Body, Decision, Name, Path, Quota, Rejection, Resource, ResourceId, ResourceKind, Revision, Scope,
-    ScopeId, State, refusal, rules,
+    Body, Decision, Labels, Name, Path, Quota, Rejection, Resource, ResourceId, ResourceKind, Revision,
+    Scope, ScopeId, State, refusal, rules,
 };
 
 /// The kind of a scope when neither the client nor the schema names one.
@@ -72,9 +72,13 @@ fn fitting_kind(schema: &Schema, path: &Path, depth: usize, kind: Option<&Name>)
     }
 }
 
-pub(crate) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
+pub(crate) fn update(cx: Context<'_>, command: &UpdateScope, removed: Option<&[String]>) -> Decided {
     let scope = found(cx.state, &command.path)?;
-    let labels = command.labels.as_ref().unwrap_or(&scope.labels);
+    let named = command.labels.as_ref().unwrap_or(&scope.labels);
+    let is_kept =
+        |key: &str| named.get(key).is_none() && removed.is_some_and(|it| it.iter().all(|gone| gone != key));
+    let mut pairs: Vec<_> = scope.labels.iter().filter(|(key, _)| is_kept(key)).chain(named.iter()).collect();
+    let labels = &Labels::from_pairs("labels", &mut pairs).map_err(Rejection::Malformed)?;
     let rules = scope.rules.as_deref().map(|rules| TreeRules {
         schema: command.schema.clone().unwrap_or_else(|| rules.schema.clone()),
         child_policy: command.child_policy.unwrap_or(rules.child_policy),

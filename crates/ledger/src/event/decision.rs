@@ -10,6 +10,7 @@ use crate::money::{
     Accounting, Basis, ChargeLine, Costing, CreditPayment, LineItem, Receipt, Refunded, Reported,
 };
 use crate::pool::Scheduling;
+use crate::tree::Exceptions;
 use crate::{HoldId, LogTime, Revision};
 
 /// The result of a rule.
@@ -36,6 +37,8 @@ pub(crate) struct Decision {
     pub(crate) basis: Basis,
     pub(crate) refunded: Option<Box<Refunded>>,
     pub(crate) reported: Option<Box<Reported>>,
+    /// Of a quota that stays assigned: its exceptions from now on.
+    pub(crate) exceptions: Option<Box<Exceptions>>,
 }
 
 pub(crate) type ItemizedCost = Box<(Costing, Vec<LineItem>)>;
@@ -59,6 +62,7 @@ impl Decision {
             basis: Basis::Measured,
             refunded: None,
             reported: None,
+            exceptions: None,
         }
     }
 
@@ -81,6 +85,7 @@ impl Decision {
             || basis != Basis::Measured
             || self.refunded.is_some()
             || self.reported.is_some()
+            || self.exceptions.is_some()
             || spent_at.is_some() && cause != Cause::Time;
         if is_itemized || self.cost.is_some() || booking.is_some() || !self.broken.is_empty() {
             let (cost, items) = self.cost.take().map_or((None, Vec::new()), |cost| (Some(cost.0), cost.1));
@@ -98,6 +103,7 @@ impl Decision {
                     basis,
                     refunded: self.refunded.take(),
                     reported: self.reported.take(),
+                    exceptions: self.exceptions.take(),
                     ..Itemization::default()
                 };
                 self.body = Body::Itemized(Box::new((self.body.take(), itemization)));
@@ -131,6 +137,7 @@ pub(crate) struct FlatEvent<'a> {
     pub(crate) basis: Basis,
     pub(crate) refunded: Option<&'a Refunded>,
     pub(crate) reported: Option<&'a Reported>,
+    pub(crate) exceptions: Option<&'a Exceptions>,
     /// Whether any field after `touched` is set.
     pub(crate) has_extras: bool,
 }
@@ -162,6 +169,7 @@ impl Event {
             basis: itemization.map(|it| it.basis).unwrap_or_default(),
             refunded: itemization.and_then(|it| it.refunded.as_deref()),
             reported: itemization.and_then(|it| it.reported.as_deref()),
+            exceptions: itemization.and_then(|it| it.exceptions.as_deref()),
             has_extras: annotated.is_some(),
         }
     }
@@ -211,7 +219,7 @@ impl FlatEvent<'_> {
     }
 }
 
-/// The invoice and queue data of an event.
+/// The invoice, queue and assignment data of an event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Itemization {
     pub items: Vec<LineItem>,
@@ -225,6 +233,7 @@ pub struct Itemization {
     pub receipt: Option<Receipt>,
     pub refunded: Option<Box<Refunded>>,
     pub reported: Option<Box<Reported>>,
+    pub exceptions: Option<Box<Exceptions>>,
 }
 
 impl Body {

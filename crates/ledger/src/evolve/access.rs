@@ -9,6 +9,7 @@ use crate::command::{AccessChange, Assignment, NewKey};
 use crate::decide::access::grant_of;
 use crate::outcome::{MAX_NOTES, Note};
 use crate::state::{Row, RowKey};
+use crate::value::time_text;
 use crate::{Name, Path, ScopeId, State, rules};
 
 impl State {
@@ -76,9 +77,18 @@ impl State {
 
     /// An overlap revives no expired token, and outlasts neither expiry.
     fn rotate_key(&mut self, new: &NewKey, overlap_ms: u64) {
-        let now = self.time;
+        let (now, mut texts) = (self.time, Vec::new());
         self.change_principal(&new.name, |principal| {
             let key = principal.key.as_mut().expect("only a key is rotated");
+            texts.extend(key.expires_at.filter(|_| new.expires_at.is_none()).map(|end| {
+                format!(
+                    "the new token expires at {}, as the old one; --expires sets another time",
+                    time_text(end)
+                )
+            }));
+            texts.extend(key.previous.filter(|(_, end)| *end > now).map(|(_, end)| {
+                format!("the token before the old one stops working now, instead of at {}", time_text(end))
+            }));
             let end = key
                 .expires_at
                 .into_iter()
@@ -87,6 +97,8 @@ impl State {
             key.previous = (end > now).then_some((key.hash, end));
             (key.hash, key.created_at, key.expires_at) = (new.hash, now, new.expires_at.or(key.expires_at));
         });
+        let notes = texts.into_iter().map(|text| (self.revision, Note { scope: None, text }));
+        self.notes.extend(notes.take(MAX_NOTES.saturating_sub(self.notes.len())));
     }
 
     fn change_roles(&mut self, change: impl FnOnce(&mut std::collections::BTreeMap<Name, Permissions>)) {

@@ -10,7 +10,7 @@ use crate::automation::{
 use crate::decide::automation::scaler::LONGEST_LULL_MS;
 use crate::event::{AutomationEvent, LimitScaled, QueueChange, RuleApplied, ScanAdvanced};
 use crate::state::{Row, RowKey};
-use crate::tree::Autoscale;
+use crate::tree::{Autoscale, Exceptions};
 use crate::value::{DAY_MS, HOUR_MS};
 use crate::{Body, Cause, FlatEvent, Path, Place, Policy, ResourceId, ScopeId, State};
 
@@ -126,7 +126,7 @@ impl State {
         match event.body {
             Body::QuotaSet { scope, resource, policy, previous, scheduled, .. } => {
                 let by_hand = by_hand || scheduled.is_some();
-                if by_hand {
+                if by_hand && event.exceptions.is_none() {
                     self.set_source(*scope, *resource, Source::Manual);
                 }
                 let moved = previous.as_ref().is_some_and(|previous| previous.limit != policy.limit);
@@ -234,13 +234,29 @@ impl State {
         self.put_entry(Entry::Assignment(scope, Assignment { rule, quotas: quotas.collect() }));
     }
 
+    /// Either source ends the exceptions of the quota.
     fn set_source(&mut self, scope: ScopeId, resource: ResourceId, source: Source) {
+        if self.exceptions_at((scope, resource)).is_some() {
+            self.change_account(scope, resource, |account| {
+                account.quota.iter_mut().for_each(|quota| quota.set_exceptions(Exceptions::none()));
+            });
+        }
         let differs =
             |assignment: &&Assignment| assignment.quotas.get(&resource).is_some_and(|was| *was != source);
-        if let Some(mut assignment) = self.assignment(scope).filter(differs).cloned() {
-            assignment.quotas.insert(resource, source);
-            self.put_entry(Entry::Assignment(scope, assignment));
+        let Some(mut assignment) = self.assignment(scope).filter(differs).cloned() else { return };
+        if let Some(template) = assignment.template() {
+            let (path, name) = (&self.scope(scope).path, &self.resource(resource).name);
+            let text = format!(
+                "{path} {name} is set by hand now, and follows no tier until the template {template} is applied"
+            );
+            // Applying that template sets the quota first.
+            self.notes.retain(|(_, note)| note.text != text);
+            if source == Source::Manual {
+                self.note(scope, text);
+            }
         }
+        assignment.quotas.insert(resource, source);
+        self.put_entry(Entry::Assignment(scope, assignment));
     }
 
     fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {

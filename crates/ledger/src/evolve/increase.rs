@@ -1,7 +1,7 @@
 //! Folding requests for more quota, with the notes on them.
 
 use crate::event::IncreaseEvent;
-use crate::tree::{Increase, IncreaseState};
+use crate::tree::{Increase, IncreaseState, IncreaseTarget};
 use crate::{Amount, LogTime, Place, Policy, ResourceKind, State};
 
 impl State {
@@ -19,22 +19,24 @@ impl State {
     /// The ways in which a raise may surprise its asker or its approver.
     fn caveats(&self, event: &IncreaseEvent) -> Vec<String> {
         let Some(quota) = self.quota_at((event.scope, event.resource)) else { return Vec::new() };
+        let (target, is_of_limit) = (&event.increase.target, event.increase.target == IncreaseTarget::Limit);
         let obstacles = [
             ("its lock", quota.lock.is_some()),
             ("its override", quota.active_override().is_some()),
-            ("its caps", quota.policy.pacing().has_caps()),
+            ("its caps", is_of_limit && quota.policy.pacing().has_caps()),
             ("its rate", quota.policy.timing().rate.is_some()),
         ];
         let obstacles: Vec<_> = obstacles.iter().filter(|(_, binds)| *binds).map(|(name, _)| *name).collect();
         let new = event.increase.approved.unwrap_or(event.increase.asked);
-        let longer = quota.raise().filter(|old| old.end() > new.end());
-        let is_prepaid = self.resource(event.resource).kind == ResourceKind::Budget
+        let longer = quota.raises_of(target).find(|old| new.replaces(*old) && old.end() > new.end());
+        let is_prepaid = is_of_limit
+            && self.resource(event.resource).kind == ResourceKind::Budget
             && quota.policy.effective().is_some_and(Amount::is_zero);
         (!obstacles.is_empty())
             .then(|| format!("a raise does not lift {}", obstacles.join(" or ")))
             .into_iter()
             .chain(is_prepaid.then(|| "the account is prepaid, and no credit pays for a raise".into()))
-            .chain(longer.map(|old| format!("approval replaces the longer raise to {}", old.text())))
+            .chain(longer.map(|old| format!("approval replaces the longer raise to {}", target.text(old))))
             .collect()
     }
 

@@ -7,7 +7,14 @@ use crate::money::{
 use crate::state::RowKey;
 use crate::tree::LabelCap;
 use crate::value::Sum;
-use crate::{Body, FlatEvent, HoldId, Labels, LogTime, Place, Revision, State};
+use crate::{Body, FlatEvent, HoldId, Labels, LogTime, Place, Quota, Revision, State};
+
+/// The caps of a quota that may have counters.
+#[derive(Default)]
+pub(super) struct CapIds {
+    live: Vec<u64>,
+    retired: Vec<u64>,
+}
 
 impl State {
     /// Before an event is folded: the holds whose counters it may change.
@@ -56,20 +63,29 @@ impl State {
         }
     }
 
-    pub(super) fn label_cap_ids(&self, place: Place) -> Vec<u64> {
-        self.label_caps_at(place).iter().map(LabelCap::id).collect()
+    pub(super) fn label_cap_ids(&self, place: Place) -> CapIds {
+        let retired = self.quota_at(place).into_iter().flat_map(Quota::retired_caps);
+        CapIds {
+            live: self.label_caps_at(place).iter().map(LabelCap::id).collect(),
+            retired: retired.map(|(id, _)| *id).collect(),
+        }
     }
 
-    /// Drops the counters of the caps that are gone. A new cap counts the holds below, and no past use.
-    pub(super) fn replace_counters(&mut self, place: Place, before: &[u64], after: &[u64]) {
-        for &cap in before.iter().filter(|cap| !after.contains(cap)) {
-            while let Some((&key, _)) =
-                self.money.cap_counters().range((place, cap, 0)..=(place, cap, u64::MAX)).next()
-            {
-                self.erase(RowKey::Book(BookKey::CapCounter(key)));
+    /// Drops the counters of the caps that are gone. A retired cap keeps only its use, and a new one counts the holds
+    /// below.
+    pub(super) fn replace_counters(&mut self, place: Place, before: &CapIds, after: &CapIds) {
+        let dropped = before.retired.iter().filter(|cap| !after.retired.contains(cap));
+        for &cap in before.live.iter().chain(dropped).filter(|cap| !after.live.contains(cap)) {
+            let counters = self.money.cap_counters().range((place, cap, 0)..=(place, cap, u64::MAX));
+            for (key, window) in counters.map(|(key, it)| (*key, it.window)).collect::<Vec<_>>() {
+                if window != 0 && after.retired.contains(&cap) {
+                    self.change_counter(key, "", |it| it.pending = Pending::default());
+                } else {
+                    self.erase(RowKey::Book(BookKey::CapCounter(key)));
+                }
             }
         }
-        let new: Vec<_> = after.iter().filter(|cap| !before.contains(cap)).collect();
+        let new: Vec<_> = after.live.iter().filter(|cap| !before.live.contains(cap)).collect();
         new.iter().for_each(|cap| self.change_counter((place, **cap, ALL_VALUES), "", |_| {}));
         if !new.is_empty() && self.scope(place.0).accounts().iter().any(|account| !account.taken().is_zero())
         {

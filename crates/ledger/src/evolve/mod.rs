@@ -30,6 +30,8 @@ mod statement;
 mod time;
 mod tree;
 
+use smallvec::SmallVec;
+
 use self::time::Settled;
 use crate::command::{AuditedOperation, OperationKind};
 use crate::event::{EpochCause, Touched};
@@ -38,7 +40,7 @@ use crate::money::Accounting;
 use crate::outcome::Details;
 use crate::retry::IdSpaces;
 use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, Row, RowKey};
-use crate::tree::{Account, Applied, Floors, INCREASES_KEPT, IncreaseId, Metering};
+use crate::tree::{Account, Applied, Floors, IncreaseId, Metering};
 use crate::{
     Body, Cause, Decision, Event, FlatEvent, Grant, Granted, HoldState, LogTime, Place, ResourceId, ScopeId,
     State, rules,
@@ -248,8 +250,8 @@ impl State {
     fn reindex(&mut self, place: Place, before: Indexed, after: Indexed) {
         self.deadlines.reschedule(Due::Quota(place.0, place.1), before.deadline, after.deadline);
         if before.increases != after.increases {
-            before.increases.iter().flatten().for_each(|id| _ = self.increases.remove(id));
-            self.increases.extend(after.increases.into_iter().flatten().map(|id| (id, place)));
+            before.increases.iter().for_each(|id| _ = self.increases.remove(id));
+            self.increases.extend(after.increases.into_iter().map(|id| (id, place)));
         }
     }
 
@@ -398,16 +400,15 @@ pub(super) fn combined(parts: Vec<Grant>) -> Grant {
 }
 
 /// The entries of one account in the indexes of the state.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct Indexed {
     deadline: Option<LogTime>,
-    increases: [Option<IncreaseId>; INCREASES_KEPT],
+    increases: SmallVec<[IncreaseId; 4]>,
 }
 
 impl Indexed {
     fn of(account: &Account) -> Self {
         let Some(quota) = &account.quota else { return Self::default() };
-        let mut ids = quota.kept_increases().map(|increase| increase.id);
-        Self { deadline: quota.next_deadline(), increases: std::array::from_fn(|_| ids.next()) }
+        Self { deadline: quota.next_deadline(), increases: quota.kept_increases().map(|it| it.id).collect() }
     }
 }

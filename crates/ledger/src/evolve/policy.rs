@@ -27,12 +27,9 @@ impl State {
                 self.change_policy(*scope, *resource, at, |account| {
                     account.version = *version;
                     let zero = account.used.clamped(0);
-                    account.quota.get_or_insert_with(Quota::inheriting).set_policy(
-                        policy,
-                        at,
-                        zero,
-                        cluster_version,
-                    );
+                    let quota = account.quota.get_or_insert_with(Quota::inheriting);
+                    quota.set_policy(policy, at, zero, cluster_version);
+                    event.exceptions.into_iter().for_each(|it| quota.set_exceptions(it.clone()));
                     if let Some(id) = scheduled {
                         drop_scheduled(account, *id);
                     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::money::HOUR;
 use crate::state::{Row, RowKey};
-use crate::tree::{Account, CapUse, CreditMeter, Planned, Raised, Template, Terms, Transfer};
+use crate::tree::{Account, CapUse, CreditMeter, Exceptions, Planned, Raised, Template, Terms, Transfer};
 use crate::value::{MAX_DEFICIT, MAX_HOURLY, MAX_TOTAL};
 use crate::{Amount, Limit, Policy, ResourceId, State};
 
@@ -148,6 +148,14 @@ impl Scale {
         quota.set_cap_uses(
             quota.cap_uses().iter().map(|cap| CapUse { used: self.nearest(cap.used), ..*cap }).collect(),
         );
+        let retired = quota
+            .retired_caps()
+            .iter()
+            .map(|(id, cap)| (*id, CapUse { used: self.nearest(cap.used), ..*cap }));
+        quota.set_retired_caps(retired.collect());
+        if let Some(Exceptions { fields, values }) = quota.exceptions() {
+            quota.set_exceptions(Exceptions { fields: fields.clone(), values: self.policy(values) });
+        }
         if let Some(mut credits) = quota.credit_meter() {
             let CreditMeter { balance, paid, excess, debt, arrears, paid_before, .. } = &mut credits;
             for units in [balance, paid, excess, debt, arrears, paid_before] {
@@ -157,8 +165,7 @@ impl Scale {
         }
         if quota.increases().is_some() {
             let all = quota.increases_mut();
-            let raises =
-                all.slots.iter_mut().flatten().flat_map(|it| it.approved.iter_mut().chain([&mut it.asked]));
+            let raises = all.kept.iter_mut().flat_map(|it| it.approved.iter_mut().chain([&mut it.asked]));
             raises.chain(&mut all.covered).for_each(|raise| raise.amount = self.nearest(raise.amount));
         }
         let meter = quota.meter_mut();

@@ -67,7 +67,7 @@ impl State {
             self.mark(RowKey::Account(id, resource));
             self.erase(RowKey::Lots(id, resource));
             self.drop_wallet((id, resource));
-            self.replace_counters((id, resource), &self.label_cap_ids((id, resource)), &[]);
+            self.replace_counters((id, resource), &self.label_cap_ids((id, resource)), &Default::default());
         }
         self.drop_prices(self.money.prices_at(id).collect());
         self.mark(RowKey::Scope(id));
@@ -111,13 +111,13 @@ impl State {
 
     pub(crate) fn note_lost_labels(&mut self, id: ScopeId, new: &Labels) {
         let scope = self.scope(id);
-        let lost: Vec<&str> =
-            scope.labels.iter().map(|(key, _)| key).filter(|key| new.get(key).is_none()).collect();
+        let lost = scope.labels.iter().filter(|(key, _)| new.get(key).is_none());
+        let lost: Vec<_> = lost.map(|(key, value)| format!("{key}={value}")).collect();
         if !lost.is_empty() {
             self.note(
                 id,
                 format!(
-                    "{} lost these labels: {}; an update keeps only the labels that it names",
+                    "{} lost these labels: {}; a patch (--patch) keeps the labels that it does not name",
                     scope.path,
                     lost.join(", ")
                 ),

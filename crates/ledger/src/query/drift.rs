@@ -71,12 +71,13 @@ pub fn drift(state: &State, scope: ScopeId) -> Option<Drift> {
     })
 }
 
-/// What a rule has applied. A quota that was set by hand gets a version that it never had.
+/// What a rule has applied. A quota that was set or patched by hand gets a version that it never had.
 fn by_rule(state: &State, scope: ScopeId) -> Option<Applied> {
     let assignment = state.assignment(scope)?;
     let (_, template, version) = assignment.rule.clone()?;
     let quotas = assignment.quotas.iter().map(|(resource, source)| {
-        let account = state.account(scope, *resource).filter(|_| *source != Source::Manual);
+        let is_changed = *source == Source::Manual || state.exceptions_at((scope, *resource)).is_some();
+        let account = state.account(scope, *resource).filter(|_| !is_changed);
         (*resource, account.map_or(0, |account| account.version))
     });
     Some(Applied { template, version, quotas: quotas.collect() })

@@ -117,6 +117,7 @@ pub fn omit_rule_quotas(state: &State, scope: &Scope, planned: &mut PlannedScope
                 .is_some_and(|given| as_said(given) == quota.policy)
         };
         assignment.quotas.get(&id) != Some(&Source::Rule)
+            || state.exceptions_at((scope.id, id)).is_some()
             || !is_pending
                 && (!is_as_given()
                     || exceeds_limit_above(state, scope, id)

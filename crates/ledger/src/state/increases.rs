@@ -4,8 +4,8 @@ use quorate_base::reason;
 
 use super::State;
 use crate::access::{ANONYMOUS, Permission, Permissions, Rights};
-use crate::tree::{Increase, IncreaseId};
-use crate::{Path, Quota, Rejection, ResourceId, Scope, refusal};
+use crate::tree::{Cap, Increase, IncreaseId, IncreaseTarget, cap_id};
+use crate::{Amount, LogTime, Path, Quota, Rejection, ResourceId, Scope, refusal};
 
 pub fn unknown_increase(id: IncreaseId) -> Rejection {
     refusal(
@@ -50,6 +50,29 @@ impl State {
             let increase = quota.kept_increases().find(|it| it.id == *id)?;
             Some(PlacedIncrease { scope: self.scope(scope), resource, quota, increase })
         })
+    }
+
+    /// The present amount of a request's limit, cap or guarantee, and the use and holds that count against it.
+    #[doc(hidden)]
+    pub fn increase_figures(&self, placed: PlacedIncrease<'_>, now: LogTime) -> [Option<Amount>; 2] {
+        let (place, target) = ((placed.scope.id, placed.resource), &placed.increase.target);
+        let Some(account) = placed.scope.account(placed.resource) else { return [None; 2] };
+        let standing = self.standing(place.0, account, now);
+        match target {
+            IncreaseTarget::Limit => [standing.limit, Some(standing.taken())],
+            IncreaseTarget::Guarantee => [placed.quota.policy.sharing().guarantee, Some(standing.taken())],
+            IncreaseTarget::Cap(..) => {
+                let plain = self
+                    .cap_rooms(place.0, account, now)
+                    .map(|(cap, _, room)| (cap_id(cap.every, None), cap, room));
+                let labelled =
+                    self.label_cap_meters(place, now).map(|it| (it.of.id(), it.cap, it.tightest().1.room));
+                let found = plain.chain(labelled).find(|(id, ..)| Some(*id) == target.cap_id());
+                found.map_or([None; 2], |(_, Cap { amount, .. }, room)| {
+                    [amount, amount.total(amount.units() - room)].map(Some)
+                })
+            }
+        }
     }
 
     #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use super::State;
 use crate::money::{ALL_VALUES, CapCounter, ChargeLine, OWN_VALUES, Pending, slot_of, value_slots};
-use crate::tree::{CapUse, LabelCap, WindowId};
+use crate::tree::{Cap, CapUse, LabelCap, WindowId};
 use crate::value::{Fill, Setting, Sum};
 use crate::{Amount, Labels, LogTime, PackedHold, Place};
 
@@ -15,6 +15,8 @@ pub struct LabelCapMeter<'a> {
     /// Among all caps of the quota.
     pub(crate) index: usize,
     pub of: &'a LabelCap<Amount>,
+    /// With its raise.
+    pub cap: Cap<Amount>,
     /// Its `used` is that of the shared counter.
     pub current: CapUse,
 }
@@ -70,7 +72,7 @@ impl<'a> LabelCapMeter<'a> {
                 pending(self.counter(ALL_VALUES)) - pending(self.in_window(OWN_VALUES)),
             ),
         };
-        let limit = self.of.cap.amount;
+        let limit = self.cap.amount;
         let [used, pending] = [used, pending].map(|sum| limit.total(sum.units(limit.scale())));
         CapReading { used, pending, room: limit.units() - used.units() - pending.units() }
     }
@@ -92,7 +94,7 @@ impl<'a> LabelCapMeter<'a> {
 
     /// The amount of a charge that fell into this window.
     pub(crate) fn share_of(&self, line: &ChargeLine) -> Option<Sum> {
-        let window = WindowId::of(self.of.cap, self.current);
+        let window = WindowId::of(self.cap, self.current);
         let posting =
             line.postings.iter().find(|it| it.place == self.place && it.windows.contains(&window))?;
         Some(line.size.of(posting.of_cost))
@@ -110,12 +112,13 @@ impl State {
             let pacing = quota.policy.pacing();
             let caps =
                 pacing.label_caps.iter().zip(quota.all_caps_at(now).enumerate().skip(pacing.caps.len()));
-            caps.map(move |(of, (index, (_, current)))| LabelCapMeter {
+            caps.map(move |(of, (index, (cap, current)))| LabelCapMeter {
                 state: self,
                 now,
                 place,
                 index,
                 of,
+                cap,
                 current,
             })
         })

@@ -7,7 +7,9 @@ use quorate_base::reason;
 use super::{State, legacy};
 use crate::hold::HoldName;
 use crate::pool::{Booking, Demand, Loads, Timeline, View, unbooked_timeline};
-use crate::tree::{Account, Cap, CapUse, Ceiling, Floors, Metering, PeriodLength, Promise, Standing};
+use crate::tree::{
+    Account, Cap, CapUse, Ceiling, Exceptions, Floors, Metering, PeriodLength, Promise, Standing,
+};
 use crate::{
     Amount, HoldId, HoldLine, LogTime, PackedHold, Path, Place, Quota, Rejection, ScopeId, refusal, rules,
 };
@@ -83,6 +85,11 @@ impl State {
             let pending = account.held.units() + self.accruing(scope, account.resource, now);
             (cap, current, cap.amount.units() - current.used.units() - pending)
         })
+    }
+
+    #[doc(hidden)]
+    pub fn exceptions_at(&self, place: Place) -> Option<&Exceptions> {
+        self.quota_at(place)?.exceptions()
     }
 
     /// Whether nesting compares the limits of two periods.

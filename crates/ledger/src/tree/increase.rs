@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::{PeriodUse, Policy, Quota};
-use crate::value::{DAY_MS, time_text};
+use super::{CapSelector, PeriodUse, Policy, Quota, cap_id};
+use crate::value::{DAY_MS, Every, time_text};
 use crate::{Amount, Limit, LogTime};
 
 /// Numbered as a hold id.
@@ -12,10 +12,55 @@ pub type IncreaseId = u64;
 
 const OPEN_MS: u64 = 14 * DAY_MS;
 
-/// The open request, the approved one, the last whose raise has ended, and the last that got none.
-pub(crate) const INCREASES_KEPT: usize = 4;
+/// The part of a policy that a request is about.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum IncreaseTarget {
+    #[default]
+    Limit,
+    Cap(Every, Option<CapSelector>),
+    /// Its approval patches the policy, and leaves no raise.
+    Guarantee,
+}
 
-/// A limit with its end.
+impl IncreaseTarget {
+    pub(crate) fn cap_id(&self) -> Option<u64> {
+        if let Self::Cap(every, selector) = self { Some(cap_id(*every, selector.as_ref())) } else { None }
+    }
+
+    /// Its amount in a policy; `None` for a limit or a cap that the policy lacks.
+    pub(crate) fn amount_in(&self, policy: &Policy, zero: Amount) -> Option<Amount> {
+        match self {
+            Self::Limit => policy.effective(),
+            Self::Cap(..) => policy.pacing().cap(self.cap_id()?).map(|cap| cap.amount),
+            Self::Guarantee => Some(policy.sharing().guarantee.unwrap_or(zero)),
+        }
+    }
+
+    pub(crate) fn noun(&self) -> &'static str {
+        match self {
+            Self::Limit => "limit",
+            Self::Cap(..) => "cap",
+            Self::Guarantee => "guarantee",
+        }
+    }
+
+    /// "12", "50/day,model=large" or "a guarantee of 12".
+    pub(crate) fn amount_text(&self, amount: Amount) -> String {
+        match self {
+            Self::Limit => amount.to_string(),
+            Self::Cap(every, None) => format!("{amount}/{every}"),
+            Self::Cap(every, Some(selector)) => format!("{amount}/{every},{selector}"),
+            Self::Guarantee => format!("a guarantee of {amount}"),
+        }
+    }
+
+    pub(crate) fn text(&self, raise: Raise) -> String {
+        let end = raise.until.map_or("with no end".into(), |until| format!("until {}", time_text(until)));
+        format!("{} {end}", self.amount_text(raise.amount))
+    }
+}
+
+/// A limit or a cap with its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Raise {
     pub amount: Amount,
@@ -27,9 +72,10 @@ impl Raise {
         self.until.unwrap_or(LogTime::MAX)
     }
 
-    pub(crate) fn text(self) -> String {
-        let end = self.until.map_or("with no end".into(), |until| format!("until {}", time_text(until)));
-        format!("{} {end}", self.amount)
+    /// Whether it takes the place of an earlier one. A lasting and a temporary raise stand side by side while each adds
+    /// something.
+    pub(crate) fn replaces(self, old: Self) -> bool {
+        self.until.is_some() == old.until.is_some() || self.until.is_none() && old.amount <= self.amount
     }
 }
 
@@ -61,21 +107,23 @@ impl IncreaseState {
     pub(crate) fn text(self) -> &'static str {
         ["is open", "was approved", "was denied", "was withdrawn", "has lapsed", "has ended"][self as usize]
     }
+}
 
-    fn slot(self) -> usize {
-        match self {
-            Self::Open => 0,
-            Self::Approved => 1,
-            Self::Ended => 2,
-            Self::Denied | Self::Withdrawn | Self::Lapsed => 3,
-        }
-    }
+/// A quota keeps all of its raises, and one request of each other kind.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Slot {
+    Open,
+    Raise,
+    /// Approved, and without a raise in force.
+    Done,
+    Refused,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Increase {
     pub id: IncreaseId,
     pub state: IncreaseState,
+    pub target: IncreaseTarget,
     pub asked: Raise,
     pub reason: Arc<str>,
     /// A principal; on an open cluster, an actor.
@@ -90,6 +138,15 @@ pub struct Increase {
 }
 
 impl Increase {
+    fn slot(&self) -> Slot {
+        match self.state {
+            IncreaseState::Open => Slot::Open,
+            IncreaseState::Approved if self.target != IncreaseTarget::Guarantee => Slot::Raise,
+            IncreaseState::Approved | IncreaseState::Ended => Slot::Done,
+            IncreaseState::Denied | IncreaseState::Withdrawn | IncreaseState::Lapsed => Slot::Refused,
+        }
+    }
+
     pub(crate) fn deadline(&self) -> Option<LogTime> {
         match self.state {
             IncreaseState::Open => Some(self.asked.end().min(self.asked_at.saturating_add(OPEN_MS))),
@@ -109,7 +166,7 @@ impl Increase {
         let Self { id, asked_by, reason, decided_by, outcome, .. } = self;
         let part =
             |word: &str, text: &str| if text.is_empty() { String::new() } else { format!("{word}{text}") };
-        let terms = self.approved.unwrap_or(self.asked).text();
+        let terms = self.target.text(self.approved.unwrap_or(self.asked));
         let by = part(" by ", if self.state == IncreaseState::Ended { "" } else { decided_by });
         match self.state {
             IncreaseState::Open => {
@@ -123,7 +180,8 @@ impl Increase {
 /// The requests that a quota keeps.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Increases {
-    pub(crate) slots: [Option<Increase>; INCREASES_KEPT],
+    /// By slot and id.
+    pub(crate) kept: Vec<Increase>,
     /// The UTC day of the last request, from the Unix epoch.
     pub day: u64,
     /// The requests of that day.
@@ -148,21 +206,40 @@ impl Increases {
         if self.day == now / DAY_MS { self.asks } else { 0 }
     }
 
+    fn raises(&self) -> impl Iterator<Item = &Increase> {
+        self.kept.iter().filter(|it| it.slot() == Slot::Raise)
+    }
+
+    /// The highest raise of a cap at a time.
+    pub(super) fn cap_raise(&self, id: u64, time: LogTime) -> Option<Amount> {
+        let raises = self.raises().filter(|it| it.target.cap_id() == Some(id)).filter_map(|it| it.approved);
+        raises.filter(|raise| time < raise.end()).map(|raise| raise.amount).max()
+    }
+
     fn record(&mut self, increase: Increase) {
         let (id, now) = (increase.id, increase.changed_at);
-        if self.slots.iter_mut().find_map(|slot| slot.take_if(|kept| kept.id == id)).is_none() {
+        if self.kept.iter().all(|kept| kept.id != id) {
             (self.day, self.asks) = (now / DAY_MS, self.asks_today(now).saturating_add(1));
         }
-        let replaced = self.slots[increase.state.slot()].replace(increase);
-        if let Some(raise) = replaced.filter(|it| it.state == IncreaseState::Approved) {
-            self.slots[IncreaseState::Ended.slot()] =
-                Some(raise.ended(now, &format!("increase {id} replaced it")));
-        }
+        let is_replaced = |old: &mut Increase| {
+            let raises = increase.approved.zip(old.approved);
+            (increase.slot(), old.slot(), &old.target) == (Slot::Raise, Slot::Raise, &increase.target)
+                && raises.is_some_and(|(new, old)| new.replaces(old))
+        };
+        let replaced = self.kept.extract_if(.., is_replaced).last();
+        replaced.into_iter().for_each(|old| self.keep(old.ended(now, &format!("increase {id} replaced it"))));
+        self.keep(increase);
+    }
+
+    fn keep(&mut self, new: Increase) {
+        self.kept.retain(|old| old.id != new.id && (old.slot() != new.slot() || new.slot() == Slot::Raise));
+        self.kept.push(new);
+        self.kept.sort_by_key(|it| (it.slot(), it.id));
     }
 }
 
 impl Policy {
-    /// Why a change to another policy ends raises and open requests, if it does.
+    /// Why a change to another policy ends the raises of the limit and the requests for one, if it does.
     fn ends_increases(&self, new: &Self) -> Option<&'static str> {
         // Autoscaling moves a limit by itself, so only its maximum can be cut.
         let top = |policy: &Self| {
@@ -180,13 +257,13 @@ impl Policy {
 impl Quota {
     #[doc(hidden)]
     pub fn kept_increases(&self) -> impl Iterator<Item = &Increase> {
-        self.increases().into_iter().flat_map(|all| all.slots.iter().flatten())
+        self.increases().into_iter().flat_map(|all| &all.kept)
     }
 
     /// Stores a new request, or the new state of one.
     pub(crate) fn record_increase(&mut self, increase: Increase) {
         let now = increase.changed_at;
-        if increase.state == IncreaseState::Ended
+        if (increase.state, &increase.target) == (IncreaseState::Ended, &IncreaseTarget::Limit)
             && let Some(period) = self.period_at(now).filter(|period| period.start < now)
             && let Some(amount) = self.highest_raise(period).max(increase.approved.map(|it| it.amount))
         {
@@ -200,27 +277,49 @@ impl Quota {
         self.active_raise().max(ended.map(|it| it.amount))
     }
 
-    /// The open request and the approved one.
+    /// The open request, and those whose raise is in force.
     pub(crate) fn live_increases(&self) -> impl Iterator<Item = &Increase> {
-        self.open_increase().into_iter().chain(self.approved_increase())
+        self.kept_increases().take_while(|it| it.slot() <= Slot::Raise)
     }
 
     #[inline]
     #[doc(hidden)]
     pub fn open_increase(&self) -> Option<&Increase> {
-        self.increases()?.slots[IncreaseState::Open.slot()].as_ref()
+        self.increases()?.kept.first().filter(|it| it.slot() == Slot::Open)
     }
 
+    /// The requests whose raise is in force, also those of caps.
+    #[doc(hidden)]
+    pub fn approved_increases(&self) -> impl Iterator<Item = &Increase> {
+        self.increases().into_iter().flat_map(Increases::raises)
+    }
+
+    #[doc(hidden)]
+    pub fn raises_of(&self, target: &IncreaseTarget) -> impl Iterator<Item = Raise> {
+        self.approved_increases().filter(move |it| it.target == *target).filter_map(|it| it.approved)
+    }
+
+    /// The request with the highest raise of the limit. Of two, that is the temporary one.
     #[inline]
     #[doc(hidden)]
     pub fn approved_increase(&self) -> Option<&Increase> {
-        self.increases()?.slots[IncreaseState::Approved.slot()].as_ref()
+        let raises = self.increases()?.raises().filter(|it| it.target == IncreaseTarget::Limit);
+        raises.max_by_key(|it| it.approved.map(|raise| raise.amount))
     }
 
+    /// The highest raise of the limit.
     #[inline]
     #[doc(hidden)]
     pub fn raise(&self) -> Option<Raise> {
         self.approved_increase()?.approved
+    }
+
+    /// The highest raise of the limit that is still in force at a time.
+    #[doc(hidden)]
+    pub fn raise_at(&self, time: LogTime) -> Option<Amount> {
+        let raises =
+            self.raises_of(&IncreaseTarget::Limit).filter(|it| it.until.is_none_or(|end| time < end));
+        raises.map(|raise| raise.amount).max()
     }
 
     /// The raise, unless a change to this policy would end it.
@@ -255,10 +354,19 @@ impl Quota {
     /// The requests that a change to a policy ends, as they are afterwards.
     pub(crate) fn increases_ended_by(&self, new: &Policy, now: LogTime) -> Vec<Increase> {
         let cause = |it: &Increase| {
-            let is_covered = it.approved.is_none() && new.effective() >= Some(it.asked.amount);
-            self.policy.ends_increases(new).or(is_covered.then_some("the limit now covers it"))
+            let [before, after] =
+                [&self.policy, new].map(|policy| it.target.amount_in(policy, it.asked.amount.clamped(0)));
+            let cut = match it.target {
+                IncreaseTarget::Limit => self.policy.ends_increases(new),
+                IncreaseTarget::Cap(..) if after.is_none() => Some("the cap was removed"),
+                IncreaseTarget::Cap(..) => (after < before).then_some("the cap was cut"),
+                IncreaseTarget::Guarantee => None,
+            };
+            let is_covered = it.approved.is_none() && after >= Some(it.asked.amount);
+            cut.map(str::to_owned)
+                .or_else(|| is_covered.then(|| format!("the {} now covers it", it.target.noun())))
         };
-        self.live_increases().filter_map(|it| Some(it.ended(now, cause(it)?))).collect()
+        self.live_increases().filter_map(|it| Some(it.ended(now, &cause(it)?))).collect()
     }
 
     /// Returns the old policy. Unlike `set_policy`, it leaves the meter alone.

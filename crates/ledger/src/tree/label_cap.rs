@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::Cap;
 use crate::Labels;
-use crate::value::{check_key, check_text};
+use crate::value::{Every, check_key, check_text};
 
 pub const MAX_LABEL_CAPS: usize = 16;
 
@@ -63,6 +63,10 @@ impl fmt::Display for CapSelector {
 impl<A> LabelCap<A> {
     /// Its window and its selector identify it, so it keeps its use when its amount changes.
     pub(crate) fn id(&self) -> u64 {
-        self.selector.hash ^ self.cap.every.mean_ms()
+        cap_id(self.cap.every, Some(&self.selector))
     }
+}
+
+pub(crate) fn cap_id(every: Every, selector: Option<&CapSelector>) -> u64 {
+    selector.map_or(0, |it| it.hash) ^ every.mean_ms()
 }

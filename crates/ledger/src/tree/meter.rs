@@ -348,9 +348,14 @@ impl Quota {
     pub(crate) fn set_policy(&mut self, policy: Policy, now: LogTime, zero: Amount, version: Version) {
         self.turn(now);
         let tokens = self.tokens_at(now);
-        let caps: Vec<_> = self.policy.pacing().cap_ids().zip(self.all_caps_at(now).map(|it| it.1)).collect();
+        let retired = self.retired_caps().iter().copied().filter(|(_, cap)| now < cap.window.end);
+        let live = self.policy.pacing().cap_ids().zip(self.all_caps_at(now).map(|it| it.1));
+        let caps: Vec<_> = live.chain(retired).collect();
         let before = self.replace_policy(policy, now);
         self.start_caps(now, &caps);
+        if rules::RETIRED_CAPS.holds_at(version) {
+            self.retire_caps(caps);
+        }
         let (old, new) = (before.timing(), self.policy.timing());
         if old == new {
             return;
@@ -386,6 +391,7 @@ impl Quota {
     pub(crate) fn reset(&mut self, now: LogTime, zero: Amount) {
         self.turn(now);
         self.start_caps(now, &[]);
+        self.retire_caps(Vec::new());
         if let Some(CreditMeter { is_funded, balance, .. }) = self.credit_meter() {
             self.set_credit_meter(CreditMeter { is_funded, balance, ..CreditMeter::default() });
         }

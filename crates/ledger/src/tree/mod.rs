@@ -1,6 +1,7 @@
 //! Resources, scopes and their quotas, templates and loans.
 
 mod autoscale;
+mod exceptions;
 mod floors;
 mod increase;
 mod label_cap;
@@ -32,8 +33,9 @@ use rust_decimal::Decimal;
 use crate::{Amount, Name, Revision};
 
 pub use self::{
-    autoscale::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*, path_history::*, policy::*,
-    quota::*, resource::*, schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*, window::*,
+    autoscale::*, exceptions::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*, path_history::*,
+    policy::*, quota::*, resource::*, schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*,
+    window::*,
 };
 pub(crate) use self::{path_index::*, promise::*};
 

@@ -1,6 +1,6 @@
 //! Caps, which are further windows on a budget, and rate refunds.
 
-use super::{AutoApprove, LabelCap, MAX_LABEL_CAPS, Metering, Quota, Sharing};
+use super::{AutoApprove, LabelCap, MAX_LABEL_CAPS, Metering, Quota, Sharing, cap_id};
 use crate::value::{Calendar, Every, Window};
 use crate::{Amount, LogTime, Malformed, Revision};
 
@@ -57,7 +57,11 @@ impl<A: Copy> Pacing<A> {
 
     /// In the order of [`Self::all_caps`].
     pub(crate) fn cap_ids(&self) -> impl Iterator<Item = u64> {
-        self.caps.iter().map(|cap| cap.every.mean_ms()).chain(self.label_caps.iter().map(LabelCap::id))
+        self.caps.iter().map(|cap| cap_id(cap.every, None)).chain(self.label_caps.iter().map(LabelCap::id))
+    }
+
+    pub(crate) fn cap(&self, id: u64) -> Option<Cap<A>> {
+        self.cap_ids().zip(self.all_caps()).find(|(own, _)| *own == id).map(|(_, cap)| cap)
     }
 
     pub fn try_map<B, E>(&self, convert: impl Fn(&str, A) -> Result<B, E>) -> Result<Pacing<B>, E> {
@@ -122,16 +126,24 @@ impl Quota {
         self.all_caps_at(now).take(self.policy.pacing().caps.len())
     }
 
-    /// The same, followed by the label caps.
+    /// The same, followed by the label caps. Their amounts include raises.
     pub(crate) fn all_caps_at(&self, now: LogTime) -> impl Iterator<Item = (Cap<Amount>, CapUse)> {
-        self.policy.pacing().all_caps().zip(self.cap_uses()).map(move |(cap, stored)| {
+        let pacing = self.policy.pacing();
+        pacing.all_caps().zip(self.cap_uses()).enumerate().map(move |(index, (cap, stored))| {
             let fresh = || CapUse {
                 window: self.window(cap.every, now),
                 used: cap.amount.clamped(0),
                 first_spend: 0,
             };
-            (cap, if now < stored.window.end { *stored } else { fresh() })
+            let raise = self.increases().and_then(|all| all.cap_raise(pacing.cap_ids().nth(index)?, now));
+            let amount = raise.map_or(cap.amount, |raise| raise.max(cap.amount));
+            (Cap { amount, ..cap }, if now < stored.window.end { *stored } else { fresh() })
         })
+    }
+
+    /// The amount of a cap at a time, by its position in [`Self::all_caps_at`].
+    pub(crate) fn cap_amount_at(&self, index: usize, time: LogTime) -> Option<Amount> {
+        self.all_caps_at(time).nth(index).map(|(cap, _)| cap.amount)
     }
 
     fn window(&self, every: Every, now: LogTime) -> Window {
@@ -152,6 +164,15 @@ impl Quota {
         };
         let pacing = self.policy.pacing();
         self.set_cap_uses(pacing.cap_ids().zip(pacing.all_caps()).map(start).collect());
+    }
+
+    /// Keeps the use of those caps that the policy no longer has, the latest first.
+    pub(crate) fn retire_caps(&mut self, mut caps: Vec<(u64, CapUse)>) {
+        // A cap on each value has its use in counters, which its first charge names.
+        let is_used = |cap: &CapUse| cap.first_spend != 0 || !cap.used.is_zero();
+        caps.retain(|(id, cap)| is_used(cap) && self.policy.pacing().cap_ids().all(|live| live != *id));
+        caps.truncate(MAX_CAPS + MAX_LABEL_CAPS);
+        self.set_retired_caps(caps.into());
     }
 
     pub(crate) fn count_in_caps(&mut self, metering: Metering, change: i128) {

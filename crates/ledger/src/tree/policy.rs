@@ -196,6 +196,19 @@ impl Policy {
         Self::with_pacing(limit, terms, timing, pacing)
     }
 
+    pub(crate) fn inheriting() -> Self {
+        Self { limit: Limit::Inherit, terms: None }
+    }
+
+    /// A policy with just these fields of this one.
+    pub(crate) fn only(&self, fields: &[PolicyField]) -> Self {
+        Self::inheriting().changed(self, Some(fields))
+    }
+
+    pub(crate) fn agrees_on(&self, other: &Self, field: PolicyField) -> bool {
+        self.only(&[field]) == other.only(&[field])
+    }
+
     /// The hard limit times the overcommit ratio; `None` when it is no amount.
     #[inline]
     pub fn effective(&self) -> Option<Amount> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use quorate_base::planted::{Bug, planted};
 
 use super::{
-    Bucket, CapUse, CreditMeter, Enforcement, Increase, Increases, Limit, Meter, Policy, PolicyField, Terms,
+    Bucket, CapUse, CreditMeter, Enforcement, Exceptions, Increase, Increases, Limit, Meter, Policy,
+    PolicyField,
 };
 use crate::{Amount, LogTime, Revision};
 
@@ -113,8 +114,10 @@ struct Running {
     meter: Meter,
     /// One for each cap of the policy.
     caps: Box<[CapUse]>,
+    retired_caps: Box<[(u64, CapUse)]>,
     credits: Option<Box<CreditMeter>>,
     increases: Option<Box<Increases>>,
+    exceptions: Option<Box<Exceptions>>,
 }
 
 const NO_METER: &Meter = &Meter {
@@ -145,7 +148,7 @@ impl Quota {
 
     /// What stands in for none.
     pub(crate) fn inheriting() -> Self {
-        Self::new(Policy::new(Limit::Inherit, Terms::default()))
+        Self::new(Policy::inheriting())
     }
 
     /// A quota as it was stored.
@@ -191,6 +194,33 @@ impl Quota {
             self.running.get_or_insert_default().caps = uses;
             self.tidy();
         }
+    }
+
+    /// The ids of removed caps with their use, in case they are set again within their windows.
+    #[doc(hidden)]
+    pub fn retired_caps(&self) -> &[(u64, CapUse)] {
+        self.running.as_deref().map_or(&[], |running| &running.retired_caps)
+    }
+
+    #[doc(hidden)]
+    pub fn set_retired_caps(&mut self, caps: Box<[(u64, CapUse)]>) {
+        if *caps != *self.retired_caps() {
+            self.running.get_or_insert_default().retired_caps = caps;
+            self.tidy();
+        }
+    }
+
+    /// Never empty.
+    #[doc(hidden)]
+    pub fn exceptions(&self) -> Option<&Exceptions> {
+        self.running.as_deref()?.exceptions.as_deref()
+    }
+
+    #[doc(hidden)]
+    pub fn set_exceptions(&mut self, exceptions: Exceptions) {
+        self.running.get_or_insert_default().exceptions =
+            (!exceptions.fields.is_empty()).then(|| exceptions.into());
+        self.tidy();
     }
 
     /// As of its last change.
@@ -398,9 +428,8 @@ impl Quota {
         if self.running.is_none() && !self.policy.has_terms() {
             return;
         }
-        if let Some(due) = self.approved_increase().filter(|it| it.deadline().is_some_and(|end| end <= time))
-        {
-            let ended = due.ended(time, "");
+        let due = self.approved_increases().filter(|it| it.deadline().is_some_and(|end| end <= time));
+        for ended in due.map(|it| it.ended(time, "")).collect::<Vec<_>>() {
             self.record_increase(ended);
         }
         let schedule = &mut self.live_mut().schedule;

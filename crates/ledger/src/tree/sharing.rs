@@ -4,7 +4,7 @@ use rust_decimal::Decimal;
 
 use super::{Place, Policy, Quota, ResourceId, ScopeId, Tree};
 use crate::value::MAX_DURATION_MS;
-use crate::{Amount, Malformed};
+use crate::{Amount, LogTime, Malformed};
 
 pub const DEFAULT_NOTICE_MS: u64 = 120_000;
 pub(crate) const DEFAULT_HALF_LIFE_MS: u64 = 86_400_000;
@@ -121,7 +121,7 @@ impl Quota {
     /// The enforced ceiling that remains when a burst, a grace, an override or a temporary raise has ended.
     pub(crate) fn assured(&self) -> Option<i128> {
         let terms = self.policy.terms();
-        let lasting = self.raise().filter(|raise| raise.until.is_none()).map(|raise| raise.amount);
+        let lasting = self.raise_at(LogTime::MAX);
         let lifted = |line: Option<Amount>| line.and(line.max(lasting));
         let ceilings =
             [lifted(self.policy.effective()), self.effective(), lifted(terms.grace_ms.and(terms.soft))];

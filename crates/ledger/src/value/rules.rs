@@ -131,3 +131,11 @@ pub(crate) const DEFERRED_STARTS: Since = Since(16);
 pub(crate) const CONFINED_BACKOFF: Since = Since(16);
 /// A cut is checked against bookings with the notice that it sets.
 pub(crate) const NOTICE_OF_CUT: Since = Since(16);
+/// In an overdrawn pool, a booking also preempts the holds within guarantees.
+pub(crate) const LAST_RESORT_VICTIMS: Since = Since(16);
+/// A patch of an assigned quota is an exception over its template.
+pub(crate) const EXCEPTIONS: Since = Since(16);
+/// A cap that is removed and set again within its window keeps its use.
+pub(crate) const RETIRED_CAPS: Since = Since(16);
+/// An increase can be for a cap or a guarantee, and a temporary raise lies over a lasting one.
+pub const INCREASE_TARGETS: Since = Since(16);

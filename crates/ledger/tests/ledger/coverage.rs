@@ -50,7 +50,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    Command: CreateScope UpdateScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
+    Command: CreateScope UpdateScope PatchScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
         LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
         ApplyAndPrune DeleteIdleScope AskIncrease ApproveIncrease DenyIncrease WithdrawIncrease
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch

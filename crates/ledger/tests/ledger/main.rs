@@ -14,7 +14,7 @@
 //!
 //! ```text
 //! scope PATH [kind=NAME] [label.KEY=VALUE …] [schema=KIND/KIND…|free] [child_policy=each|sum|unchecked]
-//! update_scope PATH [label.KEY=VALUE …|labels=none] [schema=…] [child_policy=…]
+//! update_scope PATH [label.KEY=VALUE …|labels=none] [schema=…] [child_policy=…] [patch [KEY- …]]
 //! move_scope PATH NEW_PATH [force]
 //! compact REVISION                  lets go of the events up to it
 //! restore | recover                 an epoch begins
@@ -34,7 +34,7 @@
 //! unlock PATH RESOURCE [if_version=N]
 //! override PATH RESOURCE LIMIT end_in=DURATION [start_in=DURATION] [reason=TEXT] [if_version=N]
 //! cancel PATH RESOURCE REVISION [if_version=N]
-//! ask PATH RESOURCE AMOUNT [until_in=DURATION|lasting|period] [reason=TEXT]
+//! ask PATH RESOURCE AMOUNT [until_in=DURATION|lasting|period] [reason=TEXT] [cap=WINDOW [selector=TEXT]|guarantee]
 //! approve INCREASE [amount=AMOUNT] [until_in=DURATION]; deny INCREASE reason=TEXT; withdraw INCREASE
 //! transfer RESOURCE FROM TO AMOUNT [until_in=DURATION] [if_from_version=N] [if_to_version=N]
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
@@ -131,6 +131,7 @@ mod bounds;
 mod check;
 mod coverage;
 mod driver;
+mod edits;
 mod escalation;
 mod hold_names;
 mod increases;
@@ -316,6 +317,11 @@ scripts! {
     the_rule_with_precedence_wins_and_says_why: "rule_precedence",
     rules_follow_labels_and_moves: "rule_reshaping",
     what_is_set_by_hand_wins_over_a_rule: "rule_by_hand",
+    a_patch_is_an_exception_and_the_rest_follows_the_tier: "rule_exceptions",
+    a_cap_that_comes_back_within_its_window_has_its_use: "retired_caps",
+    a_patch_of_labels_keeps_the_others: "label_patches",
+    an_increase_lifts_a_cap_or_a_guarantee_and_lies_over_a_lasting_one: "increase_targets",
+    a_booking_in_an_overdrawn_pool_preempts_within_guarantees: "booking_last_resort",
     a_rule_is_clamped_or_blocked_by_other_limits: "rule_hindered",
     a_changed_rule_reaches_its_subtree_in_bounded_steps: "rule_scans",
     a_first_reserve_makes_its_scope: "auto_create",

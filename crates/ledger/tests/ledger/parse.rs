@@ -193,7 +193,15 @@ fn tree(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
                 Ok(scope) => scope,
                 Err(malformed) => return Ok(Err(malformed)),
             };
-            command::UpdateScope::new(path, labels, schema, child_policy).map(Command::UpdateScope)
+            let words = (1..).map_while(|position| arguments.word(position).ok());
+            let removed: Vec<_> = words.filter_map(|word| Some(word.strip_suffix('-')?.to_owned())).collect();
+            let labels = labels.or_else(|| (!removed.is_empty()).then(Labels::default));
+            command::UpdateScope::new(path, labels, schema, child_policy).and_then(|update| {
+                Ok(match arguments.has_word("patch") {
+                    true => Command::PatchScope(command::PatchScope::new(update, removed)?.into()),
+                    false => Command::UpdateScope(update),
+                })
+            })
         }
         "move_scope" => {
             arguments.check_keys(&[])?;

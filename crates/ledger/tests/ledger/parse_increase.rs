@@ -1,7 +1,8 @@
 //! The commands of scripts on requests for more quota.
 
 use quorate_ledger::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
-use quorate_ledger::tree::AutoApprove;
+use quorate_ledger::tree::{AutoApprove, CapSelector, IncreaseTarget};
+use quorate_ledger::value::Every;
 use quorate_ledger::{Command, LogTime};
 use rust_decimal::Decimal;
 
@@ -10,7 +11,7 @@ use super::arguments::{Arguments, decimal, duration};
 use super::parse::Made;
 
 pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
-    arguments.check_keys(&["until_in", "amount", "reason"])?;
+    arguments.check_keys(&["until_in", "amount", "reason", "cap", "selector"])?;
     let (until, reason) = (arguments.time_in("until_in", now)?, arguments.key("reason"));
     if name == "ask" {
         let ((scope, resource), amount) = (arguments.quota()?, decimal(arguments.word(2)?)?);
@@ -18,7 +19,16 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             .map(RaiseEnd::At)
             .or(arguments.has_word("lasting").then_some(RaiseEnd::Never))
             .or(arguments.has_word("period").then_some(RaiseEnd::Period));
-        let ask = AskIncrease { scope, resource, amount, until, reason: reason.unwrap_or("launch").into() };
+        let target = match arguments.key("cap") {
+            Some(window) => IncreaseTarget::Cap(
+                Every::parse(window)?,
+                arguments.key("selector").map(CapSelector::parse).transpose()?,
+            ),
+            None if arguments.has_word("guarantee") => IncreaseTarget::Guarantee,
+            None => IncreaseTarget::Limit,
+        };
+        let ask =
+            AskIncrease { scope, resource, target, amount, until, reason: reason.unwrap_or("launch").into() };
         return Ok(ask.checked().map(Box::new).map(Command::AskIncrease));
     }
     let (id, reason) = (arguments.word(0)?.parse()?, reason.unwrap_or(""));

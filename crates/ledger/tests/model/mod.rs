@@ -256,6 +256,7 @@ impl World {
             | Command::Access(_)
             | Command::Automation(_)
             | Command::DeleteIdleScope(_)
+            | Command::PatchScope(_)
             | Command::ApplyWithGrants(_)
             | Command::Forced(_) => unreachable!("the model has no rule for {}", command.name()),
             Command::UpdateClusterSettings(settings) => {

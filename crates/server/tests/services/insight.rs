@@ -294,6 +294,25 @@ async fn recommended_limits_fit_the_tree_and_keep_the_rest_of_the_policy() {
 }
 
 #[tokio::test]
+async fn a_full_pool_is_efficient_and_no_plan_raises_it() {
+    let quotas = [
+        ("pool", "instances", "10"),
+        ("pool/a", "instances", "10"),
+        ("pool/b", "instances", "10"),
+        ("pool/c", "cost_usd", "50"),
+    ];
+    let mut days =
+        Days::new(quotas.map(|(path, resource, amount)| scope(path, resource, policy(amount))).into()).await;
+    days.reserve("pool/a", 9).await.expect("room");
+    days.go_to(48);
+    let report = days.analytics("pool", 0, 0).await.expect("analytics");
+    assert!(report.efficiency.is_some_and(|it| (88.0..=90.0).contains(&it)), "{:?}", report.efficiency);
+    let of_pool = report.recommendations.iter().find(|it| it.scope == "pool").expect("advice for the pool");
+    assert!(of_pool.plan.is_none() && of_pool.summary.starts_with("add capacity"), "{of_pool:?}");
+    days.end().await;
+}
+
+#[tokio::test]
 async fn a_cheaper_tier_and_old_holds_are_found() {
     let acme = v1::PlannedScope { path: "acme".into(), template: "startup".into(), ..Default::default() };
     let mut days = Days::new(vec![acme, scope("other", "instances", policy("10"))]).await;

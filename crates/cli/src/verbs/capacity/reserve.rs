@@ -113,7 +113,7 @@ impl ReserveArgs {
         let (check, blocks, no_block) = (self.check, self.blocks(), self.no_block);
         let message = self.message().map_err(Failure::Usage)?;
         let request = message.clone();
-        context.questions = questions_of(&message);
+        context.questions = questions_of(&message, message.wait_ms.is_some());
         let response = if check {
             context.client.check(message).await?
         } else if blocks {

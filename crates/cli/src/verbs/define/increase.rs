@@ -12,12 +12,12 @@ use crate::call::failure::Failure;
 use crate::call::pages::Extent;
 use crate::call::preview::Preview;
 use crate::call::read::ReadArgs;
-use crate::render::increase::{last_reason, limit_text, raise_text, state_text, terms_text};
+use crate::render::increase::{last_reason, state_text, target_text, terms_text};
 use crate::render::output::{fields, one_line, table, text_or_dash};
 
 #[derive(Debug, Subcommand)]
 pub enum IncreaseCommand {
-    /// Ask for a higher limit
+    /// Ask for a higher limit, cap or guarantee
     Ask(AskArgs),
     /// Approve a request, also for less or for less time
     Approve(ApproveArgs),
@@ -46,17 +46,37 @@ fn end(text: &str) -> Result<End, String> {
     }
 }
 
+/// Without a window, a limit or a guarantee.
+#[derive(Debug, Clone)]
+struct Wanted {
+    amount: String,
+    window: String,
+    selector: String,
+}
+
+fn wanted(text: &str) -> Result<Wanted, String> {
+    let (amount, cap) = text.split_once('/').map_or((text, None), |(amount, cap)| (amount, Some(cap)));
+    let (window, selector) = cap.map_or(("", ""), |cap| cap.split_once(',').unwrap_or((cap, "")));
+    if cap.is_some() && window.trim().is_empty() {
+        return Err("write a cap with its window, like 50/day".to_owned());
+    }
+    Ok(Wanted { amount: values::amount(amount)?, window: window.to_owned(), selector: selector.to_owned() })
+}
+
 #[derive(Debug, Args)]
 pub struct AskArgs {
     #[command(flatten)]
     quota: QuotaName,
-    /// The new limit, not the difference
-    #[arg(value_parser = values::amount)]
-    amount: String,
+    /// The new limit, not the difference; or a new cap, such as 50/day or 10/month,model=large
+    #[arg(value_parser = wanted)]
+    amount: Wanted,
+    /// Ask for a guarantee of this amount, instead of a limit
+    #[arg(long)]
+    guarantee: bool,
     /// Why you need it; the approver reads this
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// The end of the raise: a date, a time, +7d, 'period' or 'never' [default: period, if the quota has one]
+    /// The end of the raise: a date, a time, +7d, 'period' or 'never' [default: the end of the cap's window, or of the quota's period]
     #[arg(long, value_name = "TIME", value_parser = end)]
     until: Option<End>,
     #[command(flatten)]
@@ -75,7 +95,7 @@ pub struct Target {
 pub struct ApproveArgs {
     #[command(flatten)]
     target: Target,
-    /// A lower limit than was asked for
+    /// A lower amount than was asked for
     #[arg(long, value_parser = values::amount)]
     amount: Option<String>,
     /// An earlier end than was asked for: a date, a time, or from now like +7d
@@ -175,12 +195,16 @@ async fn outcome_text(context: &Context<'_>, response: &v1::IncreaseResponse) ->
 
 impl AskArgs {
     async fn send(self, context: &mut Context<'_>) -> Result<v1::IncreaseResponse, Failure> {
-        let Self { quota: QuotaName { scope, resource }, amount, reason, until, preview } = self;
+        let Self { quota: QuotaName { scope, resource }, amount, guarantee, reason, until, preview } = self;
+        let Wanted { amount, window, selector } = amount;
         let moment = if let Some(End::At(moment)) = until { Some(moment) } else { None };
         let message = v1::AskIncreaseRequest {
             scope,
             resource,
             amount,
+            window,
+            selector,
+            guarantee,
             reason,
             // 0 would mean the default.
             until_ms: context.log_time_of(moment).await?.max(moment.is_some().into()),
@@ -261,10 +285,10 @@ fn details(it: &v1::Increase) -> String {
         ("quota", format!("{} {}", it.scope, it.resource)),
         ("in use", use_text(it)),
         ("state", format!("{} since {}", state_text(it.state()), utc(it.changed_at_ms))),
-        ("asked for", limit_text(&it.amount, it.until_ms)),
+        ("asked for", target_text(it, &it.amount, it.until_ms)),
         ("asked by", format!("{} at {}", it.asked_by, utc(it.asked_at_ms))),
         ("reason", one_line(&it.reason)),
-        ("approved", it.approved.as_ref().map(raise_text).unwrap_or_default()),
+        ("approved", it.approved.as_ref().map(|_| terms_text(it)).unwrap_or_default()),
         ("decided by", if by_policy { "the policy".into() } else { it.decided_by.clone() }),
         ("outcome", one_line(&it.outcome)),
     ];

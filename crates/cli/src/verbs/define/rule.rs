@@ -20,7 +20,8 @@ pub(crate) const DEFAULT_CAP: &str = "1000";
 
 const PUT_HELP: &str = "\
 Of the rules that match a scope, the highest priority wins, then the nearest, then the first by name, with
-'default' last. A quota that was set or deleted by hand stays so, until `quorate template apply` gives it back.";
+'default' last. A patched field stays as an exception over each template. A quota whose limit was set by hand,
+or that was deleted, stays so until `quorate template apply` gives it back.";
 
 #[derive(Debug, Subcommand)]
 pub enum RuleCommand {
@@ -208,5 +209,9 @@ fn candidate_row(candidate: &v1::RuleCandidate) -> Vec<String> {
 fn quota_row(quota: &v1::QuotaAssignment) -> Vec<String> {
     let [wanted, actual] =
         [&quota.wanted, &quota.actual].map(|policy| or_dash(policy.as_ref().map(policy_text)));
-    vec![quota.resource.clone(), source_text(quota.source()).to_owned(), wanted, actual]
+    let source = match quota.exceptions.join(", ") {
+        none if none.is_empty() => source_text(quota.source()).to_owned(),
+        fields => format!("{}, except {fields}", source_text(quota.source())),
+    };
+    vec![quota.resource.clone(), source, wanted, actual]
 }

@@ -82,9 +82,12 @@ pub struct CreateScopeArgs {
 pub struct UpdateScopeArgs {
     /// Such as acme/ml
     path: String,
-    /// All its labels from now on; may be given several times
-    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = values::label)]
-    labels: Vec<(String, String)>,
+    /// All its labels from now on; may be given several times. With --patch, KEY- takes one away
+    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = label_change)]
+    labels: Vec<(String, Option<String>)>,
+    /// Keep the labels that --label does not name
+    #[arg(long, requires = "labels")]
+    patch: bool,
     /// Take all its labels away
     #[arg(long, conflicts_with = "labels")]
     no_labels: bool,
@@ -222,9 +225,17 @@ impl CreateScopeArgs {
     }
 }
 
+/// No value takes the label away, as in kubectl.
+fn label_change(text: &str) -> Result<(String, Option<String>), String> {
+    match text.strip_suffix('-').filter(|key| !key.contains('=')) {
+        Some(key) => Ok((key.to_owned(), None)),
+        None => values::label(text).map(|(key, value)| (key, Some(value))),
+    }
+}
+
 impl UpdateScopeArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { path, labels, no_labels, default_rule, tree, preview } = self;
+        let Self { path, labels, patch, no_labels, default_rule, tree, preview } = self;
         let changes_scope =
             !labels.is_empty() || no_labels || !tree.schema.is_empty() || tree.child_policy.is_some();
         if !changes_scope && !default_rule.is_given() {
@@ -233,6 +244,12 @@ impl UpdateScopeArgs {
             return Err(Failure::Usage(problem.to_owned()));
         }
         let done = format!("updated: scope {path}");
+        let remove_labels: Vec<_> =
+            labels.iter().filter(|it| it.1.is_none()).map(|it| it.0.clone()).collect();
+        if let Some(key) = remove_labels.first().filter(|_| !patch) {
+            return Err(Failure::Usage(format!("--label {key}- takes a label away, which needs --patch")));
+        }
+        let labels: Vec<_> = labels.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
         let labels = match labels.is_empty() && !no_labels {
             true => None,
             false => Some(v1::Labels { labels: values::labels(labels).map_err(Failure::Usage)? }),
@@ -240,6 +257,8 @@ impl UpdateScopeArgs {
         let message = v1::UpdateScopeRequest {
             path,
             labels,
+            patch,
+            remove_labels,
             child_policy: tree.child_policy().into(),
             schema: tree.schema,
             validate_only: preview.is_wanted(),

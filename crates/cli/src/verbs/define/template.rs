@@ -240,6 +240,7 @@ fn drift_text(drift: &v1::Drift) -> String {
     for quota in quotas {
         let (says, is) = (said(quota.template.as_ref()), said(quota.actual.as_ref()));
         let who = match (quota.changed_since, applied_version == current_version) {
+            _ if !quota.exceptions.is_empty() => &format!("exceptions: {}", quota.exceptions.join(", ")),
             (true, _) => "changed here",
             (false, true) => "not applied in full",
             (false, false) => "the template changed",
@@ -282,6 +283,7 @@ mod tests {
             template,
             actual,
             changed_since,
+            exceptions: Vec::new(),
         };
         let drift = v1::Drift {
             scope: "acme".into(),

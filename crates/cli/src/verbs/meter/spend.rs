@@ -107,7 +107,7 @@ impl ConsumeArgs {
             ..Default::default()
         };
         let asked = message.lines.iter().map(|it| [&*it.scope, &*it.resource, &*it.amount]);
-        context.questions = questions(asked, &message.cost, &message.labels);
+        context.questions = questions(asked, &message.labels, false);
         let response = context.send(message, Client::consume).await?;
         context.output.show(&response, |response| {
             let over = charged(&response.charged, response.charge_id)

@@ -123,7 +123,8 @@ fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
                     (false, false) => "",
                 };
             let until = (hold.ends_at_ms > 0).then(|| utc_and_distance(hold.ends_at_ms, now));
-            vec![format!("hold {}", hold.hold_id), lines, text_or_dash(&hold.job), or_dash(until)]
+            let name = if hold.name.is_empty() { String::new() } else { format!(" ({})", hold.name) };
+            vec![format!("hold {}{name}", hold.hold_id), lines, text_or_dash(&hold.job), or_dash(until)]
         });
         if !holds.is_empty() {
             parts.push(
@@ -147,7 +148,7 @@ fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
 }
 
 fn details(quota: &v1::QuotaStanding, now: u64) -> String {
-    let mut text = advice(quota);
+    let mut text = advice(quota, false);
     let debt = quota.debt.clone().filter(|debt| debt != "0");
     let borrowable = quota.borrowable.clone().filter(|_| quota.borrowable != quota.available);
     for (name, amount) in [

@@ -27,8 +27,8 @@ use crate::outcome::{MAX_NOTES, Note};
 use crate::tree::{ChildPolicy, PolicyField, Transfer};
 use crate::value::Setting;
 use crate::{
-    Amount, Body, Cause, Command, Decision, Event, Limit, LogTime, Malformed, Name, Path, Policy, Rejection,
-    Resource, ResourceId, Scope, ScopeId, State, malformed, rules,
+    Amount, Body, Cause, Command, Decision, Event, Limit, LogTime, Malformed, Name, Path, Policy, Quota,
+    Rejection, Resource, ResourceId, Scope, ScopeId, State, malformed, rules,
 };
 
 /// Most accounts that the parts of one request may touch together, and scopes that they may move along with others: 64
@@ -312,7 +312,9 @@ impl Parts<'_> {
         let known = self.state.scope(id).template.as_deref().is_some_and(|applied| {
             applied.template == *template && applied.version == *version && applied.quotas == *quotas
         });
-        if !known || self.state.automation.overrides_rule(id, template) {
+        let has_exceptions =
+            quotas.iter().any(|(resource, _)| self.state.exceptions_at((id, *resource)).is_some());
+        if !known || has_exceptions || self.state.automation.overrides_rule(id, template) {
             self.permit(|may| may.quota(scope))?;
             if self.is_bound_strict() {
                 self.check_room()?;
@@ -354,10 +356,12 @@ impl Parts<'_> {
 
     fn note_raises(&mut self, scope: ScopeId) {
         let accounts = self.state.scope(scope).accounts().iter();
-        let raises: Vec<_> =
-            accounts.filter_map(|it| Some((it.resource, it.quota.as_ref()?.raise()?))).collect();
-        for (resource, raise) in raises {
-            self.note(scope, resource, &format!("has a raise to {}, beside its policy", raise.text()));
+        let raises = accounts.flat_map(|account| {
+            let approved = account.quota.iter().flat_map(Quota::approved_increases);
+            approved.filter_map(|it| Some((account.resource, it.target.text(it.approved?))))
+        });
+        for (resource, raise) in raises.collect::<Vec<_>>() {
+            self.note(scope, resource, &format!("has a raise to {raise}, beside its policy"));
         }
     }
 
@@ -509,12 +513,13 @@ impl Parts<'_> {
         if labels.is_none() && schema.is_none() && child_policy.is_none() {
             return Ok(());
         }
-        self.run(Action::UpdateScope(&UpdateScope {
+        let update = UpdateScope {
             path: path.clone(),
             labels: labels.clone(),
             schema: schema.clone(),
             child_policy: *child_policy,
-        }))
+        };
+        self.run(Action::UpdateScope(&update, None))
     }
 }
 

@@ -344,11 +344,20 @@ pub(super) fn over_caps(
         };
         (cap, current, room, reversal.map_or(asked, |it| charge.change.growth() + kept(it)))
     });
-    rooms.filter(|(.., room, asked)| *asked > 0.max(*room)).map(move |(cap, current, room, asked)| {
+    let short = rooms.enumerate().filter(|(_, (.., room, asked))| *asked > 0.max(*room));
+    short.map(move |(index, (cap, current, room, asked))| {
         let reading = CapReading { used: current.used, pending: charge.taken(cx).1, room };
-        let cap = (Rule::Cap, cap.amount, current.window.end);
+        let cap = CapWindow { index, limit: cap.amount, end: current.window.end };
         over_cap(cx, charge, quota, admission, cap, (reading, charge.counters(cx.state).1), asked)
     })
+}
+
+/// The running window of a cap.
+pub(super) struct CapWindow {
+    /// Among all caps of the quota.
+    pub(super) index: usize,
+    pub(super) limit: Amount,
+    pub(super) end: LogTime,
 }
 
 /// `carried` is the amount that the next window begins with.
@@ -357,20 +366,22 @@ pub(super) fn over_cap(
     charge: &Charge<'_>,
     quota: &Quota,
     admission: Admission,
-    (rule, limit, end): (Rule, Amount, LogTime),
+    CapWindow { index, limit, end }: CapWindow,
     (reading, carried): (CapReading, Amount),
     asked: i128,
 ) -> Over {
+    // A raise may end with this window.
+    let next = quota.increases().and_then(|_| quota.cap_amount_at(index, end)).unwrap_or(limit).units();
     let blocking = Blocking {
         quota: quota_name(cx.state, charge.scope, charge.resource),
-        rule,
+        rule: if index < quota.policy.pacing().caps.len() { Rule::Cap } else { Rule::LabelCap },
         limit: limit.number(),
         used: reading.used.number(),
         held: reading.pending.number(),
         requested: limit.total(if charge.change.accrues() { charge.change.growth() } else { asked }).number(),
         shortfall: limit.total(asked - reading.room).number(),
-        waiting_can_help: asked <= limit.units(),
-        fits_at: (carried.units() + asked <= limit.units()).then_some(end),
+        waiting_can_help: asked <= next.max(limit.units() - reading.used.units()),
+        fits_at: (carried.units() + asked <= next).then_some(end),
     };
     enforced(charge, quota, admission, blocking)
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::Step;
-use super::charge::{Admission, Charge, Over, over_cap};
+use super::charge::{Admission, CapWindow, Charge, Over, over_cap};
 use crate::decide::Context;
 use crate::event::ItemizedCost;
 use crate::money::Costing;
 use crate::state::LabelCapMeter;
-use crate::tree::{Enforcement, Rule};
+use crate::tree::Enforcement;
 use crate::{Labels, PackedHold, ScopeId};
 
 pub(super) fn check(
@@ -26,7 +26,8 @@ pub(super) fn check(
             asked(cx, step, charge, meter).into_iter().map(|(slot, units)| (meter.read(slot), units));
         // A move may exceed many counters; one explains its denial.
         if let Some((reading, units)) = asked.find(|(reading, units)| *units > reading.room.max(0)) {
-            let cap = (Rule::LabelCap, meter.of.cap.amount, meter.current.window.end);
+            let cap =
+                CapWindow { index: meter.index, limit: meter.cap.amount, end: meter.current.window.end };
             found(over_cap(cx, charge, quota, admission, cap, (reading, reading.pending), units));
         }
     }

@@ -11,7 +11,7 @@ use crate::event::{Overrun, OverrunReason};
 use crate::hold::RunTime;
 use crate::money::{Billing, BillingLine};
 use crate::outcome::Blocking;
-use crate::tree::{Enforcement, Metering, Planned, Rule};
+use crate::tree::{Enforcement, Increase, Metering, Planned, Rule};
 use crate::value::{MAX_TOTAL, MAX_UNITS, Window};
 use crate::{
     Amount, HoldId, Labels, LogTime, PackedHold, Place, Quota, Rejection, ResourceKind, ScopeId, State, rules,
@@ -149,7 +149,7 @@ pub(crate) fn allowances<'a>(
             quota.caps_at(now).map(move |(cap, it)| allowance(Rule::Cap, cap.amount, it.used, it.window));
         let label_caps = state.label_cap_meters(place, now).filter_map(move |meter| {
             let reading = meter.reading(labels)?;
-            let cap = allowance(Rule::LabelCap, meter.of.cap.amount, reading.used, meter.current.window);
+            let cap = allowance(Rule::LabelCap, meter.cap.amount, reading.used, meter.current.window);
             Some(Allowance { held: reading.pending.units(), ..cap })
         });
         limit.into_iter().chain(caps).chain(label_caps)
@@ -175,8 +175,10 @@ pub(super) fn horizon(cx: Context<'_>, line: Place) -> LogTime {
         let of_credits = cx.state.open_credits(place).filter_map(|credit| credit.terms.until);
         let of_loans =
             cx.state.loans(place.0, place.1).filter(|loan| loan.to == place.0).map(|loan| loan.until);
-        let falls =
-            of_schedule.chain(of_credits).chain(of_loans).chain(quota.raise().and_then(|raise| raise.until));
+        let falls = of_schedule
+            .chain(of_credits)
+            .chain(of_loans)
+            .chain(quota.approved_increases().filter_map(Increase::deadline));
         let ends = of_caps.chain(of_period).chain(falls).filter(|time| *time > cx.now);
         ends.chain(quota.tokens_at(cx.now).map(|_| cx.now)).min()
     });

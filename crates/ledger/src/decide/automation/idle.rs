@@ -62,7 +62,7 @@ impl State {
         let quota = account.quota.as_ref()?;
         let mut periods = quota.period_at(now).into_iter().chain(quota.suspended_at(now));
         let has_limit = quota.effective().is_some() || quota.policy.terms().soft.is_some();
-        if !self.is_assigned(scope.id, account.resource) {
+        if !self.is_assigned(scope.id, account.resource) || quota.exceptions().is_some() {
             Some("a quota that differs from its rule")
         } else if quota.lock.is_some() || !quota.schedule().is_empty() || quota.policy.autoscale().is_some() {
             Some("a lock, a schedule or autoscaling")
@@ -72,6 +72,7 @@ impl State {
             Some("a token bucket that is not full")
         } else if periods.any(|period| !period.used.is_zero() || !period.rolled_over.is_zero())
             || quota.all_caps_at(now).any(|(_, cap)| !cap.used.is_zero())
+            || quota.retired_caps().iter().any(|(_, cap)| now < cap.window.end)
             || self.label_cap_meters((scope.id, account.resource), now).any(|meter| meter.values() > 0)
             || has_limit && !self.standing(scope.id, account, now).used.is_zero()
         {

@@ -181,8 +181,9 @@ fn limit_at(quota: &Quota, time: LogTime) -> Option<Amount> {
             Planned::Override { .. } => {}
         }
     }
-    let raise = quota.raise_under(&lasting).filter(|raise| overridden.is_none() && time < raise.end());
-    lasting.effective_of(overridden.unwrap_or(lasting.limit)).max(raise.map(|raise| raise.amount))
+    let raise =
+        quota.raise_under(&lasting).filter(|_| overridden.is_none()).and_then(|_| quota.raise_at(time));
+    lasting.effective_of(overridden.unwrap_or(lasting.limit)).max(raise)
 }
 
 /// The hourly cost of a line from now on, for each span with one price.

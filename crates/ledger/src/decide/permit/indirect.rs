@@ -3,9 +3,11 @@
 use super::{Allowed, Permit};
 use crate::access::{Permission, permission_denied};
 use crate::command::HoldAmount;
-use crate::event::{AutomationEvent, QueueChange};
+use crate::decide::Context;
+use crate::decide::quota::increase::guarantee_patch;
+use crate::event::{AutomationEvent, IncreaseEvent, QueueChange};
 use crate::money::COST;
-use crate::tree::{IncreaseState, Planned};
+use crate::tree::{IncreaseState, IncreaseTarget, Planned};
 use crate::{Body, HoldId, Limit, Path, Policy, ResourceId, ResourceKind, Scope, ScopeId};
 
 fn governs(scope: &Scope, resource: ResourceId) -> bool {
@@ -52,9 +54,7 @@ impl Permit<'_> {
             Body::Increase(it)
                 if it.increase.state == IncreaseState::Approved && !it.increase.decided_by.is_empty() =>
             {
-                self.topmost_limit(it.scope, it.resource, |old| {
-                    old.with_limit(Limit::Amount(it.increase.asked.amount))
-                })
+                self.approval(it)
             }
             Body::QuotaReset { scope, resource, .. } => self.cancel_debt(*scope, *resource),
             Body::QuotaDeleted { scope, resource, .. } => {
@@ -113,13 +113,32 @@ impl Permit<'_> {
         }
     }
 
+    /// An approver gives nothing that it could not set.
+    fn approval(self, IncreaseEvent { scope, resource, increase, .. }: &IncreaseEvent) -> Allowed {
+        let amount = increase.asked.amount;
+        match increase.target {
+            IncreaseTarget::Limit => {
+                self.topmost_limit(*scope, *resource, |old| old.with_limit(Limit::Amount(amount)))
+            }
+            IncreaseTarget::Cap(..) if self.is_unbounded(self.state.scope(*scope).parent, *resource) => {
+                self.lift(*scope, *resource)
+            }
+            IncreaseTarget::Cap(..) => Ok(()),
+            IncreaseTarget::Guarantee => {
+                let (cx, amount) =
+                    (Context::new(self.state, self.now), increase.approved.map_or(amount, |it| it.amount));
+                self.decision(&guarantee_patch(cx, (*scope, *resource), amount)?)
+            }
+        }
+    }
+
     /// A path without a limit admits nothing, so the topmost limit of a path bounds the whole tenant.
     fn topmost_limit(self, id: ScopeId, resource: ResourceId, change: impl Fn(&Policy) -> Policy) -> Allowed {
         let (state, scope) = (self.state, self.state.scope(id));
         if !self.is_unbounded(scope.parent, resource) {
             return Ok(());
         }
-        let absent = Policy::new(Limit::Inherit, Default::default());
+        let absent = Policy::inheriting();
         let old = scope.quota(resource).map_or(&absent, |quota| &quota.policy);
         let new = change(old);
         let restricts = match (old.limit, new.limit) {

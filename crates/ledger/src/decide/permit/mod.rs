@@ -92,7 +92,7 @@ impl<'a> Permit<'a> {
             Action::ExtendBooking(extend) => self.booking(Permission::Book, extend.booking),
             Action::Reclaim(it) => self.rights.require(Permission::Quotas, Some(&it.scope)),
             Action::CreateScope(create) => self.place(&create.path),
-            Action::UpdateScope(update) => self.change(Permission::Scopes, &update.path),
+            Action::UpdateScope(update, _) => self.change(Permission::Scopes, &update.path),
             Action::MoveScope(moved) => self.relocate(moved),
             Action::DeleteScope(delete) => self.remove(&delete.path),
             Action::DeleteIdleScope(path) => self.remove(path),

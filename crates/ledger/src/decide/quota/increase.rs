@@ -8,15 +8,18 @@ use rust_decimal::Decimal;
 use super::place::Limits;
 use super::{conflict, drained, guarantee, reduced, version_of};
 use crate::access::{ANONYMOUS, Identity};
-use crate::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
+use crate::command::{
+    Action, ApproveIncrease, AskIncrease, DenyIncrease, LASTING_GUARANTEE, RaiseEnd, SetQuota,
+};
 use crate::decide::admission::charge::touched_by_policy;
-use crate::decide::{Context, Decided, find};
+use crate::decide::{self, Context, Decided, find};
 use crate::event::IncreaseEvent;
 use crate::state::{PlacedIncrease, unknown_increase};
-use crate::tree::{Increase, IncreaseId, IncreaseState, Raise, Terms};
+use crate::tree::{Increase, IncreaseId, IncreaseState, IncreaseTarget, PolicyField, Raise, Terms};
 use crate::value::time_text;
 use crate::{
-    Amount, Body, Decision, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, malformed, refusal,
+    Amount, Body, Decision, Limit, LogTime, Place, Policy, Quota, Rejection, ResourceId, ResourceKind, Scope,
+    as_said, malformed, refusal, rules,
 };
 
 /// Per quota, since each request may notify people.
@@ -27,16 +30,13 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let amount = at_scale(cx, resource, command.amount)?;
     let name = format!("{} {}", command.scope, command.resource);
-    let Some(quota) = scope.quota(resource).filter(|quota| quota.policy.effective().is_some()) else {
-        let problem = format!(
-            "{name} has no limit of its own to raise; `quorate usage view` names the limit that binds"
-        );
-        return Err(refusal(reason::NOT_AN_INCREASE, problem));
-    };
+    let (quota, target) = targeted(cx, scope, resource, &command.target)
+        .map_err(|problem| refusal(reason::NOT_AN_INCREASE, format!("{name} {problem}")))?;
     let increase = &Increase {
         id: cx.state.next_hold(),
         state: IncreaseState::Open,
-        asked: Raise { amount, until: end_of(quota, command.until, cx.now)? },
+        asked: Raise { amount, until: end_of(cx, quota, &target, command.until)? },
+        target,
         reason: command.reason.clone(),
         asked_by: author(cx),
         asked_at: cx.now,
@@ -52,7 +52,7 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
         );
         return Err(refusal(reason::INCREASE_OPEN, problem));
     }
-    check_raises(quota, increase.asked, cx.now)?;
+    check_raises(cx, quota, &increase.target, increase.asked)?;
     if quota.increases().is_some_and(|all| all.asks_today(cx.now) >= MAX_ASKS_PER_DAY) {
         let problem = format!("{name} has had {MAX_ASKS_PER_DAY} requests today (UTC), which is the most");
         return Err(refusal(reason::TOO_MANY_INCREASES, problem));
@@ -62,8 +62,48 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
         .unwrap_or_else(|| changed(cx, placed, increase.clone())))
 }
 
-fn end_of(quota: &Quota, until: Option<RaiseEnd>, now: LogTime) -> Result<Option<LogTime>, Rejection> {
-    let turn = quota.period_at(now).map(|period| period.end).filter(|end| *end < LogTime::MAX);
+/// The quota with the target as its policy spells it, or else the problem.
+fn targeted<'a>(
+    cx: Context<'_>,
+    scope: &'a Scope,
+    resource: ResourceId,
+    target: &IncreaseTarget,
+) -> Result<(&'a Quota, IncreaseTarget), &'static str> {
+    let quota = scope.quota(resource);
+    match target {
+        IncreaseTarget::Limit => {
+            let problem = match cx.state.has(rules::INCREASE_TARGETS) {
+                true => "has no limit of its own to raise; `quorate usage view` names the request that helps",
+                false => "has no limit of its own to raise; `quorate usage view` names the limit that binds",
+            };
+            Ok((quota.filter(|it| it.policy.effective().is_some()).ok_or(problem)?, target.clone()))
+        }
+        IncreaseTarget::Cap(_, selector) => quota
+            .zip(target.cap_id())
+            .and_then(|(quota, id)| {
+                Some((quota, IncreaseTarget::Cap(quota.policy.pacing().cap(id)?.every, selector.clone())))
+            })
+            .ok_or("has no such cap; `quorate usage view` lists its caps"),
+        IncreaseTarget::Guarantee if cx.state.resource(resource).kind == ResourceKind::Budget => {
+            Err("is a budget, and only a capacity has a guarantee")
+        }
+        // An asker must not make a quota, which rules would then leave alone.
+        IncreaseTarget::Guarantee => Ok((
+            quota.ok_or(
+                "has no quota to hold a guarantee; an administrator can set one with the limit inherit",
+            )?,
+            target.clone(),
+        )),
+    }
+}
+
+fn end_of(
+    cx: Context<'_>,
+    quota: &Quota,
+    target: &IncreaseTarget,
+    until: Option<RaiseEnd>,
+) -> Result<Option<LogTime>, Rejection> {
+    let turn = quota.period_at(cx.now).map(|period| period.end).filter(|end| *end < LogTime::MAX);
     match until {
         Some(RaiseEnd::At(time)) => Ok(Some(time)),
         Some(RaiseEnd::Never) => Ok(None),
@@ -71,20 +111,27 @@ fn end_of(quota: &Quota, until: Option<RaiseEnd>, now: LogTime) -> Result<Option
         Some(RaiseEnd::Period) => {
             Err(malformed("until_period_end", "is for a quota with a period; give a time"))
         }
+        None if let Some(id) = target.cap_id() => {
+            let mut caps = quota.policy.pacing().cap_ids().zip(quota.all_caps_at(cx.now));
+            Ok(caps.find(|(own, _)| *own == id).map(|(_, (_, current))| current.window.end))
+        }
+        None if cx.state.has(rules::INCREASE_TARGETS) => Ok(turn),
         None => Ok(turn.filter(|_| quota.raise().is_none_or(|raise| raise.until.is_some()))),
     }
 }
 
 /// `None` leaves the request to a person. The policy shortens only a request that names no end.
 fn auto_approval(cx: Context<'_>, placed: PlacedIncrease<'_>, names_end: bool) -> Option<Decision> {
-    let asked = placed.increase.asked;
-    let policy = placed.quota.policy.pacing().auto_approve.filter(|it| asked.amount <= it.up_to)?;
+    let Increase { asked, ref target, .. } = *placed.increase;
+    let policy = placed.quota.policy.pacing().auto_approve;
+    let policy = policy.filter(|it| *target == IncreaseTarget::Limit && asked.amount <= it.up_to)?;
     let raise = match policy.for_ms.map(|ms| cx.now.saturating_add(ms)).filter(|last| *last < asked.end()) {
         Some(_) if names_end => return None,
         last => Raise { until: last.or(asked.until), ..asked },
     };
     // Otherwise any asker could cut a longer raise short.
-    let keeps_end = placed.quota.raise().is_none_or(|old| old.end() <= raise.end());
+    let keeps_end =
+        placed.quota.raises_of(target).all(|old| !raise.replaces(old) || old.end() <= raise.end());
     approval(cx, placed, raise, placed.increase.clone()).ok().filter(|_| keeps_end)
 }
 
@@ -95,18 +142,48 @@ pub(crate) fn approve(cx: Context<'_>, command: &ApproveIncrease) -> Decided {
         return Err(malformed("resource", format!("is not {name}, which was asked for")));
     }
     let amount = command.amount.map_or(Ok(asked.amount), |it| at_scale(cx, placed.resource, it))?;
-    let raise = Raise { amount, until: command.until.or(asked.until) };
+    let (raise, target) = (Raise { amount, until: command.until.or(asked.until) }, &placed.increase.target);
+    if *target == IncreaseTarget::Guarantee && raise.until.is_some() {
+        return Err(malformed("until_ms", LASTING_GUARANTEE));
+    }
     for (field, exceeds) in [("amount", amount > asked.amount), ("until_ms", raise.end() > asked.end())] {
         if exceeds {
-            return Err(malformed(field, format!("goes beyond the request, which is for {}", asked.text())));
+            return Err(malformed(
+                field,
+                format!("goes beyond the request, which is for {}", target.text(asked)),
+            ));
         }
     }
     approval(cx, placed, raise, decided(cx, placed, &command.reason))
 }
 
 fn approval(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise, increase: Increase) -> Decided {
+    check_raises(cx, placed.quota, &increase.target, raise)?;
+    match increase.target {
+        IncreaseTarget::Limit => check_nests(cx, placed, raise)?,
+        IncreaseTarget::Cap(..) => {}
+        IncreaseTarget::Guarantee => {
+            drop(guarantee_patch(cx, (placed.scope.id, placed.resource), raise.amount)?)
+        }
+    }
+    Ok(changed(cx, placed, Increase { state: IncreaseState::Approved, approved: Some(raise), ..increase }))
+}
+
+/// The change of the policy that follows an approved guarantee.
+pub(crate) fn guarantee_patch(cx: Context<'_>, (scope, resource): Place, amount: Amount) -> Decided {
+    let command = SetQuota {
+        scope: cx.state.scope(scope).path.clone(),
+        resource: cx.state.resource(resource).name.clone(),
+        policy: as_said(&Policy::inheriting().with_guarantee(Some(amount))),
+        fields: Some(vec![PolicyField::Guarantee]),
+        effective_at: None,
+        if_version: None,
+    };
+    decide::operation(cx, &Action::SetQuota(&command).into())
+}
+
+fn check_nests(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise) -> Result<(), Rejection> {
     let PlacedIncrease { scope, resource, quota, .. } = placed;
-    check_raises(quota, raise, cx.now)?;
     // A loan's return would raise the lender without lowering the borrower.
     if let Some(loan) = cx.state.loans(scope.id, resource).find(|loan| loan.to == scope.id) {
         let problem =
@@ -115,32 +192,42 @@ fn approval(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise, increase:
     }
     let raised =
         Policy::with_timing(Limit::Amount(raise.amount), Terms::default(), quota.policy.timing().clone());
-    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&raised))] }.check_above(scope)?;
-    Ok(changed(cx, placed, Increase { state: IncreaseState::Approved, approved: Some(raise), ..increase }))
+    Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&raised))] }.check_above(scope)
 }
 
-/// A new raise must be higher than the present one, or as high and longer.
-fn check_raises(quota: &Quota, new: Raise, now: LogTime) -> Result<(), Rejection> {
+/// A new raise must be higher than a present one, or as high and longer. A lasting one may lie below a temporary one.
+fn check_raises(
+    cx: Context<'_>,
+    quota: &Quota,
+    target: &IncreaseTarget,
+    new: Raise,
+) -> Result<(), Rejection> {
+    let (now, noun, has_two) = (cx.now, target.noun(), cx.state.has(rules::INCREASE_TARGETS));
     if new.until.is_some_and(|until| until <= now) {
         let (until, now) = (time_text(new.end()), time_text(now));
         return Err(malformed("until_ms", format!("is {until}, and it is {now} already")));
     }
-    let rolled_over = quota.period_at(now).filter(|period| new.end() <= period.end).map(|it| it.rolled_over);
-    let limit = quota.policy.effective().map(|limit| rolled_over.map_or(limit, |more| limit.plus(more)));
-    let problem = match (limit, quota.raise()) {
-        (Some(limit), _) if new.amount <= limit => {
-            format!(
-                "{} is not above the limit of {limit}; give the new limit, not the difference",
-                new.amount
-            )
-        }
-        (_, Some(old)) if (new.amount, new.end()) <= (old.amount, old.end()) => {
-            format!("the limit is raised to {} already", old.text())
-        }
-        (_, Some(old)) if old.until.is_none() && new.until.is_some() => {
-            format!("the limit is raised to {}, which a temporary raise cannot replace", old.text())
-        }
-        _ => return Ok(()),
+    let period =
+        quota.period_at(now).filter(|period| *target == IncreaseTarget::Limit && new.end() <= period.end);
+    let present = target.amount_in(&quota.policy, new.amount.clamped(0));
+    let present = present.map(|amount| period.map_or(amount, |it| amount.plus(it.rolled_over)));
+    let covers = |old: &Raise| {
+        (new.amount, new.end()) <= (old.amount, old.end())
+            && !(has_two && new.until.is_none() && old.until.is_some())
+    };
+    let problem = if let Some(present) = present.filter(|it| new.amount <= *it) {
+        format!(
+            "{} is not above the {noun} of {present}; give the new {noun}, not the difference",
+            new.amount
+        )
+    } else if let Some(old) = quota.raises_of(target).find(covers) {
+        format!("the {noun} is raised to {} already", target.text(old))
+    } else if let Some(old) =
+        quota.raise().filter(|old| !has_two && old.until.is_none() && new.until.is_some())
+    {
+        format!("the limit is raised to {}, which a temporary raise cannot replace", target.text(old))
+    } else {
+        return Ok(());
     };
     Err(refusal(reason::NOT_AN_INCREASE, problem))
 }
@@ -170,7 +257,7 @@ pub(crate) fn end(cx: Context<'_>, placed: PlacedIncrease<'_>, cause: &str) -> D
 
 /// A move ends the raises of its scope, on which guarantees may rely.
 pub(crate) fn check_move(cx: Context<'_>, scope: &Scope, is_forced: bool) -> Result<(), Rejection> {
-    let raises = scope.accounts().iter().filter_map(|it| it.quota.as_ref()?.approved_increase());
+    let raises = scope.accounts().iter().flat_map(|it| &it.quota).flat_map(Quota::approved_increases);
     raises
         .filter_map(|it| cx.state.increase(it.id))
         .try_for_each(|placed| guarantee::guard(cx, &end(cx, placed, "").body, is_forced))

@@ -1,6 +1,7 @@
 //! Limits and locks.
 
 pub(crate) mod automatic;
+pub(crate) mod exceptions;
 pub(crate) mod guarantee;
 pub(crate) mod increase;
 mod lasting;
@@ -49,7 +50,7 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
         return Err(Rejection::UnknownQuotas(vec![quota_name(cx.state, scope, resource)]));
     }
     check_version(cx.state, scope, resource, command.if_version)?;
-    let inherit = Policy::new(Limit::Inherit, Default::default());
+    let inherit = Policy::inheriting();
     let before = present.map_or(&inherit, |quota| &quota.policy);
     let after = before.changed(&new, fields.as_deref());
     if is_partial {
@@ -62,7 +63,10 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
             let plan = Planned::Change { policy, fields: fields.as_deref().map(Into::into) };
             schedule::change(cx, scope, resource, plan, &after, start)
         }
-        None => change_policy(cx, scope, resource, after),
+        None => {
+            let exceptions = exceptions::after_patch(cx.state, scope, resource, &after, fields.as_deref());
+            change_policy(cx, scope, resource, after).map(|decision| Decision { exceptions, ..decision })
+        }
     }
 }
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::place::Limits;
 use super::policy::limit_at_scale;
 use super::{
-    check_version, drained, existing, increase, next_version, pending, policy_set, reduced, transfer, under,
+    check_version, drained, exceptions, existing, increase, next_version, pending, policy_set, reduced,
+    transfer, under,
 };
 use crate::command::{CancelSchedule, OverrideQuota};
 use crate::decide::admission::charge::touched_by_policy;
@@ -99,7 +100,7 @@ pub(crate) fn replace(cx: Context<'_>, command: &OverrideQuota) -> Decided {
 pub(crate) fn cancel(cx: Context<'_>, command: &CancelSchedule) -> Decided {
     let (scope, resource) = find(cx.state, &command.scope, &command.resource)?;
     let quota = existing(cx.state, scope, resource)?;
-    if let Some(increase) = quota.approved_increase().filter(|it| it.id == command.id) {
+    if let Some(increase) = quota.approved_increases().find(|it| it.id == command.id) {
         check_version(cx.state, scope, resource, command.if_version)?;
         return increase::cancel(cx, PlacedIncrease { scope, resource, quota, increase });
     }
@@ -204,7 +205,9 @@ fn change_due(
     };
     let after = under(cx, scope, resource, &policy);
     let drain = drained(cx, scope, resource, &after, policy.terms().on_reduce);
-    policy_set(cx, scope, resource, policy, drain, Some(item.id))
+    let fields = if let Planned::Change { fields, .. } = &item.plan { fields.as_deref() } else { None };
+    let exceptions = exceptions::after_patch(cx.state, scope, resource, &policy, fields);
+    Decision { exceptions, ..policy_set(cx, scope, resource, policy, drain, Some(item.id)) }
 }
 
 /// An override begins (with its limit) or ends.

@@ -26,6 +26,12 @@ impl Replay {
     /// `None`, here and below, if the fork refuses it.
     fn change(&mut self, command: &Command, event: &Event) -> Option<()> {
         match event.flat().body {
+            // As a patch, so that the fork's template keeps the other fields.
+            Body::QuotaSet { .. }
+                if event.flat().exceptions.is_some() && self.pin_of(event.touched.first()?).is_none() =>
+            {
+                self.force(&unconditional(command))
+            }
             Body::QuotaSet { policy, .. } => self.set_quota(event.touched.first()?, Some(policy)),
             Body::QuotaDeleted { .. } => self.set_quota(event.touched.first()?, None),
             Body::QuotaScheduled { item, .. }

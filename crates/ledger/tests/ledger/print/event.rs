@@ -183,7 +183,11 @@ fn policy_body(state: &State, event: &Event) -> String {
             let scheduled = scheduled.map_or(String::new(), |id| format!(" as scheduled by {id}"));
             let place = place(state, *scope, *resource);
             let now = policy_text(policy);
-            format!("quota {place} set{scheduled}: {before} → {now}, version {version}{}", drained(*drain))
+            let exceptions = event.body.itemization().and_then(|it| it.exceptions.as_ref());
+            let exceptions =
+                exceptions.map(|it| format!("; exceptions [{}]", it.names().collect::<Vec<_>>().join(", ")));
+            let rest = drained(*drain) + &exceptions.unwrap_or_default();
+            format!("quota {place} set{scheduled}: {before} → {now}, version {version}{rest}")
         }
         Body::QuotaDeleted { scope, resource, version, previous } => {
             let previous = policy_text(previous);

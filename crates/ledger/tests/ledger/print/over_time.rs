@@ -97,7 +97,10 @@ pub fn body(state: &State, body: &Body) -> Option<String> {
             let raise = it.approved.unwrap_or(it.asked);
             let until = raise.until.map_or("no end".into(), time);
             let words = [&*it.asked_by, &*it.decided_by, &*it.outcome];
-            format!("increase {} to {} until {until}: {:?} {words:?}", it.id, raise.amount, it.state)
+            let (window, selector, is_guarantee) = quorate_codec::increase::encode_target(&it.target);
+            let target = [&*window, &selector, if is_guarantee { "guaranteed" } else { "" }].join(" ");
+            let amount = format!("{} {}", raise.amount, target.trim());
+            format!("increase {} to {} until {until}: {:?} {words:?}", it.id, amount.trim(), it.state)
         }
         Body::Invoice(event) => super::money::invoice(event),
         Body::Credit(credit) if let quorate_ledger::event::CreditChange::Reduced(amount) = credit.change => {

@@ -10,10 +10,10 @@ use quorate_ledger::command::{
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::pool::Scheduling;
-use quorate_ledger::tree::{ChildPolicy, PolicyField, Schema};
+use quorate_ledger::tree::{ChildPolicy, IncreaseTarget, PolicyField, Schema};
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::value::{Setting, Settings};
-use quorate_ledger::{Command, HoldId, HoldState, Malformed, Name, Resource, ResourceKind};
+use quorate_ledger::{Command, HoldId, HoldState, Malformed, Name, Path, Resource, ResourceKind};
 use rand::RngExt;
 
 use super::values::Draw;
@@ -45,6 +45,11 @@ macro_rules! payload {
 kinds! { d;
     CreateScope, 4 => command::CreateScope::new(d.path(), None, d.labels(), None, d.child_policy()).ok()?;
     UpdateScope, 2 => command::UpdateScope::new(d.path(), Some(d.labels()), d.schema(), d.child_policy()).ok()?;
+    PatchScope, 2 => {
+        let update = command::UpdateScope::new(d.path(), Some(d.labels()), None, None).ok()?;
+        let removed = d.labels().iter().map(|(key, _)| key.to_owned()).collect();
+        command::PatchScope::new(update, removed).ok().filter(|_| d.state.version() > 15)?.into()
+    };
     MoveScope, 8 => command::MoveScope::new(d.path(), d.path(), d.chance(50)).ok()?;
     DeleteScope, 1 => command::DeleteScope { path: d.path(), recursive: d.chance(10) };
     DeleteIdleScope, 12 => {
@@ -76,7 +81,8 @@ kinds! { d;
         use command::RaiseEnd::{At, Never, Period};
         let (HoldAmount { scope, resource, amount }, time) = (d.line(), d.time());
         let until = d.pick(&[None, Some(At(time)), Some(Period), Some(Never)]);
-        command::AskIncrease { scope, resource, amount, until, reason: "why".into() }.checked().ok().filter(|_| d.state.version() > 14)?.into()
+        let target = d.increase_target(&scope, &resource);
+        command::AskIncrease { scope, resource, target, amount, until, reason: "why".into() }.checked().ok().filter(|_| d.state.version() > 14)?.into()
     };
     ApproveIncrease, 12 => {
         let (amount, until) = (d.maybe(30, |d| d.line().amount), d.maybe(30, Draw::time));
@@ -271,11 +277,30 @@ impl Draw<'_> {
         })
     }
 
+    fn increase_target(&mut self, scope: &Path, resource: &Name) -> IncreaseTarget {
+        let quota = self
+            .state
+            .scope_at(scope)
+            .zip(self.state.resource_id(resource))
+            .and_then(|(at, of)| at.quota(of));
+        let caps = quota.map(|it| it.policy.pacing()).into_iter().flat_map(|pacing| {
+            let plain = pacing.caps.iter().map(|cap| IncreaseTarget::Cap(cap.every, None));
+            plain.chain(
+                pacing
+                    .label_caps
+                    .iter()
+                    .map(|it| IncreaseTarget::Cap(it.cap.every, Some(it.selector.clone()))),
+            )
+        });
+        let others = self.any(caps.chain([IncreaseTarget::Guarantee]));
+        others.filter(|_| self.state.version() > 15 && self.chance(50)).unwrap_or_default()
+    }
+
     fn cancel_schedule(&mut self) -> Option<command::CancelSchedule> {
         let QuotaName { scope, resource } = self.quota();
         let (at, of) = self.state.scope_at(&scope).zip(self.state.resource_id(&resource))?;
         let scheduled = at.quota(of)?.schedule().iter().map(|item| item.id);
-        let scheduled = scheduled.chain(at.quota(of)?.approved_increase().map(|it| it.id));
+        let scheduled = scheduled.chain(at.quota(of)?.approved_increases().map(|it| it.id));
         let id =
             self.any(scheduled.chain(self.state.loans(at.id, of).map(|loan| loan.id))).unwrap_or(u64::MAX);
         Some(command::CancelSchedule { scope, resource, id, if_version: self.version() })

@@ -178,7 +178,8 @@ impl Journal {
                 Rejection::Denied(all) => {
                     all.iter().filter(|it| it.quota.resource == resource && it.rule != Rule::Rate).any(|it| {
                         let place = (state.scope_at(&it.quota.scope).unwrap().id, booked.resource);
-                        units(state, place.1, it.shortfall).max(1) > late_units(state, &self.delayed, place)
+                        units(state, place.1, it.shortfall).max(1)
+                            > late_units(state, &self.delayed, place) + spared_units(state, place)
                     })
                 }
                 other => matches!(other, Rejection::UnknownQuotas(_)),
@@ -199,6 +200,13 @@ fn late_units(state: &State, delayed: &BTreeMap<HoldId, LogTime>, (scope, resour
         .filter(|it| it.resource == resource && state.is_within(it.scope, scope))
         .map(|it| it.live().units())
         .sum()
+}
+
+/// Version 15 is frozen, and preempts no hold within a guarantee, even in a pool that force has overdrawn.
+fn spared_units(state: &State, (scope, resource): Place) -> i128 {
+    let shares = state.subtree(scope).skip(1).filter_map(|team| state.pool_share(team.id, resource));
+    let within = shares.filter(|share| state.version() < 16 && share.borrowed.is_zero());
+    within.map(|share| share.preemptible.units()).sum()
 }
 
 /// A scheduled cut is not dropped for another limit, or for the terms of the old one.

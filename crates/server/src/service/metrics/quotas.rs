@@ -95,11 +95,7 @@ pub(super) fn select(state: &State, settings: MetricsSettings, now: LogTime) -> 
                 label_caps: state
                     .label_cap_meters((id, account.resource), now)
                     .map(|it| {
-                        (
-                            it.of.selector.to_string(),
-                            it.of.cap.every.to_string(),
-                            amount(it.tightest().1.room),
-                        )
+                        (it.of.selector.to_string(), it.cap.every.to_string(), amount(it.tightest().1.room))
                     })
                     .collect(),
                 share: state.pool_share(id, account.resource),

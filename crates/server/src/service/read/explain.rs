@@ -161,7 +161,7 @@ fn explanation(
         Rule::LabelCap => {
             let caps = state
                 .label_cap_meters((scope.id, resource), now)
-                .filter(|it| it.of.cap.amount.number() == blocking.limit);
+                .filter(|it| it.cap.amount.number() == blocking.limit);
             let counting = caps.filter_map(|meter| Some((meter, meter.reading(labels)?)));
             let closest = counting.min_by_key(|(meter, reading)| {
                 (
@@ -171,7 +171,7 @@ fn explanation(
                 )
             });
             if let Some((meter, _)) = closest {
-                explanation.window = meter.of.cap.every.to_string();
+                explanation.window = meter.cap.every.to_string();
                 explanation.selector = meter.of.selector.to_string();
                 explanation.period_ends_at_ms = blocking.fits_at.unwrap_or(meter.current.window.end);
             }

@@ -58,7 +58,8 @@ impl From<CommandResult> for v1::ApiKeyResponse {
     fn from(mut done: CommandResult) -> Self {
         let IssuedKey { name, token } = *done.key.take().unwrap_or_default();
         let token = if done.preview.is_some() { String::new() } else { token };
-        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, .. } = done.into();
-        Self { revision, replayed, would_write, would_write_omitted, name, token }
+        let v1::ChangeResponse { revision, replayed, would_write, would_write_omitted, notes, .. } =
+            done.into();
+        Self { revision, replayed, would_write, would_write_omitted, name, token, notes }
     }
 }

@@ -42,6 +42,7 @@ impl Search {
             Command::CreateScope(command) => self.path(&command.path),
             Command::MoveScope(command) => self.path(&command.to),
             Command::SetQuota(command) => self.policy(&command.policy),
+            Command::SetPrice(price) => self.price(price),
             Command::PutTemplate(template) => template.quotas.iter().for_each(|it| self.policy(&it.policy)),
             Command::Automation(change) if let AutomationChange::PutRule(_, rule) = &**change => {
                 self.rule(rule);

@@ -315,13 +315,14 @@ impl From<CommandResult> for v1::IncreaseResponse {
 
 impl From<CommandResult> for v1::SetPriceResponse {
     fn from(done: CommandResult) -> Self {
-        let v1::CommitResponse { revision, replayed, warnings, would_write, would_write_omitted, .. } =
-            done.into();
+        let v1::CommitResponse {
+            revision, replayed, warnings, would_write, would_write_omitted, notes, ..
+        } = done.into();
         let zero_limits = warnings
             .into_iter()
             .map(|v1::Blocking { scope, resource, .. }| v1::QuotaName { scope, resource })
             .collect();
-        Self { revision, replayed, would_write, would_write_omitted, zero_limits }
+        Self { revision, replayed, would_write, would_write_omitted, zero_limits, notes }
     }
 }
 

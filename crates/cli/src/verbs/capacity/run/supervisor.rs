@@ -41,7 +41,7 @@ struct Notice {
 impl RunArgs {
     pub(crate) async fn supervise(&self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (client, grace, request) = (&context.client, self.grace()?, self.request()?);
-        context.questions = crate::call::advice::questions_of(&request);
+        context.questions = crate::call::advice::questions_of(&request, self.wait.is_some());
         let mut processes = Descendants::adopt().map_err(|error| system_failure("adopt orphans", &error))?;
         let mut signals = Signals::listen().map_err(|error| system_failure("listen for signals", &error))?;
         let wait = Duration::from_millis(self.wait.unwrap_or_default());

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
 use quorate_describe::utc;
-use quorate_document::literal;
 use quorate_document::prices::unit::{MILLION, Per, decimal, rounding_warning};
 use rust_decimal::Decimal;
 use unicode_normalization::UnicodeNormalization as _;
@@ -154,8 +153,6 @@ impl SetPriceArgs {
             true => rounding_warning(&document::resources(&context.client).await?, [amount.as_str()]),
             false => None,
         };
-        let doubts = labels.iter().filter_map(|(key, value)| literal::check_label(key, value).err());
-        let notes: Vec<_> = doubts.filter(|_| amount != "inherit").collect();
         let message = v1::SetPriceRequest {
             resource,
             amount,
@@ -175,10 +172,8 @@ impl SetPriceArgs {
         }
         let unchanged = was_unchanged(context, preview, response.revision).await;
         context.output.show(&response, |response| {
-            let mut text = preview
-                .sentence(&done, &Told { unchanged, notes: &notes, ..response.into() })
-                .trim_end()
-                .to_owned();
+            let mut text =
+                preview.sentence(&done, &Told { unchanged, ..response.into() }).trim_end().to_owned();
             for v1::QuotaName { scope, resource } in &response.zero_limits {
                 let name = one_line(&format!("{scope} {resource}"));
                 text.push_str(&format!(

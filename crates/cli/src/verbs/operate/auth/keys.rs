@@ -12,8 +12,8 @@ use crate::args::times::{Moment, span};
 use crate::call::context::{Context, now_ms};
 use crate::call::failure::Failure;
 use crate::call::pages::Extent;
-use crate::call::preview::{Preview, show_change};
-use crate::render::output::{Output, table};
+use crate::call::preview::{Preview, Told, show_change};
+use crate::render::output::{Output, notes, table};
 
 #[derive(Debug, Args)]
 pub struct InitArgs {
@@ -130,11 +130,17 @@ impl NewToken {
             response.token = self.0;
         }
         Ok(context.output.show(&response, |response| {
-            let sentence = preview.sentence(&format!("{done} {}", response.name), &response.into());
-            match response.token.as_str() {
-                "" => sentence,
-                token => format!("{sentence}; its token is shown only now\ntoken: {token}"),
+            let (done, told) = (format!("{done} {}", response.name), Told::from(response));
+            if response.token.is_empty() {
+                return preview.sentence(&done, &told);
             }
+            // Scripts take the token from the last line.
+            let sentence = preview.sentence(&done, &Told { notes: &[], ..told });
+            format!(
+                "{sentence}; its token is shown only now{}\ntoken: {}",
+                notes(&response.notes),
+                response.token
+            )
         })?)
     }
 }

@@ -8,7 +8,7 @@ use ethnum::I256;
 use crate::decide::Context;
 use crate::decide::pool::forecast::{self, Forecast, Opening};
 use crate::pool::{VictimOrder, View};
-use crate::{HoldId, Place, Revision, ScopeId, State};
+use crate::{HoldId, Place, Revision, Scope, ScopeId, State};
 
 /// Most victims of one search.
 pub(crate) const MAX_VICTIMS: usize = 4096;
@@ -145,6 +145,32 @@ impl<'a> Candidates<'a> {
         }
         self.heaps.insert(key, heap);
         found
+    }
+
+    /// Takes the holds that are left once no scope borrows, the lowest priority and the newest first, until a place is
+    /// within a ceiling. Only a forced hold or cut leaves it over then.
+    pub(super) fn take_guaranteed(&mut self, place: Place, ceiling: i128, query: &Query<'_>) -> Vec<HoldId> {
+        let (state, mut taken) = (self.state, Vec::new());
+        let has_candidates = |scope: &Scope| state.load_at((scope.id, place.1), View::Preemptible) > 0;
+        let scopes = state.tree.subtree_pruned(place.0, has_candidates).filter(|it| has_candidates(it));
+        let next = |this: &Self, line| {
+            Some(Reverse((
+                state.pool.next_victim(line, this.cursors.get(&(line, query.filter)).copied())?,
+                line,
+            )))
+        };
+        let mut heap: BinaryHeap<_> =
+            scopes.take(MAX_BORROWERS).filter_map(|it| next(self, (it.id, place.1))).collect();
+        self.work += heap.len();
+        while self.loads.at(place) > ceiling
+            && let Some(Reverse((_, line))) = heap.pop()
+        {
+            let Some(id) = self.at(line, query) else { continue };
+            self.take(id);
+            taken.push(id);
+            heap.extend(next(self, line));
+        }
+        taken
     }
 
     /// One of a scope's own holds.

@@ -16,7 +16,7 @@ use crate::event::{QueueChange, Touched};
 use crate::hold::BookingId;
 use crate::pool::{NoticeCause, View, Waiter, rescaled};
 use crate::tree::Rule;
-use crate::{Decision, HoldId, LogTime, Place, Rejection, ResourceId, ResourceKind, State, malformed};
+use crate::{Decision, HoldId, LogTime, Place, Rejection, ResourceId, ResourceKind, State, malformed, rules};
 
 pub(crate) use self::candidates::MAX_VICTIMS;
 
@@ -175,7 +175,8 @@ fn growth(state: &State, touched: &Touched) -> i128 {
         .sum()
 }
 
-/// The borrowers whose end brings some places as far under their ceilings as possible.
+/// The victims whose end brings some places as far under their ceilings as possible. Borrowers go first, and only the
+/// `openings` of bookings take holds within a guarantee.
 pub(crate) fn relieve(
     cx: Context<'_>,
     mut ceilings: Vec<(Place, i128)>,
@@ -186,12 +187,16 @@ pub(crate) fn relieve(
     let query = Query { filter: Filter::ANY, skips: &|_, _| false, accepts: &|_, _| true };
     ceilings.retain(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
     ceilings.sort_by_key(|(place, _)| std::cmp::Reverse(cx.state.path_up(place.0).count()));
+    let has_last_resort = !openings.is_empty() && cx.state.has(rules::LAST_RESORT_VICTIMS);
     for (place, ceiling) in &mut ceilings {
         while candidates.loads.at(*place) > *ceiling
             && let Some(id) = candidates.below(*place, &query)
         {
             candidates.take(id);
             victims.push(id);
+        }
+        if has_last_resort && candidates.loads.at(*place) > *ceiling {
+            victims.extend(candidates.take_guaranteed(*place, *ceiling, &query));
         }
         *ceiling = candidates.loads.at(*place).max(*ceiling);
     }

@@ -33,6 +33,11 @@ fn a_booking_allows_for_the_notice_of_a_resource_that_a_borrower_holds_outside_t
 }
 
 #[test]
+fn a_booking_within_its_guarantee_can_be_drawn_in_an_overdrawn_pool() {
+    under_laws(include_str!("overdrawn_pool.txt"));
+}
+
+#[test]
 fn an_increase_that_ends_under_a_wide_total_reads_back() {
     under_laws(include_str!("wide_total.txt"));
 }

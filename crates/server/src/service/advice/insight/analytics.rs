@@ -1,5 +1,6 @@
 //! The analytics of a subtree. Each history is read once, so the work grows as the number of quotas does.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use quorate_codec::{command, number};
@@ -7,7 +8,7 @@ use quorate_engine::projection::costs;
 use quorate_engine::projection::costs::Grouping;
 use quorate_insight::anomalies::MEMORY_MS;
 use quorate_insight::series::{DAY_MS, HOUR_MS};
-use quorate_insight::statistics::{mean, rounded};
+use quorate_insight::statistics::rounded;
 use quorate_ledger::money::COST;
 use quorate_ledger::value::Every;
 use quorate_ledger::value::Sum;
@@ -76,6 +77,24 @@ fn usage(subject: &Subject, hours: &[Hour], denials: u64, now: LogTime) -> v1::Q
             .map(|limit| rounded(100.0 * load / float(limit.number()))),
         denials,
     }
+}
+
+/// That of the busiest capacity, or else budget. A limit below another counts the same use again, so only the topmost
+/// ones of a resource count. Parents come first in `quotas`.
+fn overall_efficiency(quotas: &[v1::QuotaAnalytics]) -> Option<f64> {
+    let (mut counted, mut sums) = (BTreeSet::new(), BTreeMap::<_, (f64, f64)>::new());
+    for quota @ v1::QuotaAnalytics { scope, resource, .. } in quotas {
+        let limit = quota.limit.as_ref().and_then(|limit| limit.parse::<f64>().ok());
+        let Some((efficiency, limit)) = quota.efficiency.zip(limit) else { continue };
+        if !scope.match_indices('/').any(|(end, _)| counted.contains(&(&scope[..end], resource))) {
+            counted.insert((scope.as_str(), resource));
+            let (load, size) = sums.entry((quota.spent.is_none(), resource)).or_default();
+            (*load, *size) = (*load + efficiency * limit, *size + limit);
+        }
+    }
+    let has_capacity = sums.keys().any(|(is_capacity, _)| *is_capacity);
+    let of_kind = sums.into_iter().filter(|((is_capacity, _), _)| *is_capacity == has_capacity);
+    of_kind.map(|(_, (load, size))| rounded(load / size)).reduce(f64::max)
 }
 
 impl Service {
@@ -147,14 +166,14 @@ impl Service {
         };
         let rows =
             costs.into_iter().flatten().map(|(group, cost)| v1::CostRow { group, cost: cost.to_string() });
-        let efficiencies: Vec<f64> = quotas.iter().filter_map(|quota| quota.efficiency).collect();
+        let efficiency = overall_efficiency(&quotas);
         let mut warnings = survey.warnings;
         Ok(v1::GetAnalyticsResponse {
             scope: path.to_string(),
             start_ms: start,
             end_ms: end,
             usage: bounded(quotas, MOST_QUOTAS, "quotas", &mut warnings),
-            efficiency: (!efficiencies.is_empty()).then(|| rounded(mean(&efficiencies))),
+            efficiency,
             cost: cost.map(|cost| cost.to_string()),
             cost_by_resource: bounded(rows.collect(), MOST_FINDINGS, "costs", &mut warnings),
             projected_monthly_cost,

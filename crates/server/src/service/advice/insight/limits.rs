@@ -98,6 +98,11 @@ impl Proposal {
                 is_blocked = most <= present.number();
                 hard = if is_blocked { hard } else { most };
             }
+        } else if place.is_pool(resource) {
+            evidence.push(
+                "this limit stands for a pool's capacity: add that first, and then raise it".to_owned(),
+            );
+            is_blocked = true;
         } else {
             evidence.extend(place.caveat());
         }
@@ -115,7 +120,13 @@ impl Proposal {
             kind: kind.into(),
             scope: self.path.to_string(),
             resource: name.to_string(),
-            summary: format!("{verb} the limit of {name} at {} from {present} to {hard}", self.path),
+            summary: match is_raise && place.is_pool(resource) {
+                true => format!(
+                    "add capacity to the pool of {name} at {}: it has {present}, and could use {hard}",
+                    self.path
+                ),
+                false => format!("{verb} the limit of {name} at {} from {present} to {hard}", self.path),
+            },
             evidence,
             saving: Some(number::write(before - after)),
             plan: (!is_blocked).then(|| place.plan(resource, said)),

@@ -113,6 +113,17 @@ impl<'a> Place<'a> {
             .filter(|(above, _)| self.sight.sees(above.path.as_str()))
     }
 
+    /// Whether its limit is the topmost one of a capacity that the scopes below share. No plan can add to that.
+    pub(super) fn is_pool(&self, resource: ResourceId) -> bool {
+        let Self { state, scope, .. } = *self;
+        let has_limit =
+            |above: &Scope| above.quota(resource).is_some_and(|it| it.policy.effective().is_some());
+        state.resource(resource).kind == ResourceKind::Capacity
+            && self.caveat().is_none()
+            && !state.path_up(scope.id).skip(1).any(has_limit)
+            && state.subtree(scope.id).nth(1).is_some()
+    }
+
     /// Whether credits pay for the use beyond the limit, which a higher limit would give away.
     pub(super) fn is_prepaid(&self, resource: ResourceId) -> bool {
         self.scope.quota(resource).is_some_and(|quota| {

@@ -48,10 +48,7 @@ impl Subject {
             policy: account.quota.as_ref().map(|quota| quota.policy.clone()),
             standing: state.standing(scope.id, account, now),
             lifetime: account.taken(),
-            long_raise: account.quota.as_ref().and_then(|quota| {
-                let (raise, period) = (quota.raise()?, quota.period_at(now)?);
-                raise.until.is_none_or(|until| until > period.end).then_some(raise.amount)
-            }),
+            long_raise: account.quota.as_ref().and_then(|quota| quota.raise_at(quota.period_at(now)?.end)),
             credit_balance: account.used.total(credits.balance),
         }
     }

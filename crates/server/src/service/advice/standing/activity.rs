@@ -39,6 +39,7 @@ pub(super) fn add_holds(state: &State, scope: ScopeId, response: &mut v1::GetSta
             hold_id: hold.hold_id,
             lines: lines.iter().filter(|it| is_own(it)).take(MAX_LINES).map(line).collect(),
             job: hold.job,
+            name: hold.name,
             created_at_ms: hold.created_at_ms,
             ends_at_ms: ends.into_iter().filter(|time| *time > 0).min().unwrap_or(0),
             preemptible: hold.preemptible,

@@ -12,6 +12,8 @@ pub(super) enum Wait {
     Queue,
     /// In the queue, within a guarantee.
     Reclaim,
+    /// In the queue, where the request has been.
+    Longer,
 }
 
 /// An obstacle without its figures. A lock has no rule.
@@ -31,6 +33,20 @@ pub(super) fn obstacle_text(rule: Rule, scope: &str, resource: &str) -> String {
     format!("{subject} {resource} at {scope}")
 }
 
+fn ask_text(standing: &v1::QuotaStanding) -> String {
+    let noun = |it: &v1::SuggestedIncrease| match (it.guarantee, it.window.is_empty()) {
+        (true, _) => "guarantee",
+        (false, true) => "limit",
+        (false, false) => "cap",
+    };
+    let mut nouns: Vec<_> = standing.asks.iter().map(noun).collect();
+    nouns.dedup();
+    match nouns[..] {
+        ["limit"] => "ask for an increase".to_owned(),
+        _ => format!("ask for a higher {}", nouns.join(" and ")),
+    }
+}
+
 pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait, now: LogTime) -> String {
     let resource = &standing.resource;
     let binding = standing.binding.iter().map(|it| it.description.as_str()).collect::<Vec<_>>().join(" and ");
@@ -38,9 +54,17 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
     let mut text = match (standing.blocked, asked, &standing.available) {
         (true, Some(asked), _) => format!("You cannot take {asked} {resource} now{cause}."),
         (true, None, _) => format!("You can take no {resource} now{cause}."),
+        (false, Some(asked), _) if standing.unknown_cost => {
+            return format!("You can take {asked} {resource} now, if your budget covers its cost.");
+        }
         (false, Some(asked), _) => return format!("You can take {asked} {resource} now."),
         (false, None, Some(most)) if standing.hidden_limit => {
             format!("You can take at most {most} {resource} now{cause}. A hidden limit may allow less.")
+        }
+        (false, None, Some(most)) if standing.unknown_cost => {
+            format!(
+                "You can take at most {most} {resource} now{cause}. Its cost counts against your budget too."
+            )
         }
         (false, None, Some(most)) => format!("You can take up to {most} {resource} now{cause}."),
         (false, None, None) if standing.hidden_limit => {
@@ -55,6 +79,7 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
         (Remedy::Wait, Wait::Reclaim, _) => {
             "wait in the queue, which reclaims your guarantee from borrowers".to_owned()
         }
+        (Remedy::Wait, Wait::Longer, 0) => "wait longer".to_owned(),
         (Remedy::Wait, Wait::Queue, 0) => "wait in the queue".to_owned(),
         (Remedy::Wait, _, time) if time >= now + 1_000 => {
             format!("wait until {} ({})", utc(time), distance(time, now))
@@ -63,7 +88,7 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
         (Remedy::Wait | Remedy::Unspecified, ..) => "try again later".to_owned(),
         (Remedy::Borrow, ..) => "borrow with a preemptible request".to_owned(),
         (Remedy::TopUp, ..) => "top up the balance".to_owned(),
-        (Remedy::Ask, ..) => "ask for an increase".to_owned(),
+        (Remedy::Ask, ..) => ask_text(standing),
     };
     let remedies: Vec<_> = standing.remedies().map(remedy).collect();
     if !remedies.is_empty() {

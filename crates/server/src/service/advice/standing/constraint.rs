@@ -69,7 +69,7 @@ pub(super) fn all_at(probe: Probe<'_>, level: &Scope, resource: ResourceId) -> V
         );
     }
     for meter in state.label_cap_meters((level.id, resource), now) {
-        let (cap, selector) = (meter.of.cap, meter.of.selector.to_string());
+        let (cap, selector) = (meter.cap, meter.of.selector.to_string());
         // An overview has no labels, and must still show a spent cap on one model.
         let is_listed = probe.tags.labels.is_empty() && !meter.of.selector.is_per_value();
         let reading = if is_listed { Some(meter.tightest().1) } else { meter.reading(&probe.tags.labels) };

@@ -2,7 +2,8 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `quota` | the room, the binding constraints and the remedies of one resource |
+//! | `quota` | the room and the binding constraints of one resource |
+//! | `remedies` | the ways past those constraints |
 //! | `constraint` | limits, caps and rates, as the caller may see them |
 //! | `activity` | holds, waiters, denials and spend |
 //! | `advice` | all of it in words |
@@ -11,6 +12,7 @@ mod activity;
 mod advice;
 mod constraint;
 mod quota;
+mod remedies;
 
 use std::sync::Arc;
 
@@ -21,7 +23,6 @@ use quorate_ledger::hold::Tags;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::query::Probe;
 use quorate_ledger::value::MAX_AMOUNT;
-use quorate_ledger::value::rules::INCREASES;
 use quorate_ledger::{Amount, LogTime, Malformed, Path, Rejection, Resource, Scope, State};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
@@ -109,13 +110,15 @@ fn quotas(
         asked = (!request.amount.is_empty()).then(|| amount(&request.amount, resource)).transpose()?;
     }
     // The holder of a link asks through its application.
-    let may_ask = INCREASES.holds_at(state.version())
-        && (caller.session.link.is_some()
-            || caller.session.rights.at(scope.path.as_str()).has(Permission::Ask));
+    let may_ask = |path: &Path| match caller.session.link {
+        Some(_) => *path == scope.path,
+        None => caller.session.rights.at(path.as_str()).has(Permission::Ask),
+    };
+    let asker = remedies::Asker { sight: &caller.sight, may_ask: &may_ask, has_waited: request.has_waited };
     let probe = |resource| Probe { state, now, scope: scope.id, resource, tags, preemptible: false };
     resources
         .into_iter()
-        .map(|resource| quota::standing(probe(resource), &caller.sight, may_ask, asked).map_err(rejected))
+        .map(|resource| quota::standing(probe(resource), asker, asked).map_err(rejected))
         .collect()
 }
 

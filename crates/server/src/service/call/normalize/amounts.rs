@@ -88,6 +88,10 @@ pub(in crate::service) fn spell_out(message: &mut Message) -> Result<bool, Malfo
     if matches!(message, Message::Refund(refund) if refund.charge.is_some()) {
         return Err(Malformed::new("charge", "is attached by the node: give only charge_id"));
     }
+    if let Message::AskIncrease(ask) = message {
+        ask.window = timing::window(&ask.window).map_err(|problem| Malformed::new("window", problem))?;
+        ask.selector = super::text::nfc(ask.selector.trim()).into();
+    }
     let mask = if let Message::SetQuota(request) = message { request.update_mask.as_ref() } else { None };
     let has_zone =
         mask.is_none_or(|mask| mask.paths.is_empty() || mask.paths.iter().any(|path| path == "tz"));

@@ -15,18 +15,21 @@ use quorate_proto::v1;
 const CHECKED: (Timestamp, i64) = (Timestamp::constant(1_830_297_600, 0), 520);
 
 fn cap(text: &str) -> Result<String, String> {
-    let Some((amount, window)) = text.rsplit_once('/') else { return Ok(text.to_owned()) };
+    let Some((amount, every)) = text.rsplit_once('/') else { return Ok(text.to_owned()) };
+    let every = window(every).map_err(|problem| format!("has a window that {problem}"))?;
+    Ok(format!("{}/{every}", amount.trim()))
+}
+
+pub(super) fn window(window: &str) -> Result<String, String> {
     // A unit alone, as in a rate. "m" is left out: it may mean a month.
-    let window = match &*window.trim().to_ascii_lowercase() {
+    length(match &*window.trim().to_ascii_lowercase() {
         "s" | "sec" | "second" => "1s",
         "min" | "minute" => "1m",
         "h" => "hour",
         "d" => "day",
         "w" => "week",
         _ => window.trim(),
-    };
-    let window = length(window).map_err(|problem| format!("has a window that {problem}"))?;
-    Ok(format!("{}/{window}", amount.trim()))
+    })
 }
 
 /// `has_zone`: whether the request says which zone the quota has afterwards.

@@ -43,7 +43,7 @@ impl Bound {
             // Its spends have no labels.
             let label_caps = state
                 .label_cap_meters((level.id, account.resource), now)
-                .filter_map(|it| Some((it.of.cap, it.current, it.reading(&Default::default())?.room)));
+                .filter_map(|it| Some((it.cap, it.current, it.reading(&Default::default())?.room)));
             for (cap, current, room) in state.cap_rooms(level.id, account, now).chain(label_caps) {
                 offer(Self {
                     limit: cap.amount,

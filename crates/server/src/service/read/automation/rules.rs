@@ -61,6 +61,7 @@ impl Service {
         let quotas = sources.map(|(resource, source)| v1::QuotaAssignment {
             resource: state.resource(*resource).name.to_string(),
             source: encode_source(*source),
+            exceptions: policy::exception_names(&state, scope.id, *resource),
             wanted: template.and_then(|template| template.policy(*resource)).map(policy::encode),
             actual: scope.quota(*resource).map(|quota| policy::encode(&quota.policy)),
         });

@@ -1,0 +1,94 @@
+//! The ways past the obstacles of a request.
+
+use quorate_codec::increase::encode_target;
+use quorate_codec::number;
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::query::{NeededIncrease, Probe};
+use quorate_ledger::tree::IncreaseTarget;
+use quorate_ledger::value::rules::{INCREASE_TARGETS, INCREASES};
+use quorate_ledger::{Amount, Path, ResourceKind, State};
+use quorate_proto::v1::{self, ConstraintKind, Remedy};
+use rust_decimal::RoundingStrategy::AwayFromZero;
+
+use super::constraint;
+use crate::service::call::sight::Sight;
+
+#[derive(Clone, Copy)]
+pub(super) struct Asker<'a> {
+    pub sight: &'a Sight,
+    pub may_ask: &'a dyn Fn(&Path) -> bool,
+    pub has_waited: bool,
+}
+
+/// Adds the binding constraints of a redacted denial of an amount, and their remedies.
+pub(super) fn explain(
+    probe: Probe<'_>,
+    asker: Asker<'_>,
+    (all, amount): (&[Blocking], Amount),
+    can_borrow: bool,
+    standing: &mut v1::QuotaStanding,
+) {
+    let state = probe.state;
+    // Neither a top-up nor an increase helps beside an obstacle that nothing lifts.
+    let (mut is_futile, mut has_balance) = (false, false);
+    for blocking in all.iter().rev() {
+        let constraint = constraint::of_blocking(probe, asker.sight, blocking);
+        let needed =
+            probe.needed_increase(blocking, amount).filter(|it| is_offered(state, asker, it, &constraint));
+        let is_balance = constraint.kind() == ConstraintKind::Balance;
+        is_futile |= !(blocking.waiting_can_help || is_balance || needed.is_some());
+        has_balance |= is_balance;
+        if let Some(needed) = needed {
+            let (scope, resource) = (state.scope(needed.place.0), needed.place.1);
+            match scope.quota(resource).and_then(|quota| quota.open_increase()) {
+                Some(open) => standing.open_increase_id = open.id,
+                None if (asker.may_ask)(&scope.path) => standing.asks.push(suggestion(state, &needed)),
+                None => is_futile |= !(blocking.waiting_can_help || is_balance),
+            }
+        }
+        if standing.binding.iter().all(|earlier| earlier.description != constraint.description) {
+            standing.binding.push(constraint);
+        }
+    }
+    standing.asks.dedup();
+    standing.asks.retain(|_| !is_futile);
+    standing.lifts_at_ms = all.iter().try_fold(0, |last, it| Some(it.fits_at?.max(last))).unwrap_or(0);
+    let remedies = [
+        (Remedy::Wait, !all.is_empty() && all.iter().all(|blocking| blocking.waiting_can_help)),
+        (Remedy::Borrow, can_borrow),
+        (Remedy::TopUp, has_balance && !is_futile),
+        (Remedy::Ask, !standing.asks.is_empty()),
+    ];
+    standing.remedies =
+        remedies.into_iter().filter(|(_, helps)| *helps).map(|(remedy, _)| remedy.into()).collect();
+}
+
+/// The limit of a pool is its hardware, which no approval adds to.
+fn is_offered(state: &State, asker: Asker<'_>, needed: &NeededIncrease, constraint: &v1::Constraint) -> bool {
+    asker.sight.sees(state.scope(needed.place.0).path.as_str())
+        && match needed.target {
+            IncreaseTarget::Limit => {
+                INCREASES.holds_at(state.version()) && constraint.kind() != ConstraintKind::Pool
+            }
+            IncreaseTarget::Cap(..) | IncreaseTarget::Guarantee => INCREASE_TARGETS.holds_at(state.version()),
+        }
+}
+
+fn suggestion(
+    state: &State,
+    NeededIncrease { place, target, amount }: &NeededIncrease,
+) -> v1::SuggestedIncrease {
+    let (resource, (window, selector, guarantee)) = (state.resource(place.1), encode_target(target));
+    let rounded = amount
+        .number()
+        .round_sf_with_strategy(2, AwayFromZero)
+        .filter(|_| resource.kind == ResourceKind::Budget);
+    v1::SuggestedIncrease {
+        scope: state.scope(place.0).path.to_string(),
+        resource: resource.name.to_string(),
+        amount: number::write(rounded.unwrap_or(amount.number())),
+        window,
+        selector,
+        guarantee,
+    }
+}
