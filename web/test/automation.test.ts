@@ -27,9 +27,18 @@ scenario(
     await confirm(page, "Save");
     assert.equal((await readQuota(node, "acme/kim")).limit, "4");
 
-    await node.call("PATCH", quotaPath("acme/kim"), { limit: "6" });
+    await page.goto(quotaPage("acme/kim"));
+    await button(page, "Edit policy").click();
+    await field(page, "Soft limit").fill("3");
+    await sees(page.getByRole("dialog"), "becomes an exception");
+    await confirm(page, "Apply");
+    await page.goto("/#/templates");
+    await sees(card(page, "Drift"), /Exceptions: soft(?!,)/);
+    await page.goto("/#/rules?scope=acme");
     await field(page, "Explain scope").fill("acme/kim");
     await sees(card(page, "Explanation"), "gets the template small", "Wins");
+    await sees(card(page, "Drift"), "By rule", /Exceptions: soft(?!,)/);
+    await node.call("PATCH", quotaPath("acme/kim"), { limit: "6" });
     await sees(card(page, "Drift"), "Set by hand", "limit 4 → 6");
     await button(page, "Apply template").click();
     await confirm(page, "Apply");

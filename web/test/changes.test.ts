@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import type { ApiKey, ListEventsResponse } from "../src/api/types";
+import type { ApiKey, ListEventsResponse, Scope } from "../src/api/types";
 import { createKey, initAuth, signIn } from "./support/auth";
 import { button, card, confirm, field, gone, meter, sees } from "./support/browser";
 import { fill } from "./support/console";
@@ -237,3 +237,42 @@ scenario("a rotated key takes a new expiry, or keeps its own", { expected: /stat
     assert.equal(keys.find(({ name }) => name === "reports")?.expires_at, "2040-01-01T00:00:00.000Z");
   }
 });
+
+scenario("an edit of labels names only its differences, from cluster version 16", {}, async (page, node) => {
+  await node.shell("quorate scope create acme --label same=1 --label tier=free --label gone=1");
+  await page.goto("/#/tree?scope=acme");
+  await button(page, "Labels").click();
+  await node.shell("quorate scope update acme --patch --label theirs=1");
+  await field(page.getByRole("dialog"), "Labels").fill("same=1\ntier=pro");
+  await sees(card(page, "Equivalent command"), "scope update acme --patch --label tier=pro --label gone-");
+  await confirm(page, "Save");
+  const labels = async () => (await node.call<{ scope: Scope }>("GET", "/scopes/acme")).scope.labels;
+  assert.deepEqual(await labels(), { same: "1", theirs: "1", tier: "pro" });
+
+  await page.route("**/api/v1/time", (route) => route.fulfill({ json: { cluster_version: 15 } }));
+  await button(page, "Labels").click();
+  await field(page.getByRole("dialog"), "Labels").fill("same=1");
+  await sees(card(page, "Equivalent command"), /scope update acme --label same=1/);
+  await confirm(page, "Save");
+  assert.deepEqual(await labels(), { same: "1" });
+});
+
+scenario(
+  "a rotated key shows the notes of its answer beside its token",
+  { expected: /status of 401/ },
+  async (page, node) => {
+    await initAuth(node);
+    await createKey(node, "kim", "viewer", "/");
+    await page.route("**/rotate", async (route) => {
+      const answer = (await (await route.fetch()).json()) as object;
+      await route.fulfill({ json: { ...answer, notes: ["its links end"] } });
+    });
+    await page.goto("/#/access");
+    await signIn(page, node.token);
+    await button(page.getByRole("row").filter({ hasText: "kim" }), "Rotate").click();
+    await sees(card(page, "Preview"), "its links end");
+    await button(page.getByRole("dialog"), "Rotate").click();
+    await card(page, "Token").waitFor();
+    await sees(page.getByRole("dialog"), "its links end");
+  },
+);

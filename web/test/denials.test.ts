@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { button, card, counts, field, link, sees } from "./support/browser";
 import { acme, allocate, deny, noise, quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
@@ -62,4 +63,15 @@ scenario("a quota shows its clocks by the node's time, whatever the browser's sa
   await sees(card(page, "Clocks"), /Burst\s*ends in (2\d|30)m/, /Grace\s*ends in [34]h/);
   await sees(page.locator(".page-header"), "Over limit");
   await sees(page.getByRole("figure"), /Usage\s*12/, /Soft limit\s*8/, /Burst\s*15/);
+});
+
+scenario("no quota promises room beside one that cannot be waited for", {}, async (page, node) => {
+  await acme(node);
+  await allocate(node, "acme/ml", "16", "train-1");
+  await allocate(node, "acme", "80", "batch", { ttl: "1h" });
+  await deny(node, "acme/ml/vision", "11", "train-2");
+  await page.goto("/");
+  const denials = card(page, "Latest denials");
+  await sees(denials, "limit of 100", "limit of 20", "Waiting cannot help");
+  assert.doesNotMatch(await denials.innerText(), /It fits|Expected to fit/);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createKey, initAuth, signIn } from "./support/auth";
 import { violations } from "./support/axe";
 import { button, card, confirm, field, gone, link, sees } from "./support/browser";
-import { Console, fill } from "./support/console";
+import { Console, type Entries, fill } from "./support/console";
 import { acme, allocate, deny, quotaPage } from "./support/ledger";
 import { scenario } from "./support/scenario";
 
@@ -57,7 +57,7 @@ scenario("a denial offers to ask, and each step of a request has its command", F
     await admin.run(`for scope in acme acme/ml; do quorate scope create $scope; done
       quorate quota set acme/ml vcpus 20
       quorate reserve acme/ml:vcpus=26 || test $? = 3`);
-    const ask = async (entries: Parameters<typeof fill>[1], preview = "goes to an approver") => {
+    const ask = async (entries: Entries, preview = "goes to an approver") => {
       await page.goto(quotaPage("acme/ml"));
       await button(card(page, "Recent denials"), "Ask for more").click();
       assert.equal(await field(page, "New limit").inputValue(), "26");
@@ -103,3 +103,63 @@ scenario("a denial offers to ask only while a request could help", {}, async (pa
   await gone(offer);
   await sees(card(page, "Recent denials"), "train-1");
 });
+
+scenario("a denial offers the cap or the guarantee that it lacks, and nothing for a rate", FIRST_VISIT, (page, node) =>
+  Console.use(page, node, async (admin) => {
+    await admin.run(`for scope in llm lab lab/a lab/b; do quorate scope create $scope; done
+      quorate quota set llm cost_usd 900 --cap 50/year --cap 5/year,model=large
+      quorate quota set llm api_calls unlimited --rate 5/h
+      quorate quota set lab vcpus 40
+      quorate quota set lab/a vcpus inherit --guarantee 8
+      quorate quota set lab/b vcpus inherit --guarantee 20
+      ! quorate consume llm:cost_usd=7 --label model=large
+      ! quorate consume llm:api_calls=6
+      ! quorate reserve lab/a:vcpus=24`);
+    await page.goto("/");
+    const denials = card(page, "Latest denials").getByRole("article");
+    const ask = async (denial: string, label: string, proposed: string, entries: Entries = {}) => {
+      await button(denials.filter({ hasText: denial }), "Ask for more").click();
+      assert.equal(await field(page, label).inputValue(), proposed);
+      await fill(admin.dialog, { Reason: "a deadline", ...entries });
+      await admin.confirm("goes to an approver");
+    };
+    await ask("label cap", "New cap", "7", { "With no end": true });
+    await ask("firm room", "New guarantee", "24");
+    await sees(card(page, "Open requests"), "to a cap of $7.00/year,model=large", "lab/a vcpus to a guarantee of 24");
+    await sees(denials, "rate's burst");
+    await gone(button(denials, "Ask for more"));
+
+    await admin.go("Requests");
+    const entry = (hasText: string) => card(page, "Inbox").getByRole("article").filter({ hasText });
+    await admin.change(
+      button(entry("a cap of"), "Deny"),
+      { Reason: "no" },
+      "a cap of $7.00/year,model=large with no end",
+    );
+    await admin.change(
+      button(entry("a guarantee of 24"), "Approve"),
+      { "Guarantee (default: as asked)": "12" },
+      "a guarantee of 12 (",
+    );
+  }),
+);
+
+scenario(
+  "the allowance proposes the binding cap, and the dialog has the other targets",
+  FIRST_VISIT,
+  async (page, node) => {
+    await node.shell(`quorate scope create llm
+    quorate quota set llm cost_usd 900 --cap 50/year --cap 70/month
+    quorate consume llm:cost_usd=50`);
+    await initAuth(node);
+    await page.goto("/");
+    await signIn(page, await createKey(node, "kim", "consumer", "llm"));
+    await button(card(page, "cost_usd"), "Ask for more").click();
+    assert.equal(await field(page, "Raise").inputValue(), "The cap per year");
+    assert.equal(await field(page, "New cap").inputValue(), "51");
+    await fill(page.getByRole("dialog"), { Raise: "The cap per month", "New cap": "80", Reason: "a launch" });
+    await sees(card(page, "Equivalent command"), "increase ask llm cost_usd 80/month --reason");
+    await confirm(page, "Ask");
+    await sees(card(page, "Requests for more"), "to a cap of $80.00/month until");
+  },
+);

@@ -54,3 +54,13 @@ scenario(
     await sees(chart, "Jan 17, 04:00", /Forecast\s*20\s*90% from\s*18\s*to\s*22\s*Limit\s*20/);
   },
 );
+
+scenario("a full pool is told to add capacity, which no plan can do", {}, async (page, node) => {
+  await acme(node);
+  await allocate(node, "acme", "99", "batch", { ttl: "1h" });
+  await page.goto("/#/insight");
+  const advice = card(page, "Recommendations").locator("article", { has: link(page, "acme vcpus") });
+  await sees(advice, "add capacity to the pool of vcpus at acme");
+  assert.equal(await advice.getByRole("button").count(), 0);
+  await sees(page.locator(".stats"), "of the busiest resource");
+});

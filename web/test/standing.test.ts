@@ -67,3 +67,16 @@ scenario("a link shows one customer its cap, reads nothing else, and ends with i
   await sees(customer.getByRole("alert"), "This link has expired");
   assert.equal(await customer.locator(".card").count(), 0);
 });
+
+scenario("an unknown cost makes the amount an upper bound, and a hold shows its name", {}, async (page, node) => {
+  await node.shell(`quorate scope create llm
+    quorate quota set llm api_calls 100
+    quorate quota set llm cost_usd 10
+    quorate quota set llm vcpus 8
+    quorate price set api_calls 0.5 --label model=large
+    quorate price require api_calls
+    quorate reserve llm:vcpus=2 --ttl 1h --name notebook`);
+  await page.goto("/#/allowance?scope=llm");
+  await sees(card(page, "api_calls").locator(".headline"), "At most 100");
+  await sees(card(page, "Running"), "notebook");
+});

@@ -1,4 +1,5 @@
 // Each change as a request, and as the command line that does the same.
+import { type Target, withWindow } from "../lib/increase";
 import { type Labels, labelPairs } from "../lib/labels";
 import { flagsOf, type PolicyPatch } from "../lib/policy-form";
 import type { Invocation } from "../lib/shell";
@@ -45,6 +46,15 @@ export function labelScope(path: string, labels: Labels): Change {
   const label = labelPairs(labels);
   const flags = { label, "no-labels": label.length === 0 };
   return patch(scopePath(path), { labels }, { verb: "scope update", args: [path], flags });
+}
+
+/** Names only the differences, so that a concurrent edit of other labels stays. Undefined without any. */
+export function patchLabels(path: string, before: Labels, after: Labels): Change | undefined {
+  const labels = Object.fromEntries(Object.entries(after).filter(([key, value]) => before[key] !== value));
+  const remove_labels = Object.keys(before).filter((key) => !Object.hasOwn(after, key));
+  const label = [...labelPairs(labels), ...remove_labels.map((key) => `${key}-`)];
+  const cli = { verb: "scope update", args: [path], flags: { patch: true, label } };
+  return label.length > 0 ? patch(scopePath(path), { patch: true, labels, remove_labels }, cli) : undefined;
 }
 
 export const moveScope = (path: string, to: string) =>
@@ -108,12 +118,15 @@ export const reclaim = ({ scope, resource }: QuotaName) =>
 
 // ---- Requests for more quota
 
-export const askIncrease = ({ scope, resource }: QuotaName, amount: string, terms: Texts, lasting: boolean) =>
-  post(
+export function askIncrease(quota: QuotaName, target: Target, amount: string, terms: Texts, lasting: boolean): Change {
+  const { window, selector, guarantee } = target;
+  const flags = { guarantee, ...terms, ...(lasting && { until: "never" }) };
+  return post(
     "/increases",
-    { scope, resource, amount, ...terms, lasting },
-    onQuota("increase ask", { scope, resource }, { ...terms, ...(lasting && { until: "never" }) }, amount),
+    { scope: quota.scope, resource: quota.resource, amount, window, selector, guarantee, ...terms, lasting },
+    onQuota("increase ask", quota, flags, withWindow(amount, target)),
   );
+}
 
 export const closeIncrease = (action: "approve" | "deny" | "withdraw", id: number, terms: Texts = {}) =>
   post(`/increases/${id}/${action}`, terms, { verb: `increase ${action}`, args: [id], flags: terms });

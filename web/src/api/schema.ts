@@ -163,6 +163,7 @@ export interface components {
       would_write_omitted: number;
       name: string;
       token: string;
+      notes: string[];
     };
     AppliedTemplate: {
       name: string;
@@ -228,6 +229,9 @@ export interface components {
       until?: string;
       lasting: boolean;
       until_period_end: boolean;
+      window: string;
+      selector: string;
+      guarantee: boolean;
       validate_only: boolean;
       key: string;
       until_from_now_ms: number;
@@ -1180,6 +1184,10 @@ export interface components {
       through_revision: number;
       previous: number;
     };
+    Exceptions: {
+      fields: string[];
+      values?: components["schemas"]["Policy"];
+    };
     ExchangedCode: {
       token: string;
     };
@@ -1561,6 +1569,9 @@ export interface components {
       outcome: string;
       current_limit: string;
       current_use: string;
+      window: string;
+      selector: string;
+      guarantee: boolean;
     };
     IncreaseChanged: {
       scope_id: number;
@@ -2300,6 +2311,7 @@ export interface components {
       source?: "rule" | "clamped" | "blocked" | "manual";
       wanted?: components["schemas"]["Policy"];
       actual?: components["schemas"]["Policy"];
+      exceptions: string[];
     };
     QuotaChangeResponse: {
       version: number;
@@ -2322,6 +2334,7 @@ export interface components {
       template?: components["schemas"]["Policy"];
       actual?: components["schemas"]["Policy"];
       changed_since: boolean;
+      exceptions: string[];
     };
     QuotaForecast: {
       scope: string;
@@ -2377,6 +2390,7 @@ export interface components {
       previous?: components["schemas"]["Policy"];
       drain: string;
       schedule_id: number;
+      exceptions?: components["schemas"]["Exceptions"];
       lasting_limit?: string;
       previous_lasting_limit?: string;
     };
@@ -2399,6 +2413,8 @@ export interface components {
       debt?: string;
       raised?: components["schemas"]["Raise"];
       open_increase_id: number;
+      asks: components["schemas"]["SuggestedIncrease"][];
+      unknown_cost: boolean;
     };
     QuotaState: {
       scope: string;
@@ -3180,6 +3196,7 @@ export interface components {
       would_write: components["schemas"]["Event"][];
       would_write_omitted: number;
       zero_limits: components["schemas"]["QuotaName"][];
+      notes: string[];
     };
     SetQuotaRequest: {
       request_id: string;
@@ -3241,6 +3258,7 @@ export interface components {
       ends_at?: string;
       preemptible: boolean;
       has_notice: boolean;
+      name: string;
     };
     StandingSpend: {
       start?: string;
@@ -3298,6 +3316,14 @@ export interface components {
     StatusResponse: {
       cluster: string;
       nodes: components["schemas"]["NodeStatus"][];
+    };
+    SuggestedIncrease: {
+      scope: string;
+      resource: string;
+      amount: string;
+      window: string;
+      selector: string;
+      guarantee: boolean;
     };
     TakeSnapshotResponse: {
       node_id: number;
@@ -3453,6 +3479,8 @@ export interface components {
       /** @enum {string} */
       child_policy?: "each_within_parent" | "sum_within_parent" | "unchecked";
       validate_only: boolean;
+      patch: boolean;
+      remove_labels: string[];
       key: string;
     };
     UpgradeClusterRequest: {
@@ -3717,6 +3745,7 @@ export type Event = components["schemas"]["Event"];
 export type EventAlternative = components["schemas"]["EventAlternative"];
 export type EventLine = components["schemas"]["EventLine"];
 export type EventsCompacted = components["schemas"]["EventsCompacted"];
+export type Exceptions = components["schemas"]["Exceptions"];
 export type ExchangedCode = components["schemas"]["ExchangedCode"];
 export type ExpireArchiveResponse = components["schemas"]["ExpireArchiveResponse"];
 export type Expired = components["schemas"]["Expired"];
@@ -3985,6 +4014,7 @@ export type StatePart = components["schemas"]["StatePart"];
 export type Statement = components["schemas"]["Statement"];
 export type StatementLine = components["schemas"]["StatementLine"];
 export type StatusResponse = components["schemas"]["StatusResponse"];
+export type SuggestedIncrease = components["schemas"]["SuggestedIncrease"];
 export type TakeSnapshotResponse = components["schemas"]["TakeSnapshotResponse"];
 export type Template = components["schemas"]["Template"];
 export type TemplateApplied = components["schemas"]["TemplateApplied"];

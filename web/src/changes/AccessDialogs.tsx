@@ -9,11 +9,11 @@ import { Notice } from "../components/States";
 import { choices, useForm } from "../hooks/useForm";
 import { useQuery } from "../hooks/useQuery";
 import { ChangeDialog } from "./ChangeDialog";
-import { ResultDialog } from "./Notes";
+import { Notes, ResultDialog } from "./Notes";
 
 const useRoles = () => useQuery("roles", roles, { everyMs: 60_000 }).data ?? [];
 
-function showToken({ name, token }: ApiKeyResponse) {
+function showToken({ name, token, notes }: ApiKeyResponse) {
   return (
     <ResultDialog title={`The key ${name}`}>
       {token ? (
@@ -24,6 +24,7 @@ function showToken({ name, token }: ApiKeyResponse) {
       ) : (
         <Notice tone="warning">The answer with its token was lost. Rotate the key to get a new one.</Notice>
       )}
+      <Notes notes={notes} />
     </ResultDialog>
   );
 }

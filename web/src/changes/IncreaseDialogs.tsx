@@ -1,48 +1,92 @@
 import { askIncrease, closeIncrease } from "../api/commands";
-import type { Amount, Increase, IncreaseResponse, QuotaName } from "../api/types";
+import { quota as readQuota, standing } from "../api/reads";
+import type { Increase, IncreaseResponse, QuotaName, SuggestedIncrease } from "../api/types";
+import { may } from "../auth/rights";
 import { DialogButton } from "../components/Dialog";
+import { useClusterVersion } from "../hooks/useClusterVersion";
 import { useForm } from "../hooks/useForm";
-import { describeRaise } from "../lib/increase";
+import { useQuery } from "../hooks/useQuery";
+import { useResources } from "../hooks/useResources";
+import { quotaId } from "../lib/encoding";
+import { words } from "../lib/format";
+import { describeRaise, nounOf, type Target } from "../lib/increase";
 import { unitOf } from "../lib/money";
 import { ChangeDialog } from "./ChangeDialog";
 
-interface AskProps {
-  quota: QuotaName;
-  /** A limit to propose. */
-  amount?: Amount;
+/** Offers the first of the node's suggestions: they have an order, and the next follows once that one is made. */
+export const AskButton = ({ asks: [ask], primary }: { asks: SuggestedIncrease[]; primary?: boolean }) =>
+  ask ? (
+    <DialogButton primary={primary} dialog={<AskDialog quota={ask} proposed={ask} />}>
+      Ask for more
+    </DialogButton>
+  ) : null;
+
+const nameOf = (target: Target) =>
+  `The ${nounOf(target)}${target.window ? ` per ${target.window}` : ""}${target.selector ? ` on ${target.selector}` : ""}`;
+
+/** Only the policy has every label cap, but reading it needs `view`. */
+async function capsOf({ scope, resource }: QuotaName, signal: AbortSignal): Promise<Target[]> {
+  if (!may("view", scope)) {
+    const { quotas } = await standing({ scope, resource, quotas_only: true }, signal);
+    const bounds = quotas.flatMap(({ constraints }) => constraints);
+    return bounds.filter((one) => one.scope === scope && one.resource === resource && one.rule?.endsWith("cap"));
+  }
+  const { caps, label_caps } = await readQuota(quotaId(scope, resource), signal);
+  return [...caps, ...label_caps].map((cap) => {
+    const [, window, selector] = /\/([^,]+),?(.*)/.exec(cap) ?? [];
+    return { window, selector };
+  });
 }
 
-export const AskButton = ({ primary, ...props }: AskProps & { primary?: boolean }) => (
-  <DialogButton primary={primary} dialog={<AskDialog {...props} />}>
-    Ask for more
-  </DialogButton>
-);
-
-export function AskDialog({ quota, amount = "" }: AskProps) {
-  const { text, has, body, times, field, time, check } = useForm({ amount, reason: "", until: "", lasting: "" });
-  const terms = { ...body("reason"), ...(!has("lasting") && times("until")) };
+export function AskDialog({ quota, proposed }: { quota: QuotaName; proposed?: SuggestedIncrease }) {
+  const { text, has, body, times, field, select, time, check } = useForm({
+    target: nameOf(proposed ?? {}),
+    amount: proposed?.amount ?? "",
+    reason: "",
+    until: "",
+    lasting: "",
+  });
+  const caps = useQuery(quota, (signal) => capsOf(quota, signal), { everyMs: 60_000 }).data ?? [];
+  const isCapacity = useResources().find(quota.resource)?.kind === "capacity";
+  const others = (useClusterVersion() ?? 0) >= 16 ? [...caps, ...(isCapacity ? [{ guarantee: true }] : [])] : [];
+  const targets = new Map([{}, ...others, proposed ?? {}].map((one: Target) => [nameOf(one), one]));
+  const target = targets.get(text("target"));
+  const noun = nounOf(target ?? {});
+  const canEnd = noun !== "guarantee";
+  const terms = { ...body("reason"), ...(canEnd && !has("lasting") && times("until")) };
+  const change = target && askIncrease(quota, target, text("amount"), terms, canEnd && has("lasting"));
   return (
     <ChangeDialog<IncreaseResponse>
       title={`Ask for more ${quota.resource} at ${quota.scope}`}
       confirm="Ask"
       done={({ state }) => (state === "approved" ? "The request was approved at once." : "The request was sent.")}
-      change={has("amount", "reason") ? askIncrease(quota, text("amount"), terms, has("lasting")) : undefined}
-      hint="Give the limit that you need, and a reason."
+      change={has("amount", "reason") ? change : undefined}
+      hint={`Give the ${noun} that you need, and a reason.`}
       preview={({ state }) => (
         <p>
           {state === "approved"
             ? "The policy approves this at once."
-            : "This goes to an approver. The limit stays until they agree."}
+            : `This goes to an approver. The ${noun} stays until they agree.`}
         </p>
       )}
       reason=""
     >
       <div class="fields">
-        {field("amount", "New limit", "The total, not the difference")}
-        {!has("lasting") && time("until", "Until (default: as the quota says)")}
+        {targets.size > 1 &&
+          select(
+            "target",
+            "Raise",
+            [...targets.keys()].map((name) => [name, name]),
+          )}
+        {field("amount", `New ${noun}`, "The total, not the difference")}
+        {canEnd && !has("lasting") && time("until", "Until (default: as the quota says)")}
       </div>
-      <p class="muted">By default, a budget is raised until its period ends.</p>
-      {check("lasting", "With no end")}
+      <p class="muted">
+        {canEnd
+          ? "By default, a cap is raised until its window ends, and a budget until its period ends."
+          : "An approved guarantee has no end."}
+      </p>
+      {canEnd && check("lasting", "With no end")}
       <div class="fields">{field("reason", "Reason", "For the approver")}</div>
     </ChangeDialog>
   );
@@ -50,7 +94,7 @@ export function AskDialog({ quota, amount = "" }: AskProps) {
 
 const Asked = ({ increase }: { increase: Increase }) => (
   <p>
-    {increase.scope} <code>{increase.resource}</code> to {describeRaise(increase, unitOf(increase.resource))}:{" "}
+    {increase.scope} <code>{increase.resource}</code> to {describeRaise(increase, unitOf(increase.resource), increase)}:{" "}
     <q>{increase.reason}</q>
   </p>
 );
@@ -67,8 +111,8 @@ export function ApproveDialog({ increase }: { increase: Increase }) {
     >
       <Asked increase={increase} />
       <div class="fields">
-        {field("amount", "Limit (default: as asked)", increase.amount)}
-        {time("until", "Until (default: as asked)")}
+        {field("amount", `${words(nounOf(increase))} (default: as asked)`, increase.amount)}
+        {!increase.guarantee && time("until", "Until (default: as asked)")}
       </div>
       <div class="fields">{field("reason", "Reason", "Optional, for the asker")}</div>
     </ChangeDialog>

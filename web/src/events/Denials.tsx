@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import type { Tail } from "../api/event-tail";
 import { check, standing } from "../api/reads";
-import type { Blocking, Event, HoldAmount, Rule } from "../api/types";
+import type { Blocking, Event, HoldAmount } from "../api/types";
 import { href } from "../app/router";
 import { may } from "../auth/rights";
 import { AskButton } from "../changes/IncreaseDialogs";
@@ -9,8 +9,10 @@ import { JobLink } from "../components/Links";
 import { Empty, type Growing, Loaded, More, Notice } from "../components/States";
 import { Ago } from "../components/Time";
 import { useQuery } from "../hooks/useQuery";
-import { plural, sum } from "../lib/format";
+import { plural } from "../lib/format";
+import type { Labels } from "../lib/labels";
 import { quantity } from "../lib/money";
+import { isWithin } from "../lib/paths";
 import { briefly, Explanation } from "./Explanation";
 import { isDenial, rejectionOf, reservationsOf } from "./kinds";
 
@@ -21,24 +23,33 @@ function describeRequest(lines: HoldAmount[]): string {
   return [...new Set(lines.map((line) => line.scope))].map((scope) => `${at(scope).join(", ")} at ${scope}`).join("; ");
 }
 
-/** The rules that a raise lifts. Caps, rates and pools stay. */
-const RAISABLE: Rule[] = ["hard_limit", "burst_limit", "burst_ended", "period_limit"];
-
-/** The nearest limit in the way for which the person may ask. */
-const askable = (blocking: Blocking[]) =>
-  blocking
-    .filter(({ rule = "hard_limit", scope }) => RAISABLE.includes(rule) && may("ask", scope))
+/** The standing for the denied amount knows which request lifts its obstacles now, if any does. */
+function AskOffer({ blocking, lines, labels }: { blocking: Blocking[]; lines: HoldAmount[]; labels: Labels }) {
+  const nearest = blocking
+    .map((one) => {
+      // A pool names itself, but the guarantee is that of a team on the way to the line.
+      const line = lines.find(({ scope, resource }) => resource === one.resource && isWithin(scope, one.scope));
+      return one.rule === "guaranteed" && line ? { ...line, requested: line.amount } : one;
+    })
+    .filter(({ scope }) => may("ask", scope))
     .sort((a, b) => b.scope.length - a.scope.length)[0];
-
-/** The standing knows when a raise would not help: on a prepaid account, under an override, or beside an open request. */
-function AskOffer({ limit }: { limit: Blocking }) {
-  const { scope, resource, requested } = limit;
-  const question = { scope, resource, amount: may("check", scope) ? requested : "", quotas_only: true };
-  const { data } = useQuery(question, (signal) => standing(question, signal), { everyMs: 60_000 });
-  if (!data?.quotas.some(({ remedies }) => remedies.includes("ask"))) return null;
+  const question = nearest && {
+    scope: nearest.scope,
+    resource: nearest.resource,
+    quotas_only: true,
+    ...(may("check", nearest.scope) && {
+      amount: nearest.requested,
+      ...Object.fromEntries(Object.entries(labels).map(([key, value]) => [`labels[${key}]`, value])),
+    }),
+  };
+  const { data } = useQuery([question], async (signal) => question && standing(question, signal), { everyMs: 60_000 });
+  // The standing is that of firm work, but a guarantee would not have helped a borrower.
+  const needsGuarantee = blocking.some(({ rule }) => rule === "guaranteed");
+  const asks = data?.quotas.find(({ blocked }) => blocked)?.asks.filter((ask) => needsGuarantee || !ask.guarantee);
+  if (!asks?.length) return null;
   return (
     <div class="actions">
-      <AskButton quota={limit} amount={sum(limit.limit, limit.shortfall)} />
+      <AskButton asks={asks} />
     </div>
   );
 }
@@ -47,7 +58,6 @@ export function Denial({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
   const reservations = reservationsOf(event);
   const only = reservations.length === 1 ? reservations[0] : event.command?.consume;
-  const limit = askable(rejection?.denied?.blocking ?? []);
   const who = only?.consumer || event.actor || event.principal;
   return (
     <article class="denial">
@@ -62,7 +72,9 @@ export function Denial({ event }: { event: Event }) {
         </a>
       </header>
       {rejection && <Explanation rejection={rejection} at={event.log_time} />}
-      {limit && <AskOffer limit={limit} />}
+      {rejection?.denied && (
+        <AskOffer blocking={rejection.denied.blocking} lines={only?.lines ?? []} labels={only?.labels ?? {}} />
+      )}
     </article>
   );
 }

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import type { Blocking, QuotaName, Rejection, Rule, Time } from "../api/types";
 import { Figure } from "../components/Figure";
 import { QuotaLink } from "../components/Links";
@@ -26,6 +27,8 @@ const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
 /** Above the person's subtree, a guarantee is named without its figures. */
 const isHidden = ({ rule, shortfall }: Blocking) => rule === "hidden" || (rule === "guaranteed" && !Number(shortfall));
 
+const isHopeless = ({ fits_at, waiting_can_help }: Blocking) => !fits_at && !waiting_can_help;
+
 const REMARKS: Partial<Record<Rule, string>> = {
   label_cap: " (label cap)",
   guaranteed: " (guaranteed to others)",
@@ -36,10 +39,14 @@ const REMARKS: Partial<Record<Rule, string>> = {
 /** Why a command was rejected, with everything that stood in its way. */
 export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time }) {
   if (rejection.denied) {
+    // Beside an obstacle that stays, no other may promise room.
+    const canWait = !rejection.denied.blocking.some(isHopeless);
     return (
       <>
         {rejection.denied.blocking.map((blocking, index) => (
-          <Blocked key={index} blocking={blocking} at={at} />
+          <Blocked key={index} blocking={blocking}>
+            {(canWait || isHopeless(blocking)) && <Outlook blocking={blocking} at={at} />}
+          </Blocked>
         ))}
         {rejection.denied.blocking.every(({ rule }) => rule === "guaranteed") && (
           <p>A preemptible request would have fitted.</p>
@@ -62,8 +69,13 @@ export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time
   return <p class="obstacle">{briefly(rejection)}</p>;
 }
 
-function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
-  if (blocking.rule === "hidden" || isHidden(blocking)) return <Hidden blocking={blocking} at={at} />;
+interface Props {
+  blocking: Blocking;
+  children: ComponentChildren;
+}
+
+function Blocked({ blocking, children }: Props) {
+  if (blocking.rule === "hidden" || isHidden(blocking)) return <Hidden blocking={blocking}>{children}</Hidden>;
   const [rule, why] = RULES[blocking.rule ?? "hard_limit"];
   const [used, held, requested, limit] = [
     Number(blocking.used),
@@ -90,22 +102,20 @@ function Blocked({ blocking, at }: { blocking: Blocking; at?: Time }) {
         {blocking.window && `/${blocking.window}`}
         {blocking.selector && ` on ${blocking.selector.replace(/^([^=]*)=\*$/, "each $1")}`}. {why}{" "}
         {blocking.booking_ids.length > 0 && `In the way: booking ${blocking.booking_ids.join(", ")}. `}
-        <Outlook blocking={blocking} at={at} />
+        {children}
       </p>
     </div>
   );
 }
 
 /** The node leaves out the figures of a quota above the person's subtree. */
-function Hidden({ blocking, at }: { blocking: Blocking; at?: Time }) {
+function Hidden({ blocking, children }: Props) {
   return (
     <div class="obstacle">
       <p>
         <QuotaLink quota={blocking} /> had <strong class="nowrap">no room</strong>
       </p>
-      <p class="muted">
-        This limit is above your scopes, so its figures are not shown. <Outlook blocking={blocking} at={at} />
-      </p>
+      <p class="muted">This limit is above your scopes, so its figures are not shown. {children}</p>
     </div>
   );
 }

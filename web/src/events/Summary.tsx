@@ -2,7 +2,7 @@ import { Fragment } from "preact";
 import type { BookingCreated, Event, InvoicesClosed, JobTerms, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
 import { count, dateTime, dayAndTime, plural, sum } from "../lib/format";
-import { describeRaise } from "../lib/increase";
+import { describeRaise, nounOf } from "../lib/increase";
 import { labelText } from "../lib/labels";
 import { exactFigure, money, quantity, quoted, unitOf } from "../lib/money";
 import { isWithin } from "../lib/paths";
@@ -217,8 +217,10 @@ const describeRun = (terms: JobTerms | undefined) => terms?.ends_at && `, runs${
 function quotaDetail(event: Event): string | undefined {
   const unit = unitOf(event.touched[0]?.resource ?? "");
   const increase = event.increase_changed?.increase;
-  if (increase)
-    return `limit ${describeRaise(increase.approved ?? increase, unit)} (${increase.outcome || increase.reason})`;
+  if (increase) {
+    const raise = describeRaise(increase.approved ?? increase, unit, increase);
+    return `${nounOf(increase) === "limit" ? "limit " : ""}${raise} (${increase.outcome || increase.reason})`;
+  }
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
   if (credit) return `${credit.name} of ${exactFigure(credit.amount, unit)}${until(credit.until)}`;
   const { credit_prolonged: prolonged, credit_reduced: reduced } = event;

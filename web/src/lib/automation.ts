@@ -16,6 +16,9 @@ export const SOURCES: Record<QuotaSource, { label: string; tone: Tone; why?: str
   manual: { label: "set by hand", tone: "info", why: "Rules leave it alone until the template is applied by hand." },
 };
 
+/** The patched fields that lie over a template. */
+export const describeExceptions = (fields: string[]) => (fields.length > 0 ? `Exceptions: ${fields.join(", ")}` : "");
+
 export function describeMatch({ kind, pattern, selector, auto_create }: AssignmentRule): string {
   const tests = [kind && `kind ${kind}`, pattern && `path ${pattern}`, selector && `labels ${selector}`];
   const match = tests.filter(Boolean).join(", ") || "every scope";

@@ -6,7 +6,7 @@ export function queryString(params: Params): string {
     [value]
       .flat()
       .filter((item) => item !== undefined && item !== "" && item !== false)
-      .map((item) => `${name}=${encodeURIComponent(String(item)).replaceAll("%2F", "/")}`),
+      .map((item) => `${encodeURIComponent(name)}=${encodeURIComponent(String(item)).replaceAll("%2F", "/")}`),
   );
   return pairs.length > 0 ? `?${pairs.join("&")}` : "";
 }

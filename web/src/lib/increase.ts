@@ -1,4 +1,4 @@
-import type { Increase, Raise } from "../api/types";
+import type { Amount, Increase, Raise } from "../api/types";
 import type { Tone } from "../components/Layout";
 import { dateTime } from "./format";
 import { exactFigure } from "./money";
@@ -12,6 +12,19 @@ export const STATE_TONES: Record<NonNullable<Increase["state"]>, Tone> = {
   ended: "neutral",
 };
 
+/** What a request is for. Without any of these, that is the limit. */
+export type Target = Partial<Pick<Increase, "window" | "selector" | "guarantee">>;
+
+export const nounOf = ({ window, guarantee }: Target) => (guarantee ? "guarantee" : window ? "cap" : "limit");
+
+/** "32", "50/day" or "10/month,model=large" */
+export const withWindow = (amount: string, { window, selector }: Target) =>
+  amount + (window ? `/${window}` : "") + (selector ? `,${selector}` : "");
+
+/** "32", "a cap of $50.00/day" or "a guarantee of 24" */
+export const describeAmount = (amount: Amount, unit: string, target: Target) =>
+  (nounOf(target) === "limit" ? "" : `a ${nounOf(target)} of `) + withWindow(exactFigure(amount, unit), target);
+
 /** "32 until Jan 5, 2040", of a request or of its approval. */
-export const describeRaise = ({ amount, until }: Pick<Raise, "amount" | "until">, unit: string) =>
-  `${exactFigure(amount, unit)} ${until ? `until ${dateTime(until)}` : "with no end"}`;
+export const describeRaise = ({ amount, until }: Pick<Raise, "amount" | "until">, unit: string, target: Target) =>
+  describeAmount(amount, unit, target) + (target.guarantee ? "" : until ? ` until ${dateTime(until)}` : " with no end");

@@ -9,6 +9,7 @@ import { Card, PageHeader, Table } from "../components/Layout";
 import { ScopeLink } from "../components/Links";
 import { List } from "../components/States";
 import { useList } from "../hooks/useList";
+import { describeExceptions } from "../lib/automation";
 import { unitOf } from "../lib/money";
 import { describePolicy } from "../lib/policy";
 
@@ -92,6 +93,7 @@ function Drifts({ drifts }: { drifts: Drift[] }) {
             {quotas.map((quota) => (
               <div key={quota.resource}>
                 <code>{quota.resource}</code> {describePolicy(unitOf(quota.resource), quota.actual, quota.template)}
+                <div class="muted">{describeExceptions(quota.exceptions)}</div>
               </div>
             ))}
           </td>

@@ -80,7 +80,7 @@ function Totals({ scope, report }: { scope: string; report: GetAnalyticsResponse
   return (
     <>
       <div class="stats">
-        <Stat label="Efficiency" value={percent(report.efficiency)} unit="of limits used" />
+        <Stat label="Efficiency" value={percent(report.efficiency)} unit="of the busiest resource" />
         <Stat
           label="Cost"
           value={<Money value={cost} />}

@@ -10,7 +10,8 @@ import { describeLine } from "../../events/kinds";
 import { useList } from "../../hooks/useList";
 import { SEVERITY_TONES } from "../../lib/automation";
 import { count, words } from "../../lib/format";
-import { exactFigure, unitOf } from "../../lib/money";
+import { describeAmount } from "../../lib/increase";
+import { unitOf } from "../../lib/money";
 
 const ROWS = 3;
 const MAX_COUNTED = 100;
@@ -63,7 +64,7 @@ export function Attention({ scope }: { scope: string }) {
       >
         {(increase) => (
           <>
-            <QuotaLink quota={increase} /> to {exactFigure(increase.amount, unitOf(increase.resource))}
+            <QuotaLink quota={increase} /> to {describeAmount(increase.amount, unitOf(increase.resource), increase)}
           </>
         )}
       </Digest>

@@ -12,7 +12,7 @@ export function Raised({ quota }: { quota: Quota }) {
   if (!raised) return null;
   return (
     <Notice tone="info">
-      <strong>Raised to {describeRaise(raised, unit)}</strong> by{" "}
+      <strong>Raised to {describeRaise(raised, unit, {})}</strong> by{" "}
       <a href={href("requests", { scope, resource })}>request {raised.increase_id}</a>. The policy's limit is{" "}
       {exactFigure(limit, unit)}.{" "}
       {mayChangeQuotas(scope) && (

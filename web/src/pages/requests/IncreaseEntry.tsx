@@ -24,14 +24,14 @@ export function IncreaseEntry({ increase, children }: { increase: Increase; chil
     <article class="increase">
       <p>
         <Badge tone={STATE_TONES[state]}>{words(state)}</Badge> <QuotaLink quota={increase} row /> to{" "}
-        <strong>{describeRaise(approved ?? increase, unit)}</strong>
+        <strong>{describeRaise(approved ?? increase, unit, increase)}</strong>
       </p>
       <p>
         <q>{increase.reason}</q>
       </p>
       <p class="muted">
         Request {increase.increase_id}
-        {approved && ` for ${describeRaise(increase, unit)}`}, asked{asked_by && ` by ${asked_by}`}{" "}
+        {approved && ` for ${describeRaise(increase, unit, increase)}`}, asked{asked_by && ` by ${asked_by}`}{" "}
         <Ago time={increase.asked_at} />
       </p>
       {state !== "open" && (

@@ -7,7 +7,7 @@ import { Badge, Card, Table } from "../../components/Layout";
 import { ScopeLink } from "../../components/Links";
 import { Excerpt, Loaded } from "../../components/States";
 import { useQuery } from "../../hooks/useQuery";
-import { SOURCES } from "../../lib/automation";
+import { describeExceptions, SOURCES } from "../../lib/automation";
 import { words } from "../../lib/format";
 import { unitOf } from "../../lib/money";
 import { describePolicy } from "../../lib/policy";
@@ -72,7 +72,7 @@ function Candidates({ candidates }: { candidates: RuleCandidate[] }) {
 function Drift({ quotas }: { quotas: QuotaAssignment[] }) {
   return (
     <Table columns={["Resource", "Source", "Template → actual"]}>
-      {quotas.map(({ resource, source = "rule", wanted, actual }) => (
+      {quotas.map(({ resource, source = "rule", wanted, actual, exceptions }) => (
         <tr key={resource}>
           <th scope="row">
             <code>{resource}</code>
@@ -85,6 +85,7 @@ function Drift({ quotas }: { quotas: QuotaAssignment[] }) {
               ? describePolicy(unitOf(resource), actual, wanted)
               : `${describePolicy(unitOf(resource), wanted)} → ${describePolicy(unitOf(resource), actual)}`}
             {wanted && <div class="muted">{SOURCES[source].why}</div>}
+            <div class="muted">{describeExceptions(exceptions)}</div>
           </td>
         </tr>
       ))}

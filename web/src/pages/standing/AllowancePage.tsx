@@ -42,10 +42,7 @@ function Allowance({ scope }: { scope: string }) {
     keep: (increase) => increase.scope === path,
   });
   const asked = requests.data?.items ?? [];
-  const offer = ({ remedies, binding, blocked }: QuotaStanding) => {
-    const own = binding.find((bound) => bound.scope === path && ["limit", "balance"].includes(bound.kind ?? ""));
-    return own && remedies.includes("ask") && <AskButton primary={blocked} quota={own} />;
-  };
+  const offer = ({ asks, blocked }: QuotaStanding) => <AskButton primary={blocked} asks={asks} />;
   return (
     <Loaded query={query}>
       {(answer) => (

@@ -43,7 +43,10 @@ export function QuotaCard({ quota, unitOf, children }: Props) {
         facts={[
           ["Taken", show(quota.used)],
           ["Guaranteed", show(quota.guaranteed)],
-          [quota.hidden_limit ? "With borrowing, at most" : "With borrowing", show(quota.borrowable)],
+          [
+            quota.hidden_limit || quota.unknown_cost ? "With borrowing, at most" : "With borrowing",
+            show(quota.borrowable),
+          ],
           ["Credit balance", show(quota.credit_balance)],
           ["Debt", Number(quota.debt) > 0 && show(quota.debt)],
         ]}
@@ -52,7 +55,7 @@ export function QuotaCard({ quota, unitOf, children }: Props) {
   );
 }
 
-function Available({ quota: { available, unit, blocked, hidden_limit } }: { quota: QuotaStanding }) {
+function Available({ quota: { available, unit, blocked, hidden_limit, unknown_cost } }: { quota: QuotaStanding }) {
   if (blocked)
     return (
       <>
@@ -71,7 +74,7 @@ function Available({ quota: { available, unit, blocked, hidden_limit } }: { quot
     );
   return (
     <>
-      {hidden_limit && "At most "}
+      {(hidden_limit || unknown_cost) && "At most "}
       <strong>
         <Figure value={available} unit={unit} />
       </strong>{" "}

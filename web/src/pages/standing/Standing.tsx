@@ -79,10 +79,10 @@ function Work({ title, holds, more, ends }: { title: string; holds: StandingHold
     <Card title={title} aside={more && <span class="muted">The first {holds.length}</span>}>
       {holds.length === 0 && <p class="padded muted">Nothing at present.</p>}
       <ul class="entries">
-        {holds.map(({ hold_id, job, lines, created_at, ends_at, preemptible, has_notice }) => (
+        {holds.map(({ hold_id, name, job, lines, created_at, ends_at, preemptible, has_notice }) => (
           <li key={hold_id}>
             <div>
-              {job || `Hold ${hold_id}`}{" "}
+              {[...new Set([job, name])].filter(Boolean).join(", ") || `Hold ${hold_id}`}{" "}
               {(has_notice || preemptible) && <Badge>{has_notice ? "On notice" : "Preemptible"}</Badge>}
               <p class="muted">
                 {describe(lines)}
