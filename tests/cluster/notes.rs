@@ -21,7 +21,7 @@ async fn notes_reach_the_callers_that_see_their_scope() {
     }
     for words in ["quota set o api_calls 100 --preview", "quota set o api_calls 100"] {
         let answer = shell.answer(words).await;
-        assert!(answer.contains("note: o api_calls lost these settings: period;"), "{answer}");
+        assert!(answer.contains("note: o api_calls lost these settings: period month;"), "{answer}");
     }
     shell.answer("quota set o api_calls 0 --at +1d").await;
     let flag = |made: serde_json::Value| format!("--token {}", made["token"].as_str().expect("a token"));

@@ -123,6 +123,29 @@ def test_a_user_of_the_gateway_example_gets_past_each_cap_and_an_empty_wallet_sh
     assert ada.follow(*call, "1") == ""
 
 
+def test_nested_limits_are_advised_from_the_top_and_beside_an_open_request(node):
+    node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
+    for scope, limit in [("org", "104"), ("org/team", "10"), ("org/team/ada", "10")]:
+        node.run("scope", "create", scope)
+        node.run("quota", "set", scope, "cost_usd", limit)
+    team, spend = Tenant.of(node, "org"), ("consume", "org/team/ada:cost_usd=101")
+    small = str(node.json(*team.user, "increase", "ask", "org/team", "cost_usd", "11", "--reason", "r")["increase_id"])
+    assert "does not suffice" in team.denial(*spend)
+    node.run(*team.user, "increase", "withdraw", small)
+    assert team.follow(*spend) == ""
+    assert team.followed == {"limit": 2}
+
+
+def test_a_team_is_told_of_its_own_booking(node):
+    closed_with(node, EXAMPLES / "gpu-pool/plan.yaml")
+    node.run("booking", "create", "pool/speech:concurrent_gpus=16", "--from", "+1h", "--until", "+2h")
+    speech, job = Tenant.of(node, "pool/speech"), ("reserve", "pool/speech:concurrent_gpus=8")
+    denial = speech.denial(*job)
+    assert "Your bookings" in denial
+    assert "from borrowers" not in denial
+    assert not speech.denial(*job, "--for", "30m")
+
+
 def random_policies(rng):
     limit = rng.choice(["inherit", "inherit", rng.randint(4, 12)])
     guarantee = rng.choice([0, 3, 4, 4])

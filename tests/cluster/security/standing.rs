@@ -115,7 +115,7 @@ async fn the_available_amount_is_the_most_that_is_granted_whatever_binds() {
             "BALANCE",
             json!(["REMEDY_TOP_UP", "REMEDY_ASK"]),
         ),
-        ("quota set org/ada cost_usd 30 --cap 10/month", 33, "CAP", json!([])),
+        ("quota set org/ada cost_usd 30 --cap 10/month", 33, "CAP", json!(["REMEDY_ASK"])),
         ("quota set org/ada api_calls unlimited --rate 1/1h --rate-burst 20", 20, "RATE", json!([])),
     ] {
         site.administer(change).await;
@@ -127,7 +127,10 @@ async fn the_available_amount_is_the_most_that_is_granted_whatever_binds() {
             .await;
     }
     site.json(&ada, "consume org/ada:api_calls=20").await;
-    assert_eq!(site.quota(&ada, "cost_usd --amount 400").await["remedies"], json!([]));
+    assert_eq!(
+        site.quota(&ada, "cost_usd --amount 400").await["remedies"],
+        json!(["REMEDY_TOP_UP", "REMEDY_ASK"])
+    );
     let cost = site.quota(&ada, "cost_usd").await;
     let end = number(&cost["binding"][0]["resets_at_ms"]);
     assert_has(

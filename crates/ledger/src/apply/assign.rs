@@ -71,17 +71,8 @@ impl Recorder<'_> {
                     let is_manual = !before.owns(*resource)
                         && (known.contains_key(resource)
                             || self.state.scope(scope).quota(*resource).is_some());
-                    // A blocked quota still has the policy of an earlier template.
-                    let is_another = before.template() != Some(&template.name)
-                        || known.get(resource) == Some(&Source::Blocked);
-                    after.quotas.insert(
-                        *resource,
-                        if is_manual {
-                            Source::Manual
-                        } else {
-                            self.set(scope, *resource, policy, is_another)
-                        },
-                    );
+                    let source = if is_manual { Source::Manual } else { self.set(scope, *resource, policy) };
+                    after.quotas.insert(*resource, source);
                 }
                 for resource in
                     known.into_keys().filter(|id| before.owns(*id) && template.policy(*id).is_none())
@@ -99,10 +90,10 @@ impl Recorder<'_> {
         changed
     }
 
-    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy, is_another: bool) -> Source {
+    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy) -> Source {
         let (state, scope) = (&*self.state, self.state.scope(id));
         let declared = state.keeping_scaled_limit(scope, resource, declared);
-        let (declared, exceptions) = exceptions::over_template(state, scope, resource, &declared, is_another);
+        let (declared, exceptions) = exceptions::over_template(state, scope, resource, &declared);
         let Ok(wanted) = state.with_loans(scope, resource, &declared) else { return Source::Blocked };
         let (policy, source) = match automatic::clamped(state, scope, resource, &wanted) {
             Some(clamped) => (clamped, Source::Clamped),

@@ -4,10 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::automation::Source;
+use crate::decide::quota::exceptions::keeps_tier;
+use crate::decide::quota::limit_text;
 use crate::event::{AutomationEvent, RuleApplied};
 use crate::outcome::{MAX_NOTES, Note};
-use crate::tree::PolicyField;
-use crate::value::span_text;
+use crate::tree::{Planned, PolicyField};
+use crate::value::{span_text, time_text};
 use crate::{Body, Cause, Event, Limit, Name, Path, Place, Policy, Scope, State};
 
 /// One setting, or one cap, in words; `None` where a policy lacks it.
@@ -59,7 +61,11 @@ fn settings(policy: &Policy, field: PolicyField, name: &str) -> BTreeMap<u64, St
 }
 
 /// The settings that a command takes away without naming them, with the way to keep them. Each new value is its own.
-pub(super) fn unnamed(old: &Policy, new: &Policy, patched: Option<&[PolicyField]>) -> Option<String> {
+pub(super) fn unnamed(
+    old: &Policy,
+    new: &Policy,
+    patched: Option<&[PolicyField]>,
+) -> Option<(String, &'static str)> {
     let is_cleared = |field| {
         field == PolicyField::Limit
             || patched.is_some_and(|it| it.contains(&field)) && new.agrees_on(&Policy::inheriting(), field)
@@ -74,11 +80,11 @@ pub(super) fn unnamed(old: &Policy, new: &Policy, patched: Option<&[PolicyField]
         Some(_) => "",
     };
     let names: Vec<_> = lost.into_iter().filter_map(|it| it.before).collect();
-    (!names.is_empty()).then(|| format!("these settings: {}{hint}", names.join(", ")))
+    (!names.is_empty()).then(|| (format!("these settings: {}", names.join(", ")), hint))
 }
 
 /// All differences; `None` without any.
-fn summary(old: Option<&Policy>, new: Option<&Policy>) -> Option<String> {
+pub(super) fn summary(old: Option<&Policy>, new: Option<&Policy>) -> Option<String> {
     let none = Policy::inheriting();
     let all = differences(old.unwrap_or(&none), new.unwrap_or(&none));
     let part = |verb: &str, text: fn(&Difference) -> Option<String>| {
@@ -105,13 +111,14 @@ struct Groups<'a> {
     /// With the first scope and the number of the others.
     texts: Vec<(String, &'a Path, usize)>,
     omitted: usize,
+    most: usize,
 }
 
 impl<'a> Groups<'a> {
     fn add(&mut self, path: &'a Path, text: String) {
         if let Some((.., others)) = self.texts.iter_mut().find(|(known, ..)| *known == text) {
             *others += 1;
-        } else if self.texts.len() < MAX_NOTES {
+        } else if self.texts.len() < self.most {
             self.texts.push((text, path, 0));
         } else {
             self.omitted += 1;
@@ -134,7 +141,7 @@ impl<'a> Groups<'a> {
 
 /// The changes that rules made after a request, and the parts of their templates that they could not apply. A new scope
 /// has no policy to compare with.
-pub(super) fn by_rules(state: &State, events: &[Event]) -> Vec<Note> {
+pub(super) fn by_rules(state: &State, events: &[Event], room: usize) -> Vec<Note> {
     let (mut created, mut applied) = (BTreeSet::new(), BTreeMap::new());
     let mut changes = BTreeMap::<Place, [Option<&Policy>; 2]>::new();
     for event in events {
@@ -159,7 +166,8 @@ pub(super) fn by_rules(state: &State, events: &[Event]) -> Vec<Note> {
         changes.entry(place).or_insert([before, None])[1] = after;
     }
     // The scopes of one tier have equal changes, which are compared once.
-    let (mut groups, mut compared) = (Groups::default(), Vec::new());
+    let (mut groups, mut compared) =
+        (Groups { most: room.saturating_sub(1), ..Groups::default() }, Vec::new());
     for (path, applied) in applied.into_iter().filter(|(path, _)| !created.contains(path)) {
         let Some(scope) = state.scope_at(path) else { continue };
         for ((_, resource), policies) in changes.range(crate::tree::places_at(scope.id)) {
@@ -173,9 +181,11 @@ pub(super) fn by_rules(state: &State, events: &[Event]) -> Vec<Note> {
             let name = &state.resource(*resource).name;
             text.into_iter().for_each(|text| groups.add(path, format!("{name} by its rule {text}")));
         }
-        departures(state, scope, applied).for_each(|text| groups.add(path, text));
+        departures(state, scope, applied)
+            .chain(additions(state, scope, applied))
+            .for_each(|text| groups.add(path, text));
     }
-    groups.notes().collect()
+    groups.notes().take(room).collect()
 }
 
 /// The quotas that do not follow the template in full.
@@ -206,5 +216,27 @@ fn departures(state: &State, scope: &Scope, applied: &RuleApplied) -> impl Itera
             }
         };
         Some(format!("{name} {text}"))
+    })
+}
+
+/// The overrides, scheduled changes and raises that stay beside the policy of a template.
+fn additions(state: &State, scope: &Scope, applied: &RuleApplied) -> impl Iterator<Item = String> {
+    let quotas =
+        applied.quotas.iter().filter_map(|(name, _)| Some((name, scope.quota(state.resource_id(name)?)?)));
+    quotas.filter_map(|(name, quota)| {
+        let scheduled = quota.schedule().iter().map(|item| match &item.plan {
+            Planned::Override { limit, end, .. } => {
+                format!("override {} to {} until {}", item.id, limit_text(*limit), time_text(*end))
+            }
+            Planned::Change { fields, .. } => {
+                let effect = if keeps_tier(state, fields.as_deref()) { "" } else { " that ends the tier" };
+                format!("change {} at {}{effect}", item.id, time_text(item.start))
+            }
+        });
+        let raises = quota
+            .approved_increases()
+            .filter_map(|it| Some(format!("raise {} to {}", it.id, it.target.text(it.approved?))));
+        let all: Vec<_> = scheduled.chain(raises).collect();
+        (!all.is_empty()).then(|| format!("{name} keeps {}; see: quorate quota cancel", all.join(", ")))
     })
 }

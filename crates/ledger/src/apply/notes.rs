@@ -65,6 +65,15 @@ impl State {
                 if let (Some(old), Planned::Change { policy, fields }) = (old, &item.plan) {
                     let new = old.changed(policy, fields.as_deref());
                     self.note_lost(part_of(action, event), event, (*scope, *resource), &old, &new);
+                    if self.is_assigned(*scope, *resource) && !exceptions::keeps_tier(self, fields.as_deref())
+                    {
+                        let name = &self.resource(*resource).name;
+                        self.note_at(
+                            event,
+                            *scope,
+                            &format!("{name} will be set by hand then, and follow no tier"),
+                        );
+                    }
                 }
             }
             // A patch names each label that it takes away.
@@ -242,7 +251,7 @@ impl State {
             let clamps = texts.map(|text| Note { scope: Some(scope.clone()), text });
             notes.extend(clamps.take(MAX_NOTES.saturating_sub(notes.len())));
         }
-        notes.extend(differences::by_rules(self, events));
+        notes.extend(differences::by_rules(self, events, MAX_NOTES.saturating_sub(notes.len())));
         *grant = grant.clone().with_notes(notes);
     }
 
@@ -251,7 +260,7 @@ impl State {
         let (scope, resource) = (self.scope_at(path)?, self.resource_id(name)?);
         let wanted = self.template(self.assignment(scope.id)?.template()?)?.policy(resource)?;
         let wanted = self.keeping_scaled_limit(scope, resource, wanted);
-        let (wanted, _) = exceptions::over_template(self, scope, resource, &wanted, false);
+        let (wanted, _) = exceptions::over_template(self, scope, resource, &wanted);
         let declared = self.declared_policy(scope, resource)?;
         let guaranteed = declared.sharing().guaranteed();
         let unmet = wanted.sharing().guarantee.filter(|wanted| wanted.units() > guaranteed);
@@ -310,10 +319,17 @@ impl State {
         if self.notes.len() >= MAX_NOTES || !old.has_terms() || old.with_limit(new.limit) == *new {
             return;
         }
-        let patched = if let Action::SetQuota(it) = action { it.fields.as_deref() } else { None };
         let verb = if matches!(event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
-        if let Some(lost) = differences::unnamed(old, new, patched.filter(|it| **it != PolicyField::each())) {
-            self.note_at(event, place.0, &format!("{} {verb} {lost}", self.resource(place.1).name));
+        let text = match action {
+            Action::ApplyTemplate(_) => differences::summary(Some(old), Some(new)),
+            Action::SetQuota(it) => {
+                let patched = it.fields.as_deref().filter(|it| **it != PolicyField::each());
+                differences::unnamed(old, new, patched).map(|(lost, hint)| format!("{verb} {lost}{hint}"))
+            }
+            _ => differences::unnamed(old, new, None).map(|(lost, _)| format!("{verb} {lost}")),
+        };
+        if let Some(text) = text {
+            self.note_at(event, place.0, &format!("{} {text}", self.resource(place.1).name));
         }
     }
 }

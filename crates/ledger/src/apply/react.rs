@@ -10,7 +10,6 @@ use crate::decide::quota::{automatic, increase};
 use crate::decide::quota_name;
 use crate::event::{AutomationEvent, LimitScaled, ScanAdvanced};
 use crate::state::MAX_BACKLOG_MS;
-use crate::tree::IncreaseTarget;
 use crate::{Body, Event, LogTime, Place, Quota, Revision, ScopeId, State};
 
 /// The work of an entry on older scans, and again on those that its requests begin.
@@ -58,24 +57,13 @@ impl Recorder<'_> {
         }
     }
 
-    /// Patches the guarantees that the events from `first` on approved.
-    fn raise_guarantees(&mut self, first: usize) {
-        let approved = self.events[first..].iter().filter_map(|event| match event.flat().body {
-            Body::Increase(it) if it.increase.target == IncreaseTarget::Guarantee => {
-                Some(((it.scope, it.resource), it.increase.id, it.increase.approved?.amount))
-            }
-            _ => None,
-        });
-        for (place, id, amount) in approved.collect::<Vec<_>>() {
-            // A later command of its batch may have deleted the quota, or taken the room.
-            if self.state.find_scope(place.0).and_then(|scope| scope.quota(place.1)).is_none() {
-                continue;
-            }
-            let (cx, placed) = (self.context(), self.state.increase(id));
-            let ended = || Some(increase::end(cx, placed?, "its batch left no room for it"));
-            if let Some(decision) = increase::guarantee_patch(cx, place, amount).ok().or_else(ended) {
-                self.record(decision);
-            }
+    /// Patches the guarantee if the event at `first` approved one.
+    fn raise_guarantee(&mut self, first: usize) {
+        if let Some(Body::Increase(it)) = self.events.get(first).map(|event| event.flat().body)
+            && let Some(amount) = it.increase.approved_guarantee()
+            && let Ok(patch) = increase::guarantee_patch(self.context(), (it.scope, it.resource), amount)
+        {
+            self.record(patch);
         }
     }
 
@@ -183,7 +171,7 @@ impl Reactor {
         if !state.increases.is_empty() {
             let mut recorder = Recorder::new(state, now, events);
             recorder.end_moved_increases(first);
-            recorder.raise_guarantees(first);
+            recorder.raise_guarantee(first);
         }
         let has_none = || match &events[first..] {
             [only] => only.flat().body.is_routine() && state.automation.due_by(now).is_none(),

@@ -244,7 +244,7 @@ impl State {
         let differs =
             |assignment: &&Assignment| assignment.quotas.get(&resource).is_some_and(|was| *was != source);
         let Some(mut assignment) = self.assignment(scope).filter(differs).cloned() else { return };
-        if let Some(template) = assignment.template() {
+        if let Some(template) = self.winning_rule(self.scope(scope)).map(|rule| &rule.value.template) {
             let (path, name) = (&self.scope(scope).path, &self.resource(resource).name);
             let text = format!(
                 "{path} {name} is set by hand now, and follows no tier until the template {template} is applied"

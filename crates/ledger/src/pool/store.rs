@@ -438,6 +438,15 @@ impl Pool {
         (found == place).then_some(order)
     }
 
+    /// The places with a candidate for preemption of their own.
+    pub(crate) fn victim_lines(&self) -> impl Iterator<Item = Place> {
+        let last = VictimOrder::new(i32::MAX, 0, 0);
+        let next = move |line: &Place| {
+            self.candidates.range((Bound::Excluded((*line, last)), Bound::Unbounded)).next().map(|it| it.0)
+        };
+        std::iter::successors(self.candidates.first().map(|it| it.0), next)
+    }
+
     pub(crate) fn borrowing_children(&self, place: Place) -> impl Iterator<Item = Place> {
         let children = self.borrowers.range((place, ScopeId(0))..=(place, ScopeId(u32::MAX)));
         children.map(move |(_, child)| (*child, place.1))

@@ -68,6 +68,17 @@ impl Probe<'_> {
         }
     }
 
+    /// Whether coming bookings add to the firm load of the scope's team in a pool.
+    pub fn has_booked(self, pool: &str) -> bool {
+        let Self { state, now, scope, resource, .. } = self;
+        let is_pool = |id| state.scope(id).path.as_str() == pool;
+        state.path_up(scope).find(|it| it.parent.is_some_and(is_pool)).is_some_and(|team| {
+            let team = (team.id, resource);
+            firm::peak(Context::new(state, now), state.loads(View::Firm), team, now)
+                > state.load_at(team, View::Firm)
+        })
+    }
+
     /// An override suspends a raise, and no credit would pay for that of a prepaid account.
     fn takes_raise(self, place: Place, quota: &Quota) -> bool {
         let has_wallet = self.state.resource(place.1).kind == ResourceKind::Budget

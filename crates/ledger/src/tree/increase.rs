@@ -147,6 +147,10 @@ impl Increase {
         }
     }
 
+    pub(crate) fn approved_guarantee(&self) -> Option<Amount> {
+        Some(self.approved.filter(|_| self.target == IncreaseTarget::Guarantee)?.amount)
+    }
+
     pub(crate) fn deadline(&self) -> Option<LogTime> {
         match self.state {
             IncreaseState::Open => Some(self.asked.end().min(self.asked_at.saturating_add(OPEN_MS))),
@@ -240,7 +244,7 @@ impl Increases {
 
 impl Policy {
     /// Why a change to another policy ends the raises of the limit and the requests for one, if it does.
-    fn ends_increases(&self, new: &Self) -> Option<&'static str> {
+    pub(crate) fn ends_increases(&self, new: &Self) -> Option<&'static str> {
         // Autoscaling moves a limit by itself, so only its maximum can be cut.
         let top = |policy: &Self| {
             let scaled = policy.autoscale().filter(|it| !it.shadow);
@@ -360,7 +364,7 @@ impl Quota {
                 IncreaseTarget::Limit => self.policy.ends_increases(new),
                 IncreaseTarget::Cap(..) if after.is_none() => Some("the cap was removed"),
                 IncreaseTarget::Cap(..) => (after < before).then_some("the cap was cut"),
-                IncreaseTarget::Guarantee => None,
+                IncreaseTarget::Guarantee => new.effective().and(self.policy.ends_increases(new)),
             };
             let is_covered = it.approved.is_none() && after >= Some(it.asked.amount);
             cut.map(str::to_owned)

@@ -19,8 +19,8 @@ use crate::render::policy::policy_text;
 pub(crate) const DEFAULT_CAP: &str = "1000";
 
 const PUT_HELP: &str = "\
-Of the rules that match a scope, the highest priority wins, then the nearest, then the first by name, with
-'default' last. A patched field stays as an exception over each template. A quota whose limit was set by hand,
+Of the rules that match a scope, the highest priority wins, then the nearest, then the first by name, with \
+'default' last. A patched field stays as an exception over each template. A quota whose limit was set by hand, \
 or that was deleted, stays so until `quorate template apply` gives it back.";
 
 #[derive(Debug, Subcommand)]

@@ -150,6 +150,10 @@ impl Parts<'_> {
             self.permit(|may| may.operation(operation))?;
         }
         self.permit(|may| may.decision(&decision))?;
+        // The patch follows the whole request, so it would undo later commands of a batch.
+        if matches!(&decision.body, Body::Increase(it) if it.increase.approved_guarantee().is_some()) {
+            return Err(malformed("id", "asks for a guarantee, which is approved outside an atomic batch"));
+        }
         self.check_guarantees(&decision.body)?;
         if self.has_reshaped {
             self.state.check_rules_applied(&decision)?;

@@ -5,13 +5,21 @@ use crate::tree::{Exceptions, PolicyField};
 use crate::{Policy, Quota, ResourceId, Scope, State, rules};
 
 /// These let a scope take more than its limit, so they must not outlast a downgrade.
-const ENDED_BY_DOWNGRADE: [PolicyField; 5] = [
+const ENDED_BY_DOWNGRADE: [PolicyField; 7] = [
+    PolicyField::Overcommit,
+    PolicyField::Period,
     PolicyField::Burst,
     PolicyField::MaxBurst,
     PolicyField::Enforcement,
     PolicyField::Rollover,
     PolicyField::AutoApprove,
 ];
+
+/// Whether an assigned quota stays so after a change of the `named` fields, or of its whole policy.
+pub(crate) fn keeps_tier(state: &State, named: Option<&[PolicyField]>) -> bool {
+    let pins = |field: &PolicyField| matches!(field, PolicyField::Limit | PolicyField::Autoscale);
+    state.has(rules::EXCEPTIONS) && named.is_some_and(|named| !named.iter().any(pins))
+}
 
 /// The exceptions once a change of the `named` fields has led to a policy; `None` if the quota is manual then.
 pub(crate) fn after_patch(
@@ -21,10 +29,7 @@ pub(crate) fn after_patch(
     policy: &Policy,
     named: Option<&[PolicyField]>,
 ) -> Option<Box<Exceptions>> {
-    let named = named.filter(|_| state.has(rules::EXCEPTIONS) && state.is_assigned(scope.id, resource))?;
-    if named.contains(&PolicyField::Limit) || named.contains(&PolicyField::Autoscale) {
-        return None;
-    }
+    let named = named.filter(|_| keeps_tier(state, named) && state.is_assigned(scope.id, resource))?;
     let template =
         state.winning_rule(scope).and_then(|rule| state.template(&rule.value.template)?.policy(resource));
     let is_handed_back = |field: &PolicyField| template.is_some_and(|it| it.agrees_on(policy, *field));
@@ -43,30 +48,37 @@ pub(crate) fn over_template(
     scope: &Scope,
     resource: ResourceId,
     template: &Policy,
-    is_another: bool,
 ) -> (Policy, Option<Box<Exceptions>>) {
-    let Some(exceptions) = scope.quota(resource).and_then(Quota::exceptions) else {
+    let Some((quota, exceptions)) = scope.quota(resource).and_then(|it| Some((it, it.exceptions()?))) else {
         return (template.clone(), None);
     };
-    let wanted = overlaid(template, exceptions);
-    let is_cut = |present: &Policy| {
-        let is_comparable = present.period_length() == wanted.period_length();
-        wanted
-            .effective()
-            .is_some_and(|new| !is_comparable || present.effective().is_none_or(|old| new < old))
-    };
-    if !is_another || !state.declared_policy(scope, resource).is_some_and(|it| is_cut(&it)) {
+    let wanted = overlaid(quota, template, exceptions);
+    // A clamp or an exception of the period hides a downgrade from the comparison of the policies.
+    let previous = state.assignment(scope.id).and_then(|it| state.template(it.template()?)?.policy(resource));
+    if !(previous.is_some_and(|it| is_downgrade(it, template))
+        || state.declared_policy(scope, resource).is_some_and(|it| is_downgrade(&it, &wanted)))
+    {
         return (wanted, None);
     }
     let kept = exceptions.fields.iter().copied().filter(|field| !ENDED_BY_DOWNGRADE.contains(field));
     let kept = Exceptions::of(kept.collect(), &exceptions.values);
-    (overlaid(template, &kept), (kept != *exceptions).then(|| kept.into()))
+    (overlaid(quota, template, &kept), (kept != *exceptions).then(|| kept.into()))
 }
 
-/// Leaves out the exceptions that would make the policy invalid, as an anchor without a period does.
-fn overlaid(template: &Policy, Exceptions { fields, values }: &Exceptions) -> Policy {
-    let valid = |base: &Policy, fields| {
-        Some(base.changed(values, Some(fields))).filter(|it| policy::check(it).is_ok())
+fn is_downgrade(old: &Policy, new: &Policy) -> bool {
+    new.effective().is_some() && (old.effective().is_none() || old.ends_increases(new).is_some())
+}
+
+/// Leaves out the exceptions that would make the policy invalid, as an anchor without a period does. A guarantee is
+/// lowered to the limit, since the rest would only keep others out.
+fn overlaid(quota: &Quota, template: &Policy, Exceptions { fields, values }: &Exceptions) -> Policy {
+    let valid = |base: &Policy, fields: &[PolicyField]| {
+        let mut policy = base.changed(values, Some(fields));
+        if let Some(limit) = quota.nested_limit(&policy).filter(|_| fields.contains(&PolicyField::Guarantee))
+        {
+            policy = policy.with_guarantee(policy.sharing().guarantee.min(Some(limit)));
+        }
+        Some(policy).filter(|it| policy::check(it).is_ok())
     };
     valid(template, fields).unwrap_or_else(|| {
         let groups =

@@ -9,7 +9,7 @@ use super::place::Limits;
 use super::{conflict, drained, guarantee, reduced, version_of};
 use crate::access::{ANONYMOUS, Identity};
 use crate::command::{
-    Action, ApproveIncrease, AskIncrease, DenyIncrease, LASTING_GUARANTEE, RaiseEnd, SetQuota,
+    Action, ApproveIncrease, AskIncrease, DenyIncrease, LASTING_GUARANTEE, NewPolicy, RaiseEnd, SetQuota,
 };
 use crate::decide::admission::charge::touched_by_policy;
 use crate::decide::{self, Context, Decided, find};
@@ -19,7 +19,7 @@ use crate::tree::{Increase, IncreaseId, IncreaseState, IncreaseTarget, PolicyFie
 use crate::value::time_text;
 use crate::{
     Amount, Body, Decision, Limit, LogTime, Place, Policy, Quota, Rejection, ResourceId, ResourceKind, Scope,
-    as_said, malformed, refusal, rules,
+    malformed, refusal, rules,
 };
 
 /// Per quota, since each request may notify people.
@@ -171,10 +171,11 @@ fn approval(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise, increase:
 
 /// The change of the policy that follows an approved guarantee.
 pub(crate) fn guarantee_patch(cx: Context<'_>, (scope, resource): Place, amount: Amount) -> Decided {
+    let pacing = Policy::inheriting().with_guarantee(Some(amount)).pacing().map(Amount::number);
     let command = SetQuota {
         scope: cx.state.scope(scope).path.clone(),
         resource: cx.state.resource(resource).name.clone(),
-        policy: as_said(&Policy::inheriting().with_guarantee(Some(amount))),
+        policy: NewPolicy { pacing, ..NewPolicy::default() },
         fields: Some(vec![PolicyField::Guarantee]),
         effective_at: None,
         if_version: None,

@@ -302,7 +302,7 @@ pub(super) fn check_combination(
     })
 }
 
-fn limit_text(limit: Limit) -> String {
+pub(crate) fn limit_text(limit: Limit) -> String {
     match limit {
         Limit::Amount(amount) => amount.to_string(),
         Limit::Unlimited => "UNLIMITED".into(),

@@ -8,7 +8,7 @@ use ethnum::I256;
 use crate::decide::Context;
 use crate::decide::pool::forecast::{self, Forecast, Opening};
 use crate::pool::{VictimOrder, View};
-use crate::{HoldId, Place, Revision, Scope, ScopeId, State};
+use crate::{HoldId, Place, Revision, ScopeId, State};
 
 /// Most victims of one search.
 pub(crate) const MAX_VICTIMS: usize = 4096;
@@ -148,11 +148,12 @@ impl<'a> Candidates<'a> {
     }
 
     /// Takes the holds that are left once no scope borrows, the lowest priority and the newest first, until a place is
-    /// within a ceiling. Only a forced hold or cut leaves it over then.
+    /// within a ceiling. Only a forced hold or cut leaves it over then. Takes none if all would not suffice.
     pub(super) fn take_guaranteed(&mut self, place: Place, ceiling: i128, query: &Query<'_>) -> Vec<HoldId> {
         let (state, mut taken) = (self.state, Vec::new());
-        let has_candidates = |scope: &Scope| state.load_at((scope.id, place.1), View::Preemptible) > 0;
-        let scopes = state.tree.subtree_pruned(place.0, has_candidates).filter(|it| has_candidates(it));
+        let lines: Vec<_> = state.pool.victim_lines().take(MAX_WORK.saturating_sub(self.work) / 2).collect();
+        self.work += lines.len();
+        let is_below = |line: &Place| line.1 == place.1 && state.path_up(line.0).any(|it| it.id == place.0);
         let next = |this: &Self, line| {
             Some(Reverse((
                 state.pool.next_victim(line, this.cursors.get(&(line, query.filter)).copied())?,
@@ -160,8 +161,7 @@ impl<'a> Candidates<'a> {
             )))
         };
         let mut heap: BinaryHeap<_> =
-            scopes.take(MAX_BORROWERS).filter_map(|it| next(self, (it.id, place.1))).collect();
-        self.work += heap.len();
+            lines.into_iter().filter(is_below).filter_map(|line| next(self, line)).collect();
         while self.loads.at(place) > ceiling
             && let Some(Reverse((_, line))) = heap.pop()
         {
@@ -169,6 +169,12 @@ impl<'a> Candidates<'a> {
             self.take(id);
             taken.push(id);
             heap.extend(next(self, line));
+        }
+        if self.loads.at(place) > ceiling && !self.is_exhausted() {
+            for id in taken.drain(..) {
+                self.count(id, 1);
+                self.taken.remove(&id);
+            }
         }
         taken
     }

@@ -102,6 +102,9 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
     }
     if standing.open_increase_id > 0 {
         text += &format!(" The increase {} awaits a decision.", standing.open_increase_id);
+        if !standing.asks.is_empty() {
+            text += " It does not suffice, and a quota has one open request at a time: wait for it, or withdraw it.";
+        }
     }
     text
 }

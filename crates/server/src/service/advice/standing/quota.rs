@@ -57,6 +57,11 @@ pub(super) fn standing(
     }
     let wait = wait(probe, asker, amount, &standing.binding);
     standing.advice = advice::of(&standing, asked, wait, probe.now);
+    let is_booked = |it: &v1::Constraint| it.rule() == v1::Rule::Guaranteed && probe.has_booked(&it.scope);
+    if standing.binding.iter().any(is_booked) {
+        standing.advice +=
+            " Your bookings count against your guarantee, so a job that ends before them may fit.";
+    }
     Ok(standing)
 }
 
@@ -104,7 +109,7 @@ fn wait(
         Wait::Retry
     } else if has_waited {
         Wait::Longer
-    } else if binding.iter().all(|it| it.kind() == ConstraintKind::Pool)
+    } else if binding.iter().all(|it| it.kind() == ConstraintKind::Pool && it.rule() != v1::Rule::Guaranteed)
         && teams.any(|team| state.pool_share(team.id, resource).is_some_and(|share| share.idle >= amount))
     {
         Wait::Reclaim

@@ -40,16 +40,22 @@ pub(super) fn explain(
         has_balance |= is_balance;
         if let Some(needed) = needed {
             let (scope, resource) = (state.scope(needed.place.0), needed.place.1);
-            match scope.quota(resource).and_then(|quota| quota.open_increase()) {
-                Some(open) => standing.open_increase_id = open.id,
-                None if (asker.may_ask)(&scope.path) => standing.asks.push(suggestion(state, &needed)),
-                None => is_futile |= !(blocking.waiting_can_help || is_balance),
+            let open = scope.quota(resource).and_then(|quota| quota.open_increase());
+            standing.open_increase_id = open.map_or(standing.open_increase_id, |it| it.id);
+            if open.is_none_or(|it| it.target != needed.target || it.asked.amount < needed.amount) {
+                if (asker.may_ask)(&scope.path) {
+                    standing.asks.push(suggestion(state, asker.sight, &needed));
+                } else {
+                    is_futile |= !(blocking.waiting_can_help || is_balance);
+                }
             }
         }
         if standing.binding.iter().all(|earlier| earlier.description != constraint.description) {
             standing.binding.push(constraint);
         }
     }
+    // A raise must nest within the limits above it, and a guarantee within its limit.
+    standing.asks.sort_by_key(|it| (it.guarantee, it.scope.len()));
     standing.asks.dedup();
     standing.asks.retain(|_| !is_futile);
     standing.lifts_at_ms = all.iter().try_fold(0, |last, it| Some(it.fits_at?.max(last))).unwrap_or(0);
@@ -76,6 +82,7 @@ fn is_offered(state: &State, asker: Asker<'_>, needed: &NeededIncrease, constrai
 
 fn suggestion(
     state: &State,
+    sight: &Sight,
     NeededIncrease { place, target, amount }: &NeededIncrease,
 ) -> v1::SuggestedIncrease {
     let (resource, (window, selector, guarantee)) = (state.resource(place.1), encode_target(target));
@@ -83,6 +90,9 @@ fn suggestion(
         .number()
         .round_sf_with_strategy(2, AwayFromZero)
         .filter(|_| resource.kind == ResourceKind::Budget);
+    let above = state.path_up(place.0).skip(1).filter(|it| sight.sees(it.path.as_str()));
+    let limits = above.filter_map(|it| it.quota(place.1)?.effective()).filter(|limit| limit >= amount);
+    let rounded = rounded.map(|rounded| limits.map(Amount::number).fold(rounded, Ord::min));
     v1::SuggestedIncrease {
         scope: state.scope(place.0).path.to_string(),
         resource: resource.name.to_string(),
