@@ -56,8 +56,12 @@ fn misdeclared(descriptors: &[u8], release: &Release) -> Vec<String> {
         for (name, since) in &now[&parent] {
             let is_right = match released.contains_key(name) {
                 true => since.is_none_or(|since| since <= release.format),
-                // An older node decides the same, and only leaves the budget or a word out of its answer.
-                false if name == "report_budget" || name == "has_waited" => *since == Some(OLDEST),
+                // An older node decides the same, and only leaves something out of its answer.
+                false
+                    if ["report_budget", "has_waited", "closed_since_revision"].contains(&name.as_str()) =>
+                {
+                    *since == Some(OLDEST)
+                }
                 // Released clients sent some fields unchecked, and such calls must keep working.
                 false if *since == Some(OLDEST) => release.format < 14,
                 false => since.is_some_and(|since| (release.format + 1..=NEWEST).contains(&since)),

@@ -93,7 +93,7 @@ def test_a_team_of_the_pool_example_gets_its_gpus_by_the_advice(node):
     events = node.directory / "events.jsonl"
     events.write_text(node.run("events", "export").stdout)
     node.run("verify", events)
-    report = node.run("report", "compliance", "pool", code=None).stdout
+    report = node.run("report", "compliance", "pool", "--format", "csv", code=None).stdout
     assert "guarantee 20 for good" in report
     assert "not in the export" not in report
 

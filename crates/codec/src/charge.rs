@@ -64,18 +64,28 @@ pub(crate) fn decode_billed(message: &v1::Billed) -> Result<Billed, Corrupt> {
 }
 
 pub(crate) fn encode_payment(payer: &Payer, amount: Sum) -> v1::Payment {
+    let allotment = matches!(payer, Payer::Allotment(_));
     let (payer, credit, debt_revision) = match payer {
         Payer::Allowance => (v1::Payer::Allowance, "", 0),
-        Payer::Credit(name) => (v1::Payer::Credit, &**name, 0),
+        Payer::Elsewhere => (v1::Payer::Elsewhere, "", 0),
+        Payer::Credit(name) | Payer::Allotment(name) => (v1::Payer::Credit, &**name, 0),
         Payer::Debt(id) => (v1::Payer::Debt, "", *id),
     };
-    v1::Payment { payer: payer.into(), amount: amount.to_string(), credit: credit.into(), debt_revision }
+    v1::Payment {
+        payer: payer.into(),
+        amount: amount.to_string(),
+        credit: credit.into(),
+        debt_revision,
+        allotment,
+    }
 }
 
 pub(crate) fn decode_payment(message: &v1::Payment) -> Result<(Payer, Sum), Corrupt> {
     let payer = match message.payer() {
         v1::Payer::Unspecified => return Err(Corrupt::new(WHAT, "a payment has no payer")),
         v1::Payer::Allowance => Payer::Allowance,
+        v1::Payer::Elsewhere => Payer::Elsewhere,
+        v1::Payer::Credit if message.allotment => Payer::Allotment(message.credit.as_str().into()),
         v1::Payer::Credit => Payer::Credit(message.credit.as_str().into()),
         v1::Payer::Debt => Payer::Debt(message.debt_revision),
     };

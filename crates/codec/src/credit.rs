@@ -2,7 +2,7 @@
 
 use quorate_ledger::command::{AddCredit, AmendCredit, Amendment, CreditName};
 use quorate_ledger::event::{CreditChange, CreditEvent};
-use quorate_ledger::money::{Credit, CreditTerms, Ending, Phase};
+use quorate_ledger::money::{Credit, CreditKind, CreditTerms, Ending, Phase};
 use quorate_ledger::state::Row;
 use quorate_ledger::tree::CreditMeter;
 use quorate_ledger::{Body, Command, Malformed, ResourceId, ScopeId, State};
@@ -29,7 +29,11 @@ pub(crate) fn decode_add(message: &v1::AddCreditRequest) -> Result<Command, Malf
         from: time(message.from_ms),
         until: time(message.until_ms),
     };
-    command.checked().map(Box::new).map(Command::AddCredit)
+    if message.discount {
+        command.into_discount()
+    } else {
+        command.checked().map(Box::new).map(Command::AddCredit)
+    }
 }
 
 pub(crate) fn encode_add(command: &AddCredit) -> v1::AddCreditRequest {
@@ -104,6 +108,7 @@ fn encode_terms(scope: ScopeId, resource: ResourceId, terms: &CreditTerms) -> v1
         from_ms: terms.from,
         until_ms: terms.until.unwrap_or_default(),
         voided: String::new(),
+        kind: terms.kind as i32,
     }
 }
 
@@ -118,6 +123,10 @@ fn decode_terms(
         priority: message.priority,
         from: message.from_ms,
         until: time(message.until_ms),
+        kind: *usize::try_from(message.kind)
+            .ok()
+            .and_then(|at| CreditKind::ALL.get(at))
+            .ok_or_else(|| Corrupt::new(WHAT, "its kind is unknown"))?,
     };
     Ok((ScopeId(message.scope_id), resource, terms))
 }
@@ -253,5 +262,6 @@ pub fn view(
         left: amount(credit.unspent() - pinned),
         lapsed: amount(lapsed),
         voided: amount(credit.forfeited - lapsed),
+        kind: terms.kind as i32,
     }
 }

@@ -7,6 +7,8 @@ use super::output::one_line;
 pub(crate) fn payer(payment: &v1::Payment) -> String {
     match payment.payer() {
         v1::Payer::Credit if payment.credit.is_empty() => "the credits".into(),
+        v1::Payer::Elsewhere => "a payment or statement outside the quota".into(),
+        v1::Payer::Credit if payment.allotment => format!("allotment {}", one_line(&payment.credit)),
         v1::Payer::Credit => format!("credit {}", one_line(&payment.credit)),
         v1::Payer::Debt => "the debt".into(),
         v1::Payer::Allowance | v1::Payer::Unspecified => "the allowance".into(),
@@ -30,6 +32,12 @@ pub(crate) fn returned(returned: Option<&v1::Returned>) -> String {
             v1::Payer::Debt => " (written off already)",
             _ => " (of an earlier period)",
         };
+        if paid.payer() == v1::Payer::Elsewhere {
+            return Some(format!(
+                "\n    {} {} to the statement, which had the debt of {}",
+                paid.amount, it.resource, it.scope
+            ));
+        }
         let to = if paid.payer() == v1::Payer::Debt { "off" } else { "to" };
         Some(format!("\n    {} {} {to} {} of {}{end}", paid.amount, it.resource, payer(paid), it.scope))
     });

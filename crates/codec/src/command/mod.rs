@@ -362,6 +362,9 @@ pub fn encode(command: &Command) -> Message {
         Command::CountDenials(command) => {
             Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) })
         }
+        Command::AddDiscount(command) => {
+            Message::AddCredit(v1::AddCreditRequest { discount: true, ..credit::encode_add(command) })
+        }
         Command::AddCredit(command) => Message::AddCredit(credit::encode_add(command)),
         Command::AmendCredit(command) => Message::AmendCredit(credit::encode_amend(command)),
         Command::AskIncrease(command) => Message::AskIncrease(increase::encode_ask(command)),

@@ -29,6 +29,7 @@ pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
         BookKey::Customer(scope) => (8, 0, scope.0, 0),
         BookKey::Month((scope, month)) => (9, 0, scope.0, month.0),
         BookKey::Markup(hold) => (10, hold, 0, 0),
+        BookKey::Meterer(hold) => (12, hold, 0, 0),
         BookKey::CapCounter(((scope, resource), cap, _)) => (11, cap, scope.0, resource.0),
     }
 }
@@ -86,6 +87,7 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
             })
         }
         BookRow::Markup(_, percent) => Message::Markup(number::write(*percent)),
+        BookRow::Meterer(_, scope) => Message::Meterer(stored::Meterer { scope_id: scope.map(|it| it.0) }),
         BookRow::CapCounter((.., slot), it) => Message::CapCounter(stored::CapCounter {
             slot: *slot,
             value: it.value.to_string(),
@@ -152,6 +154,7 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
             BookRow::Customer(scope, customer)
         }
         Message::Markup(percent) => BookRow::Markup(row.id, cost::decode_number(&percent)?),
+        Message::Meterer(it) => BookRow::Meterer(row.id, it.scope_id.map(ScopeId)),
         Message::CapCounter(it) => {
             let offset = if it.offset.is_empty() { [0; 32] } else { array(&it.offset, WHAT, "an offset")? };
             let pending = Pending { held: decode_sum(&it.held)?, hourly: decode_sum(&it.hourly)?, offset };

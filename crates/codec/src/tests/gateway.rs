@@ -23,7 +23,14 @@ fn pacing<A>(of: fn(&str) -> A) -> Pacing<A> {
 }
 
 fn terms() -> CreditTerms {
-    CreditTerms { name: "payment 7".into(), amount: amount("25.5"), priority: 7, from: 8, until: Some(9) }
+    CreditTerms {
+        name: "payment 7".into(),
+        amount: amount("25.5"),
+        priority: 7,
+        from: 8,
+        until: Some(9),
+        kind: quorate_ledger::money::CreditKind::Allotment,
+    }
 }
 
 /// The finest price: 18 decimals, per million.

@@ -15,6 +15,16 @@ pub struct Rights {
     pub(crate) arrivals: Vec<(Path, Revision)>,
     /// Its name, unless it is an API key or anonymous.
     pub(crate) subject: Option<Arc<str>>,
+    /// The grants of `refund` below the top.
+    pub(crate) refunds: Vec<(Path, Refunder)>,
+}
+
+/// The kinds of roles with `refund`, which reach differently far.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refunder {
+    Admin,
+    Accountant,
+    Custom,
 }
 
 fn is_within(path: &str, top: &Path) -> bool {
@@ -23,8 +33,13 @@ fn is_within(path: &str, top: &Path) -> bool {
 
 impl Rights {
     /// Everything, everywhere.
-    pub const ALL: Self =
-        Self { top: Permissions::ALL, subtrees: Vec::new(), arrivals: Vec::new(), subject: None };
+    pub const ALL: Self = Self {
+        top: Permissions::ALL,
+        subtrees: Vec::new(),
+        arrivals: Vec::new(),
+        subject: None,
+        refunds: Vec::new(),
+    };
 
     pub(crate) fn add(&mut self, scope: Option<&Path>, permissions: Permissions) {
         let Some(scope) = scope else { return self.top = self.top.with(permissions) };
@@ -82,7 +97,7 @@ impl Rights {
         let mut subtrees = self.subtrees.clone();
         subtrees.retain(|(_, permissions)| permissions.has_any(wanted));
         let top = if self.top.has_any(wanted) { self.top } else { Permissions::default() };
-        Self { top, subtrees, arrivals: self.arrivals.clone(), subject: None }
+        Self { top, subtrees, arrivals: self.arrivals.clone(), ..Self::default() }
     }
 
     /// The subtrees that came to their paths after a revision: what was there then is not theirs.

@@ -89,6 +89,7 @@ impl<'a> Operation<'a> {
             | Action::UnlockQuota(_)
             | Action::PutTemplate(_)
             | Action::AddCredit(_)
+            | Action::AddDiscount(_)
             | Action::VoidCredit(_)
             | Action::AskIncrease(_)
             | Action::ApproveIncrease(_)

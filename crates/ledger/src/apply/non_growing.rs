@@ -75,6 +75,7 @@ impl State {
             | Action::ApplyTemplate(_)
             | Action::ApplyPlan(_)
             | Action::AddCredit(_)
+            | Action::AddDiscount(_)
             | Action::AskIncrease(_)
             | Action::ApproveIncrease(_)
             | Action::EnableInvoices(_)

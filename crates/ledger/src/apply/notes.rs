@@ -8,9 +8,9 @@ use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, Settleme
 use crate::decide::pool::{reclaim, renewals};
 use crate::decide::quota::{exceptions, pending};
 use crate::decide::{Context, credit};
-use crate::event::{AutomationEvent, RuleApplied, Spend};
+use crate::event::{AutomationEvent, CreditChange, CreditEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
-use crate::money::{ChargeLine, Credit};
+use crate::money::{ChargeLine, Credit, CreditKind};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
@@ -98,6 +98,7 @@ impl State {
                     self.note_conflicts(event, *scope, resource);
                 }
             }
+            Body::Credit(it) if it.change == CreditChange::Added => self.note_credit(event, it),
             Body::Unchanged { .. } if let Action::AddCredit(add) = part_of(action, event) => {
                 self.note_kept_terms(event, add);
             }
@@ -139,6 +140,34 @@ impl State {
             ),
         };
         self.note_at(event, place.0, &format!("{name}, new notices: {count}; {rest}"));
+    }
+
+    /// A new credit that does less to a statement than its issuer may expect.
+    fn note_credit(
+        &mut self,
+        event: &FlatEvent<'_>,
+        &CreditEvent { scope, resource, ref terms, .. }: &CreditEvent,
+    ) {
+        let is_postpaid =
+            self.is_customer(scope) && self.is_cost(resource) && !self.is_prepaid((scope, resource));
+        let text = match terms.kind {
+            CreditKind::Allotment => {
+                "gets an allotment, which is room and no payment: its use is billed, or paid by a credit above; issue a \
+                 sale at the customer too"
+            }
+            CreditKind::Payment if is_postpaid => {
+                "pays with this credit only above its limit; to lower the bill, void it and add one with --discount"
+            }
+            CreditKind::Payment
+                if !self.is_cost(resource)
+                    && self.find_scope(scope).is_some()
+                    && self.has_markup(scope, event.time) =>
+            {
+                "is under a markup, and units pay no reported cost: that is still billed"
+            }
+            _ => return,
+        };
+        self.note_at(event, scope, text);
     }
 
     fn note_kept_terms(&mut self, event: &FlatEvent<'_>, add: &AddCredit) {

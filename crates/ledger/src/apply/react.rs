@@ -7,8 +7,8 @@ use quorate_base::planted::{Bug, planted};
 use super::Recorder;
 use crate::automation::{EntryKey, advance};
 use crate::decide::quota::{automatic, increase};
-use crate::decide::quota_name;
-use crate::event::{AutomationEvent, LimitScaled, ScanAdvanced};
+use crate::decide::{credit, quota_name};
+use crate::event::{AutomationEvent, InvoiceEvent, LimitScaled, ScanAdvanced};
 use crate::state::MAX_BACKLOG_MS;
 use crate::{Body, Event, LogTime, Place, Quota, Revision, ScopeId, State};
 
@@ -65,6 +65,20 @@ impl Recorder<'_> {
         {
             self.record(patch);
         }
+    }
+
+    /// Turns the balances of the statements that the events from `first` on issued into credits.
+    fn credit_balances(&mut self, first: usize) {
+        let mut last = BTreeMap::new();
+        for event in &self.events[first..] {
+            if let Body::Invoice(it) = event.flat().body
+                && let InvoiceEvent::Closed { statements, .. } = &**it
+            {
+                last.extend(statements.iter().map(|it| (it.customer, it)));
+            }
+        }
+        let carries: Vec<_> = last.into_values().filter_map(|it| credit::carry(self.context(), it)).collect();
+        carries.into_iter().for_each(|carry| self.record(carry));
     }
 
     fn decide_due(&mut self, budget: &mut usize, lag_ms: u64) {
@@ -172,6 +186,9 @@ impl Reactor {
             let mut recorder = Recorder::new(state, now, events);
             recorder.end_moved_increases(first);
             recorder.raise_guarantee(first);
+        }
+        if !state.money.enrollments().is_empty() {
+            Recorder::new(state, now, events).credit_balances(first);
         }
         let has_none = || match &events[first..] {
             [only] => only.flat().body.is_routine() && state.automation.due_by(now).is_none(),

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::check_amount;
+use crate::money::COST;
 use crate::value::{END_OF_TIME, check_length, check_printable};
-use crate::{LogTime, Malformed, Name, Path};
+use crate::{Command, LogTime, Malformed, Name, Path};
 
 /// Names a credit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +59,18 @@ impl AddCredit {
             return Err(Malformed::new("until_ms", "is not after the start of the credit"));
         }
         Ok(Self { amount: self.amount.normalize(), ..self })
+    }
+
+    /// The same terms as a discount.
+    #[doc(hidden)]
+    pub fn into_discount(self) -> Result<Command, Malformed> {
+        if self.credit.resource.as_str() != COST {
+            return Err(Malformed::new("resource", format!("of a discount is {COST}")));
+        }
+        if (self.from, self.until, self.priority) != (None, None, Self::DEFAULT_PRIORITY) {
+            return Err(Malformed::new("discount", "counts at once, so it has no start, expiry or priority"));
+        }
+        Ok(Command::AddDiscount(self.checked()?.into()))
     }
 }
 

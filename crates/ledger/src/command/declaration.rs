@@ -108,6 +108,8 @@ commands! {
     CommitActual(Box<CommitActual>) since 14,
     /// Issues a credit.
     AddCredit(Box<AddCredit>) since 14,
+    /// Lowers the open month of a customer.
+    AddDiscount(Box<AddCredit>) since 16,
     /// Takes back the unpinned rest of a credit.
     VoidCredit(Box<CreditName>) since 14,
     /// Extends a credit, or voids a part of it.

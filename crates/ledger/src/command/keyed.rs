@@ -136,6 +136,7 @@ impl Command {
             Self::ApplyWithGrants(command) => command.plan().name(),
             Self::ReserveBooked(_) | Self::ReserveShared(_) => "Reserve",
             Self::DeleteIdleScope(_) => "DeleteScope",
+            Self::AddDiscount(_) => "AddCredit",
             Self::PatchScope(_) => "UpdateScope",
             command => command.name(),
         }

@@ -52,6 +52,7 @@ pub(crate) enum Action<'a> {
     Consume(&'a Consume),
     Refund(&'a Refund),
     AddCredit(&'a AddCredit),
+    AddDiscount(&'a AddCredit),
     VoidCredit(&'a CreditName),
     AmendCredit(&'a AmendCredit),
     EnableInvoices(&'a EnableInvoices),
@@ -180,6 +181,7 @@ impl Command {
             Self::Consume(it) => Action::Consume(it),
             Self::Refund(it) => Action::Refund(it),
             Self::AddCredit(it) => Action::AddCredit(it),
+            Self::AddDiscount(it) => Action::AddDiscount(it),
             Self::VoidCredit(it) => Action::VoidCredit(it),
             Self::AmendCredit(it) => Action::AmendCredit(it),
             Self::EnableInvoices(it) => Action::EnableInvoices(it),
@@ -258,6 +260,7 @@ impl<'a> Action<'a> {
             | Self::AskIncrease(AskIncrease { scope, resource, .. })
             | Self::ResetQuota(ResetQuota { scope, resource, .. })
             | Self::TransferQuota(TransferQuota { from: scope, resource, .. })
+            | Self::AddDiscount(AddCredit { credit: CreditName { scope, resource, .. }, .. })
             | Self::AddCredit(AddCredit { credit: CreditName { scope, resource, .. }, .. })
             | Self::AmendCredit(AmendCredit { credit: CreditName { scope, resource, .. }, .. })
             | Self::VoidCredit(CreditName { scope, resource, .. }) => Subject::Quota(scope, resource),

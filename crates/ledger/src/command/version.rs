@@ -193,6 +193,7 @@ impl Command {
             Self::AskIncrease(_) if self.since() > 15 => {
                 ("asking for a cap or a guarantee".to_owned(), self.since())
             }
+            Self::AddDiscount(_) => ("a discount".to_owned(), self.since()),
             Self::PatchScope(_) => ("merging labels".to_owned(), self.since()),
             Self::SetPrice(price) if price.is_markup() => ("a markup".to_owned(), self.since()),
             Self::ReserveShared(it) if it.booking.is_some() => {

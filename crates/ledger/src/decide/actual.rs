@@ -11,15 +11,25 @@ use super::lines::{Found, find_lines_of_kind};
 use super::settle::closed;
 use super::spend::{basis, changes, spend};
 use super::{Context, Decided, lease, reported};
+use crate::access::Identity;
 use crate::command::{CommitActual, HoldAmount};
 use crate::hold::Tags;
-use crate::{Body, Decision, HoldId, HoldLine, HoldState, Rejection, ResourceKind, State, refusal};
+use crate::{
+    Body, Decision, HoldId, HoldLine, HoldState, PackedHold, Rejection, ResourceKind, State, refusal,
+};
 
 pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
     let state = cx.state;
     lease::refuse(state, id)?;
     let live = state.live_hold(id);
-    let call = match (state.holds.unsettled.get(id), live) {
+    // Once a hold is committed, it waits only for its meterer.
+    let is_repeat = || {
+        live.map(PackedHold::state).or(state.closing(id).map(|it| it.state)) == Some(HoldState::Committed)
+            && state
+                .rights_of(&Identity::of(cx.signed).1, cx.now)
+                .is_ok_and(|it| state.ranks_below_meterer(&it, id))
+    };
+    let call = match (state.holds.unsettled.get(id).filter(|_| !is_repeat()), live) {
         (Some(expired), _) => expired.clone(),
         (None, Some(hold)) if hold.state() == HoldState::Held => hold.into(),
         (None, Some(hold)) => {

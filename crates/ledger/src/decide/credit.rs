@@ -6,14 +6,17 @@ use super::admission::charge::touched_by_policy;
 use super::admission::overflow;
 use super::quota::existing;
 use super::{Context, Decided, find, unchanged};
+use crate::access::{Identity, Permission};
 use crate::command::{AddCredit, AmendCredit, Amendment, CreditName};
 use crate::event::{CreditChange, CreditEvent};
-use crate::money::{Credit, CreditTerms, MAX_OPEN, Phase};
+use crate::money::{COST, Credit, CreditKind, CreditTerms, MAX_OPEN, Phase, Statement};
 use crate::outcome::Rejection;
 use crate::value::{MAX_UNITS, time_text};
-use crate::{Amount, Body, Decision, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal};
+use crate::{
+    Amount, Body, Decision, Place, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal, rules,
+};
 
-pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
+pub(crate) fn add(cx: Context<'_>, command: &AddCredit, is_discount: bool) -> Decided {
     let CreditName { scope: path, resource: budget, name } = &command.credit;
     let (scope, resource) = find(cx.state, path, budget)?;
 
@@ -24,21 +27,50 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     let amount = Amount::new(command.amount, counted.decimals)
         .map_err(|error| malformed("amount", error.to_string()))?;
     // A repeated webhook computes its times anew, so only the amount is compared.
-    match cx.state.money.credit_named(scope.id, resource, name).map(|credit| credit.terms.amount) {
-        Some(issued) if issued == amount => return Ok(unchanged("AddCredit", 0)),
-        Some(issued) => {
+    match cx.state.money.credit_named(scope.id, resource, name).map(|credit| &credit.terms) {
+        Some(it) if (it.amount, it.kind == CreditKind::Discount) == (amount, is_discount) => {
+            return Ok(unchanged("AddCredit", 0));
+        }
+        Some(CreditTerms { amount: issued, kind, .. }) => {
+            let noun = if *kind == CreditKind::Discount { "discount" } else { "credit" };
             return Err(refusal(
                 reason::CREDIT_EXISTS,
-                format!("{path} already has the credit \"{name}\" of {issued} {budget}; use another name"),
+                format!("{path} already has the {noun} \"{name}\" of {issued} {budget}; use another name"),
             ));
         }
         None => {}
     }
+    let (from, kind) = (command.from.unwrap_or(0).max(cx.now), kind(cx, (scope.id, resource)));
+    let terms = CreditTerms {
+        name: name.clone(),
+        amount,
+        priority: command.priority,
+        from,
+        until: command.until,
+        kind,
+    };
+    if is_discount {
+        if !cx.state.is_customer(scope.id) {
+            let problem = format!(
+                "a discount lowers a statement, and {path} is no customer; see: quorate invoice list --open"
+            );
+            return Err(refusal(reason::NOT_A_CUSTOMER, problem));
+        }
+        return Ok(decision(
+            cx,
+            scope,
+            resource,
+            CreditTerms { kind: CreditKind::Discount, ..terms },
+            CreditChange::Added,
+        ));
+    }
     if !existing(cx.state, scope, resource).is_ok_and(|quota| quota.policy.effective().is_some()) {
+        let has_bill = kind != CreditKind::Plain && cx.state.is_customer(scope.id);
         return Err(refusal(
             reason::CREDIT_NEEDS_LIMIT,
             format!(
-                "credits are spent above a limit, and {path} has none of {budget}; for a prepaid account: quorate quota set {path} {budget} 0"
+                "credits are spent above a limit, and {path} has none of {budget}; {}for a prepaid account: quorate quota set {path} {budget} 0",
+                if has_bill { "to lower its bill, add --discount; " } else { "" }
             ),
         ));
     }
@@ -55,10 +87,38 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit) -> Decided {
     if open().map(Credit::unspent).sum::<i128>() + amount.units() > MAX_UNITS {
         return Err(overflow::uncountable(cx.state, (scope.id, resource)));
     }
-    let from = command.from.unwrap_or(0).max(cx.now);
-    let terms =
-        CreditTerms { name: name.clone(), amount, priority: command.priority, from, until: command.until };
     Ok(decision(cx, scope, resource, terms, CreditChange::Added))
+}
+
+/// Only the seller, which has `credits` above the customer, can issue a payment.
+fn kind(cx: Context<'_>, place: Place) -> CreditKind {
+    let is_seller = |customer: ScopeId| {
+        let above = cx.state.scope(customer).path.parent();
+        let rights = cx.state.rights_of(&Identity::of(cx.signed).1, cx.now);
+        rights.is_ok_and(|it| it.require(Permission::Credits, above.as_ref()).is_ok())
+    };
+    cx.state.credit_kind(place, is_seller)
+}
+
+/// The credit that a prepaid customer gets for the balance of its last statement.
+pub(crate) fn carry(cx: Context<'_>, statement: &Statement) -> Option<Decision> {
+    let (state, cost) = (cx.state, cx.state.tree.last_resource(COST)?);
+    let place = (statement.customer, cost);
+    let (scope, name) = (state.find_scope(place.0)?, format!("carry-{}", statement.month));
+    let amount = state.zero(cost).of_units(state.units(cost, -statement.carried_out()))?;
+    let unspent = state.open_credits(place).map(Credit::unspent);
+    let (count, total) = unspent.fold((0, amount.units()), |(count, total), it| (count + 1, total + it));
+    let is_due = state.has(rules::PAY_ONCE)
+        && statement.has_balance()
+        && !amount.is_zero()
+        && state.is_customer(place.0)
+        && state.is_prepaid(place)
+        && count < MAX_OPEN
+        && total <= MAX_UNITS
+        && state.money.credit_named(place.0, cost, &name).is_none();
+    let (priority, kind) = (AddCredit::DEFAULT_PRIORITY, CreditKind::Carry);
+    let terms = CreditTerms { name: name.into(), amount, priority, from: cx.now, until: None, kind };
+    is_due.then(|| decision(cx, scope, cost, terms, CreditChange::Added))
 }
 
 pub(crate) fn named<'a>(
@@ -102,7 +162,7 @@ pub(crate) fn amend(cx: Context<'_>, command: &AmendCredit) -> Decided {
             let amount =
                 Amount::new(amount, terms.amount.scale()).map_err(|error| malformed("amount", error))?;
             let pinned = cx.state.pins(scope.id, resource, cx.now).get(&**name).copied().unwrap_or(0);
-            let left = amount.total(credit.unspent() - pinned);
+            let left = amount.total(credit.voidable() - pinned);
             if amount > left {
                 let problem = format!("the credit \"{name}\" has {left} left, so {amount} cannot be voided");
                 return Err(refusal(reason::CREDIT_TOO_SMALL, problem));

@@ -11,7 +11,7 @@ use super::lines::{Found, find_lines_of_kind};
 use super::spend::spend;
 use super::{Context, Decided};
 use crate::command::{NamedCharge, Refund};
-use crate::money::{COST, ChargeLine, Costing, Lots, RecordedCharge, Refunded, Size, unknown_charge};
+use crate::money::{COST, ChargeLine, Costing, Lost, Lots, RecordedCharge, Refunded, Size, unknown_charge};
 use crate::outcome::precondition_failed;
 use crate::state::{Reversal, Selection};
 use crate::tree::Metering;
@@ -44,7 +44,13 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
         Some(reversal)
     } else {
         check_spent(state, &lines)?;
-        state.has(rules::LOTS).then(|| unnamed(cx, &lines, command, spent_at)).transpose()?
+        let reversal = state.has(rules::LOTS).then(|| unnamed(cx, &lines, command, spent_at)).transpose()?;
+        // A refund is never dated before its spend.
+        let dated = reversal
+            .iter()
+            .filter(|it| state.has(rules::OPEN_LOTS) && it.lots.is_empty() && it.unknown.is_empty());
+        spent_at = spent_at.max(dated.flat_map(|it| &it.parts).map(|part| part.times.0).min().unwrap_or(0));
+        reversal
     };
     let changes: Vec<_> =
         lines.iter().map(|it| (it.scope.id, it.resource, Change::of(-it.amount.units(), 0))).collect();
@@ -175,7 +181,7 @@ fn unnamed(
         for source in sources(state, place, &labels, command.spent_at, lines) {
             if let Some(lot) = &source {
                 let lots = choice.lots(lot.place());
-                if lots.needs_receipt
+                if lots.lost >= if state.has(rules::OPEN_LOTS) { Lost::Customer } else { Lost::Payers }
                     && lots.source(lot).is_some_and(|(lot, is_kept)| !is_kept && !lot.line.size.is_zero())
                 {
                     let problem = format!(
@@ -191,8 +197,12 @@ fn unnamed(
                     && state.is_cost(resource)
                     && state.money.customer_of(&state.tree, scope.id).is_some()
                 {
+                    let advice = match state.has(rules::PAY_ONCE) {
+                        true => "give the customer a discount; see: quorate credit add --discount",
+                        false => "add a credit",
+                    };
                     let problem = format!(
-                        "{taken} {COST} of {} has no receipt, so no statement would show its refund: add a credit",
+                        "{taken} {COST} of {} has no receipt, so no statement would show its refund: {advice}",
                         scope.path
                     );
                     return Err(refusal(reason::CHARGE_FORGOTTEN, problem));
@@ -319,7 +329,11 @@ impl<'a> Choice<'a> {
         let (state, place) = (self.state, rest.place());
         let source = self.lots(place).source(rest);
         let available = rest.size.within(match source {
-            Some((lot, _)) if rest.revisions.0 <= lot.barred => Size::default(),
+            Some((lot, is_kept))
+                if rest.revisions.0 <= lot.barred && (is_kept || !state.has(rules::OPEN_LOTS)) =>
+            {
+                Size::default()
+            }
             Some((lot, _)) => lot.line.size,
             None if state.resource(place.1).kind == ResourceKind::Capacity => Size::default(),
             None => Size::only(state.is_cost(place.1), state.sum(place.1, state.unrecorded(place))),
@@ -347,6 +361,10 @@ impl<'a> Choice<'a> {
             }
         }
         let date = spent_at.unwrap_or(LogTime::MAX).max(line.times.0).min(line.times.1);
-        self.add(ChargeLine { times: (date, date), ..line.take(size) }, false).of(of_cost)
+        let mut part = ChargeLine { times: (date, date), ..line.take(size) };
+        if !is_kept && self.lots(part.place()).lost != Lost::Nothing {
+            self.state.guess_payers(&mut part, line.times.1, &self.parts);
+        }
+        self.add(part, false).of(of_cost)
     }
 }

@@ -16,6 +16,7 @@ use crate::event::{Overrun, Spend};
 use crate::hold::{Origin, Tags};
 use crate::money::{Basis, Costing};
 use crate::outcome::{Rejection, refusal};
+use crate::tree::Metering;
 use crate::value::time_text;
 use crate::{Body, Decision, HoldLine, LogTime, ResourceKind, malformed};
 
@@ -30,7 +31,9 @@ pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let step =
         &mut Step { tags: command.tags.as_ref(), used_at, reports_cost, ..Step::new(cx.state, &changes) };
     check_open(cx.state, step)?;
-    let admitted = admission::admit(cx, step, Admission::new(cx.now, command.force))?;
+    let metering = Metering::spending(cx.state, cx.now, used_at);
+    let admitted =
+        admission::admit(cx, step, Admission { metering, ..Admission::new(cx.now, command.force) })?;
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
     Ok(Decision {
         cost: admitted.cost,

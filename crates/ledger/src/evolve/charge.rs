@@ -1,6 +1,7 @@
 //! Folding charges and refunds: receipts, lots, and the claims of holds.
 
 use std::cell::LazyCell;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
@@ -9,14 +10,17 @@ use super::credit::Funded;
 use super::spends::Spends;
 use super::time::Settled;
 use crate::money::{
-    Accounting, Basis, BookKey, BookRow, ChargeLine, Claim, Debt, Lot, MAX_LOTS, MAX_REFUNDED, Posting,
-    Receipt, Refunded, Size,
+    Accounting, Basis, Billed, BookKey, BookRow, ChargeLine, Claim, Debt, Lot, MAX_LOTS, MAX_REFUNDED,
+    Posting, Receipt, Refunded, Size,
 };
 use crate::outcome::Payer;
 use crate::state::{Row, RowKey};
 use crate::tree::Metering;
 use crate::value::{Sum, rules};
 use crate::{Body, FlatEvent, HoldId, Labels, LogTime, Place, State};
+
+/// No price selects by it under a reported cost, and a statement still names it.
+const MODEL: &str = "model";
 
 impl State {
     pub(super) fn write_book(&mut self, row: BookRow) {
@@ -40,7 +44,7 @@ impl State {
         &mut self,
         event: &FlatEvent<'_>,
         spends: Option<Box<Spends>>,
-        funded: Vec<Funded>,
+        mut funded: Vec<Funded>,
         settled: &Settled,
         metering: Metering,
     ) -> Accounting {
@@ -49,6 +53,10 @@ impl State {
         accounting.receipt = receipted.and_then(|spends| self.draft_receipt(event, spends, metering));
         // The notes of lots precede those of credits.
         spends.iter().for_each(|spends| self.note_reversal(&spends.reversal));
+        if self.has(rules::PAY_ONCE) && !self.money.enrollments().is_empty() {
+            // Units pay before money, and the nearest scope first.
+            funded.sort_by_key(|it| (self.is_cost(it.place.1), Reverse(self.path_up(it.place.0).count())));
+        }
         for before in funded {
             self.burn_credits(event, before, settled, metering.at, &mut accounting);
         }
@@ -56,7 +64,7 @@ impl State {
             self.repay_allowances(event.returned(), &mut accounting);
             let is_claimed =
                 event.hold().is_some_and(|id| self.live_hold(id).is_some() && !self.hold_flags(id).lease);
-            self.file_receipt(event, &mut accounting, is_claimed);
+            self.file_receipt(event, &mut accounting, is_claimed, metering.at);
             event.hold().into_iter().for_each(|id| self.keep_claims(id, spends, accounting.receipt.as_ref()));
         }
         if let Some(spends) = spends {
@@ -159,7 +167,18 @@ impl State {
                 .filter(|it| self.quota_at(it.0).is_some() || self.money.has_wallet(it.0))
                 .collect::<Vec<_>>()
             {
-                line.postings.extend(self.posting(place, size, metering.at, counted_at));
+                line.postings.extend(self.posting(place, size, metering, counted_at));
+            }
+            if let Some(billed) = line.billed.filter(|_| self.has(rules::PAY_ONCE)) {
+                for posting in line.postings.iter_mut().filter(|_| !size.cost.is_zero()) {
+                    posting.is_billed = self.is_within(posting.place.0, billed.customer);
+                }
+                if event.reported.is_some() || self.is_cost(resource) && self.has_markup(scope, date) {
+                    let all = self.labels_of(event);
+                    let mut model = Vec::from_iter(all.get(MODEL).map(|value| (MODEL, value)));
+                    line.labels =
+                        Labels::from_pairs("labels", &mut model).unwrap_or_default().overlaid(&line.labels);
+                }
             }
             if !self.money.cap_counters().is_empty() {
                 self.count_new_charge(&mut line, &self.labels_of(event), metering.at);
@@ -168,6 +187,7 @@ impl State {
         }
         let is_plain = |line: &ChargeLine| {
             line.billed.is_none()
+                && (line.size.cost.is_zero() || !self.has(rules::OPEN_LOTS))
                 && line.postings.is_empty()
                 && line.labels.is_empty()
                 && self.lots_at(line.place()).is_empty()
@@ -191,9 +211,20 @@ impl State {
         }
     }
 
-    fn posting(&mut self, place: Place, size: Size, now: LogTime, spent_at: LogTime) -> Option<Posting> {
+    fn posting(
+        &mut self,
+        place: Place,
+        size: Size,
+        metering: Metering,
+        spent_at: LogTime,
+    ) -> Option<Posting> {
+        let (now, used_at) = (metering.at, metering.used_at.unwrap_or(spent_at));
         let windows = |state: &Self| -> Vec<_> {
-            state.quota_at(place).into_iter().flat_map(|quota| quota.windows(now, spent_at)).collect()
+            state
+                .quota_at(place)
+                .into_iter()
+                .flat_map(|quota| quota.windows(now, spent_at, used_at))
+                .collect()
         };
         let (mut counting, revision, of_cost) = (windows(self), self.revision, self.is_cost(place.1));
         if counting.iter().any(|window| window.first_spend == 0) {
@@ -211,7 +242,13 @@ impl State {
     }
 
     /// Once credits have paid: adds the receipt to debts, statements and lots.
-    fn file_receipt(&mut self, event: &FlatEvent<'_>, accounting: &mut Accounting, is_claimed: bool) {
+    fn file_receipt(
+        &mut self,
+        event: &FlatEvent<'_>,
+        accounting: &mut Accounting,
+        is_claimed: bool,
+        at: LogTime,
+    ) {
         let Some(receipt) = &mut accounting.receipt else { return };
         for line in &mut receipt.lines {
             let is_own = |it: &&mut Posting| {
@@ -221,7 +258,9 @@ impl State {
             };
             // A debt counts like a payment, since the next credit pays it. The highest scope wins a tie.
             let own = line.postings.iter_mut().filter(is_own);
-            if let Some(posting) = own.max_by_key(|it| {
+            if self.has(rules::PAY_ONCE) {
+                self.keep_one_debt(line, at);
+            } else if let Some(posting) = own.max_by_key(|it| {
                 (self.money.has_wallet(it.place), it.above_allowance(), it.paid_by_credits())
             }) {
                 posting.is_billed = true;
@@ -229,6 +268,9 @@ impl State {
             for Posting { place, payers, is_billed, .. } in &mut line.postings {
                 let Some((Payer::Debt(id), owed)) = payers.last_mut() else { continue };
                 let billed = line.billed.filter(|_| *is_billed);
+                // Late use is invoiced with the current month.
+                let is_late = |it: &Billed| self.has(rules::PAY_ONCE) && self.is_closed(*it);
+                let billed = billed.filter(is_late).and_then(|it| self.current_month(it.customer)).or(billed);
                 let mut debts = self.money.debts().get(place).cloned().unwrap_or_default();
                 let debt = Debt { id: *id, grown: *id, owed: *owed, repaid: Vec::new(), billed };
                 *id = debts.add(debt, accounting.still_owing.contains(place));
@@ -237,7 +279,12 @@ impl State {
             self.add_to_statement(line, receipt.basis);
             self.mark(RowKey::Book(BookKey::Lots(line.place())));
             let mut lots = std::mem::take(self.money.lots_mut(line.place()));
-            lots.add(Lot::new(line.clone(), is_claimed), self.tariff(), line.times.1.min(event.time));
+            lots.add(
+                Lot::new(line.clone(), is_claimed),
+                self.tariff(),
+                line.times.1.min(event.time),
+                self.version(),
+            );
             *self.money.lots_mut(line.place()) = lots;
         }
     }

@@ -1,17 +1,17 @@
 //! Draws credits down and refills them as events are folded.
 
-use std::sync::Arc;
-
 use super::time::Settled;
 use crate::event::{CreditChange, CreditEvent, Overrun, Touched};
-use crate::money::{Accounting, BookKey, Credit, CreditPayment, Debts, Ending, NOT_REFILLED, Phase};
+use crate::money::{
+    Accounting, BookKey, Credit, CreditKind, CreditPayment, Debts, Ending, NOT_REFILLED, Phase, REFILLABLE,
+};
+use crate::outcome::Payer;
 use crate::state::{Due, Position, RowKey};
 use crate::tree::CreditMeter;
 use crate::value::MAX_TOTAL;
-use crate::{Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, State, rules};
-
-/// A refund looks for spent credits among so many of the newest.
-const REFILLABLE: u32 = 256;
+use crate::{
+    Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, ScopeId, State, rules,
+};
 
 impl Credit {
     /// `unreceipted` is the amount without a receipt that is still to pay.
@@ -36,15 +36,26 @@ pub(super) struct Burn<'a> {
     /// Net of refills.
     pub(super) paid: i128,
     /// By credit, in order.
-    pub(super) payments: Vec<(Arc<str>, i128)>,
+    pub(super) payments: Vec<(Payer, i128)>,
+    /// The payers of the part of the event's charge that a payment at another quota covers.
+    pub(super) covering: Vec<(Payer, i128)>,
     pub(super) debts: Debts,
     unreceipted: i128,
+}
+
+impl<'a> Burn<'a> {
+    pub(super) fn new(state: &'a mut State, place: Place, at: LogTime) -> Self {
+        let (position, debts) =
+            (state.position(place, at), state.money.debts().get(&place).cloned().unwrap_or_default());
+        let (payments, covering) = Default::default();
+        Self { state, place, position, paid: 0, payments, covering, debts, unreceipted: i128::MAX }
+    }
 }
 
 /// A quota with credits or debt before an event, in units.
 #[derive(Clone, Copy)]
 pub(crate) struct Funded {
-    place: Place,
+    pub(super) place: Place,
     used: i128,
     held: i128,
     owed: i128,
@@ -115,16 +126,7 @@ impl State {
         let (is_funded, has_receipts) = (self.money.has_wallet(place), self.has(rules::RECEIPTS));
         let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
         let is_enforced = self.quota_at(place).is_some_and(Quota::is_enforced);
-        let debts = self.money.debts().get(&place).cloned().unwrap_or_default();
-        let mut burn = Burn {
-            state: self,
-            place,
-            position,
-            paid: 0,
-            payments: Vec::new(),
-            debts,
-            unreceipted: i128::MAX,
-        };
+        let mut burn = Burn::new(self, place, at);
 
         // Moves, resets and new periods change the use too, and spend nothing.
         let spends = hold.is_some() || matches!(body, Body::Consumed(_) | Body::Refunded { .. });
@@ -135,15 +137,21 @@ impl State {
         }
         if has_receipts {
             // Before the first credit, the meter also has the overage of forced holds, which is not spent yet.
-            let unspent = if is_funded {
+            let unspent = if is_funded && (position.meter.is_funded || !burn.state.has(rules::PAY_ONCE)) {
                 0
             } else {
-                (owed - burn.units(burn.debts.owed())).min(held).min(position.meter.debt).max(0)
+                // A customer's charges all have receipts, so the rest is of holds, which may have moved away.
+                let is_billed = burn.state.credit_kind(place, |_| true) != CreditKind::Plain;
+                (owed - burn.units(burn.debts.owed()))
+                    .min(if is_billed { owed } else { held })
+                    .min(position.meter.debt)
+                    .max(0)
             };
             burn.debts.reconcile(burn.sum(owed - unspent));
             burn.position.meter.debt -= unspent;
+            burn.end_invoiced_debt();
             burn.repay(event.returned(), spent.max(0), accounting);
-            burn.position.meter.debt += unspent;
+            burn.position.meter.debt += if is_funded { 0 } else { unspent };
             let unreceipted = burn.debts.find(0).map(|debt| debt.owed).unwrap_or_default();
             burn.unreceipted = burn.units(unreceipted) - burn.position.meter.arrears;
         }
@@ -159,9 +167,10 @@ impl State {
         let mut pins = 0;
         if is_funded {
             // Holds that move away may be the old ones.
-            let unpaid = burn.settle_pins(hold.or((freed > 0).then_some(0)), spent.max(0), freed);
+            let covered = burn.covered(accounting);
+            let unpaid = burn.settle_pins(hold.or((freed > 0).then_some(0)), spent.max(0), covered, freed);
             pins = burn.payments.len();
-            burn.pay_debt(unpaid);
+            burn.pay_debt(unpaid, covered);
         } else if has_receipts {
             old = burn
                 .units(burn.debts.owed())
@@ -181,7 +190,7 @@ impl State {
             }
         }
         let Burn { position, paid, .. } = burn;
-        self.store_position(place, position, body);
+        self.store_position(place, position, matches!(body, Body::Credit(_)));
         let amount = self.zero(place.1).signed(paid);
         accounting.payments.extend((paid != 0).then_some(CreditPayment {
             scope: place.0,
@@ -190,14 +199,12 @@ impl State {
         }));
     }
 
-    fn store_position(&mut self, place: Place, position: Position, body: &Body) {
+    pub(super) fn store_position(&mut self, place: Place, position: Position, is_credit: bool) {
         let mut meter = position.meter;
         if self.money.has_wallet(place) {
             let started = self.open_credits(place).filter(|credit| credit.phase != Phase::Pending);
             let balance = started.map(Credit::unspent).sum();
-            let tops_up = matches!(body, Body::Credit(_))
-                && balance > meter.balance
-                && self.has(rules::TOP_UP_UTILIZATION);
+            let tops_up = is_credit && balance > meter.balance && self.has(rules::TOP_UP_UTILIZATION);
             let paid_before = if tops_up { meter.paid } else { meter.paid_before.min(meter.paid) };
             meter = CreditMeter {
                 is_funded: true,
@@ -226,11 +233,12 @@ impl State {
         let CreditEvent { scope, resource, ref terms, change } = *event;
         let place = (scope, resource);
         if change == CreditChange::Added {
+            self.state_credit(scope, terms.kind, terms.amount.into());
             let phase = if terms.from > at { Phase::Pending } else { Phase::Active };
             let credit = Credit {
                 terms: terms.clone(),
                 phase,
-                spent: 0,
+                spent: if terms.kind == CreditKind::Discount { terms.amount.units() } else { 0 },
                 forfeited: 0,
                 reduced: 0,
                 refundable: 0,
@@ -239,13 +247,20 @@ impl State {
             self.mark(RowKey::Credit(scope, resource, self.credit_count(place)));
             return self.put_credit(place, self.credit_count(place), Some(credit));
         }
+        let number = self.money.credit_number(place, &terms.name);
+        if terms.kind == CreditKind::Discount {
+            let all = self.credits(scope, resource)[number as usize].spent;
+            let units = if let CreditChange::Reduced(amount) = change { amount.units() } else { all };
+            self.change_credit(place, number, |credit| credit.spent -= units);
+            self.state_credit(scope, terms.kind, -self.sum(resource, units));
+        }
         let pinned = self.pins(scope, resource, at).get(&*terms.name).copied().unwrap_or(0);
         let ending = Ending {
             is_voided: change == CreditChange::Voided,
             next_hold: self.next_hold(),
             held: self.position(place, at).held,
         };
-        self.change_credit(place, self.money.credit_number(place, &terms.name), |credit| match change {
+        self.change_credit(place, number, |credit| match change {
             CreditChange::Added | CreditChange::Started => credit.phase = Phase::Active,
             CreditChange::Extended => credit.terms.until = terms.until,
             CreditChange::Reduced(amount) => {
@@ -257,6 +272,27 @@ impl State {
                 credit.phase = Phase::Ended(ending);
             }
         });
+    }
+
+    /// Gives a kind to the credits that have come within a customer, as if the seller had issued them.
+    pub(super) fn class_credits(&mut self, within: Option<ScopeId>) {
+        if !self.has(rules::PAY_ONCE) || self.money.enrollments().is_empty() {
+            return;
+        }
+        let places: Vec<_> = match within {
+            Some(top) => self.subtree(top).flat_map(|scope| self.wallets_at(scope.id)).collect(),
+            None => self.money.wallets().collect(),
+        };
+        for place in places {
+            let kind = self.credit_kind(place, |_| true);
+            for number in 0..self.credit_count(place) {
+                self.change_credit(place, number, |credit| {
+                    if credit.terms.kind == CreditKind::Plain {
+                        credit.terms.kind = kind;
+                    }
+                });
+            }
+        }
     }
 
     pub(crate) fn drop_wallet(&mut self, place: Place) {
@@ -362,7 +398,7 @@ impl Burn<'_> {
 
     /// Lets an old hold spend the pins of ended credits, and forfeits those that no hold needs. Returns the rest of the
     /// spend.
-    fn settle_pins(&mut self, hold: Option<HoldId>, mut spent: i128, freed: i128) -> i128 {
+    fn settle_pins(&mut self, hold: Option<HoldId>, mut spent: i128, covered: i128, freed: i128) -> i128 {
         let ended = self.state.money.open_numbers(self.place, |phase| matches!(phase, Phase::Ended(_)));
         let position = &mut self.position;
         for &number in &ended {
@@ -371,12 +407,14 @@ impl Burn<'_> {
                     && hold.is_some_and(|hold| hold < ending.next_hold)
                 {
                     ending.held = (ending.held - freed).clamp(0, MAX_TOTAL);
+                    let payable =
+                        if credit.terms.kind == CreditKind::Allotment { spent } else { spent - covered };
                     let units = credit.pay(
-                        spent.min(position.overage() + position.held),
+                        payable.min(position.overage() + position.held),
                         position.period,
                         &mut self.unreceipted,
                     );
-                    self.payments.push((credit.terms.name.clone(), units));
+                    self.payments.push((credit.terms.payer(), units));
                     position.meter.paid += units;
                     self.paid += units;
                     spent -= units;
@@ -396,12 +434,13 @@ impl Burn<'_> {
     }
 
     /// A spend above the allowance is debt, which active credits pay after the arrears.
-    fn pay_debt(&mut self, spent: i128) {
+    fn pay_debt(&mut self, spent: i128, covered: i128) {
         let active = self.state.money.open_numbers(self.place, |phase| phase == Phase::Active);
-        let overage = self.position.overage();
-        let Position { meter, period, .. } = &mut self.position;
         // Use that is owed already takes nothing of a raised allowance.
-        meter.debt += spent.min(overage - meter.debt).max(0);
+        let owed = spent.min(self.position.overage() - self.position.meter.debt).max(0);
+        self.position.meter.debt += owed;
+        self.draw_allotments(&active, owed.min(covered));
+        let Position { meter, period, .. } = &mut self.position;
         for number in active {
             if meter.arrears + meter.debt == 0 {
                 break;
@@ -411,11 +450,32 @@ impl Burn<'_> {
                 credit.spent += arrears;
                 meter.arrears -= arrears;
                 let debt = credit.pay(meter.debt, *period, &mut self.unreceipted);
-                self.payments.push((credit.terms.name.clone(), arrears + debt));
+                self.payments.push((credit.terms.payer(), arrears + debt));
                 meter.debt -= debt;
                 meter.paid += debt;
                 self.paid += arrears + debt;
             });
         }
+    }
+
+    /// A part that has its payment takes only allotments, and the rest of it is paid elsewhere.
+    fn draw_allotments(&mut self, active: &[u32], mut covered: i128) {
+        if covered == 0 {
+            return;
+        }
+        let Position { meter, period, .. } = &mut self.position;
+        for &number in active {
+            self.state.change_credit(self.place, number, |credit| {
+                if credit.terms.kind == CreditKind::Allotment {
+                    let units = credit.pay(covered, *period, &mut 0);
+                    self.covering.push((credit.terms.payer(), units));
+                    (covered, meter.debt) = (covered - units, meter.debt - units);
+                    meter.paid += units;
+                    self.paid += units;
+                }
+            });
+        }
+        self.covering.push((Payer::Elsewhere, covered));
+        self.waive(covered, 0);
     }
 }

@@ -31,6 +31,7 @@ impl State {
         if let Some(reported) = event.reported {
             self.write_book(BookRow::Markup(reserved.hold, reported.markup));
         }
+        self.note_meterer(event, reserved);
         self.add_hold_key(reserved.hold, event);
         self.name_hold(reserved.hold, &reserved.lines, event.name);
         self.count_overruns(&reserved.overruns);
@@ -65,10 +66,11 @@ impl State {
         closed: HoldState,
     ) {
         self.note_release(event, id);
+        let is_kept = self.keep_for_meterer(event, id);
         if let Some(after) = after {
             return self.change_hold(id, event.revision, |hold| become_after(hold, after));
         }
-        if closed != HoldState::Expired {
+        if closed != HoldState::Expired && !is_kept {
             self.erase(RowKey::Unsettled(id));
         }
         let within = self.has_auth().then(|| self.common_scope(id)).flatten();
@@ -81,14 +83,16 @@ impl State {
         self.erase(RowKey::Pool(PoolKey::Flags(id)));
         self.set_job_terms(id, JobTerms::default());
         self.remember_closed(id, closed, within);
-        self.forget_markup(id);
+        self.forget_call(id);
     }
 
     /// Once no actual use can be committed for a hold.
     #[inline]
-    fn forget_markup(&mut self, id: HoldId) {
-        if self.money.markups().contains_key(&id) && self.holds.unsettled.get(id).is_none() {
+    fn forget_call(&mut self, id: HoldId) {
+        let is_known = self.money.markups().contains_key(&id) || self.money.meterers().contains_key(&id);
+        if is_known && self.holds.unsettled.get(id).is_none() && self.live_hold(id).is_none() {
             self.erase(RowKey::Book(BookKey::Markup(id)));
+            self.erase(RowKey::Book(BookKey::Meterer(id)));
         }
     }
 
@@ -150,7 +154,7 @@ impl State {
             if !hold.scopes.is_empty() {
                 self.holds.unsettled.insert(id, hold);
             }
-            self.forget_markup(id);
+            self.forget_call(id);
         }
     }
 
@@ -175,15 +179,17 @@ impl State {
         }
         if let Some(oldest) = self.holds.unsettled.next_evicted() {
             self.erase(RowKey::Unsettled(oldest));
-            self.forget_markup(oldest);
+            self.forget_call(oldest);
         }
         self.write(Row::Unsettled(id, unsettled));
     }
 
     /// A repeat is then told that the hold is committed, and so that the call was charged.
-    pub(crate) fn settle_late(&mut self, id: HoldId) {
-        self.erase(RowKey::Unsettled(id));
-        self.forget_markup(id);
+    pub(crate) fn settle_late(&mut self, event: &FlatEvent<'_>, id: HoldId) {
+        if !self.keep_for_meterer(event, id) {
+            self.erase(RowKey::Unsettled(id));
+            self.forget_call(id);
+        }
         if let Some(&closing) = self.closing(id) {
             self.mark(RowKey::Closed(closing.revision));
             self.holds.closed.insert(Closing { state: HoldState::Committed, ..closing }, None);

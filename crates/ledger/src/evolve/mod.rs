@@ -18,7 +18,9 @@ mod increase;
 mod label_caps;
 mod legacy;
 pub(crate) mod loading;
+mod meterer;
 mod numbers;
+mod pay_once;
 mod payers;
 mod policy;
 mod pool;
@@ -276,6 +278,7 @@ impl State {
                 }
                 self.note_arrival(*scope);
                 self.admit_customer(*scope);
+                self.class_credits(Some(*scope));
                 self.revive_history(*scope);
                 self.renumber_subtree(*scope, parent);
                 self.count_would_deny(overruns);
@@ -302,6 +305,7 @@ impl State {
             }
             Body::Reserved(reserved) => self.reserve(event, reserved),
             Body::Committed { hold, after, overruns, .. } => {
+                self.keep_for_meterer(event, *hold);
                 self.commit(*hold, after.as_ref(), event.revision);
                 self.count_overruns(overruns);
             }
@@ -337,6 +341,7 @@ impl State {
                 if !had_receipts && self.has(rules::RECEIPTS) {
                     self.begin_receipts();
                 }
+                self.class_credits(None);
                 self.directory.invalidate();
                 if *is_new && self.has(rules::NEW_LEDGER_SETTINGS) {
                     self.globals.settings.begin_new_ledger();

@@ -1,12 +1,16 @@
 //! The payers of a charge at one quota, and their repayment by a refund.
 
+use std::sync::Arc;
+
 use super::credit::Burn;
-use crate::money::{Accounting, BookKey, BookRow, ChargeLine, Phase, add_payment, take_last};
+use crate::money::{
+    Accounting, BookKey, BookRow, ChargeLine, Credit, CreditKind, Phase, Posting, add_payment, take_last,
+};
 use crate::outcome::{Payer, Repayment};
 use crate::state::RowKey;
 use crate::tree::places_at;
 use crate::value::Sum;
-use crate::{LogTime, Place, Quota, ScopeId, State};
+use crate::{LogTime, Place, Quota, ScopeId, State, rules};
 
 impl State {
     /// Whether a quota has had credits, or has overage that its first credit would pay.
@@ -23,7 +27,7 @@ impl State {
             .filter(|it| self.is_within(scope, it.place.0) && self.position(it.place, self.time).period == 0);
         let payments = postings.flat_map(|it| it.payers.into_iter().map(move |payment| (it.place, payment)));
         for (place, (payer, amount)) in payments.collect::<Vec<_>>() {
-            if let Payer::Credit(name) = payer
+            if let Payer::Credit(name) | Payer::Allotment(name) = payer
                 && self.money.credit_named(place.0, place.1, &name).is_some_and(|it| it.period == 0)
             {
                 let units = self.units(place.1, amount);
@@ -92,10 +96,15 @@ impl Burn<'_> {
         for part in parts {
             let mut allowance = self.counted(part, now);
             let is_counted = allowance > 0;
-            for (payer, amount) in
-                part.postings.iter().filter(|it| it.place == place).flat_map(|it| &it.payers)
-            {
-                allowance -= self.repay_one(payer, *amount, is_counted, accounting);
+            for posting in part.postings.iter().filter(|it| it.place == place) {
+                let mut unrefilled = Sum::ZERO;
+                for (payer, amount) in &posting.payers {
+                    allowance -= self.repay_one(payer, *amount, is_counted, &mut unrefilled, accounting);
+                }
+                // The statement has taken the whole payment back, and must show the actual refills.
+                let cost =
+                    if posting.of_cost { unrefilled } else { self.state.tariff().cost_at(part, unrefilled) };
+                self.state.apply_credit(part.billed.filter(|_| posting.is_billed), cost);
             }
             freed.push((part.revisions.1, allowance));
         }
@@ -118,15 +127,33 @@ impl Burn<'_> {
         payer: &Payer,
         amount: Sum,
         is_counted: bool,
+        unrefilled: &mut Sum,
         accounting: &mut Accounting,
     ) -> i128 {
         let place = self.place;
         match payer {
             Payer::Allowance => 0,
-            Payer::Credit(name) => {
-                let is_refilled = self.refill_named(name, self.units(amount), is_counted);
-                accounting.repay(place, payer, amount, !is_refilled);
+            Payer::Credit(name) | Payer::Allotment(name) => {
+                let mut left = amount;
+                for (name, share) in self.refills(name, matches!(payer, Payer::Allotment(_)), amount) {
+                    let is_refilled = self.refill_named(&name, self.units(share), is_counted);
+                    let payer = if let Payer::Credit(_) = payer {
+                        Payer::Credit(name)
+                    } else {
+                        Payer::Allotment(name)
+                    };
+                    accounting.repay(place, &payer, share, !is_refilled);
+                    left -= share;
+                }
+                *unrefilled += if let Payer::Credit(_) = payer { left } else { Sum::ZERO };
                 self.units(amount)
+            }
+            Payer::Elsewhere => {
+                let units = self.units(amount);
+                if is_counted && self.counts_as_paid() {
+                    self.position.meter.paid = (self.position.meter.paid - units).max(0);
+                }
+                units
             }
             Payer::Debt(id) => {
                 let mut left = amount;
@@ -143,16 +170,32 @@ impl Burn<'_> {
                 accounting.repay(place, payer, cancelled, false);
                 for (repayer, amount) in repaid {
                     left -= amount;
-                    units += self.repay_one(&repayer, amount, is_counted, accounting);
+                    units += self.repay_one(&repayer, amount, is_counted, unrefilled, accounting);
                     match repayer {
                         Payer::Allowance => accounting.repay(place, &repayer, amount, !is_counted),
-                        _ => self.state.apply_credit(billed, -amount),
+                        Payer::Credit(_) => self.state.apply_credit(billed, -amount),
+                        Payer::Elsewhere => accounting.repay(place, &repayer, amount, false),
+                        _ => {}
                     }
                 }
                 accounting.repay(place, payer, left, true);
                 units
             }
         }
+    }
+
+    /// The credits that get an amount back. A refund without an id may have refilled the named one in place of another.
+    fn refills(&self, name: &Arc<str>, is_allotment: bool, mut amount: Sum) -> Vec<(Arc<str>, Sum)> {
+        let money = &self.state.money;
+        let named = money.credit_named(self.place.0, self.place.1, name);
+        let is_short = |it: &&Credit| self.state.has(rules::OPEN_LOTS) && self.sum(it.spent) < amount;
+        let Some(named) = named.filter(is_short) else { return vec![(name.clone(), amount)] };
+        let is_other =
+            |it: &&Credit| it.terms.name != *name && (it.terms.kind == CreditKind::Allotment) == is_allotment;
+        let all = [named].into_iter().chain(money.refillable(self.place).filter(is_other));
+        all.map(|it| (it.terms.name.clone(), self.sum(it.spent).draw(&mut amount)))
+            .filter(|it| !it.1.is_zero())
+            .collect()
     }
 
     /// Returns whether the credit is active. An ended one forfeits its refill.
@@ -178,25 +221,45 @@ impl Burn<'_> {
     pub(super) fn name_payers(&mut self, pins: usize, old: i128, accounting: &mut Accounting) {
         let (place, mut payers) = (self.place, Vec::new());
         self.debts.reconcile(self.sum(old));
-        for (index, (name, units)) in std::mem::take(&mut self.payments).into_iter().enumerate() {
-            let (payer, mut funds) = (Payer::Credit(name), self.sum(units));
+        for (index, (payer, units)) in std::mem::take(&mut self.payments).into_iter().enumerate() {
+            let mut funds = self.sum(units);
             for debt in self.debts.0.iter_mut().filter(|_| index >= pins) {
-                self.state.apply_credit(debt.billed, debt.repay(&payer, &mut funds));
+                let billed = debt.billed.filter(|_| matches!(payer, Payer::Credit(_)));
+                self.state.apply_credit(billed, debt.repay(&payer, &mut funds));
             }
             add_payment(&mut payers, (payer, funds));
         }
+        let mut covering = Vec::new();
+        self.covering
+            .iter()
+            .for_each(|(payer, units)| add_payment(&mut covering, (payer.clone(), self.sum(*units))));
         let owed = self.sum(self.position.owed()).less(self.debts.owed());
         add_payment(&mut payers, (Payer::Debt(self.state.revision), owed));
 
         let mut continues = owed < self.sum(self.position.meter.debt);
         let lines = accounting.receipt.iter_mut().flat_map(|receipt| &mut receipt.lines);
-        for posting in lines.rev().flat_map(|line| &mut line.postings).filter(|it| it.place == place) {
-            let share = take_last(&mut payers, posting.payers[0].1);
-            take_last(&mut posting.payers, share.iter().map(|(_, amount)| *amount).sum());
+        let total = |payers: &[(Payer, Sum)]| payers.iter().map(|(_, amount)| *amount).sum::<Sum>();
+        for line in lines.rev() {
+            let Some(at) = line.postings.iter().position(|it| it.place == place) else { continue };
+            let covered = take_last(&mut covering, self.covered_of(line));
+            // A refund repays the last payers, which should be those of the same part at every quota.
+            let ends_paid =
+                |it: &Posting| it.is_billed && matches!(it.payers.last(), Some((Payer::Credit(_), _)));
+            let (is_covered_last, posting) = (line.postings.iter().any(ends_paid), &mut line.postings[at]);
+            let mut share = take_last(&mut payers, posting.payers[0].1 - total(&covered));
+            let debts = share.iter().filter(|it| matches!(it.0, Payer::Debt(_))).count();
+            let position = if is_covered_last { share.len() - debts } else { 0 };
+            share.splice(position..position, covered);
+            take_last(&mut posting.payers, total(&share));
             continues &= posting.payers.is_empty();
-            posting.payers.extend(share);
+            share.into_iter().for_each(|payment| add_payment(&mut posting.payers, payment));
         }
         accounting.still_owing.extend(continues.then_some(place));
+        self.store_debts();
+    }
+
+    pub(super) fn store_debts(&mut self) {
+        let place = self.place;
         if self.debts.0.is_empty() {
             self.state.erase(RowKey::Book(BookKey::Debts(place)));
         } else if self.state.money.debts().get(&place) != Some(&self.debts) {

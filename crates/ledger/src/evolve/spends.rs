@@ -36,6 +36,7 @@ impl State {
                             || !self.money.enrollments().is_empty()
                             || !event.overruns().is_empty()
                             || self.may_owe((scope, resource)))
+                    || self.has(rules::OPEN_LOTS) && self.is_cost(resource)
                     || self.money.has_wallet((scope, resource))
                     || hold.is_some() && self.has_auth()
                     || self.scope(scope).quota(resource).is_some_and(Quota::is_metered))

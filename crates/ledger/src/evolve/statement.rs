@@ -2,7 +2,7 @@
 
 use crate::event::InvoiceEvent;
 use crate::money::{
-    Article, Basis, Billed, BookKey, BookRow, ChargeLine, Customer, OpenMonth, Size, Statement,
+    Article, Basis, Billed, BookKey, BookRow, ChargeLine, CreditKind, Customer, OpenMonth, Size, Statement,
 };
 use crate::state::RowKey;
 use crate::tree::{Resource, ResourceKind, places_at};
@@ -14,6 +14,7 @@ impl State {
         match event {
             InvoiceEvent::Enabled { scope, enrollment: Some(enrollment), .. } => {
                 self.write_book(BookRow::Enrollment(*scope, enrollment.clone()));
+                self.class_credits(Some(*scope));
                 if let Some(cost) = self.tree.last_resource(crate::money::COST) {
                     self.settle_within(*scope, cost, self.time);
                 }
@@ -32,6 +33,7 @@ impl State {
             id,
             Customer { next: statement.month.next(), carry: statement.carried_out(), ..customer },
         );
+        self.end_invoiced_debts(id);
     }
 
     /// A deleted customer is forgotten once no statement can follow.
@@ -88,6 +90,7 @@ impl State {
         let Some(billed) = line.billed else { return };
         let Resource { name, kind, .. } = self.resource(line.resource);
         let (resource, per_hour) = (Some(name.clone()), *kind == ResourceKind::Capacity);
+        let paid = self.tariff().paid_cost(line);
         let Some((sums, adjusts)) = self.open_month(billed, line.scope != billed.customer) else { return };
         let signed = |sum: Sum| if basis == Basis::Refunded { -sum } else { sum };
         let article = Article {
@@ -99,8 +102,25 @@ impl State {
             basis,
         };
         sums.add(&article, Size { quantity: signed(line.size.quantity), cost: signed(line.size.cost) });
-        for posting in line.postings.iter().filter(|posting| posting.is_billed) {
-            sums.credits += signed(posting.paid_by_credits());
+        sums.credits += signed(paid);
+    }
+
+    /// The open month that takes a customer's entries of now.
+    pub(super) fn current_month(&self, customer: ScopeId) -> Option<Billed> {
+        let Customer { zone, next, .. } = self.money.customer(&self.tree, customer)?;
+        Some(Billed { customer, month: Month::at(self.time, zone.as_ref()).max(next) })
+    }
+
+    /// A discount counts at once. A carry leaves the month into which it was carried, and returns as it is spent.
+    pub(super) fn state_credit(&mut self, customer: ScopeId, kind: CreditKind, amount: Sum) {
+        match kind {
+            CreditKind::Discount => self.apply_credit(self.current_month(customer), amount),
+            CreditKind::Carry => {
+                let first =
+                    self.money.customer(&self.tree, customer).map(|it| Billed { customer, month: it.next });
+                self.apply_credit(first, -amount);
+            }
+            CreditKind::Plain | CreditKind::Payment | CreditKind::Allotment => {}
         }
     }
 

@@ -26,7 +26,7 @@ impl State {
                 if let Some(hold) = spend.hold {
                     self.settle(event, hold, None, HoldState::Committed);
                 } else if let Some(expired) = event.actual_of {
-                    self.settle_late(expired);
+                    self.settle_late(event, expired);
                 }
                 self.count_overruns(&spend.overruns);
             }
@@ -124,6 +124,7 @@ impl State {
             {
                 return Metering::expired(self, now, lease);
             }
+            Body::Consumed(spend) if spend.hold.is_none() => Metering::spending(self, now, event.spent_at),
             Body::Reserved(_)
             | Body::LeaseReported { .. }
             | Body::Consumed(_)

@@ -67,6 +67,8 @@ tables! {
     months: Month((ScopeId, Month), OpenMonth),
     /// Of a live or unsettled hold with a reported cost.
     markups: Markup(HoldId, Decimal),
+    /// Of a live or unsettled hold of budget: the highest scope at which its maker has `actuals`. `None` is the top.
+    meterers: Meterer(HoldId, Option<ScopeId>),
     cap_counters: CapCounter(CounterKey, CapCounter),
 }
 

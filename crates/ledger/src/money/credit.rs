@@ -9,12 +9,16 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::{Money, row_number};
+use crate::outcome::Payer;
 use crate::tree::{CreditMeter, places_at};
 use crate::value::time_text;
 use crate::{Amount, HoldId, LogTime, Place, Quota, ResourceId, ScopeId};
 
 /// Most credits of one quota that have something unspent.
 pub const MAX_OPEN: usize = 64;
+
+/// A refund looks for spent credits among so many of the newest.
+pub(crate) const REFILLABLE: u32 = 256;
 
 pub(crate) const NOT_REFILLED: &str = "no credit is refilled for a spend from before a new period, a reset, a change of \
     policy or a move; if a credit paid for it, issue a new one";
@@ -26,9 +30,33 @@ pub struct CreditTerms {
     pub priority: u32,
     pub from: LogTime,
     pub until: Option<LogTime>,
+    pub kind: CreditKind,
+}
+
+/// The meaning of a credit for a statement. In the order of the API's enum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CreditKind {
+    /// It has not been within a customer at cluster version 16.
+    Plain,
+    Payment,
+    /// Room that was not paid for.
+    Allotment,
+    /// Spent at once, on the open month.
+    Discount,
+    /// A payment made of a statement's balance in the customer's favour.
+    Carry,
+}
+
+impl CreditKind {
+    pub const ALL: [Self; 5] = [Self::Plain, Self::Payment, Self::Allotment, Self::Discount, Self::Carry];
 }
 
 impl CreditTerms {
+    pub(crate) fn payer(&self) -> Payer {
+        let name = self.name.clone();
+        if self.kind == CreditKind::Allotment { Payer::Allotment(name) } else { Payer::Credit(name) }
+    }
+
     pub(crate) fn expiry_text(&self) -> String {
         self.until.map_or("never expires".into(), |until| format!("expires at {}", time_text(until)))
     }
@@ -73,6 +101,11 @@ impl Credit {
         self.terms.amount.units() - self.spent - self.forfeited
     }
 
+    /// Voiding a discount takes it off the statement again.
+    pub(crate) fn voidable(&self) -> i128 {
+        if self.terms.kind == CreditKind::Discount { self.spent } else { self.unspent() }
+    }
+
     /// Pins of ended credits come first, then the lowest priority and the earliest expiry.
     pub(crate) fn burn_order(&self) -> (HoldId, u32, LogTime) {
         let ended = if let Phase::Ended(ending) = self.phase { ending.next_hold } else { HoldId::MAX };
@@ -95,12 +128,19 @@ pub(crate) struct Wallet {
     pub(super) names: BTreeMap<Arc<str>, u32>,
     /// The credits with something unspent, in burn order.
     pub(super) open: Vec<u32>,
+    discounts: usize,
 }
 
 impl Money {
     /// All credits of a quota, oldest first.
     pub(crate) fn credits(&self, scope: ScopeId, resource: ResourceId) -> &[Credit] {
         self.wallets.get(&(scope, resource)).map_or(&[], |wallet| &wallet.credits)
+    }
+
+    /// The credits among which a refund looks for an unknown payer, newest first.
+    pub(crate) fn refillable(&self, (scope, resource): Place) -> impl Iterator<Item = &Credit> {
+        let newest = self.credits(scope, resource).iter().rev().take(REFILLABLE as usize);
+        newest.filter(|it| it.spent > 0 && it.terms.kind != CreditKind::Discount)
     }
 
     pub(crate) fn credit_named(&self, scope: ScopeId, resource: ResourceId, name: &str) -> Option<&Credit> {
@@ -129,8 +169,10 @@ impl Money {
 
     /// Replaces or appends a credit; `None` removes the last.
     pub(crate) fn set_credit(&mut self, place: Place, number: u32, credit: Option<Credit>) {
-        let Wallet { credits, names, open } = self.wallets.entry(place).or_default();
-
+        let Wallet { credits, names, open, discounts } = self.wallets.entry(place).or_default();
+        let count =
+            |it: Option<&Credit>| usize::from(it.is_some_and(|it| it.terms.kind == CreditKind::Discount));
+        *discounts = *discounts + count(credit.as_ref()) - count(credits.get(number as usize));
         open.retain(|other| *other != number);
         if let Some(credit) = credit.as_ref().filter(|credit| credit.unspent() > 0) {
             let at = open.partition_point(|&other| {
@@ -159,8 +201,9 @@ impl Money {
         self.wallets.keys().copied()
     }
 
+    /// Whether a quota has had a credit other than a discount.
     pub(crate) fn has_wallet(&self, place: Place) -> bool {
-        self.wallets.contains_key(&place)
+        self.wallets.get(&place).is_some_and(|wallet| wallet.credits.len() > wallet.discounts)
     }
 
     pub(crate) fn credit_number(&self, place: Place, name: &str) -> u32 {

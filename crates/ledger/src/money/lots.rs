@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{ChargeLine, Money, OldClaim, Size, Tariff};
-use crate::value::{Sum, set_entry};
+use crate::value::version::Version;
+use crate::value::{Sum, rules, set_entry};
 use crate::{HoldId, Labels, LogTime, Revision};
 
 /// Most lots of one scope and resource, and most claims of one line of a hold.
@@ -34,8 +35,20 @@ pub struct Lots {
     pub kept: Vec<Lot>,
     /// The sum of the dropped lots, at their lowest price and without postings.
     pub dropped: Option<Box<Lot>>,
-    /// Whether that sum has lost a credit, a debt or a customer, which only a receipt can name.
-    pub needs_receipt: bool,
+    pub lost: Lost,
+}
+
+/// The facts that the sum of dropped lots lacks. Packed tables store the position of a variant.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, serde::Serialize, serde::Deserialize,
+)]
+pub enum Lost {
+    #[default]
+    Nothing,
+    /// A credit or a debt; before cluster version 16, also a customer.
+    Payers,
+    /// Only a receipt can name it.
+    Customer,
 }
 
 /// Budget that a live hold has committed, for a resize to correct.
@@ -122,13 +135,13 @@ impl Lots {
     }
 
     /// Merges two lots that differ only in past windows, or else drops the oldest.
-    pub(super) fn make_room(&mut self, tariff: Tariff<'_>, now: LogTime) {
+    pub(super) fn make_room(&mut self, tariff: Tariff<'_>, now: LogTime, version: Version) {
         for posting in self.kept.iter_mut().flat_map(|lot| &mut lot.line.postings) {
             let quota = tariff.tree.quota_at(posting.place);
             posting.windows.retain(|window| quota.is_some_and(|quota| quota.is_running(*window, now)));
         }
         if !(1..MAX_LOTS).any(|index| self.merge(index, tariff)) {
-            self.drop_oldest();
+            self.drop_oldest(rules::OPEN_LOTS.holds_at(version));
         }
     }
 
@@ -145,15 +158,24 @@ impl Lots {
         true
     }
 
-    fn drop_oldest(&mut self) {
+    fn drop_oldest(&mut self, tells_customers: bool) {
         let mut lot = self.kept.remove(0);
         lot.barred = if lot.has_served { lot.line.revisions.1 } else { 0 };
-        self.needs_receipt |= lot.line.postings.iter().any(|it| !it.above_allowance().is_zero());
+        if lot.line.postings.iter().any(|it| !it.above_allowance().is_zero()) {
+            self.lost = self.lost.max(Lost::Payers);
+        }
         (lot.line.labels, lot.line.postings) = Default::default();
         let Some(dropped) = &mut self.dropped else { return self.dropped = Some(Box::new(lot)) };
         let customer = |line: &ChargeLine| line.billed.map(|billed| billed.customer);
-        self.needs_receipt |= customer(&dropped.line) != customer(&lot.line);
-        dropped.line.billed = lot.line.billed;
+        // A free lot is on no statement, or moves no money there.
+        let [was_free, is_free] =
+            [&dropped.line, &lot.line].map(|it| tells_customers && it.size.cost.is_zero());
+        if customer(&dropped.line) != customer(&lot.line) && !was_free && !is_free {
+            self.lost = self.lost.max(if tells_customers { Lost::Customer } else { Lost::Payers });
+        }
+        if was_free || !is_free {
+            dropped.line.billed = lot.line.billed;
+        }
         dropped.line.unit_price = dropped.line.unit_price.min(lot.line.unit_price);
         dropped.barred = dropped.barred.max(lot.barred);
         dropped.line.absorb(&lot.line);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
-use super::{Billed, CreditPayment};
+use super::{Billed, COST, CreditPayment, Tariff};
 use crate::hold::Tags;
 use crate::outcome::{Payer, Rejection, Repayment, refusal};
 use crate::tree::WindowId;
@@ -84,7 +84,7 @@ pub struct Posting {
     pub windows: Vec<WindowId>,
     /// In the order in which they paid.
     pub payers: Vec<(Payer, Sum)>,
-    /// Whether its credits count on the statement. One posting of a line at most does, so no amount counts twice.
+    /// Whether its payments count on the statement. Before cluster version 16, one posting of a line at most does.
     pub is_billed: bool,
 }
 
@@ -165,7 +165,36 @@ impl Posting {
     }
 }
 
+impl Tariff<'_> {
+    /// The cost of a line that the payments of its postings cover. Units count at its price.
+    pub(crate) fn paid_cost(&self, line: &ChargeLine) -> Sum {
+        let (units, money) = (line.paid(false), line.paid(true));
+        if units.is_zero() {
+            return money;
+        }
+        // Merged lots and parts are rounded otherwise than their price, but a refund of cost alone is no rounding.
+        let priced = self.cost_at(line, units);
+        let unit =
+            self.tree.last_resource(COST).map(|cost| Sum::of(1, self.tree.resource(cost).decimals.into()));
+        let is_whole = units == line.size.quantity && priced <= line.size.cost + unit.unwrap_or_default();
+        money + if is_whole { line.size.cost } else { priced }
+    }
+
+    /// The cost or the quantity of a line that needs no further payment.
+    pub(crate) fn covered(&self, line: &ChargeLine, of_cost: bool) -> Sum {
+        if of_cost { self.paid_cost(line) } else { line.paid(false) }.min(line.size.of(of_cost))
+    }
+}
+
 impl ChargeLine {
+    fn paid(&self, of_cost: bool) -> Sum {
+        self.postings
+            .iter()
+            .filter(|it| it.is_billed && it.of_cost == of_cost)
+            .map(Posting::paid_by_credits)
+            .sum()
+    }
+
     /// Without a price, a customer or a posting.
     pub(crate) fn plain((scope, resource): Place, size: Size, revision: Revision, time: LogTime) -> Self {
         let (revisions, times, labels) = ((revision, revision), (time, time), Labels::default());

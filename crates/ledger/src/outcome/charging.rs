@@ -32,6 +32,10 @@ pub enum Payer {
     Credit(Arc<str>),
     /// The id of a debt.
     Debt(Revision),
+    /// A credit that gives room, and that no statement applies.
+    Allotment(Arc<str>),
+    /// A payment at another quota, or the statement.
+    Elsewhere,
 }
 
 /// The part of a refund that one payer got.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::State;
 use crate::access::{
-    ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, Rights,
-    SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
+    ADMIN, ANONYMOUS, Asker, Identity, KeyOrigin, NEWER_ROLES, Permission, Permissions, Principal, Refunder,
+    Rights, SHIPPED_ROLES, credential_of, is_signed, unauthenticated,
 };
 use crate::value::version::Version;
 use crate::{HoldId, LogTime, Name, Path, Rejection, ScopeId, rules};
@@ -58,7 +58,10 @@ impl State {
         let subject = (!is_anonymous && !identity.is_key()).then(|| identity.principal.into());
         let mut rights = Rights { subject, ..Rights::default() };
         for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
-            rights.add(scope, self.role(role).unwrap_or_default());
+            let permissions = self.role(role).unwrap_or_default();
+            rights.add(scope, permissions);
+            let refunds = scope.filter(|_| permissions.has(Permission::Refund));
+            rights.refunds.extend(refunds.map(|scope| (scope.clone(), self.refunder(role))));
         }
         if !self.tree.path_histories().is_empty() {
             let arrival =
@@ -109,6 +112,13 @@ impl State {
         }
     }
 
+    /// Whether rights lack `actuals` where the maker of a hold has it.
+    pub(crate) fn ranks_below_meterer(&self, rights: &Rights, hold: HoldId) -> bool {
+        let path = |scope: Option<ScopeId>| scope.map_or(Some(""), |id| self.path_of(id).map(Path::as_str));
+        let grant = self.money.meterers().get(&hold).and_then(|scope| path(*scope));
+        grant.is_some_and(|path| !rights.at(path).has(Permission::Actuals))
+    }
+
     /// The shipped roles at the cluster version.
     #[doc(hidden)]
     pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
@@ -131,6 +141,15 @@ impl State {
         shipped
             .map(|(_, permissions)| permissions)
             .or_else(|| self.globals.roles.as_ref()?.get(name).copied())
+    }
+
+    /// The kind of a role with `refund`.
+    pub(crate) fn refunder(&self, role: &Name) -> Refunder {
+        match self.shipped_roles().find(|(shipped, _)| *shipped == role.as_str()) {
+            Some((ADMIN, _)) => Refunder::Admin,
+            Some(_) => Refunder::Accountant,
+            None => Refunder::Custom,
+        }
     }
 
     /// The custom roles, by name.

@@ -1,10 +1,15 @@
 //! Prices and accruals, at the arithmetic of the cluster version.
 
 use super::State;
-use crate::money::{Billing, COST, ChargeId, ChargeLine, CostKey, Customer, PriceKey, Size, Tariff, step_at};
+use crate::money::{
+    Billed, Billing, COST, ChargeId, ChargeLine, CostKey, CreditKind, Customer, PriceKey, Size, Tariff,
+    step_at,
+};
 use crate::tree::Enforcement;
 use crate::value::{MAX_TOTAL, Path, SMALL_GROWTH, rules};
-use crate::{HoldLine, Labels, LogTime, PackedHold, ResourceId, ResourceKind, Revision, Scope, ScopeId};
+use crate::{
+    HoldLine, Labels, LogTime, PackedHold, Place, ResourceId, ResourceKind, Revision, Scope, ScopeId,
+};
 
 impl State {
     /// Whether a command may raise a total by so many units. Each level gets half the range of the one above: no
@@ -39,6 +44,37 @@ impl State {
     #[doc(hidden)]
     pub fn is_customer(&self, scope: ScopeId) -> bool {
         self.money.enrollment_of(&self.tree, scope).is_some()
+    }
+
+    pub(crate) fn is_prepaid(&self, place: Place) -> bool {
+        self.quota_at(place).and_then(|quota| quota.policy.effective()).is_some_and(|limit| limit.is_zero())
+    }
+
+    /// The kind of a new credit. Below a prepaid limit it is an allotment, since that limit needs a payment anyway.
+    pub(crate) fn credit_kind(
+        &self,
+        (scope, resource): Place,
+        is_seller: impl Fn(ScopeId) -> bool,
+    ) -> CreditKind {
+        let Some((customer, _)) =
+            self.money.customer_of(&self.tree, scope).filter(|_| self.has(rules::PAY_ONCE))
+        else {
+            return CreditKind::Plain;
+        };
+        let budgets = [Some(resource), self.tree.last_resource(COST)];
+        let mut higher = self.path_up(scope).skip(1).take_while(|above| self.is_within(above.id, customer));
+        let is_below_prepaid =
+            higher.any(|above| budgets.iter().flatten().any(|it| self.is_prepaid((above.id, *it))));
+        if scope == customer || !is_below_prepaid && is_seller(customer) {
+            CreditKind::Payment
+        } else {
+            CreditKind::Allotment
+        }
+    }
+
+    /// Whether the statement of a month is issued.
+    pub(crate) fn is_closed(&self, billed: Billed) -> bool {
+        self.money.customer(&self.tree, billed.customer).is_none_or(|it| billed.month < it.next)
     }
 
     /// The part of a line of a charge that was refunded or corrected by name.

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::State;
 use crate::hold::HoldId;
-use crate::money::{COST, ChargeLine, Commits, CostKey, Lot, OldLot, Posting};
+use crate::money::{COST, ChargeLine, Commits, CostKey, Lot, OldLot, Posting, add_payment};
+use crate::outcome::Payer;
 use crate::tree::{WindowId, places_at};
 use crate::value::Sum;
 use crate::{Labels, LogTime, PackedHold, Place, ResourceId};
@@ -113,6 +114,39 @@ impl State {
     pub(crate) fn unrecorded(&self, place: Place) -> i128 {
         (self.spent_without_receipt(place) - self.lots_at(place).iter().map(|lot| lot.units).sum::<i128>())
             .max(0)
+    }
+
+    /// Gives payers to a part of dropped lots, whose last spend was at a time: their debts, then the credits that have
+    /// paid more than the scope's kept lots and the `chosen` parts. Units pay before money, and the nearest scope first.
+    pub(crate) fn guess_payers(&self, part: &mut ChargeLine, last: LogTime, chosen: &[ChargeLine]) {
+        let funded: Vec<_> =
+            self.totals_of(part).map(|it| it.0).filter(|it| self.money.has_wallet(*it)).collect();
+        for place in funded {
+            let (of_cost, mut payers) = (self.is_cost(place.1), Vec::new());
+            let is_billed = part.billed.is_some_and(|it| self.is_within(place.0, it.customer));
+            let kept: Vec<_> = self.lots_of((part.scope, place.1)).map(|lot| lot.line).collect();
+            let dropped = chosen.iter().filter(|it| it.revisions == part.revisions);
+            let postings =
+                kept.iter().chain(dropped).flat_map(|it| &it.postings).filter(|it| it.place == place);
+            let known: Vec<_> = postings.flat_map(|it| &it.payers).collect();
+            let debts = self.money.debts().get(&place).into_iter().flat_map(|debts| &debts.0);
+            let debts = debts.filter(|it| it.id <= part.revisions.1).map(|it| (Payer::Debt(it.id), it.owed));
+            let mut credits: Vec<_> = self.money.refillable(place).collect();
+            credits.sort_by_key(|it| it.terms.from > last);
+            let credits = credits.into_iter().map(|it| (it.terms.payer(), self.sum(place.1, it.spent)));
+            let mut left = part.size.of(of_cost);
+            let mut unpaid = left - if is_billed { self.tariff().covered(part, of_cost) } else { Sum::ZERO };
+            for (payer, total) in debts.chain(credits) {
+                let mut most =
+                    total.less(known.iter().filter(|it| it.0 == payer).map(|it| it.1).sum()).min(left);
+                let amount = if let Payer::Allotment(_) = payer { most } else { most.draw(&mut unpaid) };
+                left -= amount;
+                add_payment(&mut payers, (payer, amount));
+            }
+            if !payers.is_empty() {
+                part.postings.push(Posting { place, of_cost, windows: Vec::new(), payers, is_billed });
+            }
+        }
     }
 
     /// The committed units of a hold's line that have a receipt.

@@ -34,6 +34,12 @@ impl Metering {
         Self { spent_at, ..boundary.map_or(Self::passive(now), Self::accrued) }
     }
 
+    /// Of a spend, which may report late use.
+    pub(crate) fn spending(state: &State, now: LogTime, used_at: Option<LogTime>) -> Self {
+        let used_at = used_at.filter(|_| state.has(rules::LATE_USE));
+        Self { used_at, takes_tokens: used_at.is_none(), ..Self::taking(now) }
+    }
+
     /// Without lots, a refund frees every period that had begun by `spent_at`.
     pub(crate) fn refund(state: &State, now: LogTime, spent_at: LogTime) -> Self {
         Self {

@@ -5,7 +5,7 @@
 
 use super::{Clocks, Policy, Quota, Rate};
 use crate::value::version::Version;
-use crate::value::{MAX_DEFICIT, MAX_TOTAL, Width};
+use crate::value::{MAX_DEFICIT, MAX_TOTAL, Width, Window};
 use crate::{Amount, LogTime, Revision, rules};
 
 /// What a quota counts over time.
@@ -115,6 +115,8 @@ pub(crate) struct Metering {
     pub(crate) at: LogTime,
     /// A change of `used` counts in a period that had begun by then; in none when absent.
     pub(crate) spent_at: Option<LogTime>,
+    /// Of late use: it counts only in the caps that had begun by then.
+    pub(crate) used_at: Option<LogTime>,
     pub(crate) takes_tokens: bool,
     /// What is taken back counts only in a period that had begun by then.
     pub(crate) held_since: LogTime,
@@ -126,7 +128,14 @@ impl Metering {
     /// Of what a client takes now.
     #[inline]
     pub(crate) fn taking(now: LogTime) -> Self {
-        Self { at: now, spent_at: Some(now), takes_tokens: true, held_since: now, reversed_from: None }
+        Self {
+            at: now,
+            spent_at: Some(now),
+            used_at: None,
+            takes_tokens: true,
+            held_since: now,
+            reversed_from: None,
+        }
     }
 
     /// Of what happens without a client asking for more.
@@ -141,6 +150,11 @@ impl Metering {
 
     pub(crate) fn moving(now: LogTime) -> Self {
         Self { spent_at: None, ..Self::passive(now) }
+    }
+
+    /// Whether a spend counts in the running window of a cap.
+    pub(crate) fn reaches(self, window: Window) -> bool {
+        self.used_at.is_none_or(|time| window.start <= time)
     }
 
     /// The use of a period after a change.

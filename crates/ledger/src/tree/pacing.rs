@@ -176,7 +176,8 @@ impl Quota {
     }
 
     pub(crate) fn count_in_caps(&mut self, metering: Metering, change: i128) {
-        let spent_at = if change < 0 { metering.reversed_from } else { metering.spent_at };
+        let spent_at =
+            if change < 0 { metering.reversed_from } else { metering.used_at.or(metering.spent_at) };
         let plain = self.policy.pacing().caps.len();
         self.add_to_caps(metering.at, change, |index, _, it| {
             index < plain && spent_at.is_some_and(|time| time >= it.window.start)

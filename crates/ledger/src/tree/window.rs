@@ -19,16 +19,21 @@ impl WindowId {
 }
 
 impl Quota {
-    /// The running windows that had begun by the time of a spend.
-    pub(crate) fn windows(&self, now: LogTime, spent_at: LogTime) -> impl Iterator<Item = WindowId> {
+    /// The running windows that had begun by the time of a spend. For caps, that of late use counts.
+    pub(crate) fn windows(
+        &self,
+        now: LogTime,
+        spent_at: LogTime,
+        used_at: LogTime,
+    ) -> impl Iterator<Item = WindowId> {
         let period = self.counting(now).filter(|period| !self.has_turned(now) && period.start <= spent_at);
-        let caps = self.all_caps_at(now).filter(move |(_, current)| current.window.start <= spent_at);
+        let caps = self.all_caps_at(now).filter(move |(_, current)| current.window.start <= used_at);
         let caps = caps.map(|(cap, it)| WindowId::of(cap, it));
         period.map(|_| WindowId { cap_ms: 0, first_spend: self.meter().first_spend }).into_iter().chain(caps)
     }
 
     pub(crate) fn is_running(&self, window: WindowId, now: LogTime) -> bool {
-        self.windows(now, LogTime::MAX).any(|running| running == window)
+        self.windows(now, LogTime::MAX, LogTime::MAX).any(|running| running == window)
     }
 
     /// Names the running windows that have no charge yet.

@@ -139,3 +139,11 @@ pub(crate) const EXCEPTIONS: Since = Since(16);
 pub(crate) const RETIRED_CAPS: Since = Since(16);
 /// An increase can be for a cap or a guarantee, and a temporary raise lies over a lasting one.
 pub const INCREASE_TARGETS: Since = Since(16);
+/// A customer's charge draws at most one payment, which its statement applies, and a closing ends its debt.
+pub(crate) const PAY_ONCE: Since = Since(16);
+/// Dropped lots bar no refund, and a spend of `cost_usd` always has a lot.
+pub(crate) const OPEN_LOTS: Since = Since(16);
+/// No payer lowers an amount that another principal has metered, limited or invoiced.
+pub(crate) const PAYER_RIGHTS: Since = Since(16);
+/// Late use counts against no rate, and against no cap whose window began after it.
+pub(crate) const LATE_USE: Since = Since(16);

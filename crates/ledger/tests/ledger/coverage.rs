@@ -56,7 +56,7 @@ kinds! {
         Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
         UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
         Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants Automation CommitActual AddCredit VoidCredit ReserveShared ExtendBooking
+        Access ApplyWithGrants Automation CommitActual AddCredit AddDiscount VoidCredit ReserveShared ExtendBooking
         StartCost Conditional ReportLease AmendCredit EnableInvoices DisableInvoices CloseInvoices UpdateHold Reclaim;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;

@@ -128,6 +128,7 @@ mod arguments;
 #[path = "../requests/books.rs"]
 mod books;
 mod bounds;
+mod cash;
 mod check;
 mod coverage;
 mod driver;
@@ -318,6 +319,9 @@ scripts! {
     rules_follow_labels_and_moves: "rule_reshaping",
     what_is_set_by_hand_wins_over_a_rule: "rule_by_hand",
     a_patch_is_an_exception_and_the_rest_follows_the_tier: "rule_exceptions",
+    each_part_of_a_charge_is_paid_once: "pay_once",
+    the_credits_of_version_15_get_their_kinds: "pay_once_upgrade",
+    no_payer_lowers_its_own_bill: "payer_rights",
     a_cap_that_comes_back_within_its_window_has_its_use: "retired_caps",
     a_patch_of_labels_keeps_the_others: "label_patches",
     an_increase_lifts_a_cap_or_a_guarantee_and_lies_over_a_lasting_one: "increase_targets",

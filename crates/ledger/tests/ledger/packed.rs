@@ -3,13 +3,12 @@
 use quorate_ledger::State;
 use quorate_ledger::money::{BookRow, OpenMonth, PackedLots};
 use quorate_ledger::state::Row;
-use quorate_ledger::value::version::NEWEST;
 
 use super::driver::Ledger;
 
 /// Each user has called each model.
 fn gateway(users: usize, models: usize) -> Ledger {
-    let mut ledger = Ledger::at(NEWEST);
+    let mut ledger = Ledger::at(15);
     ledger.grant("quota acme api_calls unlimited");
     ledger.grant("invoice enable acme each_child");
     for model in 0..models {

@@ -88,7 +88,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "price" => parse_time::price(arguments, now),
         "ask" | "approve" | "deny" | "withdraw" => super::parse_increase::command(name, arguments, now),
         "invoice" => super::parse_time::invoice(arguments),
-        "credit" | "void" | "extend" => parse_time::credit(name, arguments, now),
+        "credit" | "discount" | "void" | "extend" => parse_time::credit(name, arguments, now),
         "book" => parse_time::booking(arguments, now),
         "extend_booking" => {
             let end = arguments.time_in("end_in", now)?.unwrap_or(0);

@@ -92,6 +92,9 @@ pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Co
         from: arguments.time_in("from_in", now)?,
         until: arguments.time_in("until_in", now)?,
     };
+    if name == "discount" {
+        return Ok(add.into_discount());
+    }
     Ok(add.checked().map(Box::new).map(Command::AddCredit))
 }
 

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_ledger::money::CreditKind;
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::value::{Month, Sum};
 use quorate_ledger::{Name, Path, State};
@@ -54,8 +55,8 @@ struct Figures {
     available: Decimal,
     cap: Decimal,
     debt: i128,
-    /// Spent and unspent.
-    credits: Vec<[Decimal; 2]>,
+    /// Spent, unspent, and the amount of one that was made of a carry.
+    credits: Vec<[Decimal; 3]>,
 }
 
 fn figures(state: &State, now: u64) -> [Figures; 3] {
@@ -72,7 +73,14 @@ fn figures(state: &State, now: u64) -> [Figures; 3] {
             cap: quota.caps_at(now).next().unwrap().1.used.number(),
             debt: quota.credits_at(now).filter(|it| it.is_funded).map_or(0, |it| it.debt + it.arrears),
             credits: credits
-                .map(|it| [it.spent, it.unspent()].map(|units| account.used.total(units).number()))
+                .map(|it| {
+                    [
+                        it.spent,
+                        it.unspent(),
+                        if it.terms.kind == CreditKind::Carry { it.terms.amount.units() } else { 0 },
+                    ]
+                    .map(|units| account.used.total(units).number())
+                })
                 .collect(),
         }
     })
@@ -256,21 +264,23 @@ impl Run {
         for (Figures { credits, .. }, (path, _)) in figures(state, *now).iter().zip(QUOTAS).skip(1) {
             let open = state.open_statements(state.scope_at(&Path::parse(path).unwrap()).unwrap().id, *now);
             let own = books.statements.iter().chain(&open).filter(|it| it.path.as_str() == path);
-            let spent = credits.iter().map(|credit| credit[0]).sum::<Decimal>();
+            let spent = credits.iter().map(|credit| credit[0] - credit[2]).sum::<Decimal>();
             assert_eq!(own.map(|it| it.sums.credits).sum::<Sum>(), spent.into(), "{path}");
         }
     }
 
     fn check_statements(&mut self) {
         self.ledger.now += 31 * DAY_MS;
+        self.ledger.decide(Vec::new());
+        let figures = figures(&self.ledger.state, self.ledger.now);
         self.close();
-        let (statements, figures) =
-            (&self.ledger.books.statements, figures(&self.ledger.state, self.ledger.now));
+        let statements = &self.ledger.books.statements;
         assert!(statements.iter().zip(1..).all(|(statement, serial)| statement.number.serial == serial));
         for customer in [1, 2] {
             let own: Vec<_> = statements.iter().filter(|it| it.path.as_str() == QUOTAS[customer].0).collect();
             assert_eq!(own.len(), statements.len() / 2);
-            let mut owed = -figures[customer].credits.iter().map(|credit| credit[0]).sum::<Decimal>();
+            let mut owed =
+                -figures[customer].credits.iter().map(|credit| credit[0] - credit[2]).sum::<Decimal>();
             for statement in &own {
                 let (cost, due) = (
                     self.billed.get(&(customer, statement.month)).copied().unwrap_or_default(),
@@ -324,7 +334,7 @@ fn every_charge_returns_its_cost_to_its_payers_and_statements_are_those_of_a_jou
         run.check_windows();
         for Figures { debt, credits, .. } in figures(&run.ledger.state, run.ledger.now) {
             assert!(
-                debt == 0 && credits.iter().all(|[spent, _]| spent.is_zero()),
+                debt == 0 && credits.iter().all(|[spent, ..]| spent.is_zero()),
                 "{debt} owed, {credits:?}"
             );
         }
@@ -332,17 +342,91 @@ fn every_charge_returns_its_cost_to_its_payers_and_statements_are_those_of_a_jou
     }
 }
 
+/// A prepaid scope, and the cost that it can spend.
+fn wallet(version: u32) -> (Ledger, impl Fn(&Ledger) -> Decimal) {
+    let mut ledger = Ledger::at(version);
+    for line in ["scope o", "quota o cost_usd 0", "quota o api_calls unlimited"] {
+        ledger.grant(line);
+    }
+    let available = |Ledger { state, now, .. }: &Ledger| {
+        let (scope, cost) =
+            (state.scope_at(&Path::parse("o").unwrap()).unwrap(), Name::parse("cost_usd").unwrap());
+        let account = scope.account(state.resource_id(&cost).unwrap()).unwrap();
+        state.standing(scope.id, account, *now).available().unwrap().number()
+    };
+    (ledger, available)
+}
+
 #[test]
-fn a_dropped_lot_that_a_credit_paid_needs_its_receipt() {
-    let mut ledger = Ledger::at(NEWEST);
-    ledger.grant("scope o");
-    ledger.grant("quota o cost_usd 0");
-    for name in 0..33 {
+fn an_unnamed_refund_of_dropped_lots_refills_the_wallet() {
+    for version in [15, NEWEST] {
+        let (mut ledger, available) = wallet(version);
+        ledger.grant("credit o cost_usd p 100");
+        for model in 0..34 {
+            ledger.grant(&format!("price api_calls 2 label.model={model}"));
+            ledger.grant(&format!("consume o@api_calls=1 label.model={model}"));
+        }
+        assert_eq!(ledger.ask("refund o@api_calls=1 label.model=0").verdict.is_ok(), version > 15);
+        ledger.ask(&format!("upgrade {NEWEST}"));
+        ledger.grant(&format!("refund o@cost_usd={}", if version > 15 { 66 } else { 68 }));
+        assert_eq!(available(&ledger), 100.into());
+    }
+}
+
+#[test]
+fn an_unnamed_cent_takes_at_most_a_cent_from_a_later_refund_by_id() {
+    let (mut ledger, available) = wallet(NEWEST);
+    ledger.grant("credit o cost_usd first 60");
+    let charge = ledger.grant("consume o@cost_usd=60");
+    ledger.grant("refund o@cost_usd=0.01");
+    for name in 0..40 {
         ledger.grant(&format!("credit o cost_usd p{name} 1"));
         ledger.grant("consume o@cost_usd=1");
     }
-    assert!(format!("{:?}", ledger.ask("refund o@cost_usd=33")).contains("CHARGE_FORGOTTEN"));
-    ledger.grant("refund o@cost_usd=32");
+    ledger.grant(&format!("refund charge={charge}"));
+    assert_eq!(available(&ledger), Decimal::new(6001, 2));
+    assert!(ledger.ask("refund o@cost_usd=40").verdict.is_err());
+    ledger.grant("refund o@cost_usd=39.99");
+    assert_eq!(available(&ledger), 100.into());
+}
+
+#[test]
+fn dropped_lots_of_two_customers_need_their_receipts() {
+    let mut ledger = Ledger::at(NEWEST);
+    for line in [
+        "scope acme/a",
+        "scope acme/b",
+        "scope acme/a/u",
+        "quota acme cost_usd unlimited",
+        "invoice enable acme each_child",
+    ] {
+        ledger.grant(line);
+    }
+    for [from, to] in [["a", "b"], ["b", "a"]].repeat(17) {
+        ledger.grant(&format!("consume acme/{from}/u@cost_usd=1"));
+        ledger.grant(&format!("move_scope acme/{from}/u acme/{to}/u"));
+    }
+    assert!(format!("{:?}", ledger.ask("refund acme/a/u@cost_usd=33")).contains("CHARGE_FORGOTTEN"));
+    ledger.grant("refund acme/a/u@cost_usd=32");
+}
+
+#[test]
+fn a_refund_is_not_dated_before_its_spend() {
+    let mut ledger = Ledger::at(NEWEST);
+    ledger.grant("quota acme cost_usd 100");
+    ledger.now += 40 * DAY_MS;
+    let spent_at = ledger.now;
+    ledger.grant("consume acme@cost_usd=5");
+    ledger.now += DAY_MS;
+    let refund = super::requests::request(
+        super::requests::request_id(ledger.now, 0),
+        "",
+        ledger.command("refund acme@cost_usd=5 spent=30d_ago"),
+    );
+    let events = quorate_ledger::preview(&mut ledger.state, ledger.now, &refund).events;
+    assert!(
+        matches!(events[0].body.plain(), quorate_ledger::Body::Refunded { spent_at: date, .. } if *date == spent_at)
+    );
 }
 
 #[test]

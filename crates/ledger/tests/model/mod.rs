@@ -230,6 +230,7 @@ impl World {
             Command::CommitAndClose(_)
             | Command::CommitActual(_)
             | Command::AddCredit(_)
+            | Command::AddDiscount(_)
             | Command::VoidCredit(_)
             | Command::AmendCredit(_)
             | Command::EnableInvoices(_)

@@ -126,6 +126,7 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
                 Command::CommitAndClose(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
                 Command::CommitActual(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
                 Command::DeleteIdleScope(path) => shape(&Command::DeleteScope(quorate_ledger::command::DeleteScope {{ path: path.clone(), recursive: false }})),
+                Command::AddDiscount(discount) => shape(&Command::AddCredit(discount.clone())),
                 Command::PatchScope(patch) => shape(&Command::UpdateScope(patch.update.clone())),
                 Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
                 Command::ReserveShared(shared) => shape(&Command::Reserve(shared.reserve.clone())),

@@ -59,6 +59,9 @@ pub struct AddArgs {
     /// Its expiry [default: none]
     #[arg(long, value_name = "TIME")]
     until: Option<Moment>,
+    /// Lower the open month of a customer instead; it needs no quota, and adds no room
+    #[arg(long, conflicts_with_all = ["priority", "from", "until"])]
+    discount: bool,
     #[command(flatten)]
     preview: Preview,
 }
@@ -133,15 +136,24 @@ impl CreditCommand {
 
 impl AddArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { credit: CreditName { scope, resource, name }, amount, priority, from, until, preview } =
-            self;
-        let done = format!("added: credit {name} of {amount} to {scope} {resource}");
+        let Self {
+            credit: CreditName { scope, resource, name },
+            amount,
+            priority,
+            from,
+            until,
+            discount,
+            preview,
+        } = self;
+        let noun = if discount { "discount" } else { "credit" };
+        let done = format!("added: {noun} {name} of {amount} to {scope} {resource}");
         let message = v1::AddCreditRequest {
             scope,
             resource,
             name,
             amount,
             priority,
+            discount,
             from_ms: context.log_time_of(from).await?,
             // 0 would mean no expiry.
             until_ms: context.log_time_of(until).await?.max(until.is_some().into()),
@@ -261,7 +273,7 @@ impl ListArgs {
     }
 }
 
-const HEADERS: [&str; 12] = [
+const HEADERS: [&str; 13] = [
     "resource",
     "name",
     "state",
@@ -274,10 +286,13 @@ const HEADERS: [&str; 12] = [
     "#voided",
     "from",
     "until",
+    "kind",
 ];
 
 fn row(credit: v1::Credit) -> Vec<String> {
     let state = credit.state().as_str_name().trim_start_matches("CREDIT_STATE_").to_lowercase();
+    let kind = credit.kind().as_str_name().trim_start_matches("CREDIT_KIND_").to_lowercase();
+    let kind = or_dash((credit.kind != 0).then_some(kind));
     let (from, until) = (utc(credit.from_ms), or_dash((credit.until_ms > 0).then(|| utc(credit.until_ms))));
     let v1::Credit { resource, name, priority, issued, spent, pinned, left, lapsed, voided, .. } = credit;
     vec![
@@ -293,5 +308,6 @@ fn row(credit: v1::Credit) -> Vec<String> {
         voided,
         from,
         until,
+        kind,
     ]
 }

@@ -40,7 +40,7 @@ pub enum InvoiceCommand {
         /// Such as acme; / for every tree
         #[arg(value_parser = values::wanted)]
         scope: String,
-        /// An ended month, such as 2026-12; earlier open ones are closed too
+        /// An ended month, such as 2026-12; earlier open ones are closed and shown too
         #[arg(long, value_parser = Month::parse)]
         month: Month,
         #[command(flatten)]
@@ -118,16 +118,25 @@ impl InvoiceCommand {
             }
             Self::Close { scope, month, form } => {
                 let (scope, month) = (subtree(scope), month.to_string());
+                let mut closed_since_revision = u64::MAX;
                 let mut step =
                     v1::CloseInvoicesRequest { scope, month, cursor: Some(0), ..Default::default() };
                 while let Some(cursor) = step.cursor {
                     progress::tell(format_args!("{cursor} scopes"));
-                    step.cursor = context.send(step.clone(), Client::close_invoices).await?.next_cursor;
+                    let done = context.send(step.clone(), Client::close_invoices).await?;
+                    (step.cursor, closed_since_revision) =
+                        (done.next_cursor, done.revision.min(closed_since_revision));
                 }
                 let v1::CloseInvoicesRequest { scope, month, .. } = step;
                 list(
                     context,
-                    v1::ListStatementsRequest { scope, month, format: form.format(), ..Default::default() },
+                    v1::ListStatementsRequest {
+                        scope,
+                        month,
+                        closed_since_revision,
+                        format: form.format(),
+                        ..Default::default()
+                    },
                 )
                 .await
             }

@@ -344,7 +344,9 @@ pub(super) fn over_caps(
         };
         (cap, current, room, reversal.map_or(asked, |it| charge.change.growth() + kept(it)))
     });
-    let short = rooms.enumerate().filter(|(_, (.., room, asked))| *asked > 0.max(*room));
+    let short = rooms.enumerate().filter(move |(_, (_, current, room, asked))| {
+        *asked > 0.max(*room) && admission.metering.reaches(current.window)
+    });
     short.map(move |(index, (cap, current, room, asked))| {
         let reading = CapReading { used: current.used, pending: charge.taken(cx).1, room };
         let cap = CapWindow { index, limit: cap.amount, end: current.window.end };

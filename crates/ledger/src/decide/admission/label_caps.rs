@@ -21,7 +21,8 @@ pub(super) fn check(
     let Some(quota) = charge.quota().filter(|it| it.policy.terms().enforcement != Enforcement::Off) else {
         return;
     };
-    for meter in cx.state.label_cap_meters((charge.scope.id, charge.resource), cx.now) {
+    let meters = cx.state.label_cap_meters((charge.scope.id, charge.resource), cx.now);
+    for meter in meters.filter(|it| admission.metering.reaches(it.current.window)) {
         let mut asked =
             asked(cx, step, charge, meter).into_iter().map(|(slot, units)| (meter.read(slot), units));
         // A move may exceed many counters; one explains its denial.

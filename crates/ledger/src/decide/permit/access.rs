@@ -17,10 +17,17 @@ impl Permit<'_> {
             }
             AccessChange::CreateKey(key, role, scope) => {
                 self.pass_on(self.state.role(role).unwrap_or_default(), scope.as_ref())?;
+                self.hands_out(role, scope.as_ref())?;
                 self.name_key(&key.name)
             }
             AccessChange::RotateKey(key) | AccessChange::RotateKeyOverlapping(key, _) => {
-                self.take_over(&key.name)
+                self.take_over(&key.name)?;
+                let mut grants = self
+                    .state
+                    .principal(key.name.as_str())
+                    .into_iter()
+                    .flat_map(|it| self.state.grants_of(it));
+                grants.try_for_each(|(scope, role)| self.hands_out(role, scope))
             }
             AccessChange::RevokeKey(name) => self.take_over(name),
             AccessChange::RevokeKeyCascading(name) => {
@@ -48,7 +55,11 @@ impl Permit<'_> {
             .principal(grant.principal.as_str())
             .into_iter()
             .flat_map(|found| self.state.grants_of(found));
-        let others = all.filter(|other| *other != (grant.scope.as_ref(), &grant.role));
+        let all: Vec<_> = all.collect();
+        if !all.contains(&(grant.scope.as_ref(), &grant.role)) {
+            self.hands_out(&grant.role, grant.scope.as_ref())?;
+        }
+        let others = all.into_iter().filter(|other| *other != (grant.scope.as_ref(), &grant.role));
         let own = others
             .filter(|(scope, _)| self.rights.at(scope.map_or("", Path::as_str)).has(Permission::Grants));
         if grant.scope.is_some() && own.count() >= MAX_GRANTS {

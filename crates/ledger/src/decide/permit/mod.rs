@@ -7,6 +7,7 @@ mod booking;
 mod increase;
 mod indirect;
 mod money;
+mod payer;
 mod queue;
 mod tenant_limits;
 
@@ -110,7 +111,9 @@ impl<'a> Permit<'a> {
             Action::ApproveIncrease(it) => self.decide_increase(it.id),
             Action::DenyIncrease(it) => self.decide_increase(it.id),
             Action::WithdrawIncrease(id) => self.withdraw_increase(*id),
-            Action::AddCredit(add) => self.above(Permission::Credits, &add.credit.scope),
+            Action::AddCredit(add) | Action::AddDiscount(add) => {
+                self.above(Permission::Credits, &add.credit.scope)
+            }
             Action::VoidCredit(credit) => self.above(Permission::Credits, &credit.scope),
             Action::AmendCredit(it) => self.above(Permission::Credits, &it.credit.scope),
             Action::EnableInvoices(it) => self.enroll(&it.scope, it.each_child),
@@ -160,7 +163,13 @@ impl<'a> Permit<'a> {
 
     /// After a command is decided: force ends where the grant does.
     #[inline]
-    pub(crate) fn decision(self, Decision { body, actual_of, .. }: &Decision) -> Allowed {
+    pub(crate) fn decision(
+        self,
+        decision @ Decision { body, actual_of, spent_at, .. }: &Decision,
+    ) -> Allowed {
+        if self.rights.top() != Permissions::ALL && self.state.has(rules::PAYER_RIGHTS) {
+            self.payer(decision)?;
+        }
         if self.state.has(rules::SIDE_EFFECT_PERMISSIONS) {
             self.side_effects(body)?;
             self.sharing(body)?;
@@ -170,6 +179,7 @@ impl<'a> Permit<'a> {
             Body::Consumed(spend) if actual_of.is_some() => {
                 return self.whole(Permission::Actuals, "hold", spend.lines.iter().map(|line| &line.path));
             }
+            Body::Consumed(_) if spent_at.is_some() && self.state.has(rules::LATE_USE) => return Ok(()),
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),
             Body::Consumed(spend) => &spend.overruns,
@@ -249,7 +259,9 @@ impl<'a> Permit<'a> {
         if command.used_at.is_some() || command.cost.is_some() {
             self.amounts(Permission::Actuals, &command.lines)?;
         }
-        if command.force { self.amounts(Permission::Force, &command.lines) } else { Ok(()) }
+        // Late use has happened, as actual use has.
+        let is_late = command.used_at.is_some() && self.state.has(rules::LATE_USE);
+        if command.force && !is_late { self.amounts(Permission::Force, &command.lines) } else { Ok(()) }
     }
 
     /// At all lines of the hold; `named` are those in the command.

@@ -3,9 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Entry, Price, VALID, pack};
-use crate::money::{Billed, ChargeLine, Lot, Lots, MAX_LOTS, Posting, Size, Tariff};
+use crate::money::{Billed, ChargeLine, Lost, Lot, Lots, MAX_LOTS, Posting, Size, Tariff};
 use crate::outcome::Payer;
 use crate::tree::WindowId;
+use crate::value::version::Version;
 use crate::value::{Month, Sum};
 use crate::{Labels, LogTime, Place, ResourceId, Revision, ScopeId};
 
@@ -19,7 +20,7 @@ struct Frame<'a> {
     #[serde(borrow)]
     kept: Vec<Entry<'a>>,
     dropped: Option<Entry<'a>>,
-    needs_receipt: bool,
+    lost: Lost,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -54,6 +55,8 @@ enum StoredPayer<'a> {
     Allowance,
     Credit(&'a str),
     Debt(Revision),
+    Allotment(&'a str),
+    Elsewhere,
 }
 
 fn pack_lot(Lot { line, barred, has_served, unclaimed, contested }: &Lot) -> Box<[u8]> {
@@ -63,6 +66,8 @@ fn pack_lot(Lot { line, barred, has_served, unclaimed, contested }: &Lot) -> Box
                 Payer::Allowance => StoredPayer::Allowance,
                 Payer::Credit(name) => StoredPayer::Credit(name),
                 Payer::Debt(id) => StoredPayer::Debt(*id),
+                Payer::Allotment(name) => StoredPayer::Allotment(name),
+                Payer::Elsewhere => StoredPayer::Elsewhere,
             };
             (payer, Some(*amount).filter(|amount| *amount != line.size.of(it.of_cost)))
         });
@@ -95,6 +100,8 @@ fn unpack_lot(bytes: &[u8], (scope, resource): Place, labels: Labels) -> Option<
                 StoredPayer::Allowance => Payer::Allowance,
                 StoredPayer::Credit(name) => Payer::Credit(name.into()),
                 StoredPayer::Debt(id) => Payer::Debt(id),
+                StoredPayer::Allotment(name) => Payer::Allotment(name.into()),
+                StoredPayer::Elsewhere => Payer::Elsewhere,
             };
             (payer, amount.unwrap_or(size.of(it.of_cost)))
         });
@@ -153,14 +160,14 @@ impl PackedLots {
     }
 
     fn try_unpack(&self, place: Place) -> Option<Lots> {
-        let Frame { kept, dropped, needs_receipt } = postcard::from_bytes(&self.0).ok()?;
+        let Frame { kept, dropped, lost } = postcard::from_bytes(&self.0).ok()?;
         let lot =
             |it: &Entry<'_>| unpack_lot(it.value, place, Labels::from_packed(str::from_utf8(it.key).ok()?));
         let dropped = match dropped {
             Some(entry) => Some(Box::new(lot(&entry)?)),
             None => None,
         };
-        Some(Lots { kept: kept.iter().map(lot).collect::<Option<_>>()?, dropped, needs_receipt })
+        Some(Lots { kept: kept.iter().map(lot).collect::<Option<_>>()?, dropped, lost })
     }
 
     pub(crate) fn unpack(&self, place: Place) -> Lots {
@@ -174,11 +181,11 @@ impl PackedLots {
         let mut entries =
             packed.iter().map(|(labels, lot)| Entry { key: labels.packed().as_bytes(), value: lot });
         let dropped = lots.dropped.as_ref().and_then(|_| entries.next());
-        self.0 = pack(&Frame { kept: entries.collect(), dropped, needs_receipt: lots.needs_receipt });
+        self.0 = pack(&Frame { kept: entries.collect(), dropped, lost: lots.lost });
     }
 
     /// Merges a charge into the last lot with its labels, or else starts a lot.
-    pub(crate) fn add(&mut self, mut lot: Lot, tariff: Tariff<'_>, now: LogTime) {
+    pub(crate) fn add(&mut self, mut lot: Lot, tariff: Tariff<'_>, now: LogTime, version: Version) {
         let (place, labels) = (lot.line.place(), lot.line.labels.clone());
         let mut frame: Frame<'_> = postcard::from_bytes(&self.0).expect(VALID);
         if let Some(at) = frame.kept.iter().rposition(|it| it.key == labels.packed().as_bytes()) {
@@ -194,7 +201,7 @@ impl PackedLots {
         let is_overfull = frame.kept.len() > MAX_LOTS;
         self.0 = pack(&frame);
         if is_overfull {
-            self.change(place, |lots| lots.make_room(tariff, now));
+            self.change(place, |lots| lots.make_room(tariff, now, version));
         }
     }
 }

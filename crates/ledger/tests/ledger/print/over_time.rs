@@ -107,7 +107,9 @@ pub fn body(state: &State, body: &Body) -> Option<String> {
             format!("credit {} reduced by {amount}", credit.terms.name)
         }
         Body::Credit(credit) => {
-            format!("credit {} of {}: {:?}", credit.terms.name, credit.terms.amount, credit.change)
+            let quorate_ledger::money::CreditTerms { name, amount, kind, .. } = &credit.terms;
+            let kind = if *kind as u8 == 0 { String::new() } else { format!(" as {kind:?}") };
+            format!("credit {name} of {amount}: {:?}{kind}", credit.change)
         }
         Body::Accrued { hold, through, .. } => format!("hold {hold} accrued through {}", time(*through)),
         Body::BudgetExhausted { scope, resource, at } => {

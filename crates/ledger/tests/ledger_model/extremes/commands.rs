@@ -138,6 +138,11 @@ kinds! { d;
         let commit = Command::CommitActual(d.commit_actual()?.into());
         payload!(CommitActual, d.with_cost(commit))
     };
+    AddDiscount, 3 => {
+        let add = d.credit().and_then(|credit| d.add_credit(credit)).filter(|_| d.state.version() > 15)?;
+        let priority = command::AddCredit::DEFAULT_PRIORITY;
+        payload!(AddDiscount, command::AddCredit { priority, from: None, until: None, ..add }.into_discount())
+    };
     AddCredit, 10 => d.credit().and_then(|credit| d.add_credit(credit))?.into();
     VoidCredit, 3 => d.credit()?.into();
     ResetQuota, 2 => command::ResetQuota { scope: d.path(), resource: d.resource(), if_version: d.version() };

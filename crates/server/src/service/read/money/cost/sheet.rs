@@ -90,8 +90,14 @@ impl Row<'_> {
     fn pricing(&self) -> (String, String, String) {
         let StatementLine { resource, quantity, unit_price, per_hour, cost, .. } = self.line.clone();
         match self.category {
-            USAGE if quantity.is_empty() => (cost, "USD".into(), "1".into()),
-            USAGE => (quantity, if per_hour { format!("{resource}-Hours") } else { resource }, unit_price),
+            USAGE if quantity.is_empty() || unit_price.is_empty() && cost != "0" => {
+                (cost, "USD".into(), "1".into())
+            }
+            USAGE => {
+                // Under a reported cost, quantities have no price of their own.
+                let price = if unit_price.is_empty() { "0".into() } else { unit_price };
+                (quantity, if per_hour { format!("{resource}-Hours") } else { resource }, price)
+            }
             _ => Default::default(),
         }
     }

@@ -106,15 +106,23 @@ impl Service {
             let state = self.node.state();
             Some(state.scope_at(path)?.id).filter(|id| state.is_customer(*id))
         });
+        let since = match request.closed_since_revision {
+            0 => 0,
+            first => self
+                .node
+                .events_at(&[first], page::MOST_BYTES)?
+                .pop()
+                .map_or(u64::MAX, |event| event.log_time_ms),
+        };
         let mut next = match request.page_token.as_str() {
-            "" => (only.unwrap_or(Month(0)), ScopeId(0)),
+            "" => (only.filter(|_| since == 0).unwrap_or(Month(0)), ScopeId(0)),
             token => parse_token(token).ok_or_else(page::strange_token)?,
         };
         let (mut found, mut bytes) = (Vec::new(), 0);
         for seen in 0.. {
             let Some(statement) = self.node.seek_statement(next)? else { break };
             let Some(month) =
-                Month::parse(&statement.month).ok().filter(|it| only.is_none_or(|only| only == *it))
+                Month::parse(&statement.month).ok().filter(|it| only.is_none_or(|only| *it <= only))
             else {
                 break;
             };
@@ -127,6 +135,17 @@ impl Service {
             };
             let is_wanted = single.map_or_else(|| within.as_ref().is_none_or(is_within), |id| id == customer)
                 && is_seen(&state, caller, &statement);
+            drop(state);
+            let is_wanted = is_wanted
+                && match only.filter(|only| month < *only) {
+                    Some(only) if statement.closed_at_ms < since => {
+                        let last = self.node.seek_statement((only, customer))?;
+                        last.is_some_and(|it| {
+                            (it.customer_id, it.closed_at_ms) == (customer.0, statement.closed_at_ms)
+                        })
+                    }
+                    _ => true,
+                };
             if seen >= page::MOST_LOOKED_AT || is_wanted && (found.len() == size || bytes >= PAGE_BYTES) {
                 return Ok((found, format!("{month}/{}", customer.0)));
             }
