@@ -135,6 +135,68 @@ scenario(
     }),
 );
 
+scenario(
+  "a customer without a quota gets a discount, which is voided in two parts",
+  { expected: /status of 401/ },
+  (page, node) =>
+    Console.use(page, node, async (admin) => {
+      await admin.run(`quorate scope create llm; quorate scope create llm/ada; quorate quota set llm cost_usd unlimited
+      quorate invoice enable llm --each-child; quorate consume llm/ada:cost_usd=30`);
+      await page.goto("/#/statements?state=open");
+      await link(page, "Draft").click();
+      await sees(card(page, "Discounts"), "no discount");
+      await admin.change("Give a discount", { Amount: "12", Name: "goodwill" }, "discount goodwill of $12.00");
+      await sees(card(page, "Total"), "Credits applied-$12.00", "Amount due$18.00");
+      assert.deepEqual(await violations(page), []);
+      await page.emulateMedia({ media: "print" });
+      await gone(card(page, "Discounts"));
+      await page.emulateMedia({ media: "screen" });
+
+      await admin.change("Void", { Amount: "2" }, "discount goodwill by $2.00");
+      await sees(card(page, "Total"), "Amount due$20.00");
+      await sees(card(page, "Discounts"), /goodwill.*\$12\.00\s*\$2\.00/);
+      await admin.change("Void", {}, "Credit voided", "discount goodwill");
+      await sees(card(page, "Total"), "Amount due$30.00");
+      await gone(button(page, "Void"));
+    }),
+);
+
+scenario(
+  "credits show their kinds, and a tenant cannot change its discounts",
+  { date, expected: /status of 401/ },
+  async (page, node) => {
+    await customers(node, ["ada", "ada/team"]);
+    await node.shell(`quorate quota set llm/ada cost_usd 0; quorate quota set llm/ada/team cost_usd 0
+    quorate credit add llm/ada cost_usd 20 --name top-up; quorate credit add llm/ada/team cost_usd 5 --name share
+    quorate credit add llm/ada cost_usd 3 --name goodwill --discount`);
+    await node.restartToday();
+    await node.shell(`quorate invoice close llm --month ${MONTH}`);
+    await page.goto(quotaPage("llm/ada", "cost_usd"));
+    await sees(card(page, "Credits"), /top-up\s*Payment/, /goodwill\s*Discount/, new RegExp(`carry-${MONTH}\\s*Carry`));
+    await button(card(page, "Credits").getByRole("row", { name: "goodwill" }), "Void").click();
+    await sees(page.getByRole("dialog"), "Void discount goodwill");
+    await button(page, "Cancel").click();
+    await page.goto(quotaPage("llm/ada/team", "cost_usd"));
+    await sees(card(page, "Credits"), /share\s*Allotment/);
+    await page.goto("/#/events?kind=credits");
+    await sees(
+      page.locator("main"),
+      "payment top-up of",
+      "allotment share of",
+      "discount goodwill of",
+      `carry carry-${MONTH} of $3.00`,
+    );
+
+    await initAuth(node);
+    await page.goto("/#/statements?state=open");
+    await page.reload();
+    await signIn(page, await createKey(node, "tenant", "admin", "llm/ada"));
+    await link(page, "Draft").click();
+    await sees(card(page, "Discounts"), "goodwill");
+    await gone(card(page, "Discounts").getByRole("button"));
+  },
+);
+
 scenario("a prepaid account shows its balance, its debt and its use since the top-up", {}, async (page, node) => {
   const stat = (name: string) => page.getByRole("group", { name, exact: true });
   await node.shell(`quorate scope create llm; quorate quota set llm cost_usd 0

@@ -18,11 +18,11 @@ scenario("caps, credits and actual use show, and a new limit keeps the caps", {}
 
   await page.goto(`/#/quota/${id}`);
   await sees(card(page, "Caps"), /50\/\d+[dw]\s*30\s*20/);
-  await sees(card(page, "Credits"), "Balance 70, paid 20", /payment-1\s*Active\s*50\s*90\s*20\s*0\s*70/);
+  await sees(card(page, "Credits"), "Balance 70, paid 20", /payment-1\s*–\s*Active\s*50\s*90\s*20\s*0\s*70/);
   await sees(card(page, "Recent denials"), "over the cap of 50");
   await sees(card(page, "History"), "Credit added", "payment-1 of 90", "Consumed", "used 30 api_calls");
   await node.call("POST", "/scopes/acme%2Fml/quotas/api_calls/credits/void", { name: "payment-1" });
-  await sees(card(page, "Credits"), "Balance 0", /payment-1\s*Voided/);
+  await sees(card(page, "Credits"), "Balance 0", /payment-1\s*–\s*Voided/);
 
   await button(page, "Edit policy").click();
   await field(page, "Limit").fill("2000");

@@ -60,7 +60,7 @@ scenario("a full pool is told to add capacity, which no plan can do", {}, async 
   await allocate(node, "acme", "99", "batch", { ttl: "1h" });
   await page.goto("/#/insight");
   const advice = card(page, "Recommendations").locator("article", { has: link(page, "acme vcpus") });
-  await sees(advice, "add capacity to the pool of vcpus at acme");
+  await sees(advice, "Needs more room", "add capacity to the pool of vcpus at acme");
   assert.equal(await advice.getByRole("button").count(), 0);
   await sees(page.locator(".stats"), "of the busiest resource");
 });

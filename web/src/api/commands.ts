@@ -227,6 +227,13 @@ export const importPrices = (prices: Plan["prices"], { file_name, scope, per, co
 export const addCredit = (quota: QuotaName, amount: string, terms: Texts) =>
   post(`${quotaPath(quota)}/credits`, { amount, ...terms }, onQuota("credit add", quota, terms, amount));
 
+export const addDiscount = (budget: QuotaName, amount: string, name: string) =>
+  post(
+    `${quotaPath(budget)}/credits`,
+    { amount, name, discount: true },
+    onQuota("credit add", budget, { name, discount: true }, amount),
+  );
+
 export const voidCredit = (quota: QuotaName, name: string) =>
   post(`${quotaPath(quota)}/credits/void`, { name }, onQuota("credit void", quota, { name }));
 

@@ -28,6 +28,7 @@ export interface components {
       from?: string;
       until?: string;
       validate_only: boolean;
+      discount: boolean;
       key: string;
       start_from_now_ms: number;
       until_from_now_ms: number;
@@ -906,6 +907,8 @@ export interface components {
       left: string;
       lapsed: string;
       voided: string;
+      /** @enum {string} */
+      kind?: "payment" | "allotment" | "discount" | "carry";
     };
     CreditBalance: {
       balance: string;
@@ -935,6 +938,8 @@ export interface components {
       from?: string;
       until?: string;
       voided: string;
+      /** @enum {string} */
+      kind?: "payment" | "allotment" | "discount" | "carry";
     };
     CurrentPeriod: {
       start?: string;
@@ -1984,10 +1989,11 @@ export interface components {
     };
     Payment: {
       /** @enum {string} */
-      payer?: "allowance" | "credit" | "debt";
+      payer?: "allowance" | "credit" | "debt" | "elsewhere";
       amount: string;
       credit: string;
       debt_revision: number;
+      allotment: boolean;
     };
     PlacementCandidate: {
       scope: string;

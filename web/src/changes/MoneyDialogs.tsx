@@ -1,4 +1,13 @@
-import { addCredit, extendCredit, reduceCredit, requirePrice, setMarkup, setPrice, voidCredit } from "../api/commands";
+import {
+  addCredit,
+  addDiscount,
+  extendCredit,
+  reduceCredit,
+  requirePrice,
+  setMarkup,
+  setPrice,
+  voidCredit,
+} from "../api/commands";
 import type { Price, QuotaName } from "../api/types";
 import type { Option } from "../components/Fields";
 import { choices, useForm } from "../hooks/useForm";
@@ -165,6 +174,45 @@ export function VoidCreditDialog({ quota, name }: { quota: QuotaName; name: stri
         {part ? "The rest can still be spent." : "Its balance is lost, and its name cannot be used again."} Live holds
         keep the part that they pin.
       </p>
+    </ChangeDialog>
+  );
+}
+
+export function AddDiscountDialog({ budget }: { budget: QuotaName }) {
+  const { text, has, field } = useForm({ amount: "", name: "" });
+  return (
+    <ChangeDialog
+      title={`Give ${budget.scope} a discount`}
+      confirm="Give"
+      done="The discount was given."
+      change={has("amount", "name") ? addDiscount(budget, text("amount"), text("name")) : undefined}
+      hint="Give an amount in dollars, and a name that no other credit of this customer has."
+    >
+      <div class="fields">
+        {field("amount", "Amount")}
+        {field("name", "Name", "goodwill")}
+      </div>
+      <p>
+        It lowers the bill of the current month, even if an earlier one is open, and the rest is carried. It adds no
+        room.
+      </p>
+    </ChangeDialog>
+  );
+}
+
+export function VoidDiscountDialog({ budget, name }: { budget: QuotaName; name: string }) {
+  const { text, field } = useForm({ void_amount: "" });
+  const part = text("void_amount");
+  return (
+    <ChangeDialog
+      title={`Void discount ${name}`}
+      confirm="Void"
+      done={part ? "A part of the discount was voided." : "The discount was voided."}
+      destructive
+      change={part ? reduceCredit(budget, name, part) : voidCredit(budget, name)}
+    >
+      <div class="fields">{field("void_amount", "Amount", "all")}</div>
+      <p>The amount is added to the bill of the current month. Issued statements do not change.</p>
     </ChangeDialog>
   );
 }

@@ -1,5 +1,5 @@
 import { Fragment } from "preact";
-import type { BookingCreated, Event, InvoicesClosed, JobTerms, PriceSet, Scheduled } from "../api/types";
+import type { BookingCreated, CreditTerms, Event, InvoicesClosed, JobTerms, PriceSet, Scheduled } from "../api/types";
 import { HoldLink, JobLink, Path, QuotaLink, ScopeLink } from "../components/Links";
 import { count, dateTime, dayAndTime, plural, sum } from "../lib/format";
 import { describeRaise, nounOf } from "../lib/increase";
@@ -214,6 +214,8 @@ const until = (end: string | undefined) => (end ? ` until ${dateTime(end)}` : ""
 
 const describeRun = (terms: JobTerms | undefined) => terms?.ends_at && `, runs${until(terms.ends_at)}`;
 
+const nameOf = ({ kind, name }: CreditTerms) => (kind ? `${kind} ${name}` : name);
+
 function quotaDetail(event: Event): string | undefined {
   const unit = unitOf(event.touched[0]?.resource ?? "");
   const increase = event.increase_changed?.increase;
@@ -222,10 +224,10 @@ function quotaDetail(event: Event): string | undefined {
     return `${nounOf(increase) === "limit" ? "limit " : ""}${raise} (${increase.outcome || increase.reason})`;
   }
   const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
-  if (credit) return `${credit.name} of ${exactFigure(credit.amount, unit)}${until(credit.until)}`;
+  if (credit) return `${nameOf(credit)} of ${exactFigure(credit.amount, unit)}${until(credit.until)}`;
   const { credit_prolonged: prolonged, credit_reduced: reduced } = event;
-  if (prolonged) return prolonged.name + (until(prolonged.until) || " never expires");
-  if (reduced) return `${reduced.name} by ${exactFigure(reduced.voided, unit)}`;
+  if (prolonged) return nameOf(prolonged) + (until(prolonged.until) || " never expires");
+  if (reduced) return `${nameOf(reduced)} by ${exactFigure(reduced.voided, unit)}`;
   if (event.quota_set) return describePolicy(unit, event.quota_set.policy, event.quota_set.previous);
   if (event.quota_scheduled?.item) return describeScheduled(event.quota_scheduled.item, unit);
   const transfer = event.quota_transferred;

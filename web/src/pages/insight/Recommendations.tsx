@@ -25,10 +25,12 @@ export function Recommendations({ recommendations }: { recommendations: Recommen
 
 function Advice({ advice }: { advice: Recommendation }) {
   const { kind, summary, evidence, plan, hold_ids } = advice;
+  // A raise has no plan if a pool's capacity or a limit above must grow first.
+  const label = kind === "raise_limit" && !plan ? "Needs more room" : words(kind ?? "");
   return (
     <article class="advice">
       <header class="actions">
-        {kind && <Badge tone={kind === "raise_limit" ? "warning" : "info"}>{words(kind)}</Badge>}
+        {kind && <Badge tone={kind === "raise_limit" ? "warning" : "info"}>{label}</Badge>}
         <QuotaLink quota={advice} row />
         <span class="muted">{describeSaving(advice)}</span>
         {plan && mayChangeQuotas(advice.scope) && (

@@ -1,7 +1,7 @@
 import { credits } from "../../api/reads";
 import type { CreditBalance, QuotaName } from "../../api/types";
 import { may } from "../../auth/rights";
-import { ExtendCreditDialog, VoidCreditDialog } from "../../changes/MoneyDialogs";
+import { ExtendCreditDialog, VoidCreditDialog, VoidDiscountDialog } from "../../changes/MoneyDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Figure } from "../../components/Figure";
 import { Badge, Card, Table } from "../../components/Layout";
@@ -11,7 +11,7 @@ import { dateTime, words } from "../../lib/format";
 import { parentOf } from "../../lib/paths";
 
 const FIGURES = ["issued", "spent", "pinned", "left", "lapsed", "voided"] as const;
-const COLUMNS = ["Name", "State", ">Priority", ...FIGURES.map((figure) => `>${words(figure)}`), "Expiry", ""];
+const COLUMNS = ["Name", "Kind", "State", ">Priority", ...FIGURES.map((figure) => `>${words(figure)}`), "Expiry", ""];
 
 export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalance; unit: string }) {
   const list = useList(name, credits(name), 10, { on: ["quota_changed", "usage_updated"] });
@@ -36,6 +36,7 @@ export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalan
             {items.map((credit) => (
               <tr key={credit.name}>
                 <td class="name">{credit.name}</td>
+                <td>{credit.kind ? words(credit.kind) : "–"}</td>
                 <td>
                   <Badge tone={credit.state === "active" ? "ok" : "neutral"}>{words(credit.state ?? "unknown")}</Badge>
                 </td>
@@ -52,6 +53,9 @@ export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalan
                   )}{" "}
                   {mayChange && (credit.state === "pending" || Number(credit.left) > 0) && (
                     <DialogButton dialog={<VoidCreditDialog quota={name} name={credit.name} />}>Void</DialogButton>
+                  )}
+                  {mayChange && credit.kind === "discount" && Number(credit.spent) > 0 && (
+                    <DialogButton dialog={<VoidDiscountDialog budget={name} name={credit.name} />}>Void</DialogButton>
                   )}
                 </td>
               </tr>

@@ -7,6 +7,7 @@ import { useQuery } from "../../hooks/useQuery";
 import { amount, dateTime, words } from "../../lib/format";
 import { labelText } from "../../lib/labels";
 import { exactMoney, quoted } from "../../lib/money";
+import { Discounts } from "./Discounts";
 import { Downloads } from "./Downloads";
 
 /** An open month has no number, so its address names the customer and the month. */
@@ -30,6 +31,7 @@ export function StatementPage({ route: { argument: number } }: { route: Route })
       <Loaded query={query}>
         {({ json }) => (json ? <Sheet {...json} /> : <Empty>This customer has no such open month.</Empty>)}
       </Loaded>
+      {!number && query.data?.json && <Discounts scope={scope} />}
     </>
   );
 }

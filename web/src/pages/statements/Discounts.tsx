@@ -1,0 +1,47 @@
+import { credits } from "../../api/reads";
+import { may } from "../../auth/rights";
+import { AddDiscountDialog, VoidDiscountDialog } from "../../changes/MoneyDialogs";
+import { DialogButton } from "../../components/Dialog";
+import { Card, Table } from "../../components/Layout";
+import { List } from "../../components/States";
+import { useClusterVersion } from "../../hooks/useClusterVersion";
+import { useList } from "../../hooks/useList";
+import { dateTime } from "../../lib/format";
+import { exactMoney } from "../../lib/money";
+import { parentOf } from "../../lib/paths";
+
+/** A customer's discounts of all months. It may have no quota, and so no other page that lists them. */
+export function Discounts({ scope }: { scope: string }) {
+  const budget = { scope, resource: "cost_usd" };
+  const list = useList(scope, credits(budget), 10, { keep: ({ kind }) => kind === "discount", sparse: true });
+  const version = useClusterVersion() ?? 0;
+  const isDeleted = list.error?.problem?.status === 404;
+  if (version < 16 || isDeleted) return null;
+  const mayChange = may("credits", parentOf(scope));
+  const give = mayChange && <DialogButton dialog={<AddDiscountDialog budget={budget} />}>Give a discount</DialogButton>;
+  return (
+    <div class="unprinted">
+      <Card title="Discounts" aside={give}>
+        <List query={list} empty="This customer has had no discount.">
+          {(items) => (
+            <Table class="stacked" columns={["Name", "Given", ">Amount", ">Voided", ""]}>
+              {items.map(({ name, from, issued, spent, voided }) => (
+                <tr key={name}>
+                  <td class="name">{name}</td>
+                  <td>{from && dateTime(from)}</td>
+                  <td class="number">{exactMoney(issued)}</td>
+                  <td class="number">{exactMoney(voided)}</td>
+                  <td>
+                    {mayChange && Number(spent) > 0 && (
+                      <DialogButton dialog={<VoidDiscountDialog budget={budget} name={name} />}>Void</DialogButton>
+                    )}
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )}
+        </List>
+      </Card>
+    </div>
+  );
+}
