@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
@@ -89,6 +90,15 @@ class Nodes:
             process = self.processes.pop(number)
             process.kill()
             process.wait()
+
+    def restore(self, backup: Path) -> None:
+        """Replaces the ledger by a backup, at the same addresses."""
+        self.kill()
+        for n in self.grpc:
+            shutil.rmtree(self.directory / f"node{n}")
+            self.run("backup", "restore", backup, "--config", self.directory / f"node{n}.toml")
+        self.start()
+        self.leader()
 
     def restart_next_month(self) -> None:
         """Sets the clocks of the nodes, and of commands under `env`, to the middle of next month."""

@@ -119,15 +119,15 @@ def test_no_edit_by_a_tenant_passes_the_limit(pool: Pool, vision: Namespace) -> 
 def test_reclaimed_room_passes_on_only_when_the_pods_are_gone(
     pool: Pool, vision: Namespace, speech: Namespace, control_plane: ControlPlane
 ) -> None:
-    pool.nodes.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
-    borrower = Job(vision, gang(2, 4, preemptible=True))
+    pool.nodes.run("quota", "set", "pool", GPUS, "8", "--notice", "1h")
+    template = {"template": {"spec": pod_spec(4) | {"terminationGracePeriodSeconds": 3600}}}
+    borrower = Job(vision, gang(2, 4, template, preemptible=True))
     borrower.runs(2)
     with control_plane.kubelet.paused(vision.name):
         owner = Job(speech, gang(1, 4))
-        becomes(lambda: [pod["metadata"].get("deletionGracePeriodSeconds") for pod in borrower.pods()], [1, 1])
+        becomes(lambda: ["deletionTimestamp" in pod["metadata"] for pod in borrower.pods()], [True, True])
         owner.shows("Queued: at position 1.*still stopping")
         assert borrower.status() == "Stopping: it was preempted"
-        assert [hold["overdue"] for hold in pool.holds()] == [True, False]
         assert owner.pods(None) == []
     owner.runs(1)
     owner.finish()

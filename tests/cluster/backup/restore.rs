@@ -217,3 +217,20 @@ async fn a_restore_of_a_closed_cluster_warns_of_revoked_keys() {
         "{restored:?}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_read_after_a_restore_is_of_the_new_epoch() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    let backup = file(&shell, "backup");
+    shell.answer(&format!("backup create -o {backup}")).await;
+    for id in 11..15 {
+        drop(renew(&mut cluster, &[id]));
+        shell.json(&format!("backup restore {backup} --config {}", cluster.nodes[0].config.display())).await;
+        cluster.nodes[0].start();
+        let client = cluster.client(0);
+        let first =
+            eventually("the node answers", async || client.list_holds(Default::default()).await.ok()).await;
+        assert_ne!(first.epoch_id, 0);
+    }
+}

@@ -112,9 +112,16 @@ impl Gang<'_> {
         Api::namespaced_with(self.kube.api.client(), &self.id.namespace, resource)
     }
 
-    /// The pods that have not finished.
+    /// The pods that count. One that is past its grace period may stay for ever, on a lost node.
     pub(super) async fn pods(&self) -> Result<Vec<Object>, Error> {
-        self.pods_with("status.phase!=Succeeded,status.phase!=Failed").await
+        let pods = self.pods_with("status.phase!=Succeeded,status.phase!=Failed").await?;
+        let (past, live): (Vec<_>, _) =
+            pods.into_iter().partition(|pod| pod.grace_left().is_some_and(|left| left.is_zero()));
+        past.iter().for_each(|pod| self.gangs.ended.insert(pod));
+        if let Some(left) = live.iter().filter_map(Object::grace_left).min() {
+            self.gangs.queue.schedule(self.id.clone(), left);
+        }
+        Ok(live)
     }
 
     pub(super) async fn pods_with(&self, fields: &str) -> Result<Vec<Object>, Error> {

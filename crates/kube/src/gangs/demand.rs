@@ -115,11 +115,7 @@ impl Demand {
 }
 
 impl Gang<'_> {
-    /// The reservation, if it may enter the queue. A check costs neither a key nor an event.
-    pub(super) async fn check(
-        &self,
-        Demand { scope, choices, terms }: &Demand,
-    ) -> Result<v1::ReserveRequest, Error> {
+    fn request(&self, Demand { scope, choices, terms }: &Demand) -> v1::ReserveRequest {
         let alternatives =
             choices[1..].iter().map(|(_, amounts)| v1::Alternative { lines: holds::lines(scope, amounts) });
         let mut request = v1::ReserveRequest {
@@ -134,6 +130,39 @@ impl Gang<'_> {
             ..self.reservation(scope, &choices[0].1)
         };
         request.labels.insert(TERMS.to_owned(), terms.label());
+        request
+    }
+
+    /// Forces a grant that a restore of the ledger has lost back, with its terms. Returns the new hold, unless no quota
+    /// governs the amounts.
+    pub(super) async fn restore(
+        &self,
+        key: String,
+        scope: Option<&String>,
+        amounts: Amounts,
+        terms: Terms,
+    ) -> Result<Option<u64>, Error> {
+        let (Some(scope), client) = (scope.cloned(), &self.kube.client) else { return Ok(None) };
+        let choices = vec![(None, self.kube.governed_now(client, &scope, amounts).await?)];
+        let demand = Demand { scope, choices, terms };
+        if demand.is_empty() {
+            return Ok(None);
+        }
+        let mut request =
+            v1::ReserveRequest { wait_ms: None, mode: v1::Mode::Force.into(), ..self.request(&demand) };
+        // The booking may be lost too, and a max-run may be shorter than the deadline.
+        match Box::pin(client.check(request.clone())).await.map_err(Error::from) {
+            Err(error) if error.is_transient() => return Err(error),
+            Err(_) => (request.booking_id, request.run_ms) = (0, None),
+            Ok(_) => {}
+        }
+        let grant = Box::pin(holds::reserve(client, v1::ReserveRequest { key, ..request })).await?;
+        self.changed("force", None).map(|()| Some(grant.hold_id))
+    }
+
+    /// The reservation, if it may enter the queue. A check costs neither a key nor an event.
+    pub(super) async fn check(&self, demand: &Demand) -> Result<v1::ReserveRequest, Error> {
+        let mut request = self.request(demand);
         loop {
             match Box::pin(self.kube.client.check(request.clone())).await.map_err(Error::from) {
                 // A deadline is only an upper bound, so the quota's max-run takes its place.

@@ -16,6 +16,14 @@ const MAX_POSITION: u32 = 60;
 /// For a suspension to reach the pods.
 const STOP_SLACK_MS: u64 = 10_000;
 
+/// No name of Kubernetes has it.
+const RESTORED: char = '~';
+
+/// The key of the attempt whose hold this one restores, if it does.
+pub(super) fn restores(hold: &v1::Hold) -> Option<&str> {
+    Some(hold.key.rsplit_once(RESTORED).filter(|(_, epoch)| epoch.parse::<u64>().is_ok())?.0)
+}
+
 /// Why a waiter waits.
 #[derive(Clone)]
 pub(super) struct Explanation {
@@ -88,6 +96,11 @@ impl Gang<'_> {
 
     pub(super) fn attempt_key(&self, attempt_id: &str) -> String {
         format!("{}#{attempt_id}", self.key())
+    }
+
+    /// The key under which an attempt's hold is forced back in an epoch.
+    pub(super) fn restored_key(&self, attempt_id: &str, epoch: u64) -> String {
+        format!("{}{RESTORED}{epoch}", self.attempt_key(attempt_id))
     }
 
     pub(super) fn is_forced(&self, hold: &v1::Hold) -> bool {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use kube::api::DynamicObject;
+use kube::api::{DynamicObject, ListParams};
 use kube::runtime::scheduler::{ScheduleRequest, scheduler};
 use kube::runtime::watcher::Event;
 use tokio::sync::{Mutex, Semaphore, mpsc};
@@ -45,7 +45,7 @@ impl WorkQueue {
         self.schedule(id, DEBOUNCE);
     }
 
-    fn schedule(&self, id: Reference, delay: Duration) {
+    pub(super) fn schedule(&self, id: Reference, delay: Duration) {
         let request = ScheduleRequest { message: id, run_at: Instant::now() + delay };
         self.sender.send(request).expect("the queue owns its receiver");
     }
@@ -125,6 +125,7 @@ async fn step(kube: Arc<Kube>, flavor: Flavor, id: Reference) -> Reference {
 async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
     let (consumer, mut before, mut reported_at) =
         (kube.consumer(gangs.flavor.family()), BTreeSet::new(), None::<Instant>);
+    let mut epoch = 0;
     loop {
         let start = Instant::now();
         match holds::list(&kube.client, &consumer, "").await {
@@ -135,6 +136,10 @@ async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
                 let now: BTreeSet<_> = states.collect();
                 now.symmetric_difference(&before).for_each(|(id, ..)| gangs.queue.wake(id.clone()));
                 before = now;
+                // A restore also loses the holds that no poll has seen.
+                if listed.epoch_id != epoch && wake_all(kube, gangs).await.is_ok() {
+                    epoch = listed.epoch_id;
+                }
                 if reported_at.is_none_or(|at| at.elapsed() > kube.settings.reconcile_interval) {
                     kube.report_foreign(
                         &consumer,
@@ -148,6 +153,16 @@ async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
         // A long queue must not keep the ledger busy.
         sleep((start.elapsed() * 10).clamp(POLL, RECHECK)).await;
     }
+}
+
+async fn wake_all(kube: &Kube, gangs: &Gangs) -> kube::Result<()> {
+    let records =
+        LEASES.api(kube, &gangs.namespace).list(&ListParams::default().labels(gangs.flavor.label())).await?;
+    records
+        .iter()
+        .filter_map(|record| lease::gang_of(gangs.flavor, record))
+        .for_each(|id| gangs.queue.wake(id));
+    Ok(())
 }
 
 fn on_job(event: Event<Job>) -> Option<Reference> {

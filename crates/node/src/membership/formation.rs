@@ -34,13 +34,21 @@ impl Formation {
         self.is_complete.load(Ordering::Acquire)
     }
 
-    /// Waits until this replica shows the formed cluster.
-    pub async fn until_complete(&self, deadline: Instant) -> Result<(), Error> {
+    /// Waits until this replica shows the formed cluster. After a restore, a read also waits for the new epoch: it would
+    /// show the older state under the id of the lost one. A command begins that epoch itself.
+    pub async fn until_complete(&self, deadline: Instant, is_read: bool) -> Result<(), Error> {
         if self.context.progress.borrow().revision == 0 {
             self.reads.linearize(deadline).await?;
         }
         self.pass_barrier(deadline).await?;
-        self.is_complete.store(true, Ordering::Release);
+        let (mut progress, has_epoch) =
+            (self.context.progress.clone(), || !self.context.replica.epochs().get().is_pending());
+        if is_read
+            && !timeout_at(deadline, progress.wait_for(|_| has_epoch())).await.is_ok_and(|it| it.is_ok())
+        {
+            return Err(Error::unavailable("the restored cluster has not begun its epoch yet; try again"));
+        }
+        self.is_complete.store(has_epoch(), Ordering::Release);
         Ok(())
     }
 

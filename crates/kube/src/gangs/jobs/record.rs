@@ -36,6 +36,9 @@ pub(super) struct Slots {
 pub(super) struct Grant {
     /// `None` if no quota governs the pods.
     pub hold_id: Option<u64>,
+    /// The ledger's epoch when the hold was last seen. A hold that is missing in another was lost, and not released.
+    #[serde(default)]
+    pub epoch: u64,
     pub scope: Option<String>,
     /// The usage of one slot, under the names of Kubernetes.
     #[serde(with = "decimals")]

@@ -64,14 +64,16 @@ impl Snapshot {
         })
     }
 
+    fn lacks_hold(&self, grant: &Grant) -> bool {
+        let is_missing = |id| self.holds.iter().all(|hold| hold.hold_id != id || is_waiting(hold));
+        grant.slots > 0 && grant.hold_id.is_some_and(is_missing)
+    }
+
     fn reason_to_revoke(&self, grant: &Grant) -> Option<&'static str> {
         let Some(job) = self.active_job() else { return Some("its owner suspended it") };
-        let is_lost = grant
-            .hold_id
-            .is_some_and(|id| self.holds.iter().all(|hold| hold.hold_id != id || is_waiting(hold)));
         if let Some((_, reason)) = self.stops(job).find(|(at, _)| is_past(*at)) {
             Some(reason)
-        } else if is_lost && grant.slots > 0 {
+        } else if self.lacks_hold(grant) {
             Some("its hold was released")
         } else if grant.slots == 0 && job.slots() > 0 {
             Some("it wants more pods than it was granted")
@@ -151,7 +153,9 @@ impl Gang<'_> {
                 grant.revoked.is_none() && hold.key == self.growth_key(record, grant.growths)
             }
             Some(grant) => {
-                grant.hold_id == Some(hold.hold_id) || hold.key.starts_with(&self.growth_key(record, ""))
+                grant.hold_id == Some(hold.hold_id)
+                    || ledger::restores(hold) == Some(&self.attempt_key(&record.attempt_id()))
+                    || hold.key.starts_with(&self.growth_key(record, ""))
             }
         }
     }
@@ -254,6 +258,7 @@ impl Gang<'_> {
                 }
                 record.grant = Some(Grant {
                     hold_id: hold.map(|hold| hold.hold_id),
+                    epoch: now.listed.epoch_id,
                     scope: now.scope.clone(),
                     size,
                     slots: job.slots(),
@@ -292,10 +297,20 @@ impl Gang<'_> {
             }
             return Ok(Some(RECHECK));
         }
+        let epoch = now.listed.epoch_id;
+        if let Some(job) = now.active_job().filter(|_| grant.epoch != epoch && now.lacks_hold(grant)) {
+            let (key, terms) =
+                (self.restored_key(&record.attempt_id(), epoch), job.terms(self.kube).unwrap_or_default());
+            let amounts = member::share(self.kube, &grant.size, grant.slots)?;
+            let hold_id = Box::pin(self.restore(key, grant.scope.as_ref(), amounts, terms)).await?;
+            record.grant = Some(Grant { hold_id, epoch, ..grant.clone() });
+            return self.store(&mut record).await.map(|_| AGAIN);
+        }
         let wanted = now.active_job().map_or(grant.slots, Job::slots);
         let is_ready = now.active_job().is_some_and(|job| job.succeeded() > grant.succeeded_before)
             || now.pods.iter().filter(|pod| pod.is_ready()).count() >= wanted.min(grant.slots);
-        let mut current = Grant { ready_by_ms: grant.ready_by_ms.filter(|_| !is_ready), ..grant.clone() };
+        let mut current =
+            Grant { ready_by_ms: grant.ready_by_ms.filter(|_| !is_ready), epoch, ..grant.clone() };
         if let Some(reason) = now.reason_to_revoke(&current) {
             return self.revoke(&record, reason).await.map(|()| AGAIN);
         }

@@ -77,7 +77,11 @@ impl Gang<'_> {
         let (mut top, mut next) = (None, Suspendable::of(owner.clone()));
         for _ in 0..MAX_DEPTH {
             let Some(owner) = next else { break };
-            let Some((metadata, _)) = self.read_owner(&owner).await? else { break };
+            let Some((metadata, object)) = self.read_owner(&owner).await? else { break };
+            // KubeRay fails such a job for good when it is suspended.
+            if owner.kind == "RayJob" && object["spec"]["shutdownAfterJobFinishes"] != true {
+                return Ok(None);
+            }
             next = metadata.owner_references.into_iter().find(|it| it.controller).and_then(Suspendable::of);
             top = Some(owner);
         }

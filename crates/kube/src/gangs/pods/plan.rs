@@ -87,7 +87,9 @@ impl Snapshot<'_> {
             {
                 batch.ready_by_ms = None;
             }
-            if let Some(hold) = self.holds.get(&batch.number).filter(|_| batch.is_open()) {
+            if let Some(hold) = self.holds.get(&batch.number).filter(|it| batch.is_open() && !is_waiting(it))
+            {
+                batch.epoch = self.listed.epoch_id;
                 if growth(&self.needed(batch, hold)?, &ledger::amounts(hold)?).is_empty() {
                     batch.phase = Phase::Granted;
                 } else if batch.vacancy.is_none() {
@@ -106,7 +108,9 @@ impl Snapshot<'_> {
                 Some(reason)
             }
             // A hold ends when it has shrunk to nothing.
-            None if batch.has_hold && batch.phase != Phase::Shrinking => Some("its hold was released"),
+            None if batch.has_hold && batch.phase != Phase::Shrinking && !self.has_lost(batch) => {
+                Some("its hold was released")
+            }
             _ => batch.ready_by_ms.is_some_and(is_past).then_some(NOT_READY),
         }
     }
@@ -197,6 +201,7 @@ impl Snapshot<'_> {
         {
             (batch.phase, batch.has_hold, batch.gpu_type) =
                 (Phase::Granted, hold.is_some(), demand.gpu_type(hold));
+            batch.epoch = self.listed.epoch_id;
             batch.ready_by_ms =
                 self.gang.ready_by_ms(record.timeouts).filter(|_| batch.has_hold && batch.pods.len() > 1);
         }

@@ -37,6 +37,8 @@ pub(super) struct Batch {
     pub phase: Phase,
     /// False if no quota governed the pods at the grant.
     pub has_hold: bool,
+    /// The ledger's epoch when the hold was last seen. A hold that is missing in another was lost, and not released.
+    pub epoch: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gpu_type: Option<String>,
     /// `None` once a group has been ready, and for other pods.

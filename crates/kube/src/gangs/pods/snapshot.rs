@@ -9,6 +9,7 @@ use crate::Error;
 use crate::gangs::demand::Workload;
 use crate::gangs::terms::Terms;
 use crate::gangs::{Gang, PREEMPTED, RUN_OVER, ledger, member};
+use crate::holds::is_waiting;
 use crate::object::Object;
 use crate::usage::{self, Amounts};
 
@@ -46,8 +47,13 @@ impl<'a> Snapshot<'a> {
             .iter()
             .map(|it| (gang.attempt_key(&record.unique(it.number)), it.number))
             .collect();
-        let holds =
-            listed.holds.iter().filter_map(|hold| Some((*numbers.get(&hold.key)?, hold.clone()))).collect();
+        let holds = listed
+            .holds
+            .iter()
+            .filter_map(|hold| {
+                Some((*numbers.get(ledger::restores(hold).unwrap_or(&hold.key))?, hold.clone()))
+            })
+            .collect();
         let again: Record = gang.load().await?.unwrap_or_default();
         Ok((again.version() == record.version())
             .then_some((Self { gang, listed, holds, pods, scope }, record)))
@@ -55,6 +61,14 @@ impl<'a> Snapshot<'a> {
 
     pub(super) fn members(&self, batch: &Batch) -> Vec<&Object> {
         batch.pods.iter().filter_map(|uid| Some(&self.pods.get(uid)?.object)).collect()
+    }
+
+    /// Whether a restore of the ledger has taken the hold of an open batch.
+    pub(super) fn has_lost(&self, batch: &Batch) -> bool {
+        batch.is_open()
+            && batch.has_hold
+            && batch.epoch != self.listed.epoch_id
+            && self.holds.get(&batch.number).is_none_or(is_waiting)
     }
 
     /// Oldest first.

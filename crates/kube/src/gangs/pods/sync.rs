@@ -35,6 +35,10 @@ impl Gang<'_> {
         if *record != *before && !self.store(&mut record).await? {
             return Ok(AGAIN);
         }
+        match Box::pin(now.restore(&record)).await {
+            Ok(true) => return Ok(AGAIN),
+            restored => outcome = outcome.and(restored.map(drop)),
+        }
         outcome = outcome.and(Box::pin(now.settle(&record)).await);
         for batch in &record.batches {
             outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
@@ -67,6 +71,19 @@ impl Snapshot<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Forces the lost holds back, and returns whether there were any.
+    async fn restore(&self, record: &Record) -> Result<bool, Error> {
+        let (epoch, mut restored) = (self.listed.epoch_id, record.clone());
+        for batch in restored.batches.iter_mut().filter(|batch| self.has_lost(batch)) {
+            let (key, terms) =
+                (self.gang.restored_key(&record.unique(batch.number), epoch), self.workload(batch));
+            let terms = terms.map(|workload| workload.terms).unwrap_or_default();
+            let hold = self.gang.restore(key, self.scope.as_ref(), self.usage(batch)?, terms).await?;
+            (batch.has_hold, batch.epoch) = (hold.is_some(), epoch);
+        }
+        if *restored == **record { Ok(false) } else { self.gang.store(&mut restored).await.map(|_| true) }
     }
 
     /// Also counts the pods that have lost their gate or their record without a grant.
@@ -152,7 +169,7 @@ impl Snapshot<'_> {
     async fn queue(&self, record: &mut Record, mut demands: Demands) -> Result<Next, Error> {
         let granted =
             record.batches.iter().filter(|batch| batch.is_open()).flat_map(|batch| self.members(batch));
-        let mut leaving = granted.filter(|pod| pod.grace_left().is_some_and(|left| !left.is_zero())).count();
+        let mut leaving = granted.filter(|pod| pod.is_terminating()).count();
         let (mut delays, mut explained, mut spent, mut outcome) =
             (Vec::new(), BTreeMap::new(), Vec::new(), Ok(()));
         for batch in &record.batches {

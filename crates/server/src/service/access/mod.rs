@@ -86,7 +86,9 @@ impl Service {
             return Ok(());
         }
         operation.need().check_doubt(&caller.session)?;
-        let formed = Box::pin(formation.until_complete(caller.deadline)).await.map_err(Failure::from);
+        let formed = Box::pin(formation.until_complete(caller.deadline, operation.only_reads()))
+            .await
+            .map_err(Failure::from);
         if operation.only_reads() { formed } else { formed.map_err(Failure::before_command) }
     }
 
