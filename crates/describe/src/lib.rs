@@ -411,6 +411,15 @@ pub fn hold_state(state: v1::HoldState) -> &'static str {
     }
 }
 
+/// The word for a credit of a kind.
+pub fn credit_noun(kind: v1::CreditKind) -> &'static str {
+    match kind {
+        v1::CreditKind::Allotment => "allotment",
+        v1::CreditKind::Discount => "discount",
+        v1::CreditKind::Unspecified | v1::CreditKind::Payment | v1::CreditKind::Carry => "credit",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::samples::{denied, quota, rejection};

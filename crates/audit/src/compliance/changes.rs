@@ -279,9 +279,16 @@ fn quota_change(body: &Body, scope: u32) -> Option<(&'static str, String)> {
         Body::QuotaLocked(_) => ("quota_locked", "locked".to_owned()),
         Body::QuotaUnlocked(_) => ("quota_unlocked", "unlocked".to_owned()),
         Body::QuotaReset(reset) => ("quota_reset", format!("reset, with {} used", reset.used)),
-        Body::CreditAdded(v1::CreditTerms { name, amount, from_ms, until_ms, .. }) => {
+        Body::CreditAdded(it @ v1::CreditTerms { name, amount, from_ms, until_ms, .. }) => {
             let until = if *until_ms == 0 { String::new() } else { format!(" until {}", utc(*until_ms)) };
-            ("credit_added", format!("credit {name} of {amount} from {}{until}", utc(*from_ms)))
+            (
+                "credit_added",
+                format!(
+                    "{} {name} of {amount} from {}{until}",
+                    quorate_describe::credit_noun(it.kind()),
+                    utc(*from_ms)
+                ),
+            )
         }
         Body::CreditProlonged(v1::CreditTerms { name, until_ms, .. }) => {
             let until = if *until_ms == 0 { "no expiry".into() } else { utc(*until_ms) };

@@ -132,7 +132,8 @@ fn price_text(set: &v1::PriceSet, is_listed: bool) -> String {
 }
 
 fn credit(event: &v1::Event, terms: &v1::CreditTerms) -> String {
-    format!("credit {} of {}={}", terms.name, quota(event, terms.scope_id, terms.resource_id), terms.amount)
+    let noun = quorate_describe::credit_noun(terms.kind());
+    format!("{noun} {} of {}={}", terms.name, quota(event, terms.scope_id, terms.resource_id), terms.amount)
 }
 
 /// What any event may say besides: its booking, its charges, the payments of credits and the bookings that it breaks.

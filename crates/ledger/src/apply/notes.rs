@@ -10,7 +10,7 @@ use crate::decide::quota::{exceptions, pending};
 use crate::decide::{Context, credit};
 use crate::event::{AutomationEvent, CreditChange, CreditEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
-use crate::money::{ChargeLine, Credit, CreditKind};
+use crate::money::{COST, ChargeLine, Credit, CreditKind};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
@@ -149,14 +149,18 @@ impl State {
         &CreditEvent { scope, resource, ref terms, .. }: &CreditEvent,
     ) {
         let is_postpaid =
-            self.is_customer(scope) && self.is_cost(resource) && !self.is_prepaid((scope, resource));
+            self.is_customer(scope) && self.is_cost(resource) && !self.has_zero_limit((scope, resource));
+        let is_prepaid = || {
+            let cost = self.tree.last_resource(COST);
+            cost.is_some_and(|cost| self.path_up(scope).any(|above| self.has_zero_limit((above.id, cost))))
+        };
         let text = match terms.kind {
             CreditKind::Allotment => {
                 "gets an allotment, which is room and no payment: its use is billed, or paid by a credit above; issue a \
                  sale at the customer too"
             }
             CreditKind::Payment if is_postpaid => {
-                "pays with this credit only above its limit; to lower the bill, void it and add one with --discount"
+                "pays with this credit only above its limit; use within the limit is billed, which only --discount lowers"
             }
             CreditKind::Payment
                 if !self.is_cost(resource)
@@ -164,6 +168,11 @@ impl State {
                     && self.has_markup(scope, event.time) =>
             {
                 "is under a markup, and units pay no reported cost: that is still billed"
+            }
+            CreditKind::Payment
+                if !self.is_cost(resource) && self.find_scope(scope).is_some() && is_prepaid() =>
+            {
+                "is prepaid, so these units pass only while its balance of cost_usd would cover them; that balance is not drawn"
             }
             _ => return,
         };
@@ -215,6 +224,11 @@ impl State {
                 if refund.charge.is_none() && event.returned().iter().any(stays_counted) =>
             {
                 "still counts this under a cap on each value, which only a refund with --charge frees"
+            }
+            Action::Refund(refund)
+                if refund.charge.is_none() && refund.tags.as_ref().is_some_and(|it| it.job.is_some()) =>
+            {
+                "got its newest spends back, of any job: --job only tags a refund, and --charge selects one"
             }
             _ => return,
         };

@@ -14,8 +14,9 @@ use super::{Context, Decided, lease, reported};
 use crate::access::Identity;
 use crate::command::{CommitActual, HoldAmount};
 use crate::hold::Tags;
+use crate::money::COST;
 use crate::{
-    Body, Decision, HoldId, HoldLine, HoldState, PackedHold, Rejection, ResourceKind, State, refusal,
+    Body, Decision, HoldId, HoldLine, HoldState, Labels, PackedHold, Rejection, ResourceKind, State, refusal,
 };
 
 pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Decided {
@@ -47,9 +48,12 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         return Err(refusal(reason::SCOPE_NOT_HELD, problem));
     }
     let reported = reported::add_line(state, &mut lines, command.cost.as_deref(), Some(id), cx.now)?;
-    lines.retain(|line| !line.amount.is_zero());
     let held = call.tags.as_deref().cloned().unwrap_or_default();
     let tags = Arc::new(Tags { labels: held.labels.overlaid(&command.labels), ..held });
+    if let Some(hold) = live.filter(|_| state.holds.unsettled.get(id).is_some()) {
+        deduct_foreign_commits(cx, hold, &mut lines, Some(&tags.labels).filter(|_| reported.is_none()));
+    }
+    lines.retain(|line| !line.amount.is_zero());
 
     let give_back = |line: &HoldLine| {
         let is_capacity = state.resource(line.resource).kind == ResourceKind::Capacity;
@@ -83,6 +87,38 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         basis: basis(command.is_estimate),
         ..Decision::new(body, admitted.touched)
     })
+}
+
+/// The meterer reports a whole call, so the part that others committed at the same price is not charged again.
+fn deduct_foreign_commits(
+    cx: Context<'_>,
+    hold: &PackedHold,
+    lines: &mut [Found<'_>],
+    labels: Option<&Labels>,
+) {
+    let (state, principal) = (cx.state, Identity::of(cx.signed).1.principal);
+    let payers =
+        state.money.receipts().get(&hold.id).filter(|_| state.money.meterers().contains_key(&hold.id));
+    if payers.is_none_or(|it| it.payers.iter().any(|payer| **payer == *principal)) {
+        return;
+    }
+    for line in lines {
+        let price = |labels: &Labels| {
+            state.tariff_for(labels).price(
+                line.scope.id,
+                line.resource,
+                state.tree.last_resource(COST)?,
+                cx.now,
+            )
+        };
+        let committed =
+            hold.lines.iter().find(|it| (it.scope, it.resource) == (line.scope.id, line.resource));
+        if let Some(committed) =
+            committed.filter(|_| labels.is_none_or(|it| price(it) == price(&hold.labels())))
+        {
+            line.amount = line.amount.saturating_sub(committed.used);
+        }
+    }
 }
 
 /// A hold with one scope is charged there whichever path a line names, since the scope may have moved during the call.

@@ -112,7 +112,7 @@ pub(crate) fn carry(cx: Context<'_>, statement: &Statement) -> Option<Decision> 
         && statement.has_balance()
         && !amount.is_zero()
         && state.is_customer(place.0)
-        && state.is_prepaid(place)
+        && state.has_zero_limit(place)
         && count < MAX_OPEN
         && total <= MAX_UNITS
         && state.money.credit_named(place.0, cost, &name).is_none();

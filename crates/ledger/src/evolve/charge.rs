@@ -251,19 +251,10 @@ impl State {
     ) {
         let Some(receipt) = &mut accounting.receipt else { return };
         for line in &mut receipt.lines {
-            let is_own = |it: &&mut Posting| {
-                it.of_cost
-                    && !it.above_allowance().is_zero()
-                    && line.billed.is_some_and(|to| self.is_within(it.place.0, to.customer))
-            };
-            // A debt counts like a payment, since the next credit pays it. The highest scope wins a tie.
-            let own = line.postings.iter_mut().filter(is_own);
             if self.has(rules::PAY_ONCE) {
                 self.keep_one_debt(line, at);
-            } else if let Some(posting) = own.max_by_key(|it| {
-                (self.money.has_wallet(it.place), it.above_allowance(), it.paid_by_credits())
-            }) {
-                posting.is_billed = true;
+            } else {
+                self.bill_one_posting(line);
             }
             for Posting { place, payers, is_billed, .. } in &mut line.postings {
                 let Some((Payer::Debt(id), owed)) = payers.last_mut() else { continue };
@@ -286,6 +277,21 @@ impl State {
                 self.version(),
             );
             *self.money.lots_mut(line.place()) = lots;
+        }
+    }
+
+    /// A debt counts like a payment, since the next credit pays it. The highest scope wins a tie.
+    fn bill_one_posting(&self, line: &mut ChargeLine) {
+        let is_own = |it: &&mut Posting| {
+            it.of_cost
+                && !it.above_allowance().is_zero()
+                && line.billed.is_some_and(|to| self.is_within(it.place.0, to.customer))
+        };
+        let own = line.postings.iter_mut().filter(is_own);
+        if let Some(posting) =
+            own.max_by_key(|it| (self.money.has_wallet(it.place), it.above_allowance(), it.paid_by_credits()))
+        {
+            posting.is_billed = true;
         }
     }
 

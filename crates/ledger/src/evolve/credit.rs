@@ -141,7 +141,8 @@ impl State {
                 0
             } else {
                 // A customer's charges all have receipts, so the rest is of holds, which may have moved away.
-                let is_billed = burn.state.credit_kind(place, |_| true) != CreditKind::Plain;
+                let is_billed = burn.state.has(rules::PAY_ONCE)
+                    && burn.state.money.customer_of(&burn.state.tree, place.0).is_some();
                 (owed - burn.units(burn.debts.owed()))
                     .min(if is_billed { owed } else { held })
                     .min(position.meter.debt)
@@ -149,7 +150,7 @@ impl State {
             };
             burn.debts.reconcile(burn.sum(owed - unspent));
             burn.position.meter.debt -= unspent;
-            burn.end_invoiced_debt();
+            burn.end_debt(&[]);
             burn.repay(event.returned(), spent.max(0), accounting);
             burn.position.meter.debt += if is_funded { 0 } else { unspent };
             let unreceipted = burn.debts.find(0).map(|debt| debt.owed).unwrap_or_default();
@@ -248,13 +249,13 @@ impl State {
             return self.put_credit(place, self.credit_count(place), Some(credit));
         }
         let number = self.money.credit_number(place, &terms.name);
+        let pinned = self.pins(scope, resource, at).get(&*terms.name).copied().unwrap_or(0);
         if terms.kind == CreditKind::Discount {
             let all = self.credits(scope, resource)[number as usize].spent;
             let units = if let CreditChange::Reduced(amount) = change { amount.units() } else { all };
             self.change_credit(place, number, |credit| credit.spent -= units);
             self.state_credit(scope, terms.kind, -self.sum(resource, units));
         }
-        let pinned = self.pins(scope, resource, at).get(&*terms.name).copied().unwrap_or(0);
         let ending = Ending {
             is_voided: change == CreditChange::Voided,
             next_hold: self.next_hold(),

@@ -17,6 +17,7 @@ impl State {
             Some(actor) => actor.clone(),
             None => self.plain_actor(event.cause.request().expect("time grants only waiters").2),
         };
+        self.note_meterer(event, reserved);
         self.fold_scheduled(reserved.hold, event);
         self.mark(RowKey::Hold(reserved.hold));
         self.put_hold(Hold {
@@ -31,7 +32,6 @@ impl State {
         if let Some(reported) = event.reported {
             self.write_book(BookRow::Markup(reserved.hold, reported.markup));
         }
-        self.note_meterer(event, reserved);
         self.add_hold_key(reserved.hold, event);
         self.name_hold(reserved.hold, &reserved.lines, event.name);
         self.count_overruns(&reserved.overruns);

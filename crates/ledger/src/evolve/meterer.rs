@@ -6,17 +6,17 @@ use crate::money::BookRow;
 use crate::{FlatEvent, HoldId, ResourceKind, State, rules};
 
 impl State {
-    /// Records the highest grant of `actuals` that the maker of a new hold of budget has.
+    /// Records the highest grant of `actuals` that the maker of a new hold of budget has, before its waiter is gone.
     pub(super) fn note_meterer(&mut self, event: &FlatEvent<'_>, Reserved { hold, lines, .. }: &Reserved) {
-        let is_guarded = self.has_auth() && self.has(rules::PAYER_RIGHTS) && !event.flags.lease;
-        let held =
+        let is_held =
             |it: &&EventLine| !it.held.is_zero() && self.resource(it.resource).kind == ResourceKind::Budget;
-        let Some((line, (.., signed))) =
-            lines.iter().filter(|_| is_guarded).find(held).zip(event.cause.request())
+        let Some(line) =
+            lines.iter().filter(|_| self.has_auth() && self.has(rules::PAYER_RIGHTS)).find(is_held)
         else {
             return;
         };
-        let asker = self.asker(signed, event.time);
+        let maker = self.waiter(*hold).map(|it| &it.signed).or(event.cause.request().map(|it| it.2)).cloned();
+        let asker = maker.and_then(|signed| self.asker(&signed, event.time));
         let Some(rights) = asker.as_ref().and_then(|it| it.rights.as_ref().ok()) else { return };
         let mut grants = rights.subtrees().iter().filter(|it| it.1.has(Permission::Actuals));
         if rights.top().has(Permission::Actuals) {
@@ -37,7 +37,7 @@ impl State {
         let asker = self.asker(signed, event.time);
         let rights = asker.as_ref().and_then(|it| it.rights.as_ref().ok());
         let is_lesser = rights.is_some_and(|rights| self.ranks_below_meterer(rights, id));
-        if is_lesser && self.holds.unsettled.get(id).is_none() {
+        if is_lesser && !self.hold_flags(id).lease && self.holds.unsettled.get(id).is_none() {
             self.remember_unsettled(id);
         }
         is_lesser

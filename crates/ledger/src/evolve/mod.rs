@@ -335,13 +335,15 @@ impl State {
                 self.mark(RowKey::Globals);
                 self.upgrade_request_floor(*reopened_from_ms);
                 self.begin_floors();
-                let had_receipts = self.has(rules::RECEIPTS);
+                let (had_receipts, paid_once) = (self.has(rules::RECEIPTS), self.has(rules::PAY_ONCE));
                 self.globals.version = *version;
                 self.reindex_pools();
                 if !had_receipts && self.has(rules::RECEIPTS) {
                     self.begin_receipts();
                 }
-                self.class_credits(None);
+                if !paid_once && self.has(rules::PAY_ONCE) {
+                    self.begin_paying_once();
+                }
                 self.directory.invalidate();
                 if *is_new && self.has(rules::NEW_LEDGER_SETTINGS) {
                     self.globals.settings.begin_new_ledger();

@@ -1,10 +1,12 @@
 //! Within a customer, each part of a charge has one payment, or else one debt, which ends when it is invoiced.
 
+use std::collections::BTreeMap;
+
 use super::credit::Burn;
-use crate::money::{Accounting, COST, ChargeLine, Posting, add_payment};
+use crate::money::{Accounting, COST, ChargeLine, CreditKind, Posting, add_payment};
 use crate::outcome::Payer;
 use crate::value::Sum;
-use crate::{LogTime, ScopeId, State, rules};
+use crate::{LogTime, Place, Revision, ScopeId, State, rules};
 
 /// A closing visits so many scopes of a customer, from the top. Deeper debt ends with the next event of its quota.
 const MAX_DEBTORS: usize = 256;
@@ -12,9 +14,23 @@ const MAX_DEBTORS: usize = 256;
 impl State {
     /// Leaves the unpaid cost of a new line as the debt of one quota: the highest, preferring those that get credits.
     pub(super) fn keep_one_debt(&mut self, line: &mut ChargeLine, at: LogTime) {
-        let owes = |it: &Posting| it.is_billed && matches!(it.payers.last(), Some((Payer::Debt(_), _)));
+        // The debt of an allotment is only room, which the next one repays.
+        let is_allotted = |(scope, budget)| {
+            self.credits(scope, budget).last().is_some_and(|it| it.terms.kind == CreditKind::Allotment)
+        };
+        let allotted: Vec<_> = line
+            .postings
+            .iter()
+            .filter(|it| it.of_cost && is_allotted(it.place))
+            .map(|it| it.place)
+            .collect();
+        let owes = |it: &Posting| {
+            it.is_billed
+                && !allotted.contains(&it.place)
+                && matches!(it.payers.last(), Some((Payer::Debt(_), _)))
+        };
         let debtors = line.postings.iter().filter(|it| it.of_cost && owes(it)).map(|it| it.place);
-        let debtor = debtors.max_by_key(|place| self.money.has_wallet(*place) || self.is_prepaid(*place));
+        let debtor = debtors.max_by_key(|place| self.money.has_wallet(*place) || self.has_zero_limit(*place));
         let unpaid = line.size.cost.less(self.tariff().paid_cost(line));
         for Posting { place, payers, .. } in line.postings.iter_mut().filter(|it| owes(it)) {
             let Some((debt, owed)) = payers.pop() else { continue };
@@ -36,22 +52,49 @@ impl State {
     pub(super) fn end_invoiced_debts(&mut self, customer: ScopeId) {
         let has_debts = self.has(rules::PAY_ONCE) && !self.money.debts().is_empty();
         let Some(cost) = self.tree.last_resource(COST).filter(|_| has_debts) else { return };
-        let (mut scopes, mut next, now) =
-            (Vec::from_iter(self.find_scope(customer).map(|it| it.id)), 0, self.time);
+        let (mut scopes, mut next) = (Vec::from_iter(self.find_scope(customer).map(|it| it.id)), 0);
         while let Some(&scope) = scopes.get(next) {
             next += 1;
             scopes.extend(self.scope(scope).children.values().take(MAX_DEBTORS - scopes.len()));
-            if self.money.debts().get(&(scope, cost)).is_none_or(|debts| debts.owed().is_zero()) {
-                continue;
+            self.end_debt_at((scope, cost), &[]);
+        }
+    }
+
+    /// At the upgrade. Older rules also left debts of units, and at further levels, for cost that a statement has.
+    pub(super) fn begin_paying_once(&mut self) {
+        self.class_credits(None);
+        let mut ended: BTreeMap<_, _> = self.money.debts().keys().map(|place| (*place, Vec::new())).collect();
+        let lots = self.money.lots().iter().filter(|_| !self.money.debts().is_empty());
+        for line in lots.flat_map(|(place, lots)| lots.unpack(*place).kept).map(|lot| lot.line) {
+            let Some(billed) = line.billed.filter(|_| !line.size.cost.is_zero()) else { continue };
+            let is_own = |it: &&Posting| {
+                self.find_scope(it.place.0).is_some() && self.is_within(it.place.0, billed.customer)
+            };
+            for posting in line.postings.iter().filter(|it| !it.is_billed).filter(is_own) {
+                let ids = posting
+                    .payers
+                    .iter()
+                    .filter_map(|it| if let Payer::Debt(id) = it.0 { Some(id) } else { None });
+                ended.entry(posting.place).or_default().extend(ids);
             }
-            let mut burn = Burn::new(self, (scope, cost), now);
-            burn.debts.reconcile(burn.sum(burn.position.owed()).min(burn.debts.owed()));
-            if burn.end_invoiced_debt() {
-                burn.store_debts();
-                let position = burn.position;
-                self.change_account(scope, cost, |it| it.quota.iter_mut().for_each(|quota| quota.turn(now)));
-                self.store_position((scope, cost), position, false);
-            }
+        }
+        ended.into_iter().for_each(|(place, ids)| self.end_debt_at(place, &ids));
+    }
+
+    fn end_debt_at(&mut self, place: Place, ids: &[Revision]) {
+        if self.money.debts().get(&place).is_none_or(|debts| debts.owed().is_zero())
+            || self.quota_at(place).is_none()
+        {
+            return;
+        }
+        let now = self.time;
+        let mut burn = Burn::new(self, place, now);
+        burn.debts.reconcile(burn.sum(burn.position.owed()).min(burn.debts.owed()));
+        if burn.end_debt(ids) {
+            burn.store_debts();
+            let position = burn.position;
+            self.change_account(place.0, place.1, |it| it.quota.iter_mut().for_each(|quota| quota.turn(now)));
+            self.store_position(place, position, false);
         }
     }
 }
@@ -81,11 +124,11 @@ impl Burn<'_> {
         meter.paid += if counts { debt } else { 0 };
     }
 
-    /// Returns whether any debt was on an issued statement.
-    pub(super) fn end_invoiced_debt(&mut self) -> bool {
+    /// Ends the debts on issued statements, and those with some ids. Returns whether there were any.
+    pub(super) fn end_debt(&mut self, ids: &[Revision]) -> bool {
         let (state, mut ended) = (&*self.state, Sum::ZERO);
         for debt in self.debts.0.iter_mut().filter(|it| state.has(rules::PAY_ONCE) && !it.owed.is_zero()) {
-            if debt.billed.is_some_and(|billed| state.is_closed(billed)) {
+            if debt.billed.map_or(ids.contains(&debt.id), |billed| state.is_closed(billed)) {
                 ended += debt.repay(&Payer::Elsewhere, &mut { debt.owed });
             }
         }

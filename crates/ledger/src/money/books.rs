@@ -53,6 +53,7 @@ macro_rules! tables {
     };
 }
 
+// In the order of their stored keys, which loading relies on.
 tables! {
     /// Charges up to this revision cannot be named: they have no receipt, or their refunds are forgotten.
     floor: Floor((), Revision),
@@ -67,9 +68,9 @@ tables! {
     months: Month((ScopeId, Month), OpenMonth),
     /// Of a live or unsettled hold with a reported cost.
     markups: Markup(HoldId, Decimal),
+    cap_counters: CapCounter(CounterKey, CapCounter),
     /// Of a live or unsettled hold of budget: the highest scope at which its maker has `actuals`. `None` is the top.
     meterers: Meterer(HoldId, Option<ScopeId>),
-    cap_counters: CapCounter(CounterKey, CapCounter),
 }
 
 impl Money {

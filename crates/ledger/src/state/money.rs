@@ -46,7 +46,7 @@ impl State {
         self.money.enrollment_of(&self.tree, scope).is_some()
     }
 
-    pub(crate) fn is_prepaid(&self, place: Place) -> bool {
+    pub(crate) fn has_zero_limit(&self, place: Place) -> bool {
         self.quota_at(place).and_then(|quota| quota.policy.effective()).is_some_and(|limit| limit.is_zero())
     }
 
@@ -64,7 +64,7 @@ impl State {
         let budgets = [Some(resource), self.tree.last_resource(COST)];
         let mut higher = self.path_up(scope).skip(1).take_while(|above| self.is_within(above.id, customer));
         let is_below_prepaid =
-            higher.any(|above| budgets.iter().flatten().any(|it| self.is_prepaid((above.id, *it))));
+            higher.any(|above| budgets.iter().flatten().any(|it| self.has_zero_limit((above.id, *it))));
         if scope == customer || !is_below_prepaid && is_seller(customer) {
             CreditKind::Payment
         } else {

@@ -144,6 +144,7 @@ impl State {
                 add_payment(&mut payers, (payer, amount));
             }
             if !payers.is_empty() {
+                payers.splice(..0, (!left.is_zero()).then_some((Payer::Allowance, left)));
                 part.postings.push(Posting { place, of_cost, windows: Vec::new(), payers, is_billed });
             }
         }

@@ -1,10 +1,12 @@
 //! No payer lowers an amount that another principal has metered, limited or invoiced.
 
+use rust_decimal::Decimal;
+
 use super::{Allowed, Permit};
 use crate::access::{Permission, Refunder, permission_denied};
 use crate::event::CreditChange;
 use crate::money::{ChargeLine, CreditKind};
-use crate::{Body, Decision, Name, Path, Place, Quota, ResourceKind, ScopeId, rules};
+use crate::{Body, Decision, HoldLine, Name, Path, Place, Quota, ResourceKind, ScopeId, rules};
 
 impl Permit<'_> {
     #[inline]
@@ -13,6 +15,16 @@ impl Permit<'_> {
         match &decision.body {
             Body::Refunded { spend, .. } => {
                 spend.lines.iter().try_for_each(|line| self.takes_back(line.scope, parts, decision))
+            }
+            // A closed lease takes no further report.
+            Body::Consumed(spend)
+                if spend.hold.is_some_and(|id| {
+                    state.hold_flags(id).lease && state.ranks_below_meterer(self.rights, id)
+                }) =>
+            {
+                Err(permission_denied(
+                    "closing this lease needs the permission actuals where its maker has it",
+                ))
             }
             Body::Credit(it)
                 if it.change == CreditChange::Extended && it.terms.kind != CreditKind::Allotment =>
@@ -37,12 +49,17 @@ impl Permit<'_> {
             // A principal could have reported less, so it may correct its own commit until that is invoiced.
             Body::Resized { hold, .. } | Body::Released { hold, .. } => {
                 let is_foreign = state.money.has_other_payer(*hold, self.principal);
-                let is_refund =
-                    |it: &&ChargeLine| is_foreign || it.billed.is_some_and(|it| state.is_closed(it));
-                parts
-                    .iter()
-                    .filter(is_refund)
-                    .try_for_each(|part| self.takes_back(part.scope, parts, decision))
+                let is_lowered = |line: &&HoldLine| {
+                    let mut touched = decision.touched.iter().filter(|it| it.used_change < Decimal::ZERO);
+                    state.resource(line.resource).kind == ResourceKind::Budget
+                        && touched.any(|it| (it.scope, it.resource) == (line.scope, line.resource))
+                };
+                let foreign =
+                    state.live_hold(*hold).filter(|_| is_foreign).into_iter().flat_map(|hold| &hold.lines);
+                let invoiced = parts.iter().filter(|it| it.billed.is_some_and(|it| state.is_closed(it)));
+                let mut scopes =
+                    foreign.filter(is_lowered).map(|it| it.scope).chain(invoiced.map(|it| it.scope));
+                scopes.try_for_each(|scope| self.takes_back(scope, parts, decision))
             }
             _ => Ok(()),
         }

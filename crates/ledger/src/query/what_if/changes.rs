@@ -70,7 +70,8 @@ impl Replay {
             Body::PriceSet { step, names, .. } => self.set_price(names, None, *step),
             Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
             _ if matches!(command, Command::Reclaim(_)) => self.fork.decide(command.clone()).ok().map(drop),
-            Body::Credit(_) => self.force(command),
+            Body::Credit(it) => self.fork.force_credit(command, it.terms.kind).then_some(()),
+            Body::Invoice(_) => self.force(command),
             Body::Increase(it) => self.change_increase(command, it.increase.id),
             Body::DenialsCounted { counts } => {
                 self.report.counted_denials = counts

@@ -4,6 +4,7 @@ use crate::apply::{Asked, Reactor, Recorder, Scheduler};
 use crate::automation::Source;
 use crate::decide::{self, Context};
 use crate::event::AutomationEvent;
+use crate::money::CreditKind;
 use crate::outcome::Verdict;
 use crate::{
     Body, Cause, Command, Decision, Event, LogTime, Name, Path, Policy, Request, RequestId, ResourceId,
@@ -99,6 +100,17 @@ impl Fork {
     pub(super) fn force(&mut self, command: &Command) -> bool {
         self.recorder().settle_first(&command.operation().action);
         decide::operation(self.context(), &command.operation()).map(|decision| self.record(decision)).is_ok()
+    }
+
+    /// The same for a credit, whose kind depends on the rights of its issuer.
+    pub(super) fn force_credit(&mut self, command: &Command, kind: CreditKind) -> bool {
+        self.recorder().settle_first(&command.operation().action);
+        let Ok(mut decision) = decide::operation(self.context(), &command.operation()) else { return false };
+        if let Body::Credit(credit) = &mut decision.body {
+            credit.terms.kind = kind;
+        }
+        self.record(decision);
+        true
     }
 
     /// Sets a quota by hand, also below what is in use.

@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::fork::Fork;
 use self::queue::Wait;
+use crate::hold::Unsettled;
 use crate::{Body, Command, Event, HoldId, LogTime, Request, State};
 
 pub use self::overlay::Overlay;
@@ -153,11 +154,24 @@ impl Replay {
         for run in parts.chunk_by(|left, right| requests::is_use(left.0) == requests::is_use(right.0)) {
             if requests::is_use(run[0].0) {
                 self.settle();
+                let kept: Vec<_> = run.iter().filter_map(|(_, event)| self.kept_for_meterer(event)).collect();
                 self.replay_admitted(request, run);
+                kept.into_iter().for_each(|(id, call)| self.fork.state.holds.unsettled.insert(id, call));
             } else {
                 run.iter().for_each(|(command, event)| self.replay_change(command, event));
             }
         }
+    }
+
+    /// The fork's hold, if a request left the recorded one to its meterer. The fork has no principals to tell that.
+    fn kept_for_meterer(&self, event: &Event) -> Option<(u64, Unsettled)> {
+        let recorded = event
+            .flat()
+            .hold()
+            .or(event.flat().actual_of)
+            .filter(|id| self.actual.holds.unsettled.get(*id).is_some());
+        let (id, fork) = (self.id_in_fork(recorded?)?, &self.fork.state);
+        Some((id, fork.holds.unsettled.get(id).cloned().or_else(|| Some(fork.live_hold(id)?.into()))?))
     }
 
     /// Lets the plan, and then rules, autoscaling and the queues, react to what has changed.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::event::{OverrunReason, Touched};
-use quorate_ledger::money::Phase;
+use quorate_ledger::money::{CreditKind, Phase};
 use quorate_ledger::{Body, Event, Labels, LogTime, State};
 
 use super::laws::{Place, units};
@@ -13,7 +13,12 @@ fn wallets(state: &State) -> impl Iterator<Item = Place> {
 }
 
 fn spent(state: &State, (scope, budget): Place) -> i128 {
-    state.credits(scope, budget).iter().map(|credit| credit.spent).sum()
+    state
+        .credits(scope, budget)
+        .iter()
+        .filter(|it| it.terms.kind != CreditKind::Discount)
+        .map(|credit| credit.spent)
+        .sum()
 }
 
 /// Checks an event around its `fold`: the payments in events sum to the spent credits.
@@ -78,6 +83,7 @@ fn check_label_caps(state: &State, event: &Event) {
                 "{selector} counts {pending} of {held}: {event:#?}"
             );
             if !unforced(event).is_empty()
+                && is_within(state, event, meter.current.window.start)
                 && state.scope(touched.scope).quota(touched.resource).unwrap().is_enforced()
             {
                 assert!(meter.reading(&granted).is_none_or(|it| it.room >= 0), "over {selector}: {event:#?}");
@@ -119,7 +125,7 @@ fn check_wallet(state: &State, (scope, budget): Place, now: LogTime) {
         "no hold needs {pins:?}"
     );
     if let Some(quota) = &account.quota {
-        assert_eq!(quota.credit_meter().unwrap().balance, balance);
+        assert_eq!(quota.credit_meter().unwrap_or_default().balance, balance);
     }
 }
 
@@ -133,6 +139,12 @@ fn unforced(event: &Event) -> &[Touched] {
     if overruns.iter().any(|overrun| overrun.reason == OverrunReason::Forced) { &[] } else { &event.touched }
 }
 
+/// Whether a grant counts in a cap whose window began at a time. From version 16 on, earlier use does not.
+fn is_within(state: &State, event: &Event, start: LogTime) -> bool {
+    state.version() < 16
+        || event.body.itemization().and_then(|it| it.spent_at).is_none_or(|time| start <= time)
+}
+
 /// A grant fits each cap, and either the burst or the rest of the allowance with the credits.
 fn check_room(state: &State, event: &Event, touched: &Touched) {
     let Some(account) = state.account(touched.scope, touched.resource) else { return };
@@ -140,7 +152,7 @@ fn check_room(state: &State, event: &Event, touched: &Touched) {
     let standing = state.standing(touched.scope, account, event.time);
     let needed =
         touched.held.units() + standing.accruing.units() + touched.used.units() - account.used.units();
-    for (cap, window) in quota.caps_at(event.time) {
+    for (cap, window) in quota.caps_at(event.time).filter(|it| is_within(state, event, it.1.window.start)) {
         assert!(window.used.units() + needed <= cap.amount.units(), "over {cap:?}: {event:#?}");
     }
     let Some((limit, meter)) = quota.effective().zip(quota.credits_at(event.time)) else { return };
