@@ -1,5 +1,6 @@
 //! A quarter of an LLM gateway under the least roles: each statement equals a journal.
 
+mod cash;
 mod journal;
 mod site;
 
@@ -10,6 +11,7 @@ use serde_json::Value;
 
 use self::journal::{Charge, Fund, Journal};
 use self::site::Site;
+use crate::harness::Cluster;
 use crate::security::number;
 
 const PLAN: &str = r#"
@@ -198,7 +200,7 @@ impl Quarter {
 #[ignore = "needs datefudge; scripts/check.sh runs it"]
 async fn with_tools_each_statement_of_a_quarter_equals_the_journal() {
     let (journal, users, prices, statements) = Default::default();
-    let (site, random) = (Site::new(PLAN).await, StdRng::seed_from_u64(1));
+    let (site, random) = (Site::new(Cluster::of_three().await, PLAN).await, StdRng::seed_from_u64(1));
     let mut it = Quarter { site, journal, random, users, prices, statements };
     it.journal.month = 1;
     it.site.json("accountant", "invoice enable llm --each-child --tz Europe/Berlin").await;

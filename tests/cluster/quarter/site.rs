@@ -1,4 +1,4 @@
-//! A closed cluster of three nodes that lives through the dates of 2041, with a key for each role.
+//! A closed cluster that lives through the dates of 2041, with a key for each role.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,12 +14,12 @@ pub struct Site {
     cluster: Cluster,
     directory: Directory,
     offset: String,
-    tokens: BTreeMap<&'static str, String>,
+    tokens: BTreeMap<String, String>,
 }
 
 impl Site {
-    pub async fn new(plan: &str) -> Self {
-        let (cluster, directory) = (Cluster::of_three().await, Directory::new());
+    pub async fn new(cluster: Cluster, plan: &str) -> Self {
+        let directory = Directory::new();
         let mut site = Self { cluster, directory, offset: String::new(), tokens: BTreeMap::new() };
         site.configure_archive();
         site.restart_on("01-10T12:00");
@@ -39,9 +39,9 @@ impl Site {
         }
     }
 
-    pub async fn key(&mut self, name: &'static str, words: &str) {
+    pub async fn key(&mut self, name: &str, words: &str) {
         let token = self.json("admin", words).await["token"].as_str().unwrap().to_owned();
-        self.tokens.insert(name, token);
+        self.tokens.insert(name.into(), token);
     }
 
     pub fn file(&self, name: &str) -> String {
@@ -67,8 +67,12 @@ impl Site {
         run_under(&self.directory, &fudged(&self.offset), &line).await
     }
 
+    pub async fn run(&self, role: &str, words: &str) -> Finished {
+        self.run_on(&self.cluster.nodes, role, words).await
+    }
+
     pub async fn text(&self, role: &str, words: &str) -> String {
-        let finished = self.run_on(&self.cluster.nodes, role, words).await;
+        let finished = self.run(role, words).await;
         assert_eq!(finished.code, Some(0), "{words}: {finished:?}");
         finished.stdout
     }
@@ -77,8 +81,19 @@ impl Site {
         serde_json::from_str(&self.text(role, &format!("{words} --output json")).await).unwrap()
     }
 
+    /// Decides each command on its own, and returns the reasons of rejection: empty for a success.
+    pub async fn batch(&self, role: &str, commands: &[Value]) -> Vec<String> {
+        let file = self.file(&format!("{role}.json"));
+        fs::write(&file, Value::from(commands).to_string()).unwrap();
+        let finished = self.run(role, &format!("batch -f {file} --output json")).await;
+        let results = finished.stdout.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let reasons: Vec<_> = results.filter_map(|it| it["reason"].as_str().map(str::to_owned)).collect();
+        assert_eq!(reasons.len(), commands.len(), "{finished:?}");
+        reasons
+    }
+
     pub async fn fails(&self, role: &str, words: &str, code: i32, part: &str) {
-        let finished = self.run_on(&self.cluster.nodes, role, words).await;
+        let finished = self.run(role, words).await;
         assert!(finished.code == Some(code) && finished.stderr.contains(part), "{words}: {finished:?}");
     }
 
