@@ -79,12 +79,13 @@ class Estimate:
             size |= self.size_on(node, self.nodes) & self.capacity(node, self.nodes)
         return size
 
-    def fits(self) -> bool:
+    def fitting_partitions(self, without: frozenset[str] = frozenset()) -> set[str]:
+        """Those with enough suitable nodes."""
         suitable: Counter[str] = Counter()
         for node in self.node_types:
             if self.fits_on(node):
-                suitable[node.partition] += len(expand(node.hostlist) - expand(self.job.excluded))
-        return any(count >= self.nodes for count in suitable.values())
+                suitable[node.partition] += len(expand(node.hostlist) - expand(self.job.excluded) - without)
+        return {name for name, count in suitable.items() if count >= self.nodes}
 
     def fits_on(self, node: NodeType) -> bool:
         if any(self.other_gres_on(other, 1, 1).keys() - node.other_gres.keys() for other in self.job.node_types):

@@ -3,10 +3,11 @@
 import os
 import re
 import subprocess
+import time
 from collections import Counter
 from collections.abc import Iterator
 from decimal import Decimal
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from math import ceil, inf
 
 # The releases whose output formats were checked against their source.
@@ -15,6 +16,8 @@ NODE_FORMAT = "%R %c %X %Y %m %G %f %N"
 # This prefix keeps a generic resource (GRES) other than gpu apart from amounts such as mem.
 OTHER_GRES = "gres/"
 SHARES = ("mps", "shard")
+# States of sinfo in which a node starts no job. * is a node that does not respond.
+UNUSABLE = re.compile(r"down|drain|fail|future|inval|\*")
 
 
 class SlurmError(Exception):
@@ -73,6 +76,10 @@ def count_seconds(duration: str) -> float:
     return sum(int(part) * unit for part, unit in zip(reversed(parts), (1, 60, 3600, 86400))) if parts else inf
 
 
+def format_time(seconds: float) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds))
+
+
 class NodeType:
     """A line of sinfo in NODE_FORMAT. `settings` are those of its partition, over those of the cluster."""
 
@@ -109,8 +116,8 @@ def read_settings(text: str) -> dict[str, str]:
 class Cluster:
     def __init__(self) -> None:
         config = re.sub(r"(\[\d+\])? += ", "=", run("scontrol", "show", "config"))
-        self.config = read_settings(config)
-        self.prologs: list[str] = re.findall(r"(?m)^PrologSlurmctld=(/\S+)", config)
+        self.config, self.read_at = read_settings(config), time.time()
+        self.scripts: list[tuple[str, str]] = re.findall(r"(?m)^(Prolog|Epilog)Slurmctld=(/\S+)", config)
         user = self.config["SlurmUser"]
         if os.geteuid() != 0 and not user.endswith(f"({os.geteuid()})"):
             raise SlurmError(f"run as root or as {user}: other users cannot see and change every job")
@@ -123,3 +130,16 @@ class Cluster:
             NodeType(line, self.config | self.partitions.get(line.split()[0], {}))
             for line in sorted(run("sinfo", "--all", "-he", f"--format={NODE_FORMAT}").splitlines())
         ]
+
+    def hosts(self, partition: str) -> frozenset[str]:
+        return expand(self.partitions.get(partition, {}).get("Nodes", ""))
+
+    @cached_property
+    def unusable_nodes(self) -> frozenset[str]:
+        rows = (line.partition(" ") for line in run("sinfo", "--all", "-h", "--format=%T %N").splitlines())
+        return expand(",".join(hosts for state, _, hosts in rows if hosts and UNUSABLE.search(state)))
+
+    @cached_property
+    def reservations(self) -> list[dict[str, str]]:
+        records = map(read_settings, run("scontrol", "--all", "--oneliner", "show", "reservation").splitlines())
+        return [record for record in records if "ReservationName" in record]

@@ -4,6 +4,8 @@ Each pass derives its actions from squeue and the ledger's holds, so it may be k
 only after its job was seen held or gone, or has another hold. controller.sh starts it, with the settings.
 """
 
+from __future__ import annotations
+
 import argparse
 import logging
 import os
@@ -15,6 +17,8 @@ from contextlib import contextmanager
 from math import inf
 
 import grant
+import obstacles
+import order
 import prolog
 import uncounted
 from allocation import Unsizable
@@ -26,14 +30,16 @@ from ledger import (
     Outage,
     Rejection,
     covers,
+    get_hold,
     has_quotas,
     held_lines,
     is_reclaimed,
     is_waiting,
-    ledger,
     list_holds,
+    offers,
     read_max_run,
     rejections,
+    try_release,
 )
 from squeue import Job, list_jobs, read_throttle
 
@@ -46,7 +52,7 @@ def is_valid(hold: Hold, gang: Gang) -> bool:
     """The hold still answers the request of a pending job."""
     wanted = list(alternatives(gang).values())
     if is_waiting(hold):
-        is_same = all(held_lines(it) in wanted for it in hold.get("alternatives") or [hold])
+        is_same = offers(hold) == grant.choices(gang)
     elif any(job.is_held for job in gang):
         is_same = held_lines(hold) in wanted
     else:
@@ -54,6 +60,14 @@ def is_valid(hold: Hold, gang: Gang) -> bool:
         is_same = all(covers(hold, lines) for lines in wanted)
     is_longer = time_limit(gang) > float(hold["labels"].get(grant.TIME_LIMIT, inf))
     return is_same and hold["preemptible"] == is_preemptible(gang) and not is_longer and not is_reclaimed(hold)
+
+
+def is_held(gang: Gang) -> bool:
+    return all(job.is_held for job in gang)
+
+
+def is_eligible(gang: Gang) -> bool:
+    return all(job.is_eligible and not job.is_stuck for job in gang)
 
 
 class Controller:
@@ -81,7 +95,8 @@ class Controller:
         read_max_run.cache_clear()
         holds = list_holds(self.prefix)
         gangs: dict[str, Gang] = defaultdict(list)
-        for job in list_jobs(Cluster(), self.depth):
+        jobs = list_jobs(Cluster(), self.depth)
+        for job in jobs:
             gangs[self.prefix + job.id.split("+")[0]].append(job)
         pending = {name: gang for name, gang in gangs.items() if not any(job.has_started for job in gang)}
         # Running jobs come first, so that their room is not granted to others.
@@ -92,26 +107,77 @@ class Controller:
         for name in sorted(holds.keys() - gangs.keys(), key=lambda name: not is_waiting(holds[name][0])):
             with self.isolated(name):
                 self.release(holds[name])
-
-        by_user = Counter(gang[0].fields["UserName"] for name, gang in pending.items() if holds[name])
+        obstacles.annotate(jobs)
+        queue = dict(sorted(pending.items(), key=lambda item: order.rank(item[1])))
         by_array = Counter(gang[0].id.split("_")[0] for name, gang in gangs.items() if holds[name])
-        throttles: dict[str, int] = {}
-        for name, gang in pending.items():
-            user, array = gang[0].fields["UserName"], gang[0].id.split("_")[0]
+        if kept := self.line_up(queue, holds, by_array):
+            self.hand_over(queue, self.overtake(queue, self.read_again(kept)))
+
+    def line_up(self, queue: dict[str, Gang], holds: dict[str, list[Hold]], by_array: Counter[str]) -> dict[str, Hold]:
+        """Queues pending jobs in their order, and returns their holds. That of a job that needs none is empty."""
+        kept: dict[str, Hold] = {}
+        places, throttles = order.Places(), dict[str, int]()
+        for name, gang in queue.items():
             with self.isolated(name):
-                if not self.admit(gang, holds[name]) or by_user[user] >= self.depth:
+                if all(job.is_eligible for job in gang) and is_free(gang):
+                    self.release(holds[name])
+                    kept[name] = {}
                     continue
-                if array not in throttles:
-                    # After a failure, the array waits for the next pass.
-                    throttles[array] = 0
-                    throttles[array] = read_throttle(gang[0].id) or sys.maxsize
-                if by_array[array] < throttles[array]:
-                    if self.enqueue(name, gang):
-                        by_user[user] += 1
-                        by_array[array] += 1
-                    else:
-                        # Its other tasks would be rejected too.
+                hold, array = self.review(gang, holds[name]), gang[0].id.split("_")[0]
+                is_too_deep = places.is_too_deep(gang)
+                is_misplaced = hold and is_waiting(hold) and (is_too_deep or places.is_too_early(hold))
+                # The waiter may have been granted since it was read.
+                if hold and is_misplaced and try_release(hold, f"--if-unchanged={hold['revision']}"):
+                    hold = None
+                    by_array[array] -= 1
+                    if is_too_deep:
+                        gang[0].hold()
+                if not hold and not is_too_deep and is_held(gang) and is_eligible(gang):
+                    if array not in throttles:
+                        # After a failure, the array waits for the next pass.
                         throttles[array] = 0
+                        throttles[array] = read_throttle(gang[0].id) or sys.maxsize
+                    if by_array[array] < throttles[array]:
+                        if hold := self.enqueue(name, gang):
+                            by_array[array] += 1
+                        else:
+                            # Its other tasks would be rejected too.
+                            throttles[array] = 0
+                if hold:
+                    places.add(gang, hold)
+                    kept[name] = hold
+        return kept
+
+    def read_again(self, kept: dict[str, Hold]) -> dict[str, Hold]:
+        """The releases of this pass may have granted waiters."""
+        if not any(hold and is_waiting(hold) for hold in kept.values()):
+            return kept
+        live = {hold["hold_id"]: hold for holds in list_holds(self.prefix).values() for hold in holds}
+        return {name: it and live[it["hold_id"]] for name, it in kept.items() if not it or it["hold_id"] in live}
+
+    def overtake(self, queue: dict[str, Gang], kept: dict[str, Hold]) -> dict[str, Hold]:
+        """Gives waiters the grants of the pending jobs that they outrank. Returns the holds of all other jobs."""
+        # The lowest rank is first.
+        grants = {name: hold for name, hold in reversed(kept.items()) if hold and not is_waiting(hold)}
+        refused: set[str] = set()
+        for name, hold in list(kept.items()):
+            grants.pop(name, None)
+            if not grants or not hold or not is_waiting(hold) or order.shape(hold) in refused:
+                continue
+            with self.isolated(name):
+                if not (room := order.find_room(hold, list(grants.values()))):
+                    refused.add(order.shape(hold))
+                    continue
+                losers = [queue[it["job"]] for it in room]
+                for it in room:
+                    del grants[it["job"]], kept[it["job"]]
+                for job in (job for gang in losers for job in gang):
+                    job.hold()
+                # Slurm could have started a job that was not held, so the next pass decides on it.
+                if all(map(is_held, losers)) and (answer := order.try_overtake(hold, room)):
+                    kept[name] = get_hold(answer["reserve"]["hold_id"])
+                    log.info("%s: took the room of %s", name, ", ".join(it["job"] for it in room))
+        return kept
 
     def count(self, name: str, gang: Gang, holds: list[Hold]) -> None:
         """Makes the ledger match the allocation of a job that has started."""
@@ -137,58 +203,57 @@ class Controller:
                 gang[0].add_comments([f"quorate: {text}"])
             raise
 
-    def admit(self, gang: Gang, holds: list[Hold]) -> bool:
-        """Lets Slurm schedule a pending job exactly if it has its grant. Returns whether it has yet to ask for one."""
-        is_eligible, is_held = all(job.is_eligible for job in gang), all(job.is_held for job in gang)
-        if is_eligible and is_free(gang):
-            self.release_jobs(gang)
-            uncounted.warn([job for job in gang if job.is_held])
-            self.release(holds)
-            return False
-        if is_held and not holds:
-            return is_eligible
+    def review(self, gang: Gang, holds: list[Hold]) -> Hold | None:
+        """Returns the valid hold of a pending job, and releases the others. Holds the job if it has no grant."""
+        if is_held(gang) and not holds:
+            return None
         try:
-            kept = next((hold for hold in holds if is_eligible and is_valid(hold, gang)), None)
-            if kept and not is_waiting(kept):
-                grant.extend(gang, kept, force=False)
+            valid = next((hold for hold in holds if is_eligible(gang) and is_valid(hold, gang)), None)
+            kept = grant.extend(gang, valid, force=False) if valid and not is_waiting(valid) else valid
         except (Rejection, Unsizable):
-            kept = None
-        if kept and not is_waiting(kept):
-            self.hand_over(gang, kept)
-        else:
+            valid = kept = None
+        if not kept or (is_waiting(kept) and not is_held(gang)):
             for job in gang:
-                job.hold(f"waiting as hold {kept['hold_id']}" if kept else "held")
-            if not is_held:
-                return False
-        self.release([hold for hold in holds if hold is not kept])
-        return is_eligible and not kept
+                job.hold()
+            if not is_held(gang):
+                return None
+        self.release([hold for hold in holds if hold is not valid])
+        return kept
 
-    def hand_over(self, gang: Gang, hold: Hold) -> None:
-        gpu_type = next((kind for kind, lines in alternatives(gang).items() if lines == held_lines(hold)), "")
-        if gpu_type:
-            gang[0].set_gpu_type(gpu_type)
-        for job in gang:
-            job.release()
-        uncounted.warn([job for job in gang if job.is_held], gpu_type)
+    def hand_over(self, queue: dict[str, Gang], kept: dict[str, Hold]) -> None:
+        """Lets Slurm schedule the jobs that have their grants, in their order."""
+        for name, hold in kept.items():
+            gang, gpu_type = queue[name], ""
+            with self.isolated(name):
+                if hold and is_waiting(hold):
+                    for job in gang:
+                        job.hold(f"waiting as hold {hold['hold_id']}")
+                    continue
+                if hold:
+                    gpu_type = next((kind for kind, it in alternatives(gang).items() if it == held_lines(hold)), "")
+                if gpu_type:
+                    gang[0].set_gpu_type(gpu_type)
+                for job in gang:
+                    job.release()
+                uncounted.warn([job for job in gang if job.is_held], gpu_type)
 
-    def enqueue(self, name: str, gang: Gang) -> bool:
+    def enqueue(self, name: str, gang: Gang) -> Hold | None:
         try:
             hold = grant.request(name, gang)
         except Unsizable as error:
             uncounted.log_once(name, f"cannot size the job: {error}")
             gang[0].hold(f"cannot size the job: {error}")
-            return False
+            return None
         except Rejection as error:
             gang[0].hold(uncounted.explain_missing_quotas(name, error) or str(error))
-            return False
+            return None
         log.info("%s: reserved hold %s", name, hold["hold_id"])
-        self.admit(gang, [hold])
-        return True
+        return hold
 
     def release(self, holds: list[Hold]) -> None:
         for hold in holds:
-            ledger("release", hold["hold_id"])
-            log.info("%s: released hold %s", hold["job"], hold["hold_id"])
+            if try_release(hold):
+                log.info("%s: released hold %s", hold["job"], hold["hold_id"])
 
     def release_jobs(self, jobs: list[Job]) -> None:
         for job in jobs:
@@ -217,10 +282,14 @@ def main() -> bool:
     mode.add_argument("--once", action="store_true", help="make one pass, and exit with 1 if any of it failed")
     mode.add_argument("--uninstall", action="store_true", help="release every job in Slurm, and its hold in the ledger")
     mode.add_argument("--prolog", action="store_true", help="check the allocation of a job, as prolog.sh does")
+    mode.add_argument("--epilog", action="store_true", help="stop the cost of a job, as epilog.sh does")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     if arguments.prolog:
         return not prolog.may_run()
+    if arguments.epilog:
+        prolog.stop_cost()
+        return False
     cluster = Cluster()
     controller = Controller(cluster.prefix)
     if arguments.uninstall:
@@ -228,8 +297,10 @@ def main() -> bool:
         return controller.has_failed
     if cluster.release not in RELEASES:
         log.warning("Slurm %s may be miscounted: the supported releases are %s", cluster.release, ", ".join(RELEASES))
-    if not prolog.is_installed(cluster):
+    if not prolog.is_installed(cluster, "Prolog"):
         log.warning("no PrologSlurmctld names Quorate's prolog.sh, so an allocation above its estimate can exceed a limit")
+    if not prolog.is_installed(cluster, "Epilog"):
+        log.warning("no EpilogSlurmctld names Quorate's epilog.sh, so a job pays until the first pass after its end")
     uncounted.warn_of_absent_devices(cluster)
     while True:
         controller.run_pass()

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from contextlib import suppress
 from decimal import Decimal
 
-from allocation import Estimate, Size, Unsizable, allocated, gpu_size
+from allocation import Estimate, Size, Unsizable, allocated, gpu_size, reported_size
 from cluster import OTHER_GRES, SHARES, count_gpus, count_other_gres, read_gres
 from ledger import Lines
 from squeue import GRES_FIELDS, PLACEMENT, Job
@@ -76,14 +76,20 @@ def gpu_choices(job: Job) -> dict[str, Size]:
     if estimate.named or not estimate.size()["gpu"] or is_placed or is_mixed or job.note:
         return {}
     typed = {kind: Estimate(job, kind) for kind in [*GPU_TYPES, *sorted(kinds)] if kind in kinds}
-    return {kind: it.size() for kind, it in typed.items() if it.fits()}
+    usable = [kind for kind, it in typed.items() if it.fitting_partitions(without=job.lost_nodes)]
+    return {kind: typed[kind].size() for kind in usable or typed if typed[kind].fitting_partitions()}
+
+
+def rough_size(gang: Gang) -> Size:
+    """The counted amounts that a pending job names. An estimate calls scontrol, which is too slow for every job."""
+    gres = requested_gres(gang)
+    size = sum(map(reported_size, gang), gpu_size(count_gpus(gres)) + count_other_gres(gres))
+    return Counter({name: size[name] for name in size if name in RESOURCES or (GPU_TYPES and name == "gpu")})
 
 
 def is_free(gang: Gang) -> bool:
     """A pending job needs none of the counted resources."""
-    # An estimate calls scontrol, which is too slow for every job beyond QUEUE_DEPTH.
-    gres = requested_gres(gang)
-    if RESOURCES.keys() & {"node", "cpu", "mem", *+gpu_size(count_gpus(gres)), *count_other_gres(gres)}:
+    if rough_size(gang).keys() & RESOURCES.keys():
         return False
     with suppress(Unsizable):
         return not any(alternatives(gang).values())
@@ -91,7 +97,7 @@ def is_free(gang: Gang) -> bool:
 
 
 def is_preemptible(gang: Gang) -> bool:
-    partitions = {name for job in gang for name in job.fields["Partition"].split(",")}
+    partitions = {name for job in gang for name in job.partitions}
     return partitions <= set(os.environ["PREEMPTIBLE"].split())
 
 

@@ -1,7 +1,6 @@
 """Reserves the hold of a job, and keeps it as large as the allocation and longer than the run."""
 
 import logging
-import time
 from contextlib import suppress
 from decimal import Decimal
 from math import inf
@@ -22,6 +21,7 @@ from ledger import (
     read_max_run,
     replace,
     seconds_left,
+    unique_key,
 )
 
 # Added to a run time: one half for Slurm to start the job, and the other to stop it.
@@ -47,16 +47,20 @@ def run_time(gang: Gang, lines: Lines) -> float:
     return min(time_left(gang, most) + MARGIN_SECONDS, most) if most else inf
 
 
-def request(name: str, gang: Gang) -> Hold:
-    """Queues a pending job."""
+def choices(gang: Gang) -> list[Lines]:
+    """The alternatives for which a pending job may wait."""
     wanted, limit = list(alternatives(gang).values()), time_limit(gang)
     # A requeued job has the max-run as its limit, rounded up to minutes.
     allowed = [lines for lines in wanted if limit == inf or limit < max_run(lines) + 60]
     if not allowed:
         most = max(map(max_run, wanted))
         raise Rejection(f"its time limit of {limit / 60:g} min exceeds the quota's max-run of {most / 60:g} min")
-    distinct = [lines for index, lines in enumerate(allowed) if lines not in allowed[:index]]
-    return reserve(name, gang, distinct, "--wait=7d", "--no-block")
+    return [lines for index, lines in enumerate(allowed) if lines not in allowed[:index]]
+
+
+def request(name: str, gang: Gang) -> Hold:
+    """Queues a pending job."""
+    return reserve(name, gang, choices(gang), "--wait=7d", "--no-block")
 
 
 def reserve(name: str, gang: Gang, wanted: list[Lines], *flags: str) -> Hold:
@@ -67,8 +71,7 @@ def reserve(name: str, gang: Gang, wanted: list[Lines], *flags: str) -> Hold:
     if "--force" not in flags and (most := min(map(max_run, wanted))) < inf:
         flags += (f"--label={MAX_RUN}={most}",)
     flags += (*(f"--or={','.join(as_arguments(lines))}" for lines in wanted[1:]), "--", *as_arguments(wanted[0]))
-    # A plain key would replay the first outcome. `quorate reconcile` takes KEY#rN for KEY.
-    tags = [f"--key={name}#r{time.time_ns()}", f"--job={name}", f"--consumer={gang[0].fields['UserName']}"]
+    tags = [unique_key(name), f"--job={name}", f"--consumer={gang[0].fields['UserName']}"]
     return get_hold(ledger("reserve", "--commit", "--defer-cost", *tags, *flags, identity=flags)["hold_id"])
 
 
@@ -77,11 +80,15 @@ def extend(gang: Gang, hold: Hold, force: bool) -> Hold:
     # A new hold would escape the notice.
     if is_reclaimed(hold) or seconds_left(hold) >= time_left(gang) + MARGIN_SECONDS / 2:
         return hold
-    lines = held_lines(hold)
-    seconds = run_time(gang, lines)
+    seconds = run_time(gang, held_lines(hold))
     if seconds_left(hold) >= seconds - min(seconds, MARGIN_SECONDS) / 2:
         return hold
     enforce_max_run(gang, hold, is_starting=False)
+    return renew(hold, seconds, force)
+
+
+def renew(hold: Hold, seconds: float, force: bool) -> Hold:
+    lines = held_lines(hold)
     try:
         return replace(hold, lines, seconds, force=False)
     except Rejection as error:
@@ -89,6 +96,13 @@ def extend(gang: Gang, hold: Hold, force: bool) -> Hold:
         if not error.rules or not (force or error.rules <= {"RULE_EARMARKED", "RULE_RATE"}):
             raise
         return replace(hold, lines, seconds, force=True)
+
+
+def stop_cost(hold: Hold, force: bool) -> None:
+    """Swaps a hold for one that keeps its room and its end, and costs nothing."""
+    # A new hold would escape the notice.
+    if not hold["defer_cost"] and not is_reclaimed(hold):
+        renew(hold | {"defer_cost": True}, max(seconds_left(hold), 1), force)
 
 
 def enforce_max_run(gang: Gang, hold: Hold, is_starting: bool) -> None:
@@ -140,7 +154,10 @@ def settle(name: str, gang: Gang, holds: list[Hold], force: bool) -> list[Hold]:
         log.warning("%s: counted by force", name)
     else:
         hold = reserve(name, gang, [lines])
-    if hold["defer_cost"]:
+    # Slurm's elapsed time leaves out a suspension.
+    if all(job.fields["State"] == "SUSPENDED" for job in gang):
+        stop_cost(hold, force)
+    elif hold["defer_cost"]:
         if seconds_left(hold) < inf:
             enforce_max_run(gang, hold, is_starting=not force)
         ledger("hold", "start-cost", hold["hold_id"])

@@ -84,10 +84,26 @@ def get_hold(hold_id: int) -> Hold:
     return dict(ledger("hold", "get", hold_id)["hold"])
 
 
+def try_release(hold: Hold, *flags: str) -> bool:
+    """False if the hold has closed or changed, as when the epilog has just replaced it."""
+    try:
+        ledger("release", hold["hold_id"], *flags)
+    except Rejection as error:
+        if flags or "hold_closed" in error.details:
+            return False
+        raise
+    return True
+
+
 def held_lines(hold: Hold) -> Lines:
     return {
         f"{line['scope']}:{line['resource']}": Decimal(line["held"]) + Decimal(line["used"]) for line in hold["lines"]
     }
+
+
+def offers(hold: Hold) -> list[Lines]:
+    """The lines of a grant, or of each alternative of a waiter."""
+    return [held_lines(it) for it in is_waiting(hold) and hold.get("alternatives") or [hold]]
 
 
 def covers(hold: Hold, lines: Lines) -> bool:
@@ -127,17 +143,26 @@ def read_max_run(*names: str) -> float | None:
     return inf
 
 
-def replace(hold: Hold, lines: Lines, run_seconds: float, force: bool) -> Hold:
-    """Swaps a hold for a new one atomically, since a committed hold cannot be extended."""
-    kept = "job", "consumer", "labels", "priority", "preemptible", "confirm_release", "defer_cost"
-    request = {name: hold[name] for name in kept}
+def unique_key(job: str) -> str:
+    """A plain key would replay the first outcome. `quorate reconcile` takes KEY#rN for KEY."""
+    return f"--key={job}#r{time.time_ns()}"
+
+
+def exchange(holds: list[Hold], lines: Lines, run_seconds: float, *flags: str, identity: object = None) -> Hold:
+    """Atomically releases holds, and reserves one with the terms of the first. Returns the ledger's answer."""
+    kept = "job", "consumer", "labels", "priority", "preemptible", "confirm_release", "defer_cost", "mode"
+    request = {name: holds[0][name] for name in kept if name in holds[0]}
     request["lines"] = [
         dict(zip(("scope", "resource"), name.rsplit(":", 1)), amount=f"{amount:f}") for name, amount in lines.items()
     ]
     if run_seconds < inf:
         request["run_ms"] = round(run_seconds * 1000)
-    if force:
-        request["mode"] = "MODE_FORCE"
-    batch = json.dumps([{"release": {"hold_id": hold["hold_id"]}}, {"reserve": request | {"commit": True}}])
-    answer = ledger("batch", "--atomic", "--file=-", stdin=batch, identity=(hold["hold_id"], force))
-    return get_hold(answer["reserve"]["hold_id"])
+    batch = [*({"release": {"hold_id": hold["hold_id"]}} for hold in holds), {"reserve": request | {"commit": True}}]
+    flags = flags or (unique_key(request["job"]),)
+    return dict(ledger("batch", "--atomic", "--file=-", *flags, stdin=json.dumps(batch), identity=identity))
+
+
+def replace(hold: Hold, lines: Lines, run_seconds: float, force: bool) -> Hold:
+    """Swaps a hold for a new one atomically, since a committed hold cannot be extended."""
+    terms = hold | {"mode": "MODE_FORCE"} if force else hold
+    return get_hold(exchange([terms], lines, run_seconds, identity=(hold["hold_id"], force))["reserve"]["hold_id"])

@@ -1,4 +1,4 @@
-"""Checks the allocation of a job against the ledger, after Slurm has chosen it and before the job runs."""
+"""The scripts of slurmctld. The prolog checks a job's allocation and starts its cost, and the epilog stops the cost."""
 
 import logging
 import os
@@ -13,20 +13,20 @@ import grant
 import uncounted
 from cluster import Cluster, SlurmError
 from demand import allocated_lines, note_refusal
-from ledger import LedgerError, Outage, Rejection, list_holds
+from ledger import LedgerError, Outage, Rejection, list_holds, try_release
 from squeue import list_jobs
 
 log = logging.getLogger("quorate")
 
 
-def is_installed(cluster: Cluster) -> bool:
-    """A PrologSlurmctld is prolog.sh, or has its full path outside a comment."""
-    paths = list(cluster.prologs)
-    for script in cluster.prologs:
+def is_installed(cluster: Cluster, kind: str) -> bool:
+    """For the kind Prolog: a PrologSlurmctld is prolog.sh, or has its full path outside a comment."""
+    paths = [path for it, path in cluster.scripts if it == kind]
+    for script in list(paths):
         with suppress(OSError):
             code = re.sub(r"(?<!\S)#.*", "", Path(script).read_text(errors="replace"))
             paths += re.findall(r"/[\w./+@-]+", code)
-    return os.path.realpath(Path(__file__).with_name("prolog.sh")) in map(os.path.realpath, paths)
+    return os.path.realpath(Path(__file__).with_name(f"{kind.lower()}.sh")) in map(os.path.realpath, paths)
 
 
 def check(job_id: str) -> bool:
@@ -48,14 +48,32 @@ def check(job_id: str) -> bool:
     return True
 
 
+def read_job_id(kind: str) -> str:
+    env = os.environ
+    if env.get("SLURM_SCRIPT_CONTEXT") != f"{kind.lower()}_slurmctld":
+        sys.exit(f"{kind.lower()}.sh is for {kind}Slurmctld")
+    if "SLURM_ARRAY_TASK_ID" in env:
+        return f"{env['SLURM_ARRAY_JOB_ID']}_{env['SLURM_ARRAY_TASK_ID']}"
+    return env.get("SLURM_HET_JOB_ID") or env["SLURM_JOB_ID"]
+
+
+def stop_cost() -> None:
+    """Tries once, since the job is COMPLETING meanwhile. The controller releases the room."""
+    job_id, cluster = read_job_id("Epilog"), Cluster()
+    name = cluster.prefix + job_id
+    # Each component of a heterogeneous job has its own epilog.
+    if any(job.is_active for job in list_jobs(cluster, inf, f"--jobs={job_id}")):
+        return
+    for hold in list_holds(name, f"--job={name}")[name]:
+        try:
+            grant.stop_cost(hold, force=False)
+        except Rejection:
+            try_release(hold)
+
+
 def may_run() -> bool:
     """Waits for a decision, because a failure would cancel a job that cannot be requeued."""
-    env = os.environ
-    if env.get("SLURM_SCRIPT_CONTEXT") != "prolog_slurmctld":
-        sys.exit("prolog.sh is for PrologSlurmctld")
-    job_id = env.get("SLURM_HET_JOB_ID") or env["SLURM_JOB_ID"]
-    if "SLURM_ARRAY_TASK_ID" in env:
-        job_id = f"{env['SLURM_ARRAY_JOB_ID']}_{env['SLURM_ARRAY_TASK_ID']}"
+    env, job_id = os.environ, read_job_id("Prolog")
     parent = os.getppid()
     while os.getppid() == parent:
         try:

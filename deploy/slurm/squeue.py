@@ -7,9 +7,8 @@ from collections import Counter
 from dataclasses import dataclass
 from functools import lru_cache
 from math import ceil, inf
-from zlib import crc32
 
-from cluster import Cluster, NodeType, SlurmError, count_seconds, number, run
+from cluster import Cluster, NodeType, SlurmError, count_seconds, expand, format_time, number, run
 
 # A held job has this much added to its begin time, as in job_submit.lua.
 CENTURY = 36525 * 24 * 3600
@@ -26,17 +25,11 @@ FIELDS = [
     *REQUEST,
     *["JobID", "JobArrayID", "State", "UserName", "PriorityLong", "EligibleTime", "Dependency", "Reason"],
     *["Requeue", "BatchFlag", "admin_comment", "SubmitTime", "TimeUsed", "NumNodes"],
+    *["StartTime", "AccrueTime", "Licenses"],
 ]
-DETAILS = "JOB_GRES|NtasksPerTRES|MinMemoryCPU|ExcNodeList"
+DETAILS = "JOB_GRES|NtasksPerTRES|MinMemoryCPU|ExcNodeList|TimeMin"
 # Slurm calls a job that is requeued by these names.
 PENDING = {"PENDING", "REQUEUED", "REQUEUE_HOLD", "SPECIAL_EXIT", "RESV_DEL_HOLD", "EXPEDITING"}
-# Reasons that the end of other jobs does not lift.
-OBSTACLES = re.compile(
-    r"Partition(Config|Inactive|NodeLimit|TimeLimit)|MaxMemPerLimit|Invalid(Account|QOS)|(Account|QOS)NotAllowed"
-    r"|(Assoc|QOS)Max\w+Per(Job|Node)(Limit)?|QOSMin\w+"
-)
-# A note is the start of a job's comment. It lasts until the fingerprint in brackets changes.
-NOTE = re.compile(r"quorate: ((?:allocated|Slurm cannot start it:) [^;\[]*?)(?: \[(\w+)\])?(?:;|$)")
 
 
 @lru_cache(maxsize=2**16)
@@ -58,6 +51,9 @@ class Job:
     cluster: Cluster
     # Changed to bypass the cache of details.
     generation: int = 0
+    # The result of the last attempt to start the job, and whether an obstacle remains; see obstacles.py.
+    note: str = ""
+    is_stuck: bool = False
 
     def details(self, name: str) -> list[str]:
         """The values of a field that only scontrol shows."""
@@ -67,8 +63,47 @@ class Job:
         return [value for key, value in read_details(self.id, self.has_started, version) if key == name]
 
     @property
+    def partitions(self) -> list[str]:
+        return self.fields["Partition"].split(",")
+
+    @property
     def node_types(self) -> list[NodeType]:
-        return [node for node in self.cluster.node_types if node.partition in self.fields["Partition"].split(",")]
+        return [node for node in self.cluster.node_types if node.partition in self.partitions]
+
+    @property
+    def tier(self) -> int:
+        return max(number(self.cluster.partitions.get(name, {}).get("PriorityTier", "")) for name in self.partitions)
+
+    @property
+    def priority(self) -> float:
+        """With the age that Slurm would count if the job had never been held."""
+        config, priority = self.cluster.config, number(self.fields["PriorityLong"])
+        if not (weight := number(config.get("PriorityWeightAge", ""))):
+            return priority
+        most = count_seconds(config.get("PriorityMaxAge", "")) or inf
+        eligible = max(number(self.fields["SubmitTime"]), self.begin_time % CENTURY)
+        age, counted = (
+            min(max(self.cluster.read_at - since, 0), most)
+            for since in (eligible, number(self.fields["AccrueTime"]) or inf)
+        )
+        return priority + weight * max(age - counted, 0) / most
+
+    @property
+    def awaits_reservation(self) -> bool:
+        active = {it["ReservationName"] for it in self.cluster.reservations if it.get("State") == "ACTIVE"}
+        return bool(self.fields["Reservation"]) and active.isdisjoint(self.fields["Reservation"].split(","))
+
+    @property
+    def lost_nodes(self) -> frozenset[str]:
+        """The nodes of its partitions that are unusable, or reserved for others before the job would end."""
+        lost, now = self.cluster.unusable_nodes, self.cluster.read_at
+        for it in self.cluster.reservations:
+            # A reservation of single cores leaves the rest of its nodes.
+            if it["ReservationName"] in self.fields["Reservation"].split(",") or "CoreIDs" in it:
+                continue
+            if now < number(it.get("EndTime", "")) and number(it.get("StartTime", "")) < now + self.shortest_time:
+                lost |= expand(it.get("Nodes", ""))
+        return lost and lost & frozenset().union(*map(self.cluster.hosts, self.partitions))
 
     @property
     def is_exclusive(self) -> bool:
@@ -90,6 +125,11 @@ class Job:
         return seconds if seconds < 365 * 24 * 3600 else inf
 
     @property
+    def shortest_time(self) -> float:
+        """The backfill scheduler may lower the time limit to --time-min."""
+        return min([self.time_limit, *map(count_seconds, self.details("TimeMin"))])
+
+    @property
     def time_used(self) -> float:
         # With a skewed clock, squeue shows INVALID.
         seconds = count_seconds(self.fields["TimeUsed"])
@@ -98,6 +138,10 @@ class Job:
     @property
     def has_started(self) -> bool:
         return self.fields["State"] not in PENDING
+
+    @property
+    def is_active(self) -> bool:
+        return self.has_started and self.fields["State"] != "COMPLETING"
 
     @property
     def begin_time(self) -> int:
@@ -111,41 +155,14 @@ class Job:
     def is_eligible(self) -> bool:
         """Nothing but the quota keeps the scheduler from considering the job."""
         is_due = self.begin_time % CENTURY <= time.time()
-        is_stuck = self.note.startswith("Slurm cannot")
-        return is_due and self.fields["PriorityLong"] != "0" and not self.fields["Dependency"] and not is_stuck
-
-    @property
-    def note(self) -> str:
-        """The result of the last attempt to start the job, which Slurm forgets once the job is held."""
-        # Slurm gives the reason of one partition, and another may still start the job.
-        is_final = "," not in self.fields["Partition"] or all(map(self.exceeds_limits, self.node_types))
-        if not self.is_held and is_final and OBSTACLES.fullmatch(self.fields["Reason"]):
-            return f"Slurm cannot start it: {self.fields['Reason']}"
-        found = NOTE.match(self.fields["admin_comment"])
-        return found[1] if found and found[2] in (None, self.fingerprint(found[1])) else ""
-
-    def exceeds_limits(self, node: NodeType) -> bool:
-        nodes = int(re.findall(r"node=(\d+)", self.fields["tres-alloc"] + ",node=1")[0])
-        most = min(number(node.setting(name)) or inf for name in ("MaxNodes", "TotalNodes"))
-        is_too_long = count_seconds(node.setting("MaxTime")) < self.time_limit < inf
-        return is_too_long or nodes > most or node.setting("State") == "INACTIVE"
-
-    def fingerprint(self, note: str) -> str:
-        facts: list[object] = [self.fields[name] for name in REQUEST]
-        if note.startswith("Slurm cannot"):
-            facts += map(self.cluster.partitions.get, self.fields["Partition"].split(","))
-            if not note.endswith(("TimeLimit", "NodeLimit", "Inactive")):
-                # The cause may be in the accounting database, so the job is tried every hour.
-                facts.append(time.time() // 3600)
-        return f"{crc32(repr(facts).encode()):08x}"
+        return is_due and self.fields["PriorityLong"] != "0" and not self.fields["Dependency"]
 
     @property
     def shape(self) -> str:
         return " ".join(filter(None, (self.fields[name] for name in SHAPE)))
 
     def hold(self, reason: str = "held") -> None:
-        note = self.note and f"{self.note} [{self.fingerprint(self.note)}]; "
-        comment = note + " ".join(reason[:500].split())
+        comment = (self.note and f"{self.note}; ") + " ".join(reason[:500].split())
         if not self.is_held or self.fields["admin_comment"] != f"quorate: {comment}":
             # The plugin reserves a begin time of exactly CENTURY for itself.
             self.update(comment, CENTURY + max(self.begin_time % CENTURY, 1))
@@ -156,7 +173,7 @@ class Job:
             self.update(f"granted {self.shape}", max(self.begin_time - CENTURY, 1), "ResetAccrueTime")
 
     def update(self, comment: str, begin_time: int, *values: str) -> None:
-        start = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(begin_time)) if begin_time > time.time() else "now"
+        start = format_time(begin_time) if begin_time > time.time() else "now"
         self.set(f"AdminComment=quorate: {comment}", f"StartTime={start}", *values)
 
     def add_comments(self, texts: list[str]) -> None:

@@ -7,7 +7,7 @@ import re
 import shlex
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,10 +15,12 @@ from tempfile import TemporaryDirectory
 import pytest
 from guide import blocks, run_guide
 from harness import ROOT, TOOLS, eventually, running
-from nodes import Nodes, execute, start_nodes
+from nodes import Nodes, execute, listening, start_nodes
 
 # Another release can be tested from a directory with the same layout.
 PACKAGES = Path(os.environ.get("QUORATE_TEST_SLURM", TOOLS.parent / "slurm"))
+# slurmdbd and MariaDB, without which Slurm enforces no limit of its own.
+ACCOUNTING = TOOLS.parent / "slurmdbd"
 PAGE = "docs/integrations/slurm.md"
 CLONE_NEWNET = 0x40000000
 CONFIG = """
@@ -47,6 +49,19 @@ NodeName=localhost CPUs=8 RealMemory=8000 Gres=gpu:2
 PartitionName=batch Nodes=ALL Default=YES
 PartitionName=spare Nodes=ALL
 PartitionName=urgent Nodes=ALL PriorityTier=2
+"""
+WITH_LIMITS = """
+AccountingStorageType=accounting_storage/slurmdbd
+AccountingStorageEnforce=limits
+AccountingStorageTRES=gres/gpu
+"""
+SLURMDBD = """
+AuthType=auth/none
+DbdHost=localhost
+PidFile={home}/slurmdbd.pid
+PluginDir={plugins}
+StorageType=accounting_storage/mysql
+StorageHost=127.0.0.1
 """
 LAYOUT = "Sockets=2 CoresPerSocket=2 ThreadsPerCore=2"
 # The ports are in the test's own network namespace.
@@ -117,7 +132,7 @@ class Controller:
 
 
 class Slurm:
-    def __init__(self, home: Path, node: Nodes, stack: ExitStack, base: str) -> None:
+    def __init__(self, home: Path, node: Nodes, stack: ExitStack, base: str, config: str | None) -> None:
         self.home, self.node, self.stack, self.base = home, node, stack, base
         # A copy, since the user who submits jobs may not be able to read the tools.
         home.chmod(0o755)
@@ -140,13 +155,15 @@ class Slurm:
             "TZ": "UTC",
         }
         self.controller = Controller(node, self.env)
-        for name in "hook.sh", "prolog.sh":
+        for name in "hook.sh", "prolog.sh", "epilog.sh":
             script = f"QUORATE_HOOK_CONFIG={self.controller.config} exec {ROOT}/deploy/slurm/{name}"
             log = node.directory / "prolog.log"
             # The lock is for paused_prolog.
             (home / name).write_text(f"#!/bin/sh\n/usr/bin/flock $0 /bin/true\n{script} 2>>{log}\n")
             (home / name).chmod(0o755)
-        self.start()
+        if WITH_LIMITS in base:
+            self.start_accounting()
+        self.start(config)
         # In a PID namespace, so that the jobs end with slurmd.
         isolated = ["unshare", "--pid", "--mount-proc", "--kill-child"]
         for host in hosts:
@@ -156,11 +173,33 @@ class Slurm:
         line = ["env", "-i", *map("=".join, self.env.items()), *command]
         return self.stack.enter_context(running(line, self.node.directory / f"{name}.log"))
 
-    def start(self, config: str | None = None) -> None:
-        """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
-        config = blocks(PAGE, "slurm.conf")[0] if config is None else config
+    def start_accounting(self) -> None:
+        """With the accounts ml and web, and no limit yet."""
+        home = self.home
+        shutil.copytree(ACCOUNTING, home, symlinks=True, dirs_exist_ok=True)
+        (home / "database").mkdir()
+        server = f"""{home}/usr/sbin/mariadbd --no-defaults --user=root --basedir={home}/usr --datadir={home}/database
+            --socket={home}/database/socket --bind-address=127.0.0.1 --innodb-log-file-size=8M""".split()
+        # slurmdbd stores procedures in the system tables.
+        tables = (home / "usr/share/mysql/mysql_system_tables.sql").read_text()
+        execute([*server, "--bootstrap"], self.env, stdin=f"CREATE DATABASE mysql;\nUSE mysql;\n{tables}")
+        database = self.daemon("mariadbd", *server, "--skip-grant-tables")
+        eventually(listening, "127.0.0.1:3306", database, self.node.directory / "mariadbd.log")
+        (home / "slurmdbd.conf").touch(0o600)
+        (home / "slurmdbd.conf").write_text(SLURMDBD.format(home=home, plugins=self.plugins))
+        self.configure("")
+        self.daemon("slurmdbd", "slurmdbd", "-D")
+        eventually(self.admin, "sacctmgr list cluster")
+        for entity in "cluster hpc", "account ml,web", "user daemon,nobody account=ml,web":
+            self.admin(f"sacctmgr -i add {entity}")
+
+    def configure(self, config: str) -> None:
         config = config.replace("/usr/local/lib/quorate/slurm", str(self.home))
         (self.home / "slurm.conf").write_text(self.base.format(home=self.home, plugins=self.plugins) + config)
+
+    def start(self, config: str | None = None) -> None:
+        """Starts slurmctld, with the guide's lines of slurm.conf or with others."""
+        self.configure(blocks(PAGE, "slurm.conf")[0] if config is None else config)
         self.slurmctld = self.daemon("slurmctld", "slurmctld", "-D")
         eventually(self.admin, "squeue")
 
@@ -184,8 +223,8 @@ class Slurm:
     def user(self, command: str, code: int = 0) -> str:
         return self.admin(f"setpriv --reuid=daemon --regid=daemon --clear-groups {command}", code)
 
-    def submit(self, flags: str) -> str:
-        return self.user(f"sbatch --parsable -D/ -o/dev/null -Aml --wrap='exec sleep 600' {flags}")
+    def submit(self, flags: str, caller: Callable[[str], str] | None = None) -> str:
+        return (caller or self.user)(f"sbatch --parsable -D/ -o/dev/null -Aml --wrap='exec sleep 600' {flags}")
 
     def field(self, job: str, name: str) -> str:
         return self.admin(f"squeue -h -tall -j{job} -O{name}:0")
@@ -226,8 +265,10 @@ def private_network() -> Iterator[None]:
 
 
 @contextmanager
-def start_slurm(directory: Path, base: str = CONFIG) -> Iterator[Slurm]:
+def start_slurm(directory: Path, base: str = CONFIG, config: str | None = None) -> Iterator[Slurm]:
     if not PACKAGES.exists():
         pytest.skip("Slurm is unpacked on Debian 12 only")
+    if WITH_LIMITS in base and not ACCOUNTING.exists():
+        pytest.skip("slurmdbd is not unpacked")
     with private_network(), start_nodes(directory) as node, TemporaryDirectory() as home, ExitStack() as stack:
-        yield Slurm(Path(home), node, stack, base)
+        yield Slurm(Path(home), node, stack, base, config)

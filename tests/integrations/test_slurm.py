@@ -1,5 +1,6 @@
 """The controller, the submit plugin and the hooks under a real Slurm. Jobs are numbered from 1."""
 
+import time
 from collections.abc import Iterator
 from decimal import Decimal
 from pathlib import Path
@@ -7,7 +8,7 @@ from pathlib import Path
 import pytest
 from guide import run_guide
 from harness import eventually
-from slurm import CONFIG, Slurm, start_slurm
+from slurm import CONFIG, THREE_NODES, Slurm, start_slurm
 
 pytestmark = pytest.mark.full
 
@@ -87,16 +88,14 @@ def test_a_job_queues_only_once_it_is_eligible_and_its_owner_cannot_start_it(slu
 
 
 def test_a_granted_job_that_is_enlarged_needs_a_new_grant(slurm: Slurm) -> None:
-    slurm.admin("scontrol update PartitionName=spare State=DOWN")
-    slurm.submit("-c2")
-    slurm.submit("-pspare")
+    slurm.submit("-c2 --mem=5000")
+    slurm.submit("--mem=5000")
     slurm.settles({"1": "2", "2": "1"}, {"1"})
     grant = slurm.field("2", "admin_comment")
     slurm.user("scontrol update JobId=2 NumCPUs=3 NumTasks=3")
     assert slurm.field("2", "EligibleTime") == "2070-01-01T00:00:00"
     # As a pass would that had read the job before the change.
     slurm.admin(f"scontrol update JobId=2 'AdminComment={grant}' StartTime=now", code=1)
-    slurm.admin("scontrol update PartitionName=spare State=UP")
     slurm.settles({"1": "2", "2": "waiting"})
     slurm.user("scancel 1")
     slurm.settles({"2": "3"})
@@ -110,7 +109,9 @@ def test_the_tasks_of_an_array_queue_one_by_one_within_the_throttle_and_the_dept
     slurm.user("scontrol hold 2")
     slurm.user("scancel 1_1 2_0")
     slurm.settles({"1_3": "1", "2_1": "2"})
-    slurm.user("scontrol release 2_[2-999]")
+    # Each release gets a lower priority than the last.
+    for tasks in "2", "3", "[4-999]":
+        slurm.user(f"scontrol release 2_{tasks}")
     slurm.settles({"1_3": "1", "2_1": "2", "2_2": "2", "2_3": "waiting", "2_4": "waiting"})
 
 
@@ -213,14 +214,10 @@ def test_gpus_memory_whole_nodes_and_heterogeneous_and_interactive_jobs_are_coun
     slurm.settles({"1": "1", "2": "1", "3": "waiting", "4": "waiting", "6": "1"})
     assert slurm.controller.holds("concurrent_gpus") == {"1": "1", "2": "1", "3": "waiting"}
     assert [slurm.controller.holds("memory_gb")[job] for job in "12"] == ["1.572864", "1.073741824"]
-    slurm.admin("scontrol update PartitionName=batch State=DOWN")
     slurm.admin("scancel 1 6")
     slurm.settles({"2": "1", "3": "waiting", "4": "3"}, {"2"})
-    # A pass does not see the grants that its own releases cause.
-    slurm.controller.run()
     assert slurm.admin("squeue -h -j4 -Oadmin_comment:0").count("quorate: granted") == 2
     slurm.user("scancel 2 4")
-    slurm.admin("scontrol update PartitionName=batch State=UP")
     slurm.settles({"3": "8"})
 
 
@@ -242,16 +239,62 @@ def test_a_team_reclaims_its_guarantee_with_the_documented_permissions(slurm: Sl
     assert slurm.field("3", "State") == "CANCELLED"
 
 
+def paid(slurm: Slurm, scope: str = "acme/ml") -> Decimal:
+    return Decimal(slurm.node.json("cost", "report", scope)["total"])
+
+
 def test_cost_starts_with_the_job_and_not_with_the_grant(slurm: Slurm) -> None:
     slurm.node.run("price", "set", "vcpus", "3600", "--per=hour")
-    slurm.admin("scontrol update PartitionName=spare State=DOWN")
-    slurm.submit("-pspare")
-    slurm.submit("-Aweb")
-    slurm.settles({"1": "1", "2": "1"}, {"2"})
-    slurm.user("scancel 1 2")
+    slurm.submit("-Aweb --mem=5000")
+    slurm.submit("--mem=5000")
+    slurm.settles({"1": "1", "2": "1"}, {"1"})
+    slurm.user("scancel 2 1")
     slurm.settles({})
-    ml, web = (Decimal(slurm.node.json("cost", "report", scope)["total"]) for scope in ("acme/ml", "acme/web"))
-    assert ml == 0 < web
+    assert paid(slurm) == 0 < paid(slurm, "acme/web")
+
+
+@pytest.mark.parametrize("flags", ["", "-t10", "--array=7", ": -Aml"])
+def test_a_job_pays_for_its_elapsed_time_while_the_controller_is_down(tmp_path: Path, flags: str) -> None:
+    # The components of a heterogeneous job need a node each.
+    with start_slurm(tmp_path / "node", THREE_NODES) as slurm:
+        slurm.node.run("price", "set", "vcpus", "3600", "--per=hour")
+        job, components = slurm.submit(f"--wrap='sleep 2' {flags}"), 1 + flags.count(":")
+        start = time.time()
+        slurm.controller.run()
+        slurm.shows(job, "State", "\n".join(["COMPLETED"] * components))
+        cost, end = paid(slurm), time.time()
+        (cpus,) = map(int, slurm.controller.holds().values())
+        assert 2 <= cost / cpus <= end - start
+        slurm.settles({})
+        assert paid(slurm) == cost
+
+
+def test_a_job_pays_again_once_it_is_resumed_or_restarted(slurm: Slurm) -> None:
+    def is_paying(value: bool) -> None:
+        (hold,) = slurm.node.json("hold", "list")["holds"]
+        assert hold["defer_cost"] != value
+
+    slurm.submit("")
+    slurm.settles({"1": "1"})
+    for verb in "suspend", "resume":
+        slurm.admin(f"scontrol {verb} 1")
+        slurm.controller.run()
+        is_paying(verb == "resume")
+    with slurm.paused_prolog():
+        slurm.user("scontrol requeue 1")
+        eventually(is_paying, False)
+    eventually(is_paying, True)
+
+
+def test_without_the_epilog_a_job_pays_until_the_next_pass(slurm: Slurm) -> None:
+    slurm.node.run("price", "set", "vcpus", "3600", "--per=hour")
+    slurm.stop()
+    slurm.start(f"JobSubmitPlugins=lua\nPrologSlurmctld={slurm.home}/prolog.sh\n")
+    slurm.submit("--wrap=true")
+    assert "no EpilogSlurmctld" in slurm.controller.run()
+    slurm.shows("1", "State", "COMPLETED")
+    slurm.settles({})
+    assert paid(slurm) > 0
 
 
 def test_jobs_keep_their_holds_and_places_across_a_restart_of_each_part(slurm: Slurm) -> None:

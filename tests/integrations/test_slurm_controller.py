@@ -4,6 +4,7 @@ import json
 import os
 import re
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -23,8 +24,10 @@ SCONTROL = f"""#!/bin/sh
 echo "$@" >>"$0.log"
 case $* in
 --version) cat "$0.version" ;;
-*config) printf 'ClusterName = hpc\\nSlurmUser = slurm({os.geteuid()})\\n'; cat "$0.prologs" ;;
+*config) printf 'ClusterName = hpc\\nSlurmUser = slurm({os.geteuid()})\\n'; cat "$0.prologs" "$0.config" ;;
 *details*) cat "$0.$5" ;;
+*reservation) cat "$0.reservations" ;;
+*partition) cat "$0.partitions" ;;
 *hostnames*) echo "$3" ;;
 esac
 """
@@ -47,7 +50,10 @@ class Stubs:
             "sinfo": SINFO,
             "scontrol": SCONTROL,
             "scontrol.version": "slurm-wlm 22.05.8",
-            "scontrol.prologs": f"PrologSlurmctld = {PROLOG}",
+            "scontrol.prologs": f"PrologSlurmctld = {PROLOG}\nEpilogSlurmctld = {PROLOG.with_name('epilog.sh')}\n",
+            "scontrol.config": "",
+            "scontrol.reservations": "No reservations in the system",
+            "scontrol.partitions": "PartitionName=batch Nodes=n1 PriorityTier=1\nPartitionName=mixed PriorityTier=2",
             "scancel": f'#!/bin/sh\necho "scancel $*" >>{directory}/scontrol.log',
         }.items():
             (directory / name).write_text(script)
@@ -144,7 +150,103 @@ def test_a_job_that_cannot_be_sized_stays_held_with_the_reason(stubs: Stubs) -> 
 def test_a_job_that_slurm_cannot_start_gives_its_room_back(stubs: Stubs) -> None:
     stubs.released(job("1", 4))
     note = comment(stubs.commands(job("1", 4, EligibleTime="1", Reason="PartitionTimeLimit")))
-    assert stubs.released(job("1", 4, admin_comment=note), job("2", 4)) == ["2"]
+    assert stubs.released(job("1", 4, admin_comment=note), job("2", 4), job("3", 3)) == ["3"]
+
+
+def queued(node: Nodes) -> list[str]:
+    waiters = [hold for hold in node.json("hold", "list", "--include-waiters")["holds"] if "WAITING" in hold["state"]]
+    return [hold["job"].removeprefix("slurm/hpc/") for hold in sorted(waiters, key=lambda hold: hold["hold_id"])]
+
+
+def test_waiters_queue_by_tier_and_priority_within_the_depth(stubs: Stubs, node: Nodes) -> None:
+    stubs.controller.set(QUEUE_DEPTH="3")
+    jobs = [job("1", 4, State="RUNNING")]
+    for fields, order in [
+        ({"PriorityLong": "5"}, "2"),
+        ({"PriorityLong": "7"}, "32"),
+        ({"PriorityLong": "1", "Partition": "mixed"}, "432"),
+        ({"PriorityLong": "6"}, "435"),
+    ]:
+        jobs.append(job(str(len(jobs) + 1), 4 - len(jobs) // 2, **fields))
+        stubs.released(*jobs)
+        assert queued(node) == list(order)
+    holds = node.json("hold", "list", "--include-waiters")["holds"]
+    stubs.released(*jobs)
+    assert node.json("hold", "list", "--include-waiters")["holds"] == holds
+
+
+def test_a_new_task_of_an_array_moves_nobody_back_and_still_goes_first(stubs: Stubs, node: Nodes) -> None:
+    first, second = (job(f"3_{task}", 2, PriorityLong="9") for task in (1, 2))
+    jobs = job("1", 4, State="RUNNING"), job("2", 2, PriorityLong="1"), first
+    stubs.released(*jobs)
+    stubs.released(*jobs, second)
+    assert queued(node) == ["3_1", "2", "3_2"]
+    assert stubs.released(*jobs[1:], second) == ["3_1", "3_2"]
+
+
+def test_a_job_gains_priority_with_its_age_while_it_is_held(stubs: Stubs) -> None:
+    (stubs.directory / "scontrol.config").write_text("PriorityWeightAge = 700\nPriorityMaxAge = 7-00:00:00\n")
+    now = int(time.time())
+    ages = {"1": (1, 30), "2": (550, 2), "3": (720, 0)}
+    jobs = [job(it, 1, PriorityLong=str(base), SubmitTime=str(now - days * 86400)) for it, (base, days) in ages.items()]
+    assert stubs.released(*jobs) == ["2", "3", "1"]
+
+
+def test_a_granted_job_yields_only_to_a_waiter_that_then_fits_and_only_once_it_is_held(stubs: Stubs) -> None:
+    granted = [job(it, 1, PriorityLong=it) for it in "123"]
+    assert stubs.released(job("4", 1, State="RUNNING"), *granted) == ["3", "2", "1"]
+    jobs = [job("4", 1, State="RUNNING"), *(it | {"EligibleTime": "1", "Reason": "Resources"} for it in granted)]
+    assert "quorate: held" not in stubs.commands(*jobs, job("5", 4, PriorityLong="9"))
+    urgent = job("6", 2, PriorityLong="9")
+    assert re.findall(r"JobId=(\d) AdminComment=quorate: held", stubs.commands(*jobs, urgent)) == ["1", "2"]
+    assert stubs.controller.holds()["6"] == "waiting"
+    assert stubs.released(jobs[0], *granted[:2], jobs[3], urgent) == ["6"]
+    assert stubs.controller.holds() == {"3": "1", "4": "1", "6": "2"}
+
+
+def test_a_reserved_node_takes_the_room_of_a_job_unless_its_start_is_near(stubs: Stubs) -> None:
+    now, reservations = int(time.time()), stubs.directory / "scontrol.reservations"
+    fields = {"ReqNodes": "n1", "TimeLimit": "3-00:00:00"}
+    given = job("1", 2, EligibleTime="1", Reason="ReqNodeNotAvail, Reserved for maintenance", **fields)
+    stubs.released(job("1", 2, **fields))
+    # The reason may be older than the deletion of its reservation.
+    assert "update" not in stubs.commands(given)
+    reservations.write_text(f"ReservationName=work StartTime={now} EndTime={now + 9000} Nodes=n1")
+    for kept in {"StartTime": str(now + 300)}, {"Reason": "Priority"}:
+        assert "update" not in stubs.commands(given | kept)
+    note = comment(stubs.commands(given | {"StartTime": str(now + 9000)}))
+    assert "Slurm cannot start it: ReqNodeNotAvail until 20" in note
+    assert stubs.released(job("1", 2, admin_comment=note, **fields)) == []
+    assert stubs.controller.holds() == {}
+    reservations.write_text("")
+    assert stubs.released(job("1", 2, admin_comment=note, **fields)) == ["1"]
+
+
+def test_the_epilog_stops_the_cost_but_escapes_no_notice(stubs: Stubs, node: Nodes) -> None:
+    def epilog(ended: dict[str, str]) -> None:
+        stubs.controller.set(SLURM_SCRIPT_CONTEXT="epilog_slurmctld")
+        stubs.commands(ended | {"State": "COMPLETING"}, flag="--epilog")
+
+    stubs.controller.set(PREEMPTIBLE="batch")
+    borrower = job("1", 6, Account="web")
+    stubs.released(borrower)
+    stubs.prolog(borrower)
+    epilog(borrower)
+    assert only_hold(node)["defer_cost"]
+    stubs.prolog(borrower)
+    node.run("quota", "set", "acme/ml", "vcpus", "4", "--guarantee=4")
+    node.run("reserve", "acme/ml:vcpus=4", "--wait=1h", "--no-block")
+    noticed = only_hold(node)
+    epilog(borrower)
+    assert only_hold(node) == noticed
+
+
+@pytest.mark.full
+def test_the_epilog_releases_a_hold_that_no_longer_fits(stubs: Stubs, node: Nodes) -> None:
+    stubs.released(job("1", 6, State="RUNNING"))
+    stubs.controller.set(SLURM_SCRIPT_CONTEXT="epilog_slurmctld", SLURM_JOB_ID="1")
+    stubs.commands(job("1", 6, State="COMPLETING"), flag="--epilog")
+    assert stubs.controller.holds() == {}
 
 
 def test_a_job_is_kept_off_the_gpu_types_that_it_was_not_granted(stubs: Stubs) -> None:
@@ -262,6 +364,10 @@ def test_a_ledger_without_run_times_gets_none(tmp_path: Path) -> None:
         assert stubs.released(job("1", 1, TimeLimit="30:00")) == ["1"]
         stubs.released(job("1", 6, TimeLimit="30:00", State="RUNNING"))
         assert stubs.controller.holds() == {"1": "6"}
+        jobs = job("2", 4, PriorityLong="1"), job("3", 3, PriorityLong="1"), job("4", 4, PriorityLong="2")
+        stubs.released(job("1", 6, State="RUNNING"), *jobs[:2])
+        assert stubs.released(*jobs) == ["4"]
+        assert queued(node) == ["3"]
 
 
 @pytest.mark.full
