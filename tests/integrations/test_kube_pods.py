@@ -226,9 +226,8 @@ def test_reclaim_suspends_a_job_without_failing_it(pool, vision, speech, node):
     assert (job.read()["status"].get("failed"), pool.peak(), pool.forced()) == (None, LIMIT, [])
 
 
-@pytest.mark.full
-@pytest.mark.parametrize(("group", "kind"), [("jobset.x-k8s.io", "JobSet"), ("kubeflow.org", "PyTorchJob")])
-def test_reclaim_suspends_the_top_owner_and_deletes_what_it_leaves(pool, vision, speech, live_kube, group, kind):
+def borrow_under(pool, vision, live_kube, group, kind, top_spec):
+    """A custom resource without a controller owns a Job that borrows the whole pool. Returns its path."""
     server, plural = vision.server, f"{kind.lower()}s"
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
@@ -236,11 +235,26 @@ def test_reclaim_suspends_the_top_owner_and_deletes_what_it_leaves(pool, vision,
     server.call("POST", DEFINITIONS, {"metadata": {"name": f"{plural}.{group}"}, "spec": spec})
     live_kube.stack.callback(server.call, "DELETE", f"{DEFINITIONS}/{plural}.{group}")
     typed = {"apiVersion": f"{group}/v1", "kind": kind}
-    top = eventually(vision.create, typed | {"metadata": {"name": "top"}, "spec": {}})
+    top = eventually(vision.create, typed | {"metadata": {"name": "top"}, "spec": top_spec})
     owner = typed | {"name": "top", "uid": server.call("GET", top).json()["metadata"]["uid"], "controller": True}
     child = plain_job(2, 4, queued(2, preemptible=True)) | {"metadata": {"name": "child", "ownerReferences": [owner]}}
     pool.nodes.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
     Job(vision, child).runs(2)
+    return top
+
+
+@pytest.mark.full
+def test_reclaim_does_not_suspend_a_ray_job_that_would_fail(pool, vision, speech, live_kube):
+    top = borrow_under(pool, vision, live_kube, "ray.io", "RayJob", {"shutdownAfterJobFinishes": False})
+    speech.create(gpu_pod(4, **queued()))
+    runs(speech, 1)
+    assert vision.server.call("GET", top).json()["spec"] == {"shutdownAfterJobFinishes": False}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(("group", "kind"), [("jobset.x-k8s.io", "JobSet"), ("kubeflow.org", "PyTorchJob")])
+def test_reclaim_suspends_the_top_owner_and_deletes_what_it_leaves(pool, vision, speech, live_kube, group, kind):
+    server, top = vision.server, borrow_under(pool, vision, live_kube, group, kind, {})
     speech.create(gpu_pod(4, **queued()))
     for field in ({"suspend": True}, {"suspend": False}):
         becomes(lambda: server.call("GET", top).json()["spec"], field if kind == "JobSet" else {"runPolicy": field})

@@ -5,7 +5,7 @@ use kube::api::{ApiResource, GroupVersionKind};
 use quorate_base::clock::{Clock as _, SystemClock};
 use quorate_base::values::kubernetes::is_dns_name;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::record::{Batch, Record};
 use crate::Error;
@@ -61,6 +61,19 @@ impl Suspendable {
     }
 }
 
+/// `KubeRay` fails some jobs for good when they are suspended, and the cluster of a service would lose its head.
+fn survives_suspension(kind: &str, metadata: &Metadata, spec: &Value) -> bool {
+    match kind {
+        "RayJob" => {
+            spec["shutdownAfterJobFinishes"] == true
+                && spec["clusterSelector"].as_object().is_none_or(Map::is_empty)
+                && spec["submissionMode"] != "InteractiveMode"
+        }
+        "RayCluster" => metadata.owner_references.iter().all(|it| it.kind != "RayService"),
+        _ => true,
+    }
+}
+
 impl Gang<'_> {
     /// `None` if it is gone, or the role may not read it.
     async fn read_owner(&self, owner: &Suspendable) -> Result<Option<(Metadata, Value)>, Error> {
@@ -78,8 +91,7 @@ impl Gang<'_> {
         for _ in 0..MAX_DEPTH {
             let Some(owner) = next else { break };
             let Some((metadata, object)) = self.read_owner(&owner).await? else { break };
-            // KubeRay fails such a job for good when it is suspended.
-            if owner.kind == "RayJob" && object["spec"]["shutdownAfterJobFinishes"] != true {
+            if !survives_suspension(&owner.kind, &metadata, &object["spec"]) {
                 return Ok(None);
             }
             next = metadata.owner_references.into_iter().find(|it| it.controller).and_then(Suspendable::of);
@@ -124,7 +136,9 @@ impl Gang<'_> {
             quorate_describe::utc(SystemClock.now_ms()),
         );
         patch["metadata"]["annotations"][STATUS] = format!("Requeued: its pods were stopped by {now}").into();
-        let is_done = self.patch(&owner.resource(), &metadata, patch).await?;
+        let patched = self.patch(&owner.resource(), &metadata, patch).await;
+        // An owner whose webhook refuses every patch was never suspended, and must not keep its new pods gated.
+        let is_done = if is_ours { patched? } else { patched.unwrap_or(true) };
         if is_done && is_ours {
             self.count("resume");
         }
