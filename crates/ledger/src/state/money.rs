@@ -8,7 +8,7 @@ use crate::money::{
 use crate::tree::Enforcement;
 use crate::value::{MAX_TOTAL, Path, SMALL_GROWTH, rules};
 use crate::{
-    HoldLine, Labels, LogTime, PackedHold, Place, ResourceId, ResourceKind, Revision, Scope, ScopeId,
+    Amount, HoldLine, Labels, LogTime, PackedHold, Place, ResourceId, ResourceKind, Revision, Scope, ScopeId,
 };
 
 impl State {
@@ -47,7 +47,7 @@ impl State {
     }
 
     pub(crate) fn has_zero_limit(&self, place: Place) -> bool {
-        self.quota_at(place).and_then(|quota| quota.policy.effective()).is_some_and(|limit| limit.is_zero())
+        self.quota_at(place).and_then(|quota| quota.policy.effective()).is_some_and(Amount::is_zero)
     }
 
     /// The kind of a new credit. Below a prepaid limit it is an allotment, since that limit needs a payment anyway.

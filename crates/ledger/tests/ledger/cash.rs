@@ -4,7 +4,8 @@
 //! - No charge draws more payments than it costs.
 //! - After a closing, a prepaid customer can spend exactly its remaining money.
 
-use quorate_ledger::money::Credit;
+use quorate_ledger::money::{Credit, Statement};
+use quorate_ledger::value::Sum;
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Name, Path, ResourceId, ScopeId};
 use rand::rngs::SmallRng;
@@ -178,9 +179,9 @@ impl Run {
         self.ledger.grant("invoice close acme");
         let Ledger { state, books, now, .. } = &self.ledger;
         let ((customer, cost), paid) =
-            (self.place(CUSTOMER, "cost_usd"), books.statements.iter().map(|it| it.due()));
+            (self.place(CUSTOMER, "cost_usd"), books.statements.iter().map(Statement::due));
         let open = state.open_statements(customer, *now).pop().unwrap();
-        let due = paid.chain([open.due(), open.carried_out()]).map(|it| it.approximate()).sum::<Decimal>();
+        let due = paid.chain([open.due(), open.carried_out()]).map(Sum::approximate).sum::<Decimal>();
         let kept = self.sum("cost_usd", |it| it.unspent() + it.forfeited);
         let surplus = self.cash + due - self.net_use() - kept;
         if surplus.abs() > Decimal::new(1, 6) {
@@ -212,7 +213,7 @@ impl Run {
 
 fn run(version: u32, seed: u64) -> Result<(), String> {
     let mut run = Run::new(version, seed);
-    let steps = (0..if seed % 10 == 0 { 600 } else { 100 }).try_for_each(|step| {
+    let steps = (0..if seed.is_multiple_of(10) { 600 } else { 100 }).try_for_each(|step| {
         run.catch_up();
         run.step().map_err(|problem| format!("seed {seed}, step {step}: {problem}"))
     });

@@ -7,6 +7,7 @@ use std::io::Write as _;
 
 use quorate_codec::batch;
 use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::outcome::Payer;
 use quorate_ledger::value::version::Version;
 use quorate_ledger::{Applied, Command, Request, Stamp, State};
 
@@ -34,13 +35,25 @@ pub fn apply(state: &mut State, stamp: impl Into<Stamp>, requests: &[Request]) -
 /// A newer command gives way to one that only takes a revision, so that later hold ids still fit.
 pub fn lowered(request: &Request, version: Version) -> Request {
     let filler = || Command::CompactEvents(u64::MAX);
-    let command = match request.command.unkeyed() {
+    let mut command = match request.command.unkeyed() {
         Command::UpgradeCluster(upgrade) if upgrade.version() > version => UpgradeCluster::to(version)
             .map(|to| if upgrade.is_of_new_ledger() { to.of_new_ledger() } else { to })
             .map_or_else(|_| filler(), Command::UpgradeCluster),
         _ if request.command.since() > version => filler(),
         _ => request.command.clone(),
     };
+    // A receipt of version 16 has payers that no release knows, and bills units.
+    let receipts = command.named_charges_mut().into_iter().flat_map(|named| &mut named.recorded);
+    for posting in receipts.flat_map(|it| &mut it.receipt.lines).flat_map(|line| &mut line.postings) {
+        posting.is_billed &= posting.of_cost;
+        for (payer, _) in &mut posting.payers {
+            match payer {
+                Payer::Allotment(name) => *payer = Payer::Credit(name.clone()),
+                Payer::Elsewhere => *payer = Payer::Allowance,
+                _ => {}
+            }
+        }
+    }
     // A whole fingerprint would not compress.
     Request { command, fingerprint: [request.fingerprint[0]; 16], ..request.clone() }
 }

@@ -163,7 +163,7 @@ fn approval(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise, increase:
         IncreaseTarget::Limit => check_nests(cx, placed, raise)?,
         IncreaseTarget::Cap(..) => {}
         IncreaseTarget::Guarantee => {
-            drop(guarantee_patch(cx, (placed.scope.id, placed.resource), raise.amount)?)
+            drop(guarantee_patch(cx, (placed.scope.id, placed.resource), raise.amount)?);
         }
     }
     Ok(changed(cx, placed, Increase { state: IncreaseState::Approved, approved: Some(raise), ..increase }))
