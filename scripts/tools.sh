@@ -149,5 +149,7 @@ install_envoy 1.40.2
 if [[ ${1:-} == --full ]] && grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
     [[ -d $PREFIX/slurm ]] ||
         unpack slurm slurmctld slurmd slurm-client slurm-wlm-basic-plugins libhwloc15 liblua5.1-0 libnuma1 libdbus-1-3
+    [[ -d $PREFIX/slurmdbd ]] ||
+        unpack slurmdbd slurmdbd slurm-wlm-mysql-plugin mariadb-server-core libmariadb3 liburing2 libaio1
     [[ -d $PREFIX/libvirt ]] || unpack libvirt libvirt-daemon-system
 fi

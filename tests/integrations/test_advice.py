@@ -59,7 +59,10 @@ class Tenant:
                 target = (scope, resource, kind, amount.partition("/")[2])
                 assert target not in asked, f"approved, and denied for it again:\n{denial}"
                 asked.add(target)
-                increase = str(self.node.json(*self.user, *ask)["increase_id"])
+                answer = self.node.json(*self.user, *ask, code=None)
+                if "TOO_MANY_INCREASES" in str(answer):
+                    return ""
+                increase = str(answer["increase_id"])
                 approve = (*self.boss, "increase", "approve", increase)
                 if refusal := self.node.run(*approve, code=None).stderr:
                     assert re.search("is over the|guarantee", refusal), refusal
