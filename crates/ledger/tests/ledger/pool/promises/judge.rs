@@ -203,7 +203,8 @@ impl Judge {
         let view = View::of(&self.state, now);
         let contended = view.contended();
         let waiters = Vec::from_iter(view.choices.iter().filter(|it| self.lacks_only_room(it.id, now)));
-        let guaranteed = waiters.iter().filter(|it| view.is_guaranteed(it, contended));
+        let guaranteed =
+            waiters.iter().filter(|it| view.is_guaranteed(it, contended) && !self.overstays(&view, it));
         let since = guaranteed.map(|it| (it.id, self.guaranteed_since.get(&it.id).copied().unwrap_or(now)));
         self.guaranteed_since = since.collect();
         if let Some((id, since)) = self.guaranteed_since.iter().min_by_key(|(_, since)| **since) {
@@ -232,6 +233,15 @@ impl Judge {
             ensure!(!view.fits(waiter, &loads), "5. a preemptible waiter that fits starts", waiter.id);
         }
         self.check_budget(now)
+    }
+
+    /// A firm draw keeps its booked lines after its window, where later bookings can leave them no room.
+    fn overstays(&self, view: &View, waiter: &Job) -> bool {
+        let draw = self.state.waiter(waiter.id).unwrap().terms.draw.filter(|_| waiter.is_firm);
+        let position = draw.and_then(|draw| self.state.bookings_from(0).position(|it| it.id == draw.booking));
+        position.is_some_and(|at| {
+            !view.fits(&view.bookings[at], &view.firm_loads(view.firm().chain(&view.bookings)))
+        })
     }
 
     /// The promises assume that no budget is in the way, and that a booking has the amount of its draw.
