@@ -153,7 +153,11 @@ impl Gang<'_> {
         // The booking may be lost too, and a max-run may be shorter than the deadline.
         match Box::pin(client.check(request.clone())).await.map_err(Error::from) {
             Err(error) if error.is_transient() => return Err(error),
-            Err(_) => (request.booking_id, request.run_ms) = (0, None),
+            Err(_) => {
+                (request.booking_id, request.run_ms) = (0, None);
+                // The key would replay a rejection, as by a lock, for the whole epoch.
+                Box::pin(client.check(request.clone())).await?;
+            }
             Ok(_) => {}
         }
         let grant = Box::pin(holds::reserve(client, v1::ReserveRequest { key, ..request })).await?;

@@ -74,14 +74,14 @@ impl State {
                 let ids = posting
                     .payers
                     .iter()
-                    .filter_map(|it| if let Payer::Debt(id) = it.0 { Some(id) } else { None });
+                    .filter_map(|it| if let Payer::Debt(id) = it.0 { Some((id, it.1)) } else { None });
                 ended.entry(posting.place).or_default().extend(ids);
             }
         }
         ended.into_iter().for_each(|(place, ids)| self.end_debt_at(place, &ids));
     }
 
-    fn end_debt_at(&mut self, place: Place, ids: &[Revision]) {
+    fn end_debt_at(&mut self, place: Place, ids: &[(Revision, Sum)]) {
         if self.money.debts().get(&place).is_none_or(|debts| debts.owed().is_zero())
             || self.quota_at(place).is_none()
         {
@@ -124,13 +124,16 @@ impl Burn<'_> {
         meter.paid += if counts { debt } else { 0 };
     }
 
-    /// Ends the debts on issued statements, and those with some ids. Returns whether there were any.
-    pub(super) fn end_debt(&mut self, ids: &[Revision]) -> bool {
+    /// Ends the debts on issued statements, and some amounts of those with no statement, by id. Returns whether there were any.
+    pub(super) fn end_debt(&mut self, ids: &[(Revision, Sum)]) -> bool {
         let (state, mut ended) = (&*self.state, Sum::ZERO);
         for debt in self.debts.0.iter_mut().filter(|it| state.has(rules::PAY_ONCE) && !it.owed.is_zero()) {
-            if debt.billed.map_or(ids.contains(&debt.id), |billed| state.is_closed(billed)) {
-                ended += debt.repay(&Payer::Elsewhere, &mut { debt.owed });
-            }
+            let mut amount = match debt.billed {
+                Some(billed) if state.is_closed(billed) => debt.owed,
+                Some(_) => continue,
+                None => ids.iter().filter(|it| it.0 == debt.id).map(|it| it.1).sum(),
+            };
+            ended += debt.repay(&Payer::Elsewhere, &mut amount);
         }
         if !ended.is_zero() {
             let arrears = self.units(ended).min(self.position.meter.arrears);

@@ -302,7 +302,10 @@ impl Gang<'_> {
             let (key, terms) =
                 (self.restored_key(&record.attempt_id(), epoch), job.terms(self.kube).unwrap_or_default());
             let amounts = member::share(self.kube, &grant.size, grant.slots)?;
-            let hold_id = Box::pin(self.restore(key, grant.scope.as_ref(), amounts, terms)).await?;
+            let hold_id = match now.holds.iter().find(|hold| hold.key == key) {
+                Some(hold) => Some(hold.hold_id),
+                None => Box::pin(self.restore(key, grant.scope.as_ref(), amounts, terms)).await?,
+            };
             record.grant = Some(Grant { hold_id, epoch, ..grant.clone() });
             return self.store(&mut record).await.map(|_| AGAIN);
         }

@@ -91,11 +91,9 @@ impl Gang<'_> {
         for _ in 0..MAX_DEPTH {
             let Some(owner) = next else { break };
             let Some((metadata, object)) = self.read_owner(&owner).await? else { break };
-            if !survives_suspension(&owner.kind, &metadata, &object["spec"]) {
-                return Ok(None);
-            }
+            let survives = survives_suspension(&owner.kind, &metadata, &object["spec"]);
             next = metadata.owner_references.into_iter().find(|it| it.controller).and_then(Suspendable::of);
-            top = Some(owner);
+            top = survives.then_some(owner);
         }
         Ok(top)
     }
