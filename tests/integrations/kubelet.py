@@ -1,4 +1,4 @@
-"""A stand-in for the kubelet of one large node. It runs nothing, and only reports the status of pods."""
+"""A stand-in for the kubelets of one large node and any added ones. It runs nothing, and only reports the status of pods."""
 
 import threading
 from collections.abc import Iterator
@@ -27,15 +27,27 @@ class Kubelet:
 
     def __init__(self, server: ApiServer) -> None:
         self.server = server
+        self.nodes: set[str] = set()
         self.paused_namespaces: set[str] = set()
         self.syncing = threading.Lock()
         self.stopping = threading.Event()
 
-    def register(self) -> None:
-        status = {"capacity": CAPACITY, "conditions": [{"type": "Ready", "status": "True"}]}
-        self.server.call("POST", "/api/v1/nodes", {"metadata": {"name": NODE}, "status": status})
+    def register(self, name: str, capacity: dict[str, str], labels: dict[str, str] | None = None) -> None:
+        status = {"capacity": capacity, "conditions": [{"type": "Ready", "status": "True"}]}
+        self.server.call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
         # The node lifecycle controller, which would remove the not-ready taint, is off.
-        self.server.call("PATCH", f"/api/v1/nodes/{NODE}", {"spec": {"taints": None}})
+        self.server.call("PATCH", f"/api/v1/nodes/{name}", {"spec": {"taints": None}})
+        self.nodes.add(name)
+
+    @contextmanager
+    def node(self, name: str, gpus: int, labels: dict[str, str] | None = None) -> Iterator[None]:
+        """A further ready node."""
+        self.register(name, CAPACITY | {"nvidia.com/gpu": str(gpus)}, labels)
+        try:
+            yield
+        finally:
+            # The name stays in `nodes`, so that the node's remaining pods can still terminate.
+            self.server.call("DELETE", f"/api/v1/nodes/{name}")
 
     def finish(self, pod: dict[str, Any] | str, phase: str = "Succeeded") -> None:
         """`pod` is an object or its path."""
@@ -56,9 +68,10 @@ class Kubelet:
         while not self.stopping.wait(POLL_SECONDS):
             # A test may restart the API server.
             with self.syncing, suppress(requests.RequestException):
-                listed = self.server.call("GET", f"/api/v1/pods?fieldSelector=spec.nodeName={NODE}", check=False)
+                listed = self.server.call("GET", "/api/v1/pods?fieldSelector=spec.nodeName!=", check=False)
                 for pod in listed.json().get("items", []):
-                    if pod["metadata"]["namespace"] not in self.paused_namespaces:
+                    paused = pod["metadata"]["namespace"] in self.paused_namespaces
+                    if pod["spec"]["nodeName"] in self.nodes and not paused:
                         self.sync(pod)
 
     def sync(self, pod: dict[str, Any]) -> None:
@@ -75,7 +88,7 @@ class Kubelet:
 @contextmanager
 def start_kubelet(server: ApiServer) -> Iterator[Kubelet]:
     kubelet = Kubelet(server)
-    kubelet.register()
+    kubelet.register(NODE, CAPACITY)
     with ThreadPoolExecutor(1) as executor:
         polling = executor.submit(kubelet.run)
         try:
