@@ -4,7 +4,7 @@ use crate::outcome::Verdict;
 use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, WINDOW_MS};
 use crate::state::RowKey;
 use crate::value::{MINUTE_MS, Setting};
-use crate::{Cause, FlatEvent, HoldId, RequestId, Revision, State, rules};
+use crate::{Cause, FlatEvent, Grant, Granted, HoldId, RequestId, Revision, State, rules};
 
 /// How many expired keys each decided request removes. More than one, so that the table shrinks under any load.
 const FORGOTTEN_PER_REQUEST: usize = 8;
@@ -13,7 +13,7 @@ const FORGOTTEN_PER_REQUEST: usize = 8;
 const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
 
 impl State {
-    /// Gives a new hold the key of its reservation. The key of an atomic batch names no hold: it may make many.
+    /// Gives a new hold the key of its reservation.
     #[inline]
     pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &FlatEvent<'_>) {
         if let Cause::Keyed(cause) = event.cause
@@ -28,9 +28,31 @@ impl State {
         }
     }
 
+    /// The live hold that the atomic batch just folded has made, if it made no other.
+    fn sole_new_hold(&self, batch: &Grant) -> Option<HoldId> {
+        let parts = &batch.details().parts;
+        let first_new = self.next_hold().saturating_sub(parts.len() as u64);
+        // A renewal has the same answer as a reservation, but names the hold of an earlier event.
+        let mut made = parts.iter().zip(first_new..).filter_map(|(part, new)| match part.what {
+            Granted::Hold { hold, .. } | Granted::Lease { hold, .. } | Granted::Alternative { hold, .. } => {
+                (hold == new).then_some(hold)
+            }
+            _ => None,
+        });
+        made.next().filter(|hold| made.next().is_none() && self.live_hold(*hold).is_some())
+    }
+
     /// Remembers the outcome under a key, for the window that holds now. Its last event was just folded.
     pub(crate) fn remember_key(&mut self, key: &Key, fingerprint: KeyFingerprint, verdict: Verdict) {
         let revision = self.revision;
+        if let Ok(grant) = &verdict
+            && self.has(rules::BATCH_HOLD_KEYS)
+            && let Some(hold) = self.sole_new_hold(grant)
+        {
+            self.mark(RowKey::HoldKey(hold));
+            let named = HoldKey { key: key.clone(), fingerprint, revision, grant: grant.clone() };
+            self.retries.hold_keys.insert(hold, named);
+        }
         let made_hold = self.retries.hold_keys.named(key.hash).is_some();
         let until = self.time.saturating_add(self.settings().get(Setting::KeyWindow));
         let slot = self

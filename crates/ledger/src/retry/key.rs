@@ -76,6 +76,8 @@ impl Retries {
     pub(crate) fn hold_with_key(&self, key: &Key, now: LogTime) -> Result<HoldId, Rejection> {
         let first = self.first_outcome(key, now).filter(|first| first.made_hold);
         match first.and_then(|first| first.verdict.ok()).map(|grant| grant.what) {
+            // The answer of an atomic batch has the hold among its parts.
+            _ if let Some((hold, _)) = self.hold_keys.named(key.hash) => Ok(hold),
             Some(
                 Granted::Hold { hold, .. }
                 | Granted::Waiting { hold, .. }

@@ -147,3 +147,5 @@ pub(crate) const OPEN_LOTS: Since = Since(16);
 pub(crate) const PAYER_RIGHTS: Since = Since(16);
 /// Late use counts against no rate, and against no cap whose window began after it.
 pub(crate) const LATE_USE: Since = Since(16);
+/// The key of an atomic batch names its sole new hold.
+pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);

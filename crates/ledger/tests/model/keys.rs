@@ -38,6 +38,15 @@ impl Keys {
     pub fn remember(&mut self, keyed: &Keyed, reply: &Reply, world: &World) {
         let hold = match (keyed.command(), reply.verdict.as_ref().map(|grant| grant.what)) {
             (Command::Reserve(_), Ok(Granted::Hold { hold, .. })) => Some(hold),
+            (Command::Batch(batch), Ok(_)) if world.version >= 16 => {
+                let parts = &reply.verdict.as_ref().expect("it was granted").details().parts;
+                let made =
+                    batch.commands().iter().zip(parts).filter(|(it, _)| matches!(it, Command::Reserve(_)));
+                match made.map(|(_, part)| part.what).collect::<Vec<_>>()[..] {
+                    [Granted::Hold { hold, .. }] => Some(hold).filter(|id| world.holds.contains_key(id)),
+                    _ => None,
+                }
+            }
             _ => None,
         };
         let until = (world.now + world.key_window_ms.unwrap_or(DAY_MS)).next_multiple_of(1_000);
@@ -50,7 +59,9 @@ impl Keys {
     }
 
     pub fn resolve(&self, by_key: &ByHoldKey, world: &World) -> Result<Command, Rejection> {
-        let hold = self.find(by_key.key().as_str(), world).and_then(|used| used.hold);
+        let used = self.find(by_key.key().as_str(), world);
+        let is_batch = used.is_some_and(|used| matches!(used.keyed.command(), Command::Batch(_)));
+        let hold = used.and_then(|used| used.hold).filter(|id| !is_batch || world.holds.contains_key(id));
         let mut command = by_key.command().clone();
         *hold_of(&mut command).expect("a command on a hold") =
             hold.ok_or_else(|| precondition("UNKNOWN_HOLD_KEY"))?;
