@@ -1,4 +1,4 @@
-"""A stand-in for the kubelets of one large node and any added ones. It runs nothing, and only reports the status of pods."""
+"""A stand-in for the kubelets of one large node and any added ones. It only reports the status of pods."""
 
 import threading
 from collections.abc import Iterator

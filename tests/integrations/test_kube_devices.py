@@ -5,8 +5,6 @@ from kube_setup import refusal, settles
 from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
 from queued_pods import deployment, queued, runs, waits
 
-pytestmark = pytest.mark.full
-
 DRA = "resource.k8s.io/v1"
 CLASS = "gpu.example.com"
 CLAIMS = {"resourceClaims": [{"name": "gpus", "resourceClaimTemplateName": "two"}]}
@@ -29,6 +27,7 @@ def install_devices(kube):
         kube.stack.callback(kube.server.call, "DELETE", f"/apis/{DRA}/{plural}/{CLASS}")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", ["job", "group"])
 def test_pods_with_claim_templates_start_all_or_none(live_kube, node, kind):
     pool = Pool(node)
@@ -59,18 +58,41 @@ def test_pods_with_claim_templates_start_all_or_none(live_kube, node, kind):
     assert (len(pool.holds()), pool.peak(), pool.forced()) == (1, 8, [])
 
 
+def connect_with_types(kube, **limits):
+    pool = Pool(kube.nodes)
+    for name, limit in limits.items():
+        kube.nodes.run("resource", "register", name, "--unit", "count", "--kind", "capacity")
+        kube.nodes.run("quota", "set", "pool", name, str(limit))
+    return pool, connect(pool, kube, TYPES)
+
+
+def with_affinity(operator, *models):
+    term = {"matchExpressions": [{"key": "model", "operator": operator, "values": list(models)}]}
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+    return gpu_pod(2) | {"spec": pod_spec(2) | {"affinity": affinity}}
+
+
+def test_a_plain_pod_counts_under_each_type_that_it_could_get_and_then_under_that_of_its_node(live_kube, node):
+    _, vision = connect_with_types(live_kube, h100=0, a100=4)
+    assert "h100" in refusal(vision.try_create(with_affinity("In", "H")))
+    assert "select one by nodeSelector" in refusal(vision.try_create(gpu_pod(2)))
+    vision.create(with_affinity("In", "A"))
+    node.run("quota", "set", "pool", "h100", "2")
+    vision.create(with_affinity("In", "A", "H"))
+    settles(node, "pool", h100=2, a100=4)
+    with vision.server.kubelet.node("a100", 8, {"model": "A"}):
+        runs(vision, 2)
+        settles(node, "pool", h100=0, a100=4)
+
+
+@pytest.mark.full
 def test_the_granted_type_sets_the_node_selector(live_kube, node):
-    pool = Pool(node)
-    for name in ("h100", "a100"):
-        node.run("resource", "register", name, "--unit", "count", "--kind", "capacity")
-        node.run("quota", "set", "pool", name, "2")
-    vision = connect(pool, live_kube, TYPES)
+    pool, vision = connect_with_types(live_kube, h100=2, a100=2)
     pinned = gpu_pod(2) | {"spec": pod_spec(2) | {"nodeSelector": {"model": "H"}}}
 
     def selected():
         return sorted(pod["spec"].get("nodeSelector", {}).get("model", "-") for pod in vision.pods("Pending"))
 
-    assert "under no type" in vision.try_create(gpu_pod(1), "?dryRun=All").headers["Warning"]
     plain = vision.create(pinned)
     job = Job(vision, gang(1, 2, **{"gpu-types": "h100,a100"}))
     becomes(selected, ["A", "H"])

@@ -74,18 +74,18 @@ def test_a_group_starts_whole_at_its_stored_size_and_only_by_a_grant(pool, visio
     assert (pool.peak(), pool.forced()) == (4, [])
 
 
-@pytest.mark.parametrize("metadata", [queued(), {}], ids=["inherits", "reclaims without a label"])
+@pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
 def test_a_drained_pod_comes_back_beside_borrowers(pool, vision, speech, metadata):
     speech.create(deployment(1, 4, metadata))
     runs(speech, 1)
     Job(vision, gang(1, 4, preemptible=True)).runs(1)
     Job(vision, gang(1, 4, preemptible=True)).shows("Queued")
-    (drained,) = running(speech)
+    (drained,), borrowers = running(speech), running(vision)
     speech.server.call("DELETE", drained)
     runs(speech, 1)
     consumer = "kube-pods/eu" if metadata else "kube/eu"
     becomes(lambda: [hold["consumer"] for hold in pool.holds() if hold["consumer"] != "kube-jobs/eu"], [consumer])
-    assert (pool.holds()[0]["consumer"] == consumer, pool.peak(), pool.forced()) == (bool(metadata), LIMIT, [])
+    assert (pool.peak(), running(vision)) == (LIMIT, borrowers)
 
 
 @pytest.mark.full
@@ -171,13 +171,13 @@ def test_a_replacement_preempts_nobody_while_its_predecessor_terminates(pool, vi
 
 
 @pytest.mark.full
-def test_a_plain_pod_reclaims_from_its_own_team_and_any_pod_can_use_its_standby(pool, speech):
+def test_a_plain_pod_reclaims_from_its_own_team_for_its_own_workload(pool, speech):
     Job(speech, gang(1, 8, preemptible=True)).runs(1)
-    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "gone", "uid": "gone", "controller": True}
+    owner = {"apiVersion": "example.com/v1", "kind": "Server", "name": "one", "uid": "one", "controller": True}
     refusal(speech.try_create(gpu_pod(4, ownerReferences=[owner])))
     becomes(lambda: [hold["state"] for hold in pool.holds()], ["HOLD_STATE_HELD", "HOLD_STATE_WAITING"])
-    refusal(speech.try_create(gpu_pod(5)))
-    speech.create(gpu_pod(2))
+    refusal(speech.try_create(gpu_pod(2)))
+    speech.create(gpu_pod(2, ownerReferences=[owner]))
     pool.uses(2)
 
 

@@ -1,7 +1,7 @@
 """Workloads keep their room through a restore of the ledger, and give it up on a lost node."""
 
 import pytest
-from queued_jobs import GPUS, Job, Pool, becomes, gang
+from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod
 from queued_pods import deployment, queued, running, runs, waits
 
 
@@ -20,9 +20,11 @@ def test_a_restore_stops_no_pod_and_a_release_does(pool, live_kube, node, tmp_pa
     node.run("backup", "create", "-o", tmp_path / "backup")
     node.run("release", str(blocker))
     speech.create(deployment(2, 1, queued()))
+    speech.create(gpu_pod(1))
     job = Job(vision, gang(2, 1, preemptible=True))
     runs(vision, 3)
-    runs(speech, 2)
+    runs(speech, 3)
+    pool.uses(6)
     before = running(vision) | running(speech)
 
     def terms():
@@ -33,7 +35,7 @@ def test_a_restore_stops_no_pod_and_a_release_does(pool, live_kube, node, tmp_pa
     node.restore(tmp_path / "backup")
     becomes(terms, granted)
     node.run("release", str(blocker))
-    pool.uses(5)
+    pool.uses(6)
     assert running(vision) | running(speech) == before
 
     (hold,) = (hold for hold in pool.holds() if hold["consumer"] == "kube-jobs/eu")

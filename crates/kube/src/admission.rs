@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
-use quorate_client::{Client, ClientError, v1};
+use quorate_client::{Client, ClientError};
 use quorate_describe as describe;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -15,11 +15,14 @@ use super::cache::Footprint;
 use super::claims::UserInfo;
 use super::object::{Kind, Object, Reference, Texts};
 use super::reserve::Demand;
-use super::usage::{Usage, growth};
+use super::usage::{Amounts, Usage, growth};
+use super::workload::Workload;
 use super::{Error, Kube, gangs};
 
 /// The words of a `ResourceQuota`, by which Argo and Tekton know to wait.
 const EXCEEDED: &str = "exceeded quota";
+const SELECT_A_TYPE: &str =
+    "the pod needs room in each GPU type that it could get: select one by nodeSelector, or queue the pod";
 
 /// The outcome for the metrics, and the response.
 type Answer = (&'static str, Value);
@@ -132,9 +135,19 @@ impl Kube {
             }
             if !self.is_left_to_gang(&demand.new) {
                 demand.booking_id = gangs::booking(&new.metadata.annotations).map_err(Error::Invalid)?;
+                demand.workload = Workload::of(&new).filter(|_| self.has_version_14());
             }
         }
-        let counted = self.reserve_for(client, demand).await?;
+        let open_types = if old.is_none() { self.open_types(&demand.new).await? } else { Amounts::new() };
+        let counted = match self.reserve_for(client, demand).await {
+            Err(error) if open_types.len() > 1 && is_short_of(&error, &open_types) => {
+                let (outcome, mut refusal) = answer_failure(&error, false, false);
+                let message = &mut refusal["status"]["message"];
+                *message = format!("{}; {SELECT_A_TYPE}", message.as_str().unwrap_or_default()).into();
+                return Ok((outcome, refusal));
+            }
+            counted => counted?,
+        };
         if old.is_none() {
             warnings.extend(self.device_warnings(&new.metadata.namespace, &kind, &new, waits_until).await);
         }
@@ -176,6 +189,7 @@ impl Kube {
             review_uid: &request.uid,
             object,
             owner: new.controller().or(new.metadata.owner_references.first()),
+            workload: None,
             waits_until,
             scope,
             old: old.map(|old| Footprint::new(kind, old, before.amounts)),
@@ -208,10 +222,15 @@ pub(super) fn reviewed(uid: String, mut response: Value) -> Value {
     json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
 }
 
-/// `counted` has the ledger's warnings if room was taken.
-fn allow(counted: Option<Vec<v1::Blocking>>, mut warnings: Vec<String>) -> Answer {
-    warnings.extend(counted.iter().flatten().map(describe::over_text));
+fn is_short_of(error: &Error, resources: &Amounts) -> bool {
+    matches!(error.reason(), Some(Reason::Denied(denied))
+        if denied.blocking.iter().all(|blocking| resources.contains_key(&blocking.resource)))
+}
+
+/// `counted` has further warnings if room was taken.
+fn allow(counted: Option<Vec<String>>, mut warnings: Vec<String>) -> Answer {
     let outcome = if counted.is_some() { "admitted" } else { "uncounted" };
+    warnings.extend(counted.into_iter().flatten());
     (outcome, json!({ "allowed": true, "warnings": warnings }))
 }
 

@@ -8,6 +8,8 @@ use kube::Resource as _;
 use kube::api::{GetParams, ListParams};
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind, ObjectList, Request};
 use kube::discovery::{ApiCapabilities, Scope};
+use quorate_base::values::kubernetes::is_dns_name;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::time::{Instant, timeout};
 
@@ -17,6 +19,12 @@ use super::{Access, Error};
 
 const GET_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const PAGE_SIZE: u32 = 250;
+
+pub(super) enum Lookup {
+    Found(Value),
+    Missing,
+    Forbidden,
+}
 
 pub(super) struct Api {
     pub transport: Arc<Transport>,
@@ -101,16 +109,37 @@ impl Api {
         }
     }
 
-    /// Visits the objects of one namespace, or of all, as they are now.
+    /// A whole object of version `v1`, which an older role may not be allowed to read.
+    pub(super) async fn look_up(
+        &self,
+        kind: &Kind,
+        namespace: Option<&str>,
+        name: &str,
+    ) -> Result<Lookup, Error> {
+        if !is_dns_name(name) {
+            return Ok(Lookup::Missing);
+        }
+        let request = Request::new(self.path(kind, namespace)).get(name, &GetParams::default());
+        match timeout(GET_TIMEOUT, self.read(request)).await {
+            Err(_) => Err(Error::Api("no answer in time".to_owned())),
+            Ok(Err(kube::Error::Api(status))) if status.reason == "NotFound" => Ok(Lookup::Missing),
+            Ok(Err(kube::Error::Api(status))) if status.code == 403 => Ok(Lookup::Forbidden),
+            Ok(text) => serde_json::from_str(&text?).map(Lookup::Found).map_err(unreadable),
+        }
+    }
+
+    /// Visits the objects of one namespace, or of all, that now match a label selector.
     pub(super) async fn list(
         &self,
         kind: &Kind,
         namespace: Option<&str>,
+        labels: &str,
         mut visit: impl FnMut(&Object),
     ) -> Result<(), Error> {
         let list = if kind.is_metadata_only() { Request::list_metadata } else { Request::list };
         let mut request = Request::new(self.path(kind, namespace));
         let mut parameters = ListParams::default().limit(PAGE_SIZE);
+        parameters.label_selector = (!labels.is_empty()).then(|| labels.to_owned());
         loop {
             let text = match self.read(list(&request, &parameters)).await {
                 Err(kube::Error::Api(status)) if status.code == 404 => {

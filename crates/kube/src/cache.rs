@@ -1,13 +1,16 @@
 //! The objects as the watches have shown them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::gangs::{self, Flavor};
+use super::gpu_types::gpus;
 use super::object::{Kind, Object, Reference};
+use super::placement::Placement;
 use super::usage::{self, Amounts, Usage};
 
 /// The part of an object that decides its holds.
@@ -20,12 +23,15 @@ pub(super) struct Footprint {
     pub gang: Option<Flavor>,
     /// The pod that owns a device claim.
     pub claimant: Option<Box<Reference>>,
+    /// Only of a pod with GPUs, so that others can share their footprint.
+    pub placement: Option<Box<Placement>>,
 }
 
 impl Footprint {
     pub(super) fn new(kind: &Kind, object: &Object, amounts: Amounts) -> Self {
         let is_pod = *kind == Kind::Pod;
         Self {
+            placement: (is_pod && !gpus(&amounts).is_zero()).then(|| Box::new(Placement::of(object))),
             amounts,
             is_unscheduled: is_pod && object.spec.node_name.is_empty(),
             gang: Flavor::of(object).filter(|_| is_pod),
@@ -84,6 +90,8 @@ impl View {
 pub(super) struct Cache {
     state: Mutex<State>,
     pub reconcile_due: Notify,
+    /// The ledger's epoch at the last reconcile.
+    pub reconciled_epoch: AtomicU64,
 }
 
 #[derive(Default)]

@@ -51,7 +51,7 @@ impl Kube {
         }
         for ((object, action), result) in sent.into_iter().zip(self.batch(commands).await?) {
             match result.code {
-                0 => self.metrics.changes.with_label_values(&[action]).inc(),
+                0 => self.count_change(action),
                 _ => self.queue.push(object.clone(), false),
             }
         }

@@ -14,6 +14,7 @@ use super::object::{Kind, Reference};
 use super::plan::{Desired, Step};
 use super::queue::Batch;
 use super::usage::{self, Amounts};
+use super::workload::Workload;
 use super::{Error, Kube, RETRY, TICK, holds, plan};
 
 const CONCURRENCY: usize = 16;
@@ -68,6 +69,16 @@ impl Kube {
     async fn sync(&self, object: &Reference, has_ended: bool) -> Result<(), Error> {
         let mut found = self.holds_of(&self.client, object).await?;
         let cached = self.cached(object).await?;
+        if has_ended
+            && let Some(workload) =
+                self.leaving.get(&object.uid).or_else(|| found.holds.iter().find_map(Workload::of_hold))
+            && self.keeps_room(&workload)
+        {
+            let kept = cached.as_ref().map(|desired| desired.amounts.clone()).unwrap_or_default();
+            if Box::pin(self.keep_room(&workload, &found.holds, &kept)).await? {
+                found = self.holds_of(&self.client, object).await?;
+            }
+        }
         // A finished pod may still count under `count/pods`.
         if has_ended && cached.as_ref().is_none_or(|desired| desired.amounts.is_empty()) {
             for hold in found.holds {
@@ -116,6 +127,18 @@ impl Kube {
         Err(Error::Later("its holds are still changing"))
     }
 
+    /// For a pod that may have ended while no replica was watching.
+    pub(super) async fn keep_room_of_unseen_pod(&self, hold: &v1::Hold) -> Result<(), Error> {
+        let workload = Workload::of_hold(hold).filter(|workload| self.keeps_room(workload));
+        let Some((workload, pod)) = workload.zip(self.owner(hold)) else { return Ok(()) };
+        match Box::pin(self.current(&pod)).await {
+            Ok(now) => self.keep_room(&workload, std::slice::from_ref(hold), &now.amounts).await.map(drop),
+            Err(error) if error.is_transient() => Err(error),
+            // The comparison reports a pod that cannot be counted.
+            Err(_) => Ok(()),
+        }
+    }
+
     /// Returns whether the holds are right now.
     async fn sync_from_cache(
         &self,
@@ -158,8 +181,13 @@ impl Kube {
         self.catalog.convert(rest.as_ref().unwrap_or(&footprint.amounts)).map_err(Error::Invalid)
     }
 
+    /// The same, with the GPU types that a pod leaves open.
+    pub(super) async fn convert_placed(&self, footprint: &Footprint) -> Result<Amounts, Error> {
+        Ok(self.convert(footprint)?.into_iter().chain(Box::pin(self.open_types(footprint)).await?).collect())
+    }
+
     pub(super) async fn desired(&self, scope: &str, footprint: &Footprint) -> Result<Desired, Error> {
-        let amounts = self.governed(&self.client, scope, self.convert(footprint)?).await?;
+        let amounts = self.governed(&self.client, scope, self.convert_placed(footprint).await?).await?;
         Ok(Desired { scope: scope.to_owned(), amounts, defer_cost: self.defers_cost(footprint) })
     }
 
@@ -189,7 +217,7 @@ impl Kube {
         };
         self.refresh_catalog().await?;
         let footprint = self.with_claimant(Footprint::of(&object.kind, &stored)).await?;
-        let amounts = self.governed_now(&self.client, &scope, self.convert(&footprint)?).await?;
+        let amounts = self.governed_now(&self.client, &scope, self.convert_placed(&footprint).await?).await?;
         Ok(Desired { scope, amounts, defer_cost: self.defers_cost(&footprint) })
     }
 
@@ -266,10 +294,14 @@ impl Kube {
         }
     }
 
+    pub(super) fn count_change(&self, action: &str) {
+        self.metrics.changes.with_label_values(&[action]).inc();
+    }
+
     /// Whether a change took effect: another replica or the hold's expiry may have come first.
     fn count(&self, action: &str, error: Option<Error>) -> Result<bool, Error> {
         let Some(error) = error else {
-            self.metrics.changes.with_label_values(&[action]).inc();
+            self.count_change(action);
             return Ok(true);
         };
         if error.is_lost_race() { Ok(false) } else { Err(error) }

@@ -1,16 +1,20 @@
 //! The holds of objects: how they are named, found and made.
 
 use quorate_client::v1::batch_command::Command;
-use quorate_client::{Client, v1};
+use quorate_client::{Client, ClientError, v1};
 
 use super::object::{Reference, Texts};
-use super::plan::Desired;
-use super::usage::Amounts;
+use super::plan::{self, Desired};
+use super::usage::{self, Amounts};
 use super::{Error, Kube};
 
 pub(super) const CLUSTER_UID: &str = "cluster-uid";
 /// The label of a hold for growth: a checksum of what the object took before.
 pub(super) const BASE: &str = "base";
+/// The label of a queued pod's hold or standby: its priority, borrowing and booking.
+pub(super) const TERMS: &str = "terms";
+/// The most holds that one condition names.
+pub(super) const MAX_CONDITIONS: usize = 64;
 
 pub(super) fn lines(scope: &str, amounts: &Amounts) -> Vec<v1::Line> {
     let lines = amounts.iter().map(|(resource, amount)| v1::Line {
@@ -51,8 +55,57 @@ pub(super) async fn list(client: &Client, consumer: &str, job: &str) -> Result<v
     Ok(all)
 }
 
+/// The answer to one command of a batch.
+pub(super) fn outcome(part: v1::BatchResult) -> Result<Option<v1::batch_result::Result>, Error> {
+    match part.result {
+        Some(v1::batch_result::Result::Rejection(rejection)) => {
+            let status = tonic::Status::new(part.code.into(), part.message);
+            Err(ClientError::Rejected { status, rejection: Some(rejection) }.into())
+        }
+        _ if part.code != 0 => Err(Error::Later("the outcome of a command is unknown")),
+        result => Ok(result),
+    }
+}
+
 pub(super) fn is_waiting(hold: &v1::Hold) -> bool {
     hold.state() == v1::HoldState::Waiting
+}
+
+/// The amounts that some holds take.
+pub(super) fn total<'a>(holds: impl IntoIterator<Item = &'a v1::Hold>) -> Result<Amounts, Error> {
+    let mut total = Amounts::new();
+    for hold in holds.into_iter().filter(|hold| !is_waiting(hold)) {
+        usage::add(&mut total, amounts(hold)?);
+    }
+    Ok(total)
+}
+
+/// The amounts that a hold takes or waits for, by resource.
+pub(super) fn amounts(hold: &v1::Hold) -> Result<Amounts, Error> {
+    amounts_of(&hold.lines)
+}
+
+pub(super) fn amounts_of(lines: &[v1::HoldLine]) -> Result<Amounts, Error> {
+    lines
+        .iter()
+        .map(|line| Ok((line.resource.clone(), plan::amount(&line.held)? + plan::amount(&line.used)?)))
+        .collect()
+}
+
+/// The command that sets a hold to `kept`, or releases it, unless the hold has changed since it was read.
+pub(super) fn resizing(hold: &v1::Hold, kept: &Amounts) -> Command {
+    let (hold_id, epoch_id) = (hold.hold_id, Some(hold.epoch_id).filter(|id| *id > 0));
+    let if_unchanged =
+        Some(Box::new(v1::HoldCondition { revision: hold.revision, epoch_id, ..Default::default() }));
+    if kept.is_empty() {
+        return Command::Release(v1::ReleaseRequest { hold_id, if_unchanged, ..Default::default() });
+    }
+    let lines = hold.lines.iter().map(|line| v1::HoldAmount {
+        scope: line.scope.clone(),
+        resource: line.resource.clone(),
+        amount: kept.get(&line.resource).copied().unwrap_or_default().normalize().to_string(),
+    });
+    Command::Resize(v1::ResizeRequest { hold_id, lines: lines.collect(), if_unchanged, ..Default::default() })
 }
 
 impl Kube {
@@ -90,8 +143,11 @@ impl Kube {
 
     /// The object of a hold, unless another cluster made it.
     pub(super) fn owner(&self, hold: &v1::Hold) -> Option<Reference> {
-        let is_own = hold.labels.get(CLUSTER_UID).is_none_or(|uid| Some(uid) == self.cluster_uid.get());
-        Reference::of_hold(hold).filter(|_| is_own)
+        Reference::of_hold(hold).filter(|_| self.is_own(hold))
+    }
+
+    pub(super) fn is_own(&self, hold: &v1::Hold) -> bool {
+        hold.labels.get(CLUSTER_UID).is_none_or(|uid| Some(uid) == self.cluster_uid.get())
     }
 
     /// The live holds of an object, oldest first.
@@ -126,6 +182,7 @@ impl Kube {
                 ..Default::default()
             };
             let mut page = Box::pin(client.list_holds(request)).await?;
+            page.holds.iter().for_each(|hold| self.renewals.note(hold));
             page.holds.retain(&is_wanted);
             all.holds.append(&mut page.holds);
             all = v1::ListHoldsResponse { holds: all.holds, ..page };
@@ -150,6 +207,10 @@ impl Kube {
         let swap = v1::BatchRequest { atomic: true, validate_only: true, commands, ..Default::default() };
         let id = Box::pin(self.client.new_request_id()).await?;
         Ok(Box::pin(self.client.batch(id, swap)).await?.results.iter().all(|it| it.code == 0))
+    }
+
+    pub(super) async fn send(&self, command: Command) -> Result<(), Error> {
+        self.batch(vec![command]).await?.into_iter().try_for_each(|part| outcome(part).map(drop))
     }
 
     pub(super) async fn batch(&self, commands: Vec<Command>) -> Result<Vec<v1::BatchResult>, Error> {

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use super::cache::View;
 use super::object::{Kind, Object, Reference};
 use super::raw::Raw;
+use super::workload::Workload;
 use super::{Error, Kube, RETRY, api};
 
 /// Resuming a watch costs the API server little, unlike a list.
@@ -36,6 +37,12 @@ impl Kube {
     }
 
     fn observe(&self, kind: &Kind, object: &Object, is_deleted: bool) {
+        if *kind == Kind::Pod
+            && (is_deleted || object.is_terminating() || object.has_finished())
+            && let Some(workload) = Workload::of(object).filter(Workload::is_service)
+        {
+            self.leaving.insert(&object.metadata.uid, workload);
+        }
         if !self.cache.update(kind, object, is_deleted) {
             return;
         }

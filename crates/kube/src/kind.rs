@@ -29,7 +29,7 @@ impl Kind {
         is_dns_name(name).then(|| Self::of_name(name))
     }
 
-    fn of_name(name: &str) -> Self {
+    pub(super) fn of_name(name: &str) -> Self {
         let mut known = Self::ALWAYS.into_iter().chain([Self::ResourceClaim]);
         known.find(|kind| kind.name() == name).unwrap_or_else(|| Self::Other(name.into()))
     }

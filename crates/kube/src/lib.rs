@@ -16,10 +16,12 @@
 //! | `pending`, `confirm` | this replica's unconfirmed admissions; committing and renewing them |
 //! | `plan`, `controller` | the next change to an object's holds; making it |
 //! | `inventory`, `reconcile` | the full comparison |
-//! | `gangs`, `standby` | Jobs and pods in the ledger's queue; the room that a denied pod reclaims |
-//! | `claims`, `gpu_types` | the device claims of pods; GPU types by node labels |
+//! | `gangs` | Jobs and pods in the ledger's queue |
+//! | `workload`, `standby`, `swap` | the pods that a workload lacks; the room that is kept for them; passing room on |
+//! | `renewal` | holds that outlive a max-run |
+//! | `claims`, `gpu_types`, `placement` | the device claims of pods; GPU types by node labels; the type of a plain pod |
 //! | `cleanup` | the holds of a cluster that is gone |
-//! | `settings`, `metrics`, `error` | as named |
+//! | `settings`, `permissions`, `metrics`, `recent`, `error` | as named |
 
 #![forbid(unsafe_code)]
 #![warn(unreachable_pub, clippy::unwrap_used)]
@@ -44,20 +46,26 @@ mod kubeconfig;
 mod metrics;
 mod object;
 mod pending;
+mod permissions;
+mod placement;
 mod plan;
 mod queue;
 mod raw;
+mod recent;
 mod reconcile;
+mod renewal;
 mod reserve;
 mod resources;
 mod settings;
 mod standby;
+mod swap;
 #[cfg(test)]
 mod tests;
 mod transport;
 mod uncounted;
 mod usage;
 mod webhook;
+mod workload;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -109,6 +117,11 @@ pub struct Kube {
     gpu_types: GpuTypes,
     ready_timeout_ms: u64,
     standbys: standby::Standbys,
+    /// The workloads of the pods that are ending. Only the hold of an admission has that label.
+    leaving: recent::Recent<workload::Workload>,
+    renewals: renewal::Renewals,
+    node_types: placement::NodeTypes,
+    missing_permissions: permissions::Missing,
     catalog: Catalog,
     warning_log: uncounted::WarningLog,
     metrics: Metrics,
@@ -155,6 +168,10 @@ impl Kube {
             gpu_types,
             ready_timeout_ms: queue.ready_timeout_ms,
             standbys: standby::Standbys::default(),
+            leaving: recent::Recent::default(),
+            renewals: renewal::Renewals::default(),
+            node_types: placement::NodeTypes::default(),
+            missing_permissions: permissions::Missing::default(),
             warning_log: uncounted::WarningLog::default(),
             settings,
             kinds,
@@ -197,7 +214,8 @@ impl Kube {
             tasks.spawn(Arc::clone(&self).keep_renewing());
             tasks.spawn(Arc::clone(&self).keep_time());
             tasks.spawn(Arc::clone(&self).keep_version_current());
-            tasks.spawn(Arc::clone(&self).keep_standbys_current());
+            tasks.spawn(Arc::clone(&self).keep_reviewing_standbys());
+            tasks.spawn(Arc::clone(&self).keep_outliving_run_times());
             for gangs in self.queues() {
                 tasks.spawn(gangs::run(Arc::clone(&self), gangs.flavor));
             }
@@ -220,6 +238,7 @@ impl Kube {
         self.refresh_catalog().await?;
         self.refresh_version().await?;
         Box::pin(gangs::check_setup(self)).await?;
+        self.check_permissions().await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
         // Shows a missing permission at once.
         self.position().await?;
@@ -233,6 +252,10 @@ impl Kube {
 
     fn has_version_15(&self) -> bool {
         self.cluster_version.load(Ordering::Relaxed) >= 15
+    }
+
+    fn has_version_16(&self) -> bool {
+        self.cluster_version.load(Ordering::Relaxed) >= 16
     }
 
     fn queues(&self) -> impl Iterator<Item = &Gangs> {
@@ -249,7 +272,7 @@ impl Kube {
     }
 
     async fn refresh_version(&self) -> Result<(), Error> {
-        if !self.has_version_15() {
+        if !self.has_version_16() {
             let time = Box::pin(self.client.get_time(v1::GetTimeRequest {})).await?;
             self.cluster_version.fetch_max(time.cluster_version, Ordering::Relaxed);
         }

@@ -26,6 +26,7 @@ pub(super) struct Metrics {
     pub changes: IntCounterVec,
     pub reconciles: IntCounter,
     pub errors: IntCounter,
+    pub missing_permissions: IntGauge,
 }
 
 impl Metrics {
@@ -51,7 +52,7 @@ impl Metrics {
             seconds.buckets(vec![0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 1.0, 5.0]),
         )?;
         registry.register(Box::new(admission_seconds.clone()))?;
-        let actions = ["commit", "shrink", "release", "force", "start_cost"];
+        let actions = ["commit", "shrink", "release", "force", "start_cost", "standby", "renew"];
         Ok(Self {
             admissions: counters(
                 "quorate_kube_admissions_total",
@@ -63,6 +64,10 @@ impl Metrics {
             changes: counters("quorate_kube_changes_total", "Changes to holds.", "action", &actions)?,
             reconciles: counter("quorate_kube_reconciles_total", "Completed full comparisons.")?,
             errors: counter("quorate_kube_errors_total", "Failures of watches and repairs.")?,
+            missing_permissions: gauge(
+                "quorate_kube_missing_permissions",
+                "Kinds that the role may not read; the log names them.",
+            )?,
             ready: gauge("quorate_kube_ready", "Whether this replica has counted what exists, and watches.")?,
             certificate_expiry: gauge(
                 "quorate_certificate_expiry_timestamp_seconds",

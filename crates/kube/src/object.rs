@@ -14,7 +14,8 @@ pub(super) use super::kind::Kind;
 
 const SCOPE: &str = "quorate.io/scope";
 const DEFAULT_GRACE_SECONDS: i64 = 30;
-const MAX_JOB_BYTES: usize = 255;
+/// Of a hold's job, and of the value of a label.
+pub(super) const MAX_TEXT_BYTES: usize = 255;
 
 pub(super) type Texts = BTreeMap<String, String>;
 
@@ -57,7 +58,7 @@ impl Reference {
     /// The job of its holds, which the ledger indexes. Other objects may have the same.
     pub(super) fn job(&self) -> String {
         let mut job = format!("{}/{}/{}", self.kind.name(), self.namespace, self.name);
-        job.truncate(job.floor_char_boundary(MAX_JOB_BYTES));
+        job.truncate(job.floor_char_boundary(MAX_TEXT_BYTES));
         job
     }
 }
@@ -135,6 +136,11 @@ impl Object {
         u64::try_from(self.spec.termination_grace_period_seconds.unwrap_or(DEFAULT_GRACE_SECONDS))
             .unwrap_or(0)
             .saturating_mul(1_000)
+    }
+
+    /// A deleted pod that exits cleanly has that phase too.
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.status.phase == "Succeeded" && self.metadata.deletion_grace_period_seconds.is_none()
     }
 
     /// Whether it is a pod that will never run again.

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use kube::runtime::watcher::DefaultBackoff;
@@ -42,17 +43,28 @@ impl Kube {
             };
             // A hold that changed meanwhile may still follow the mapping or the quotas from before the trigger.
             pause = if is_triggered && !is_whole { RETRY } else { self.settings.reconcile_interval };
+            self.renewals.look_now();
             self.metrics.reconciles.inc();
             self.ready.send_replace(true);
+        }
+    }
+
+    /// A restore starts an epoch, and loses the holds that were made since its backup.
+    pub(super) fn note_epoch(&self, epoch_id: u64) {
+        if self.cache.reconciled_epoch.load(Ordering::Relaxed) != epoch_id && *self.ready.borrow() {
+            self.cache.reconcile_due.notify_one();
         }
     }
 
     /// Returns whether no hold was too new to compare.
     async fn reconcile(self: &Arc<Self>) -> Result<bool, Error> {
         let position = self.position().await?;
+        self.cache.reconciled_epoch.store(position.1.unwrap_or(0), Ordering::Relaxed);
         self.refresh_catalog().await?;
         self.catalog.forget_quotas();
         self.max_ttls().clear();
+        self.node_types.forget();
+        self.check_permissions().await?;
         let items = self.inventory(self.cache.snapshot()).await?;
         let (rest, is_whole) = match self.has_version_14() {
             true => self.repair_in_ledger(position, items).await?,
@@ -134,7 +146,9 @@ impl Kube {
                     // Released meanwhile, which makes its key newer than the inventory.
                     Err(error) if error.is_lost_race() => {}
                     found => {
-                        namespaces.extend(found?.hold.and_then(|mut hold| hold.labels.remove("namespace")));
+                        let Some(hold) = found?.hold else { continue };
+                        Box::pin(self.keep_room_of_unseen_pod(&hold)).await?;
+                        namespaces.extend(hold.labels.get("namespace").cloned());
                     }
                 }
             }
@@ -155,7 +169,7 @@ impl Kube {
                     (Kind::Namespace, Some(name)) => {
                         self.api.get(kind, "", name).await?.iter().for_each(&mut add);
                     }
-                    (_, namespace) => self.api.list(kind, namespace, add).await?,
+                    (_, namespace) => self.api.list(kind, namespace, "", add).await?,
                 }
             }
         }

@@ -10,10 +10,11 @@ use tokio::time::Instant;
 
 use super::cache::Footprint;
 use super::holds::{self, BASE};
-use super::object::{Kind, Owner, Reference};
+use super::object::{Owner, Reference};
 use super::pending::Grant;
 use super::plan::{self, Desired};
 use super::usage::growth;
+use super::workload::{OWNER, Workload};
 use super::{Error, Kube};
 
 /// One, and another for each rejection that can be corrected.
@@ -24,6 +25,8 @@ pub(super) struct Demand<'a> {
     pub review_uid: &'a str,
     pub object: Reference,
     pub owner: Option<&'a Owner>,
+    /// Of a new plain pod.
+    pub workload: Option<Workload>,
     /// The end of a wait for the owner's window.
     pub waits_until: Instant,
     pub scope: String,
@@ -36,8 +39,15 @@ pub(super) struct Demand<'a> {
     pub is_dry_run: bool,
 }
 
-/// The ledger's warnings, or `None` if there is nothing to count.
-type Reserved = Result<Option<Vec<v1::Blocking>>, Error>;
+/// The warnings for the object's author, or `None` if there is nothing to count.
+type Reserved = Result<Option<Vec<String>>, Error>;
+
+const OUTLIVES_RUN: &str =
+    "a quota has a max-run, which stops only queued Jobs and pods: this object outlives it";
+
+fn warnings(grant: &v1::ReserveResponse) -> Vec<String> {
+    grant.warnings.iter().map(quorate_describe::over_text).collect()
+}
 
 impl Kube {
     pub(super) fn max_ttls(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
@@ -72,7 +82,12 @@ impl Kube {
     async fn try_reserve(&self, client: &Client, demand: &Demand<'_>, attempt: u8) -> Reserved {
         let Demand { object, scope, .. } = demand;
         let base = demand.old.as_ref().map(|old| self.convert(old)).transpose()?.unwrap_or_default();
-        let amounts = self.governed(client, scope, growth(&base, &self.convert(&demand.new)?)).await?;
+        // No update changes the GPUs of a pod.
+        let new = match demand.old {
+            Some(_) => self.convert(&demand.new)?,
+            None => self.convert_placed(&demand.new).await?,
+        };
+        let amounts = self.governed(client, scope, growth(&base, &new)).await?;
         if amounts.is_empty() {
             return Ok(None);
         }
@@ -89,8 +104,11 @@ impl Kube {
         if demand.old.is_some() || attempt > 0 {
             request.key = format!("{}#{}.{attempt}", request.key, demand.review_uid);
         }
+        if let Some(workload) = demand.workload.as_ref().filter(|workload| workload.is_service()) {
+            request.labels.insert(OWNER.to_owned(), workload.owner.clone());
+        }
         if demand.is_dry_run {
-            return check_as_committed(client, request).await.map(|grant| Some(grant.warnings));
+            return check_as_committed(client, request).await.map(|grant| Some(warnings(&grant)));
         }
         if demand.old.is_some() {
             let base = format!("{:08x}", crc32c::crc32c(format!("{base:?}").as_bytes()));
@@ -106,14 +124,21 @@ impl Kube {
             Err(throttled) => return check_as_committed(client, request).await.and(Err(throttled)),
         };
         let mut reserved = self.reserve_lasting(client, request.clone(), ttl_ms).await;
-        if object.kind == Kind::Pod && demand.old.is_none() && demand.booking_id == 0 && self.has_version_15()
-        {
+        if demand.booking_id == 0 {
             let request = v1::ReserveRequest { lasting: true, ttl_ms: Some(ttl_ms), ..request };
             reserved = Box::pin(self.with_standby(demand, request, reserved)).await;
         }
-        let v1::ReserveResponse { hold_id, warnings, .. } = reserved?;
-        let at = Instant::now();
+        let grant = reserved?;
+        let (hold_id, mut warnings, at) = (grant.hold_id, warnings(&grant), Instant::now());
         slot.fill(Grant { id, object: object.clone(), hold_id, held, ttl_ms, admitted_at: at, at });
+        // The ledger notes a max-run. A failed read only leaves the renewal to the next reconcile.
+        if !grant.notes.is_empty()
+            && let Ok(v1::GetHoldResponse { hold: Some(hold), .. }) = Box::pin(client.get_hold(hold_id)).await
+            && hold.ends_at_ms != 0
+        {
+            self.renewals.note(&hold);
+            warnings.push(OUTLIVES_RUN.to_owned());
+        }
         Ok(Some(warnings))
     }
 

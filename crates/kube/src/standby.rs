@@ -1,165 +1,289 @@
-//! A denied pod that could reclaim its guarantee leaves a *standby*: a waiter whose room passes to the pod's retry.
+//! A *standby* keeps room for the next pod of a workload, and costs nothing. It is the room of a pod that has ended,
+//! or a waiter that reclaims for a denied one.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use quorate_base::clock::{Clock as _, SystemClock};
 use quorate_client::v1;
-use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::rejection::Reason;
+use rust_decimal::Decimal;
+use tokio::sync::Notify;
 
-use crate::holds::{self, is_waiting};
+use crate::holds::{self, TERMS, is_waiting};
 use crate::reserve::Demand;
-use crate::{Error, Kube, release_hold};
+use crate::usage::{self, Amounts, growth};
+use crate::workload::Workload;
+use crate::{Error, Kube};
 
 pub(super) const FAMILY: &str = "kube-standby";
 /// Above the longest backoff of Kubernetes' controllers, 1,000 s.
 const TTL_MS: u64 = 20 * 60_000;
 /// Above the default, or a preemptible Job of the pod's own team could keep its guarantee.
 const PRIORITY: i32 = 1;
-const SIZE: &str = "size";
 const WAIT_MS: u64 = 24 * 3_600_000;
-const HANDOVER_MS: u64 = 1_000;
+/// The most waiters that one denial leaves. The next denial goes on.
+const MAX_RECLAIMS: usize = 16;
 const POLL: Duration = Duration::from_secs(2);
 
-/// The jobs that have a standby, so that other admissions need no further call.
 #[derive(Default)]
-pub(super) struct Standbys(Mutex<BTreeSet<String>>);
+pub(super) struct Standbys {
+    /// The jobs that have a standby, so that other admissions need no further call.
+    jobs: Mutex<BTreeSet<String>>,
+    review_due: Notify,
+}
 
 type Reserved = Result<v1::ReserveResponse, Error>;
 
-/// A checksum of the lines.
-fn size(request: &v1::ReserveRequest) -> String {
-    let lines: Vec<_> =
-        request.lines.iter().map(|it| [&*it.scope, &it.resource, &it.amount].join(" ")).collect();
-    format!("{:08x}", crc32c::crc32c(lines.join("\n").as_bytes()))
+/// The time until the first of some holds ends.
+pub(super) fn run_left_ms(holds: &[v1::Hold]) -> Option<u64> {
+    let ending = holds.iter().filter(|hold| hold.ends_at_ms != 0);
+    // The ledger's clock may be ahead of this one.
+    ending.map(|it| it.ends_at_ms.saturating_sub(SystemClock.now_ms().max(it.created_at_ms)).max(1)).min()
+}
+
+pub(super) fn is_usable(hold: &v1::Hold) -> bool {
+    !is_waiting(hold) && hold.notice_ends_at_ms == 0
 }
 
 impl Kube {
     fn standby_jobs(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.standbys.0.lock().expect("nothing panics while it holds the standbys")
+        self.standbys.jobs.lock().expect("nothing panics while it holds the standbys")
     }
 
-    pub(super) async fn keep_standbys_current(self: Arc<Self>) {
-        loop {
-            if self.has_version_15() {
-                let before = self.standby_jobs().clone();
-                match holds::list(&self.client, &self.consumer(FAMILY), "").await {
-                    Ok(listed) => {
-                        let mut jobs = self.standby_jobs();
-                        jobs.retain(|job| !before.contains(job));
-                        jobs.extend(listed.holds.into_iter().map(|hold| hold.job));
-                    }
-                    Err(error) => self.report("list standbys", &error),
-                }
-            }
-            tokio::time::sleep(POLL).await;
+    /// This cluster's standbys of a job, or of all for "".
+    pub(super) async fn list_standbys(&self, job: &str) -> Result<v1::ListHoldsResponse, Error> {
+        let mut listed = holds::list(&self.client, &self.consumer(FAMILY), job).await?;
+        listed.holds.retain(|hold| self.is_own(hold));
+        Ok(listed)
+    }
+
+    fn standby(&self, workload: &Workload, request: v1::ReserveRequest) -> v1::ReserveRequest {
+        v1::ReserveRequest {
+            key: String::new(),
+            consumer: self.consumer(FAMILY),
+            job: workload.job(),
+            labels: workload.labels().into_iter().chain(self.owner_labels()).collect(),
+            ttl_ms: Some(TTL_MS),
+            ..request
         }
     }
 
-    /// Follows up the reservation of a new pod. A failure here keeps its outcome: a denial must not fail open.
+    /// Swaps the part of `old` that exceeds `kept` into a standby, and returns whether it did. The review then
+    /// releases the standby if the workload lacks no pod.
+    pub(super) async fn keep_room(
+        &self,
+        workload: &Workload,
+        old: &[v1::Hold],
+        kept: &Amounts,
+    ) -> Result<bool, Error> {
+        let freed = growth(kept, &holds::total(old)?);
+        let Some((first, line)) = old.first().and_then(|hold| Some((hold, hold.lines.first()?))) else {
+            return Ok(false);
+        };
+        if usage::ended(&freed) == freed || !old.iter().all(is_usable) {
+            return Ok(false);
+        }
+        let terms = first.labels.get_key_value(TERMS);
+        let request = v1::ReserveRequest {
+            lines: holds::lines(&line.scope, &freed),
+            priority: if first.preemptible { first.priority } else { 0 },
+            preemptible: first.preemptible,
+            lasting: first.lasting,
+            defer_cost: true,
+            // Or replacing its pods would carry a queued workload past a max-run.
+            run_ms: run_left_ms(old).filter(|_| terms.is_some()),
+            ..Default::default()
+        };
+        let mut request = self.standby(workload, request);
+        request.labels.extend(terms.map(|(key, value)| (key.clone(), value.clone())));
+        match Box::pin(self.swap(old, request)).await {
+            Err(error) if error.is_transient() => Err(error),
+            Err(_) => Ok(false),
+            Ok(_) => {
+                self.count_change("standby");
+                self.standbys.review_due.notify_one();
+                Ok(true)
+            }
+        }
+    }
+
+    /// Swaps standbys into the hold of a new pod. If the ledger refuses that, they are of no use, and are released.
+    pub(super) async fn take_room(
+        &self,
+        standbys: &[v1::Hold],
+        request: v1::ReserveRequest,
+    ) -> Result<Option<v1::ReserveResponse>, Error> {
+        match Box::pin(self.swap(standbys, request)).await {
+            Err(error) if !error.is_transient() && !error.is_lost_race() => {
+                self.release_standbys(standbys).await.map(|()| None)
+            }
+            swapped => swapped.map(Some),
+        }
+    }
+
+    pub(super) async fn release_standbys(&self, standbys: &[v1::Hold]) -> Result<(), Error> {
+        let releases = standbys.iter().map(|hold| holds::resizing(hold, &Amounts::new()));
+        for part in self.batch(releases.collect()).await? {
+            match holds::outcome(part) {
+                Err(error) if !error.is_lost_race() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Follows up the reservation of a plain pod. A failure here keeps its outcome: a denial must not fail open.
     pub(super) async fn with_standby(
         &self,
         demand: &Demand<'_>,
         request: v1::ReserveRequest,
         reserved: Reserved,
     ) -> Reserved {
-        let (job, size) = (format!("pods/{}", demand.object.namespace), size(&request));
-        let request = v1::ReserveRequest { priority: PRIORITY, ..request };
+        let Some(workload) = &demand.workload else { return reserved };
         let is_denied = matches!(reserved.as_ref().err().and_then(Error::reason), Some(Reason::Denied(_)));
-        if !(is_denied || reserved.is_ok() && self.standby_jobs().contains(&job)) {
-            return reserved;
-        }
         let following = async {
-            let listed = holds::list(&self.client, &self.consumer(FAMILY), &job).await?;
-            let own = listed.holds.iter().find(|hold| hold.labels.get(SIZE) == Some(&size));
-            for standby in own.into_iter().chain(&listed.holds) {
-                if is_denied
-                    && !is_waiting(standby)
-                    && self.fits_without(vec![standby.hold_id], &request).await?
-                {
-                    return self.hand_over(standby.hold_id, request).await;
-                }
+            if is_denied {
+                return self.after_denial(workload, request).await;
             }
-            match own {
-                Some(standby) if !is_denied => release_hold(&self.client, standby.hold_id).await?,
-                None if is_denied && demand.owner.is_some() => {
-                    self.leave_standby(request, job, listed.revision).await?;
-                }
-                _ => {}
+            // The review cannot tell that such a workload has its pod now.
+            if reserved.is_ok() && !self.keeps_room(workload) && self.standby_jobs().contains(&workload.job())
+            {
+                self.release_standbys(&self.list_standbys(&workload.job()).await?.holds).await?;
             }
             Ok(None)
         };
-        let followed = tokio::time::timeout_at(demand.waits_until, following).await;
+        let followed = tokio::time::timeout_at(demand.waits_until, Box::pin(following)).await;
         let handed = followed.unwrap_or(Err(Error::Later("no answer in time"))).unwrap_or_else(|error| {
-            self.report(&format!("reclaim for {}", demand.object.job()), &error);
+            self.report(&format!("find room for {}", demand.object.job()), &error);
             None
         });
         handed.map_or(reserved, Ok)
     }
 
-    async fn leave_standby(
+    /// Whether the room of a plain pod passes to its replacement.
+    pub(super) fn keeps_room(&self, workload: &Workload) -> bool {
+        workload.is_service() && self.has_version_14() && self.may_get(workload.kind_and_name().0)
+    }
+
+    async fn after_denial(
         &self,
+        workload: &Workload,
         request: v1::ReserveRequest,
-        job: String,
+    ) -> Result<Option<v1::ReserveResponse>, Error> {
+        loop {
+            let listed = self.list_standbys(&workload.job()).await?;
+            let (usable, waiters): (Vec<_>, Vec<_>) = listed.holds.into_iter().partition(is_usable);
+            if usable.is_empty() {
+                return self.reclaim(workload, request, waiters.len(), listed.revision).await.map(|()| None);
+            }
+            usable.iter().for_each(|standby| self.renewals.note(standby));
+            let key = format!("{}#s{}", request.key, listed.revision);
+            match self.take_room(&usable, v1::ReserveRequest { key, ..request.clone() }).await {
+                // A controller creates several pods at once.
+                Err(error) if error.is_lost_race() => {}
+                Ok(None) => {}
+                taken => return taken,
+            }
+        }
+    }
+
+    /// Queues a standby for each further pod that the workload lacks, as long as each would preempt something.
+    async fn reclaim(
+        &self,
+        workload: &Workload,
+        request: v1::ReserveRequest,
+        queued: usize,
         revision: u64,
     ) -> Result<(), Error> {
-        let mut request = v1::ReserveRequest {
-            key: String::new(),
-            consumer: self.consumer(FAMILY),
-            job,
-            wait_ms: Some(WAIT_MS),
-            ttl_ms: Some(TTL_MS),
-            ..request
-        };
-        let preview = loop {
-            match Box::pin(self.client.check(request.clone())).await.map_err(Error::from) {
-                Ok(preview) => break preview,
-                Err(error) => match error.reason() {
-                    Some(Reason::TtlTooLong(limit)) => request.ttl_ms = Some(limit.maximum_ms),
-                    Some(Reason::Denied(_)) => return Ok(()),
-                    _ => return Err(error),
-                },
-            }
-        };
-        if preview.displaced.is_empty() && preview.displaced_omitted == 0 {
+        let request = v1::ReserveRequest { priority: PRIORITY, wait_ms: Some(WAIT_MS), ..request };
+        let mut request = self.standby(workload, request);
+        if !self.has_version_15() || !self.would_preempt(&mut request).await? {
             return Ok(());
         }
-        // Equal pods that are denied at one revision leave one standby.
-        request.key = format!("{}/{}/{}#{revision}", request.consumer, request.job, size(&request));
-        request.labels = self.owner_labels();
-        request.labels.insert(SIZE.to_owned(), size(&request));
-        let job = request.job.clone();
-        holds::reserve(&self.client, request).await?;
-        self.standby_jobs().insert(job);
+        let need = self.need(workload).await?;
+        let wanted = need.lacking.map_or(1, |lacking| lacking.saturating_sub(need.leaving));
+        for number in (queued..wanted).take(MAX_RECLAIMS) {
+            if number > queued && !self.would_preempt(&mut request).await? {
+                break;
+            }
+            // Pods that are denied at one revision leave the same standbys.
+            let job = crc32c::crc32c(request.job.as_bytes());
+            let key = format!("{}/{job:08x}#{revision}.{number}", request.consumer);
+            holds::reserve(&self.client, v1::ReserveRequest { key, ..request.clone() }).await?;
+            self.standby_jobs().insert(request.job.clone());
+        }
         Ok(())
     }
 
-    /// The pod queues before the standby ends, and in the same log entry, so that no borrower gets the room between.
-    async fn hand_over(
-        &self,
-        standby: u64,
-        request: v1::ReserveRequest,
-    ) -> Result<Option<v1::ReserveResponse>, Error> {
-        let request = v1::ReserveRequest {
-            key: format!("{}#s{standby}", request.key),
-            wait_ms: Some(HANDOVER_MS),
-            ..request
-        };
-        let release = v1::ReleaseRequest { hold_id: standby, ..Default::default() };
-        let results = self.batch(vec![Command::Reserve(request), Command::Release(release)]).await?;
-        let Some(v1::batch_result::Result::Reserve(queued)) =
-            results.into_iter().next().and_then(|it| it.result)
-        else {
-            return Ok(None);
-        };
-        if Box::pin(self.client.get_hold(queued.hold_id))
-            .await?
-            .hold
-            .is_some_and(|hold| hold.state() == v1::HoldState::Held)
-        {
-            return Ok(Some(queued));
+    /// Also shortens the TTL to a quota's maximum.
+    async fn would_preempt(&self, request: &mut v1::ReserveRequest) -> Result<bool, Error> {
+        loop {
+            match Box::pin(self.client.check(request.clone())).await.map_err(Error::from) {
+                Ok(preview) => return Ok(!preview.displaced.is_empty() || preview.displaced_omitted > 0),
+                Err(error) => match error.reason() {
+                    Some(Reason::TtlTooLong(limit)) => request.ttl_ms = Some(limit.maximum_ms),
+                    Some(Reason::Denied(_)) => return Ok(false),
+                    _ => return Err(error),
+                },
+            }
         }
-        release_hold(&self.client, queued.hold_id).await.map(|()| None)
+    }
+
+    pub(super) async fn keep_reviewing_standbys(self: Arc<Self>) {
+        loop {
+            if self.has_version_14()
+                && let Err(error) = Box::pin(self.review_standbys()).await
+            {
+                self.report("list standbys", &error);
+            }
+            let _is_late = tokio::time::timeout(POLL, self.standbys.review_due.notified()).await;
+        }
+    }
+
+    async fn review_standbys(&self) -> Result<(), Error> {
+        let (before, mut by_job) = (self.standby_jobs().clone(), BTreeMap::<_, Vec<_>>::new());
+        let listed = self.list_standbys("").await?;
+        self.note_epoch(listed.epoch_id);
+        for hold in listed.holds {
+            by_job.entry(hold.job.clone()).or_default().push(hold);
+        }
+        self.standby_jobs().retain(|job| !before.contains(job) || by_job.contains_key(job));
+        self.standby_jobs().extend(by_job.keys().cloned());
+        for (job, standbys) in by_job {
+            if let Err(error) = Box::pin(self.review_workload(&job, standbys)).await {
+                self.report(&format!("review the standbys of {job}"), &error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Releases the standbys that a workload does not need, and offers the rest to its gated pods.
+    async fn review_workload(&self, job: &str, listed: Vec<v1::Hold>) -> Result<(), Error> {
+        let Some(workload) = Workload::of_hold(&listed[0]) else {
+            return self.release_standbys(&listed).await;
+        };
+        let need = self.need(&workload).await?;
+        // A pod that has taken a standby meanwhile would count twice.
+        if self.list_standbys(job).await?.holds != listed {
+            return Ok(());
+        }
+        let is_queued = listed[0].labels.contains_key(TERMS);
+        let oldest_ms = SystemClock.now_ms().saturating_sub(self.settings.admission_ttl_ms / 2);
+        let (mut kept, mut surplus): (Vec<_>, Vec<_>) = listed.into_iter().partition(|hold| {
+            hold.notice_ends_at_ms == 0
+                && (need.lacking.is_some() || !is_queued || hold.created_at_ms > oldest_ms)
+        });
+        // The rest of a standby that a smaller pod has taken goes first, after the waiters.
+        let size = |hold: &v1::Hold| holds::amounts(hold).map_or(Decimal::ZERO, |it| it.values().sum());
+        kept.sort_by_key(|hold| (is_waiting(hold), Reverse(size(hold))));
+        let wanted = need.lacking.unwrap_or(if is_queued { usize::MAX } else { 1 });
+        surplus.extend(kept.drain(wanted.min(kept.len())..).rev());
+        if let Some(gangs) = self.pods.as_ref().filter(|_| !kept.is_empty()) {
+            need.waiting.into_iter().for_each(|gang| gangs.wake(gang));
+        }
+        self.release_standbys(&surplus).await
     }
 }

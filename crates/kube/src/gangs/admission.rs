@@ -10,7 +10,9 @@ use super::member::{GANG, JOB_NAME, JOB_UID};
 use super::terms::owner_warnings;
 use super::{Flavor, Gangs, jobs, pods};
 use crate::admission::reviewed;
+use crate::api::Lookup;
 use crate::object::{Kind, Object, Texts};
+use crate::permissions::{PREEMPTIBLE_CLASS, PRIORITY_CLASSES};
 use crate::usage::{Usage, growth, scopes};
 use crate::{Error, Kube};
 
@@ -31,6 +33,29 @@ struct Request {
 
 /// A JSON Patch, and warnings.
 pub(super) type Mutation = (Option<Value>, Vec<String>);
+
+/// The patch that lets the scheduler clear a node of a preemptible pod, if the operator has created the class for it.
+/// Reclaim frees quota, which may lie on several nodes. `spec` is the path of the pod's spec, or the template's.
+pub(super) async fn preemptible_class(kube: &Kube, pod: &Object, spec: &str) -> Result<Vec<Value>, Error> {
+    if !pod.spec.priority_class_name.is_empty() || !kube.may_get(PRIORITY_CLASSES) {
+        return Ok(Vec::new());
+    }
+    let Lookup::Found(class) =
+        kube.api.look_up(&Kind::of_name(PRIORITY_CLASSES), None, PREEMPTIBLE_CLASS).await?
+    else {
+        return Ok(Vec::new());
+    };
+    let mut fields = vec![("priorityClassName", json!(PREEMPTIBLE_CLASS))];
+    // The API server has resolved these two for a pod already.
+    if spec == "/spec" {
+        fields.extend([
+            ("priority", class["value"].clone()),
+            ("preemptionPolicy", class["preemptionPolicy"].clone()),
+        ]);
+    }
+    let add = |(name, value): (&str, Value)| json!({ "op": "add", "path": format!("{spec}/{name}"), "value": value });
+    Ok(fields.into_iter().map(add).collect())
+}
 
 fn refusal(code: u16, reason: &str, message: &str) -> Value {
     json!({ "allowed": false, "status": { "code": code, "reason": reason, "message": message } })

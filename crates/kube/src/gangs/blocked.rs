@@ -1,4 +1,4 @@
-//! Gangs that cannot enter the queue. Only the ledger is asked about them again, once for all equal workloads.
+//! Gangs that cannot enter the queue. Only the ledger is asked about them again, once for all equal pod sets.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::demand::Workload;
+use super::demand::PodSet;
 use super::{Gang, Gangs, RECHECK, RESYNC, ledger};
 use crate::object::Reference;
 use crate::{Error, Kube};
@@ -14,8 +14,8 @@ use crate::{Error, Kube};
 /// The delay until the next step of a blocked gang whose answer stays the same.
 pub(super) const BLOCKED_RESYNC: Duration = Duration::from_secs(600);
 
-/// The answer that each workload of a gang got.
-type Answers = BTreeMap<Reference, BTreeMap<Workload, String>>;
+/// The answer that each pod set of a gang got.
+type Answers = BTreeMap<Reference, BTreeMap<PodSet, String>>;
 
 #[derive(Default)]
 pub(super) struct Blocked(Mutex<Answers>);
@@ -36,35 +36,30 @@ fn gist(error: &Error) -> String {
 }
 
 impl Gang<'_> {
-    /// Turns a lasting failure into its text, and notes the workload as blocked.
+    /// Turns a lasting failure into its text, and notes the pod set as blocked.
     pub(super) fn or_blocked<T>(
         &self,
-        workload: &Workload,
+        pod_set: &PodSet,
         outcome: Result<T, Error>,
     ) -> Result<Result<T, String>, Error> {
         match outcome {
             Err(error) if !error.is_transient() => {
-                self.note_blocked(workload, &error);
+                self.note_blocked(pod_set, &error);
                 Ok(Err(ledger::error_text(&error)))
             }
             outcome => outcome.map(Ok),
         }
     }
 
-    pub(super) fn note_blocked(&self, workload: &Workload, error: &Error) {
-        self.gangs
-            .blocked
-            .answers()
-            .entry(self.id.clone())
-            .or_default()
-            .insert(workload.clone(), gist(error));
+    pub(super) fn note_blocked(&self, pod_set: &PodSet, error: &Error) {
+        self.gangs.blocked.answers().entry(self.id.clone()).or_default().insert(pod_set.clone(), gist(error));
     }
 }
 
 /// Wakes the gangs whose answer has changed, and never ends.
 pub(super) async fn recheck(kube: &Kube, gangs: &Gangs) {
-    // By workload: the ledger's position, the time and the answer.
-    let mut checked = BTreeMap::<Workload, (_, Instant, Option<String>)>::new();
+    // By pod set: the ledger's position, the time and the answer.
+    let mut checked = BTreeMap::<PodSet, (_, Instant, Option<String>)>::new();
     loop {
         sleep(RECHECK).await;
         let blocked = gangs.blocked.answers().clone();
@@ -74,18 +69,18 @@ pub(super) async fn recheck(kube: &Kube, gangs: &Gangs) {
         // The poll of the holds reports an outage.
         let Ok(position) = kube.position().await else { continue };
         // A booking opens, and a period turns, without an event.
-        checked.retain(|workload, (then, at, _)| {
-            *then == position && at.elapsed() < RESYNC && workload.terms.booking_id == 0
+        checked.retain(|pod_set, (then, at, _)| {
+            *then == position && at.elapsed() < RESYNC && pod_set.terms.booking_id == 0
         });
         for (id, answers) in blocked {
-            for (workload, answer) in answers {
-                if !checked.contains_key(&workload) {
-                    let checking = async { gangs.gang(kube, &id).check(&workload.demand(kube).await?).await };
+            for (pod_set, answer) in answers {
+                if !checked.contains_key(&pod_set) {
+                    let checking = async { gangs.gang(kube, &id).check(&pod_set.demand(kube).await?).await };
                     let new = Box::pin(checking).await.err().as_ref().map(gist);
-                    checked.insert(workload.clone(), (position, Instant::now(), new));
+                    checked.insert(pod_set.clone(), (position, Instant::now(), new));
                 }
-                if checked[&workload].2 != Some(answer)
-                    || kube.cache.scope(&id.namespace).flatten() != workload.scope
+                if checked[&pod_set].2 != Some(answer)
+                    || kube.cache.scope(&id.namespace).flatten() != pod_set.scope
                 {
                     gangs.queue.wake(id.clone());
                 }

@@ -8,28 +8,27 @@ use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 
 use super::terms::{GPU_TYPES, Terms};
-use super::{Gang, ledger, member};
-use crate::usage::{self, Amounts};
-use crate::{Error, Kube, holds};
+use super::{Gang, member};
+use crate::holds::{self, TERMS};
+use crate::usage::{self, Amounts, growth};
+use crate::{Error, Kube, standby};
 
 /// A gang that has waited this long queues anew.
 const WAIT_MS: u64 = 365 * 24 * 3_600_000;
-/// The label of a hold that has [`Terms::label`].
-pub(super) const TERMS: &str = "terms";
 const MAX_ALTERNATIVES: usize = 8;
 /// An admitted gang goes on while the ledger is down.
 const BUDGET_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Pods that start together, as Kubernetes describes them.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Workload {
+pub(super) struct PodSet {
     pub scope: Option<String>,
     /// The number of pods of each size.
     pub sizes: BTreeMap<Amounts, usize>,
     pub terms: Terms,
 }
 
-/// The governed room that a workload asks for.
+/// The governed room that a pod set asks for.
 #[derive(Clone)]
 pub(super) struct Demand {
     pub scope: String,
@@ -44,7 +43,7 @@ pub(super) enum Enqueued {
     KeySpent(Option<Error>),
 }
 
-impl Workload {
+impl PodSet {
     pub(super) fn amounts(&self, kube: &Kube, gpu_type: Option<&String>) -> Result<Amounts, Error> {
         let mut total = Amounts::new();
         for (size, count) in &self.sizes {
@@ -97,17 +96,22 @@ impl Demand {
         self.choices[0].1.is_empty()
     }
 
+    pub(super) fn fits_into(&self, room: &Amounts) -> bool {
+        self.choices.iter().any(|(_, amounts)| growth(room, amounts).is_empty())
+    }
+
     pub(super) fn gpu_type(&self, hold: Option<&v1::Hold>) -> Option<String> {
-        self.choices.get(hold.map_or(0, |hold| hold.alternative as usize))?.0.clone()
+        let granted = hold.and_then(|hold| holds::amounts(hold).ok());
+        self.choices.iter().find(|(_, amounts)| granted.as_ref().is_none_or(|it| it == amounts))?.0.clone()
     }
 
     pub(super) fn matches(&self, hold: &v1::Hold) -> Result<bool, Error> {
-        let (shown, wanted) = (ledger::amounts(hold)?, || self.choices.iter().map(|(_, amounts)| amounts));
+        let (shown, wanted) = (holds::amounts(hold)?, || self.choices.iter().map(|(_, amounts)| amounts));
         let all: Vec<_> =
-            hold.alternatives.iter().map(|it| ledger::amounts_of(&it.lines)).collect::<Result<_, _>>()?;
+            hold.alternatives.iter().map(|it| holds::amounts_of(&it.lines)).collect::<Result<_, _>>()?;
         let is_same_waiter = (wanted().eq(&all) || all.is_empty() && self.choices.len() == 1)
             && (hold.run_ms == 0 || self.terms.run_ms == Some(hold.run_ms));
-        Ok(wanted().nth(hold.alternative as usize) == Some(&shown)
+        Ok(wanted().any(|amounts| *amounts == shown)
             && (is_same_waiter || !holds::is_waiting(hold))
             && hold.lines.iter().all(|line| line.scope == self.scope)
             && hold.labels.get(TERMS) == Some(&self.terms.label()))
@@ -133,6 +137,13 @@ impl Gang<'_> {
         request
     }
 
+    /// Only a waiter or a preemptible hold has a priority.
+    fn immediate_request(&self, demand: &Demand) -> v1::ReserveRequest {
+        let request = self.request(demand);
+        let priority = if request.preemptible { request.priority } else { 0 };
+        v1::ReserveRequest { wait_ms: None, priority, ..request }
+    }
+
     /// Forces a grant that a restore of the ledger has lost back, with its terms. Returns the new hold, unless no quota
     /// governs the amounts.
     pub(super) async fn restore(
@@ -149,7 +160,7 @@ impl Gang<'_> {
             return Ok(None);
         }
         let mut request =
-            v1::ReserveRequest { wait_ms: None, mode: v1::Mode::Force.into(), ..self.request(&demand) };
+            v1::ReserveRequest { mode: v1::Mode::Force.into(), ..self.immediate_request(&demand) };
         // The booking may be lost too, and a max-run may be shorter than the deadline.
         match Box::pin(client.check(request.clone())).await.map_err(Error::from) {
             Err(error) if error.is_transient() => return Err(error),
@@ -196,7 +207,37 @@ impl Gang<'_> {
 
     pub(super) async fn enqueue(&self, key: String, demand: &Demand) -> Result<Enqueued, Error> {
         let request = v1::ReserveRequest { key: key.clone(), ..self.check(demand).await? };
-        match Box::pin(holds::reserve(&self.kube.client, request)).await {
+        let reserved = Box::pin(holds::reserve(&self.kube.client, request)).await;
+        self.enqueued(&key, reserved).await
+    }
+
+    /// Swaps standbys into the hold of a demand. `None` if they did not suffice, and are released.
+    pub(super) async fn take_room(
+        &self,
+        key: String,
+        demand: &Demand,
+        standbys: &[v1::Hold],
+    ) -> Result<Option<Enqueued>, Error> {
+        let (room, choices) = (holds::total(standbys)?, &demand.choices);
+        let choice = choices.iter().min_by_key(|(_, amounts)| growth(&room, amounts).len());
+        let demand = Demand { choices: choice.into_iter().cloned().collect(), ..demand.clone() };
+        let request = v1::ReserveRequest {
+            key: key.clone(),
+            run_ms: standby::run_left_ms(standbys),
+            ..self.immediate_request(&demand)
+        };
+        match Box::pin(self.kube.take_room(standbys, request)).await.transpose() {
+            Some(swapped) => self.enqueued(&key, swapped).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    async fn enqueued(
+        &self,
+        key: &str,
+        reserved: Result<v1::ReserveResponse, Error>,
+    ) -> Result<Enqueued, Error> {
+        match reserved {
             Ok(response) if !response.replayed => self.changed("queue", None).map(|()| Enqueued::Done),
             Err(error) if error.is_transient() => Err(error),
             Err(error) if !error.is_lost_race() => Ok(Enqueued::KeySpent(Some(error))),

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use quorate_client::{ClientError, v1};
 use quorate_describe as describe;
-use rust_decimal::Decimal;
 
 use super::{Gang, RECHECK};
-use crate::holds::{self, is_waiting};
-use crate::usage::{self, Amounts, growth};
-use crate::{Error, plan};
+use crate::Error;
+use crate::holds::{self, amounts, is_waiting};
+use crate::usage::{Amounts, growth};
 
 /// Waiters behind this position are explained equally often.
 const MAX_POSITION: u32 = 60;
@@ -50,27 +49,6 @@ pub(super) fn is_preempted(hold: &v1::Hold) -> bool {
 pub(super) fn run_stop_ms(hold: &v1::Hold, grace_ms: u64) -> Option<u64> {
     let run_ms = hold.ends_at_ms.checked_sub(hold.created_at_ms)?;
     Some(hold.ends_at_ms - grace_ms.saturating_add(STOP_SLACK_MS).min(run_ms / 2))
-}
-
-/// The amounts that some holds take.
-pub(super) fn total<'a>(holds: impl IntoIterator<Item = &'a v1::Hold>) -> Result<Amounts, Error> {
-    let mut total = Amounts::new();
-    for hold in holds.into_iter().filter(|hold| !is_waiting(hold)) {
-        usage::add(&mut total, amounts(hold)?);
-    }
-    Ok(total)
-}
-
-/// The amounts that a hold takes or waits for, by resource.
-pub(super) fn amounts(hold: &v1::Hold) -> Result<Amounts, Error> {
-    amounts_of(&hold.lines)
-}
-
-pub(super) fn amounts_of(lines: &[v1::HoldLine]) -> Result<Amounts, Error> {
-    lines
-        .iter()
-        .map(|line| Ok((line.resource.clone(), plan::amount(&line.held)? + plan::amount(&line.used)?)))
-        .collect()
 }
 
 /// An error for a workload's owner, with a line for each reason.
@@ -117,6 +95,7 @@ impl Gang<'_> {
     pub(super) async fn holds(&self) -> Result<v1::ListHoldsResponse, Error> {
         let mut listed = holds::list(&self.kube.client, &self.consumer(), &self.id.job()).await?;
         listed.holds.retain(|hold| self.kube.owner(hold).as_ref() == Some(self.id));
+        self.gangs.queue.note_seen(self.id, &listed.holds);
         Ok(listed)
     }
 
@@ -216,24 +195,8 @@ impl Gang<'_> {
 
     /// Sets a hold to `kept`, or releases it if nothing is kept.
     pub(super) async fn resize(&self, hold: &v1::Hold, kept: &Amounts, action: &str) -> Result<(), Error> {
-        let (client, hold_id) = (&self.kube.client, hold.hold_id);
-        let id = Box::pin(client.new_request_id()).await?;
-        let epoch_id = Some(hold.epoch_id).filter(|id| *id > 0);
-        let if_unchanged =
-            Some(Box::new(v1::HoldCondition { revision: hold.revision, epoch_id, ..Default::default() }));
-        if kept.is_empty() {
-            let request = v1::ReleaseRequest { hold_id, if_unchanged, ..Default::default() };
-            return self
-                .changed("release", Box::pin(client.release(id, request)).await.err().map(Error::from));
-        }
-        let lines = hold.lines.iter().map(|line| v1::HoldAmount {
-            scope: line.scope.clone(),
-            resource: line.resource.clone(),
-            amount: kept.get(&line.resource).unwrap_or(&Decimal::ZERO).normalize().to_string(),
-        });
-        let request =
-            v1::ResizeRequest { hold_id, lines: lines.collect(), if_unchanged, ..Default::default() };
-        self.changed(action, Box::pin(client.resize_with(id, request)).await.err().map(Error::from))
+        let action = if kept.is_empty() { "release" } else { action };
+        self.changed(action, self.kube.send(holds::resizing(hold, kept)).await.err())
     }
 
     pub(super) async fn start_cost(&self, hold: &v1::Hold) -> Result<(), Error> {

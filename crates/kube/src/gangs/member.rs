@@ -11,7 +11,7 @@ pub(super) const JOB_UID: &str = "quorate.io/job-uid";
 /// An annotation, since a name can be too long for a label.
 pub(super) const JOB_NAME: &str = "quorate.io/job-name";
 /// The label of a pod that queues by itself. It is both the name and the uid of its gang.
-pub(super) const GANG: &str = "quorate.io/gang";
+pub(crate) const GANG: &str = "quorate.io/gang";
 const MAX_NAME_BYTES: usize = 253;
 
 #[derive(Clone, Copy, PartialEq)]

@@ -26,7 +26,7 @@ mod pods;
 mod terms;
 mod watch;
 
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use prometheus::{IntCounterVec, Opts, Registry};
@@ -34,7 +34,8 @@ use quorate_base::clock::{Clock as _, SystemClock};
 
 pub(super) use self::admission::{admit_pod, mutate};
 pub(super) use self::api::check_setup;
-pub(super) use self::member::Flavor;
+pub(super) use self::member::{Flavor, GANG};
+pub(super) use self::pods::{group_of, group_size, waiting_gang};
 pub(super) use self::terms::{QUEUE, booking, opts_in, warnings};
 pub(super) use self::watch::run;
 use crate::Kube;
@@ -62,6 +63,8 @@ pub(super) struct Gangs {
     ended: ended::EndedPods,
     blocked: blocked::Blocked,
     draws: jobs::Draws,
+    /// Whether the last poll found the ledger unreachable.
+    is_outage: AtomicBool,
     actions: IntCounterVec,
 }
 
@@ -86,8 +89,13 @@ impl Gangs {
             ended: ended::EndedPods::default(),
             blocked: blocked::Blocked::default(),
             draws: jobs::Draws::default(),
+            is_outage: AtomicBool::new(false),
             actions,
         }
+    }
+
+    pub(super) fn wake(&self, id: Reference) {
+        self.queue.wake(id);
     }
 
     fn gang<'a>(&'a self, kube: &'a Kube, id: &'a Reference) -> Gang<'a> {

@@ -3,12 +3,15 @@
 use std::num::NonZeroU64;
 use std::str::FromStr;
 
+use quorate_client::v1;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::Flavor;
 use crate::Kube;
+use crate::holds::TERMS;
 use crate::object::{Kind, Metadata, Object, Texts, nested};
+use crate::permissions::NODES;
 use crate::usage::Usage;
 
 /// The label that opts in, and the name of the scheduling gate.
@@ -74,6 +77,11 @@ impl Terms {
     }
 }
 
+/// Whether a hold draws on a booking, by its [`Terms::label`].
+pub(super) fn is_draw(hold: &v1::Hold) -> bool {
+    hold.labels.get(TERMS).is_some_and(|terms| !terms.ends_with(" booking 0"))
+}
+
 pub(super) fn has_open_type(kube: &Kube, pod: &Object) -> bool {
     kube.gpu_types.is_open(&Usage::of(&Kind::Pod, pod).amounts)
 }
@@ -136,7 +144,7 @@ pub(crate) fn warnings(kube: &Kube, pod: &Object, old: Option<&Object>) -> Vec<S
             Ok(true) => Some("only the mutating webhook queues a pod, when it is created"),
         };
         found.extend(problem.map(|problem| format!("{QUEUE} is ignored: {problem}")));
-        found.extend(has_open_type(kube, pod).then(|| {
+        found.extend((has_open_type(kube, pod) && !kube.may_get(NODES)).then(|| {
             "its GPUs count under no type: queue the pod, or select a type by nodeSelector".to_owned()
         }));
     }

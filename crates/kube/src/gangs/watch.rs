@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use kube::api::{DynamicObject, ListParams};
 use kube::runtime::scheduler::{ScheduleRequest, scheduler};
 use kube::runtime::watcher::Event;
+use quorate_client::v1;
 use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -29,7 +31,16 @@ const PAUSE_PER_POD: Duration = Duration::from_millis(15);
 const POLL: Duration = Duration::from_secs(1);
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A hold's gang, revision, state, end of notice, and whether it is overdue.
+type HoldState = (Reference, u64, i32, u64, bool);
+
+fn state_of(id: Reference, hold: &v1::Hold) -> HoldState {
+    (id, hold.revision, hold.state, hold.notice_ends_at_ms, hold.overdue)
+}
+
 pub(super) struct WorkQueue {
+    /// The holds that steps have seen since the last poll. One may come and go between two polls.
+    seen: std::sync::Mutex<BTreeSet<HoldState>>,
     permits: Semaphore,
     sender: mpsc::UnboundedSender<ScheduleRequest<Reference>>,
     receiver: Mutex<mpsc::UnboundedReceiver<ScheduleRequest<Reference>>>,
@@ -38,7 +49,20 @@ pub(super) struct WorkQueue {
 impl WorkQueue {
     pub(super) fn new() -> Self {
         let (sender, receiver) = mpsc::unbounded_channel();
-        Self { permits: Semaphore::new(CONCURRENCY), sender, receiver: Mutex::new(receiver) }
+        Self {
+            seen: std::sync::Mutex::default(),
+            permits: Semaphore::new(CONCURRENCY),
+            sender,
+            receiver: Mutex::new(receiver),
+        }
+    }
+
+    fn seen(&self) -> MutexGuard<'_, BTreeSet<HoldState>> {
+        self.seen.lock().expect("nothing panics while it holds the states")
+    }
+
+    pub(super) fn note_seen(&self, id: &Reference, holds: &[v1::Hold]) {
+        self.seen().extend(holds.iter().map(|hold| state_of(id.clone(), hold)));
     }
 
     pub(super) fn wake(&self, id: Reference) {
@@ -125,20 +149,21 @@ async fn step(kube: Arc<Kube>, flavor: Flavor, id: Reference) -> Reference {
 async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
     let (consumer, mut before, mut reported_at) =
         (kube.consumer(gangs.flavor.family()), BTreeSet::new(), None::<Instant>);
-    let mut epoch = 0;
+    let (client, mut epoch) = (kube.client.noting_tries(), Some(0));
     loop {
-        let start = Instant::now();
-        match holds::list(&kube.client, &consumer, "").await {
+        let (start, seen) = (Instant::now(), std::mem::take(&mut *gangs.queue.seen()));
+        let polled = holds::list(&client, &consumer, "").await;
+        gangs.is_outage.store(polled.is_err() && client.met_outage() == Some(true), Ordering::Relaxed);
+        match polled {
             Ok(listed) => {
-                let states = listed.holds.iter().filter_map(|hold| {
-                    Some((kube.owner(hold)?, hold.revision, hold.state, hold.notice_ends_at_ms, hold.overdue))
-                });
-                let now: BTreeSet<_> = states.collect();
-                now.symmetric_difference(&before).for_each(|(id, ..)| gangs.queue.wake(id.clone()));
+                let now: BTreeSet<_> =
+                    listed.holds.iter().filter_map(|hold| Some(state_of(kube.owner(hold)?, hold))).collect();
+                let changed = now.symmetric_difference(&before).chain(seen.difference(&now));
+                changed.for_each(|(id, ..)| gangs.queue.wake(id.clone()));
                 before = now;
-                // A restore also loses the holds that no poll has seen.
-                if listed.epoch_id != epoch && wake_all(kube, gangs).await.is_ok() {
-                    epoch = listed.epoch_id;
+                // A restore or an outage also loses the changes that no poll has seen.
+                if Some(listed.epoch_id) != epoch && wake_all(kube, gangs).await.is_ok() {
+                    epoch = Some(listed.epoch_id);
                 }
                 if reported_at.is_none_or(|at| at.elapsed() > kube.settings.reconcile_interval) {
                     kube.report_foreign(
@@ -148,7 +173,10 @@ async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
                     reported_at = Some(start);
                 }
             }
-            Err(error) => kube.report(&format!("list the holds of {consumer}"), &error),
+            Err(error) => {
+                kube.report(&format!("list the holds of {consumer}"), &error);
+                epoch = None;
+            }
         }
         // A long queue must not keep the ledger busy.
         sleep((start.elapsed() * 10).clamp(POLL, RECHECK)).await;

@@ -16,6 +16,19 @@ rules:
   - apiGroups: [""]
     resources: [namespaces, pods, persistentvolumeclaims, services]
     verbs: [get, list, watch]
+  # The room of a pod is kept while its owner wants another.
+  - apiGroups: [apps]
+    resources: [deployments, replicasets, statefulsets]
+    verbs: [get]
+  # A pod that selects no GPU type counts under that of its node.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+  # Preemptible pods get the class quorate-preemptible, if it exists.
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    resourceNames: [quorate-preemptible]
+    verbs: [get]
   {{- range $webhook.count }}
   - apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
     resources: [{{ splitList "." . | first | quote }}]

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::job::Job;
 use crate::gangs::Gangs;
-use crate::gangs::admission::Mutation;
+use crate::gangs::admission::{Mutation, preemptible_class};
 use crate::gangs::terms::{GROUP, QUEUE, STATUS, SUSPENDED};
 use crate::object::Metadata;
 use crate::{Error, Kube};
@@ -30,7 +30,11 @@ pub(in crate::gangs) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) 
     {
         warnings.push("the Job's grant ends with its earlier deadline, and it then queues again".to_owned());
     }
-    Ok((must_wait(kube, jobs, job, old).await?.then(|| suspension(job)), warnings))
+    let mut patch = if must_wait(kube, jobs, job, old).await? { suspension(job) } else { Vec::new() };
+    if old.is_none() && job.is_eligible() && job.terms(kube).is_ok_and(|terms| terms.is_preemptible) {
+        patch.extend(preemptible_class(kube, &job.spec.template, "/spec/template/spec").await?);
+    }
+    Ok(((!patch.is_empty()).then(|| patch.into()), warnings))
 }
 
 async fn must_wait(kube: &Kube, jobs: &Gangs, job: &Job, old: Option<&Job>) -> Result<bool, Error> {
@@ -55,14 +59,14 @@ async fn must_wait(kube: &Kube, jobs: &Gangs, job: &Job, old: Option<&Job>) -> R
     Ok(record.is_none_or(|record| record.open_grant().is_none()))
 }
 
-fn suspension(job: &Job) -> Value {
+fn suspension(job: &Job) -> Vec<Value> {
     let (mut labels, mut annotations) = (job.metadata.labels.clone(), job.metadata.annotations.clone());
     if labels.insert(SUSPENDED.to_owned(), "true".to_owned()).is_none() {
         annotations.insert(STATUS.to_owned(), "Submitted: the ledger has not answered yet".to_owned());
     }
-    json!([
-        { "op": "add", "path": "/spec/suspend", "value": true },
-        { "op": "add", "path": "/metadata/labels", "value": labels },
-        { "op": "add", "path": "/metadata/annotations", "value": annotations },
-    ])
+    vec![
+        json!({ "op": "add", "path": "/spec/suspend", "value": true }),
+        json!({ "op": "add", "path": "/metadata/labels", "value": labels }),
+        json!({ "op": "add", "path": "/metadata/annotations", "value": annotations }),
+    ]
 }

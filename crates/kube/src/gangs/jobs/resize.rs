@@ -8,7 +8,7 @@ use super::record::{Grant, Growth, Record};
 use super::sync::Snapshot;
 use crate::Error;
 use crate::gangs::demand::{Demand, Enqueued};
-use crate::gangs::{Gang, ledger, member};
+use crate::gangs::{Gang, member};
 use crate::holds::{self, is_waiting};
 use crate::usage::{self, Amounts, growth};
 
@@ -55,7 +55,7 @@ impl Gang<'_> {
             return self.regrant(record, next).await;
         }
         match (now.holds.iter().find(|hold| hold.key == key), wanted) {
-            (Some(hold), _) if is_waiting(hold) && ledger::amounts(hold)? == missing => {
+            (Some(hold), _) if is_waiting(hold) && holds::amounts(hold)? == missing => {
                 Ok(self.explain(hold.hold_id).await?.map_or(Fit::Changed, |it| Fit::Waiting(it.text())))
             }
             (Some(_), _) => self.regrant(record, next).await,
@@ -92,14 +92,14 @@ impl Gang<'_> {
         mut needed: Amounts,
     ) -> Result<Option<Amounts>, Error> {
         // A resource that this replica's catalog or configuration lacks so far is kept.
-        for (name, amount) in ledger::total(&now.holds)?.into_iter().filter(|_| grant.slots > 0) {
+        for (name, amount) in holds::total(&now.holds)?.into_iter().filter(|_| grant.slots > 0) {
             needed.entry(name).or_insert(amount);
         }
         for hold in now.holds.iter().filter(|hold| !is_waiting(hold)) {
             if self.trim(hold, &needed).await? {
                 return Ok(None);
             }
-            needed = growth(&ledger::amounts(hold)?, &needed);
+            needed = growth(&holds::amounts(hold)?, &needed);
         }
         Ok(Some(needed))
     }
@@ -154,7 +154,7 @@ impl Gang<'_> {
         missing: Amounts,
     ) -> Result<Enqueued, Error> {
         if let Some(hold) = now.holds.first() {
-            let mut grown = ledger::amounts(hold)?;
+            let mut grown = holds::amounts(hold)?;
             usage::add(&mut grown, missing.clone());
             if grown.len() == hold.lines.len() {
                 match self.resize(hold, &grown, "grow").await {
@@ -167,7 +167,7 @@ impl Gang<'_> {
         let further = demand(missing.clone())?;
         if further.terms.booking_id == 0 {
             // The growth alone might wait for ever for the room that the Job itself has.
-            let mut whole = ledger::total(&now.holds)?;
+            let mut whole = holds::total(&now.holds)?;
             usage::add(&mut whole, missing);
             self.check(&demand(whole)?).await?;
         } else {

@@ -12,12 +12,12 @@ use super::resize::Fit;
 use crate::Error;
 use crate::gangs::api::State;
 use crate::gangs::blocked::BLOCKED_RESYNC;
-use crate::gangs::demand::{Enqueued, Workload};
+use crate::gangs::demand::{Enqueued, PodSet};
 use crate::gangs::{
     AGAIN, Gang, NOT_READY, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, ledger,
     member, until_first,
 };
-use crate::holds::is_waiting;
+use crate::holds::{self, is_waiting};
 use crate::object::Object;
 use crate::usage::{self, Amounts, growth};
 
@@ -165,7 +165,7 @@ impl Gang<'_> {
         for pod in &now.pods {
             usage::add(&mut used, member::share(self.kube, &self.kube.stored_size(pod).await?.0, 1)?);
         }
-        let uncovered = growth(&ledger::total(&now.holds)?, &used);
+        let uncovered = growth(&holds::total(&now.holds)?, &used);
         self.settle_other_holds(&now.listed, |hold| now.holds.contains(hold), uncovered, now.scope.as_deref())
             .await
     }
@@ -192,10 +192,10 @@ impl Gang<'_> {
     }
 
     async fn wait_in_queue(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<Next, Error> {
-        let (error, delay) = match self.workload(now, job, record).await {
-            Ok(workload) => match Box::pin(self.seek_grant(now, job, record, &workload)).await {
+        let (error, delay) = match self.pod_set(now, job, record).await {
+            Ok(pod_set) => match Box::pin(self.seek_grant(now, job, record, &pod_set)).await {
                 Err(error) if !error.is_transient() => {
-                    self.note_blocked(&workload, &error);
+                    self.note_blocked(&pod_set, &error);
                     (error, BLOCKED_RESYNC)
                 }
                 next => return next,
@@ -208,14 +208,14 @@ impl Gang<'_> {
         if now.holds.is_empty() { Ok(Some(delay)) } else { self.next_attempt(record).await.map(|_| AGAIN) }
     }
 
-    async fn workload(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<Workload, Error> {
+    async fn pod_set(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<PodSet, Error> {
         let terms = job.terms(self.kube).map_err(Error::Invalid)?;
         let size = match record.real_size.is_empty() {
             true => self.kube.planned_size(&self.id.namespace, &job.spec.template).await?,
             false => record.real_size.clone(),
         };
         let size = if terms.gpu_types.is_empty() { size } else { self.kube.gpu_types.deselect(size) };
-        Ok(Workload { scope: now.scope.clone(), sizes: [(size, job.slots())].into(), terms })
+        Ok(PodSet { scope: now.scope.clone(), sizes: [(size, job.slots())].into(), terms })
     }
 
     async fn seek_grant(
@@ -223,9 +223,9 @@ impl Gang<'_> {
         now: &Snapshot,
         job: &Job,
         record: &Record,
-        workload: &Workload,
+        pod_set: &PodSet,
     ) -> Result<Next, Error> {
-        let demand = Box::pin(workload.demand(self.kube)).await?;
+        let demand = Box::pin(pod_set.demand(self.kube)).await?;
         match now.holds.first() {
             Some(hold) if hold.notice_ends_at_ms != 0 || !demand.matches(hold)? => {
                 self.next_attempt(record).await?;
@@ -252,7 +252,7 @@ impl Gang<'_> {
                 let size = self
                     .kube
                     .gpu_types
-                    .select(workload.sizes.keys().next().cloned().unwrap_or_default(), gpu_type.as_ref());
+                    .select(pod_set.sizes.keys().next().cloned().unwrap_or_default(), gpu_type.as_ref());
                 if !record.real_size.is_empty() {
                     record.real_size = size.clone();
                 }

@@ -4,11 +4,12 @@ use quorate_base::values::kubernetes::is_dns_name;
 use serde_json::{Value, json};
 
 use super::record::{Batch, MAX_PODS, Record};
-use crate::gangs::admission::Mutation;
+use crate::gangs::admission::{Mutation, preemptible_class};
 use crate::gangs::member::GANG;
 use crate::gangs::terms::{self, GROUP, GROUP_SIZE, QUEUE, STATUS, Terms};
 use crate::gangs::{Flavor, Gang};
-use crate::object::{Kind, Metadata, Object, Texts};
+use crate::object::{Kind, Metadata, Object, Reference, Texts};
+use crate::workload::{DEPLOYMENTS, Workload};
 use crate::{Error, Kube};
 
 const MAX_LABEL_BYTES: usize = 63;
@@ -41,6 +42,22 @@ pub(super) fn group(pod: &Object) -> Result<Option<(&str, usize)>, String> {
     }
 }
 
+/// 1 outside a group.
+pub(crate) fn group_size(pod: &Object) -> usize {
+    group(pod).ok().flatten().map_or(1, |(_, size)| size)
+}
+
+/// The gang of a queued pod that is in a group.
+pub(crate) fn group_of(pod: &Object) -> Option<String> {
+    group(pod).ok()??;
+    Some(Flavor::Pods.gang_of("", pod)?.uid)
+}
+
+/// The gang of a gated pod.
+pub(crate) fn waiting_gang(pod: &Object) -> Option<Reference> {
+    Flavor::Pods.gang_of(&pod.metadata.namespace, pod).filter(|_| is_gated(pod))
+}
+
 pub(super) fn incomplete(group: &str, size: usize) -> String {
     format!("Submitted: it waits for all {size} pods of the group {group}")
 }
@@ -48,7 +65,13 @@ pub(super) fn incomplete(group: &str, size: usize) -> String {
 /// The pods of one owner share a gang. The dot keeps the name apart from those of groups.
 fn gang_name(pod: &Object, review_uid: &str) -> String {
     let own = if pod.metadata.name.is_empty() { &pod.metadata.generate_name } else { &pod.metadata.name };
-    let (name, uid) = pod.controller().map_or((own, review_uid), |owner| (&owner.name, &owner.uid));
+    let workload = Workload::of(pod);
+    let (name, uid) = match (workload.as_ref().map(Workload::kind_and_name), pod.controller()) {
+        // A rollout replaces pods across ReplicaSets.
+        (Some((DEPLOYMENTS, name)), _) => (name, name),
+        (_, Some(owner)) => (owner.name.as_str(), owner.uid.as_str()),
+        (_, None) => (own.as_str(), review_uid),
+    };
     let name =
         format!("{:.54}", name.replace(|it: char| !it.is_ascii_lowercase() && !it.is_ascii_digit(), "-"));
     format!(
@@ -108,12 +131,15 @@ pub(in crate::gangs) async fn mutate(
     labels.insert(GANG.to_owned(), gang);
     annotations.insert(STATUS.to_owned(), status);
     gates.push(json!({ "name": QUEUE }));
-    let patch = json!([
-        { "op": "add", "path": "/spec/schedulingGates", "value": gates },
-        { "op": "add", "path": "/metadata/labels", "value": labels },
-        { "op": "add", "path": "/metadata/annotations", "value": annotations },
-    ]);
-    Ok((Some(patch), Vec::new()))
+    let mut patch = vec![
+        json!({ "op": "add", "path": "/spec/schedulingGates", "value": gates }),
+        json!({ "op": "add", "path": "/metadata/labels", "value": labels }),
+        json!({ "op": "add", "path": "/metadata/annotations", "value": annotations }),
+    ];
+    if Terms::read(kube, &pod.metadata.annotations, pod).is_ok_and(|terms| terms.is_preemptible) {
+        patch.extend(preemptible_class(kube, pod, "/spec").await?);
+    }
+    Ok((Some(patch.into()), Vec::new()))
 }
 
 impl Gang<'_> {

@@ -4,9 +4,10 @@
 //! |---|---|
 //! | `gate`, `record` | adding and guarding the gate; the batches |
 //! | `snapshot`, `plan`, `sync` | fresh reads; the next state of the record; making holds and pods follow it |
-//! | `owner` | suspending and resuming the top owner |
+//! | `owner`, `outage` | suspending and resuming the top owner; replacements under `--fail open` |
 
 mod gate;
+mod outage;
 mod owner;
 mod plan;
 mod record;
@@ -14,3 +15,4 @@ mod snapshot;
 mod sync;
 
 pub(super) use self::gate::mutate;
+pub(crate) use self::gate::{group_of, group_size, waiting_gang};

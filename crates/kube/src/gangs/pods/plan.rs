@@ -5,32 +5,40 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_base::clock::{Clock as _, SystemClock};
 
 use super::gate;
-use super::record::{Batch, MAX_PODS, Phase, Record};
+use super::record::{Batch, Batches, MAX_PODS, Phase, Record, owner_checksum};
 use super::snapshot::{Pod, Snapshot};
 use crate::Error;
-use crate::gangs::demand::{Demand, TERMS, Workload};
-use crate::gangs::{NOT_READY, is_past, ledger};
-use crate::holds::is_waiting;
+use crate::gangs::demand::{Demand, PodSet};
+use crate::gangs::{NOT_READY, is_past};
+use crate::holds::{self, is_waiting};
+use crate::object::Object;
 use crate::usage::growth;
+use crate::workload::Workload;
 
-/// The demand of each waiting workload, or why it is blocked.
-pub(super) type Demands = BTreeMap<Workload, Result<Demand, String>>;
+/// The demand of each waiting pod set, or why it is blocked.
+pub(super) type Demands = BTreeMap<PodSet, Result<Demand, String>>;
 
 impl Snapshot<'_> {
     fn group_size(&self) -> usize {
         let live = self.pods.values().filter(|pod| !pod.object.is_terminating());
-        live.filter_map(|pod| Some(gate::group(&pod.object).ok()??.1)).max().unwrap_or(1)
+        live.map(|pod| gate::group_size(&pod.object)).max().unwrap_or(1)
+    }
+
+    fn running<'a>(&'a self, record: &'a Batches) -> impl Iterator<Item = &'a Object> {
+        let granted = record.batches.iter().filter(|batch| batch.is_open());
+        granted.flat_map(|batch| self.members(batch)).filter(|pod| !pod.is_terminating())
+    }
+
+    /// A running service gains by each replica, whatever became of the others.
+    fn serves(&self, record: &Record) -> bool {
+        self.running(record).any(|pod| pod.spec.restart_policy == "Always")
     }
 
     /// The number of pods that the group lacks.
     fn missing(&self, record: &Record) -> usize {
-        let granted =
-            record.batches.iter().filter(|batch| batch.is_open()).flat_map(|batch| self.members(batch));
-        let strays =
-            self.unbatched(record).into_iter().map(|pod| &pod.object).filter(|pod| !gate::is_gated(pod));
-        self.group_size().saturating_sub(
-            granted.chain(strays).filter(|pod| !pod.is_terminating()).count() + record.succeeded,
-        )
+        let strays = self.unbatched(record).into_iter().map(|pod| &pod.object);
+        let strays = strays.filter(|pod| !gate::is_gated(pod) && !pod.is_terminating());
+        self.group_size().saturating_sub(self.running(record).chain(strays).count() + record.succeeded)
     }
 
     /// The pods that the owners of a waiting group will not create again.
@@ -50,11 +58,11 @@ impl Snapshot<'_> {
     }
 
     pub(super) async fn plan(&self, record: &mut Record) -> Result<Demands, Error> {
+        self.gang.learn_successes(record, |uid| self.pods.contains_key(uid)).await?;
         self.note_departures(record)?;
+        self.follow_group(record);
         self.revoke(record).await?;
-        record
-            .batches
-            .retain(|it| !it.pods.is_empty() || it.vacancy.is_some() && it.is_open() && it.has_hold);
+        record.batches.retain(|it| !it.pods.is_empty() || it.has_vacancy && it.is_open());
         if record.batches.iter().all(|batch| !batch.is_open()) {
             record.succeeded = self.succeeded_earlier().await?;
         }
@@ -65,42 +73,50 @@ impl Snapshot<'_> {
                 Box::pin(self.grant(record, position, &mut demands)).await?;
             }
         }
-        record.batches.retain(|batch| !batch.is_waiting() || !batch.pods.is_empty());
+        self.follow_group(record);
         Ok(demands)
     }
 
-    fn note_departures(&self, record: &mut Record) -> Result<(), Error> {
-        let (record, now_ms, ended) = (&mut **record, SystemClock.now_ms(), &self.gang.gangs.ended);
+    fn note_departures(&self, record: &mut Batches) -> Result<(), Error> {
+        if let Some(pod) = self.pods.values().find(|_| record.workload.is_none() || record.batches.is_empty())
+        {
+            record.workload = Workload::of(&pod.object);
+        }
         for batch in record.batches.iter_mut().filter(|batch| !batch.is_waiting()) {
-            let (mut gone, mut until_ms) = batch.vacancy.take().unwrap_or_default();
-            for uid in batch.pods.extract_if(.., |uid| !self.pods.contains_key(uid)) {
-                gone.insert(uid);
-                until_ms = now_ms.saturating_add(self.gang.kube.settings.admission_ttl_ms / 2);
-            }
-            let succeeded =
-                gone.extract_if(.., |uid| ended.get(uid).is_some_and(|it| it.has_succeeded)).count();
+            let gone: Vec<_> = batch.pods.extract_if(.., |uid| !self.pods.contains_key(uid)).collect();
+            let succeeded = gone.iter().filter(|uid| self.gang.gangs.ended.has_succeeded(uid)).count();
             record.succeeded += succeeded;
-            gone.retain(|uid| until_ms > now_ms && ended.get(uid).is_none_or(|it| it.is_owned));
-            batch.vacancy = (!gone.is_empty()).then_some((gone, until_ms));
-            if succeeded > 0
-                || batch.vacancy.is_none() && self.members(batch).iter().all(|pod| pod.is_ready())
-            {
+            if succeeded > 0 || self.members(batch).iter().all(|pod| pod.is_ready()) {
                 batch.ready_by_ms = None;
             }
+            let mut has_surplus = false;
             if let Some(hold) = self.holds.get(&batch.number).filter(|it| batch.is_open() && !is_waiting(it))
             {
+                has_surplus = !growth(&self.needed(batch, hold)?, &holds::amounts(hold)?).is_empty();
+                batch.phase = if has_surplus { Phase::Shrinking } else { Phase::Granted };
                 batch.epoch = self.listed.epoch_id;
-                if growth(&self.needed(batch, hold)?, &ledger::amounts(hold)?).is_empty() {
-                    batch.phase = Phase::Granted;
-                } else if batch.vacancy.is_none() {
-                    batch.phase = Phase::Shrinking;
-                }
             }
+            batch.has_vacancy = has_surplus && (batch.has_vacancy || gone.len() > succeeded);
         }
         Ok(())
     }
 
-    fn reason_to_revoke(&self, batch: &Batch) -> Option<&'static str> {
+    /// Notes the owners of a running group that works only whole, and the deadline for its replacements.
+    fn follow_group(&self, record: &mut Record) {
+        if self.group_size() == 1 || self.serves(record) || self.running(record).next().is_none() {
+            (record.owners, record.whole_by_ms) = (BTreeSet::new(), None);
+            return;
+        }
+        if record.owners.is_empty() {
+            record.owners = self.running(record).map(owner_checksum).collect();
+        }
+        let waits = |pod: &Pod| gate::is_gated(&pod.object) && !record.excludes(&pod.object);
+        let is_stuck = self.missing(record) > 0 && self.pods.values().any(waits);
+        record.whole_by_ms =
+            record.whole_by_ms.or(self.gang.ready_by_ms(record.timeouts)).filter(|_| is_stuck);
+    }
+
+    fn reason_to_revoke(&self, batch: &Batch, whole_by_ms: Option<u64>) -> Option<&'static str> {
         match self.holds.get(&batch.number).filter(|hold| !is_waiting(hold)) {
             _ if let Some((at_ms, reason)) = self.stop(batch)
                 && is_past(at_ms) =>
@@ -111,14 +127,14 @@ impl Snapshot<'_> {
             None if batch.has_hold && batch.phase != Phase::Shrinking && !self.has_lost(batch) => {
                 Some("its hold was released")
             }
-            _ => batch.ready_by_ms.is_some_and(is_past).then_some(NOT_READY),
+            _ => batch.ready_by_ms.into_iter().chain(whole_by_ms).any(is_past).then_some(NOT_READY),
         }
     }
 
     async fn revoke(&self, record: &mut Record) -> Result<(), Error> {
-        let (mut cause, mut owners) = (None, BTreeMap::new());
+        let (mut cause, mut owners, whole_by_ms) = (None, BTreeMap::new(), record.whole_by_ms);
         for batch in record.batches.iter_mut().filter(|batch| batch.is_open()) {
-            let Some(reason) = self.reason_to_revoke(batch) else { continue };
+            let Some(reason) = self.reason_to_revoke(batch, whole_by_ms) else { continue };
             batch.phase = Phase::Revoked(reason.to_owned());
             for pod in self.members(batch) {
                 cause = Some(reason);
@@ -148,24 +164,27 @@ impl Snapshot<'_> {
 
     /// One batch completes a group. Any other pod is a batch of its own.
     fn form_batches(&self, record: &mut Record) {
-        // A running service gains by each replica, whatever became of the others.
-        let granted = record.batches.iter().filter(|batch| batch.is_open());
-        let serves = granted
-            .flat_map(|batch| self.members(batch))
-            .any(|pod| !pod.is_terminating() && pod.spec.restart_policy == "Always");
-        let (size, is_paused) =
-            (if serves { 1 } else { self.missing(record).max(1) }, !record.suspended.is_empty());
+        let size = if self.serves(record) { 1 } else { self.missing(record).max(1) };
         let waits = |pod: &Pod| {
-            gate::is_gated(&pod.object) && !pod.object.is_terminating() && pod.has_claims && !is_paused
+            let is_held_back = !record.suspended.is_empty() || record.excludes(&pod.object);
+            gate::is_gated(&pod.object) && !pod.object.is_terminating() && pod.has_claims && !is_held_back
         };
+        let waiting: BTreeSet<_> =
+            self.pods.iter().filter(|(_, pod)| waits(pod)).map(|(uid, _)| uid).collect();
         record.batches.retain(|it| {
-            !it.is_waiting()
-                || it.pods.len() == size && it.pods.iter().all(|uid| self.pods.get(uid).is_some_and(waits))
+            !it.is_waiting() || it.pods.len() == size && it.pods.iter().all(|uid| waiting.contains(uid))
         });
         let room = MAX_PODS.saturating_sub(record.batches.iter().map(|batch| batch.pods.len().max(1)).sum());
-        let waiting: Vec<_> =
-            self.unbatched(record).into_iter().filter(|pod| waits(pod)).take(room).collect();
-        for pods in waiting.chunks_exact(size) {
+        let mut rest = self.unbatched(record);
+        rest.retain(|pod| waiting.contains(&pod.object.metadata.uid));
+        // Two runs of one manifest that wait together must not mix.
+        let mut owners = BTreeMap::new();
+        rest.sort_by_cached_key(|pod| {
+            let next = owners.len();
+            *owners.entry(owner_checksum(&pod.object)).or_insert(next)
+        });
+        rest.truncate(room);
+        for pods in rest.chunks_exact(size) {
             if size > 1 && record.batches.iter().any(Batch::is_waiting) {
                 break;
             }
@@ -178,18 +197,13 @@ impl Snapshot<'_> {
 
     /// Grants a waiting batch, or gives it a new number if its waiter is outdated.
     async fn grant(&self, record: &mut Record, position: usize, demands: &mut Demands) -> Result<(), Error> {
-        let (hold, workload) =
-            (self.holds.get(&record.batches[position].number), self.workload(&record.batches[position]).ok());
-        if let Some(workload) = workload.as_ref().filter(|it| !demands.contains_key(it)) {
-            let demand = self.gang.or_blocked(workload, Box::pin(workload.demand(self.gang.kube)).await)?;
-            demands.insert(workload.clone(), demand);
+        let (hold, pod_set) =
+            (self.holds.get(&record.batches[position].number), self.pod_set(&record.batches[position]).ok());
+        if let Some(pod_set) = pod_set.as_ref().filter(|it| !demands.contains_key(it)) {
+            let demand = self.gang.or_blocked(pod_set, Box::pin(pod_set.demand(self.gang.kube)).await)?;
+            demands.insert(pod_set.clone(), demand);
         }
-        let demand = workload.and_then(|workload| demands[&workload].as_ref().ok());
-        if let Some(demand) = demand
-            && self.inherit(record, position, demand).await?
-        {
-            return Ok(());
-        }
+        let demand = pod_set.and_then(|pod_set| demands[&pod_set].as_ref().ok());
         let record = &mut **record;
         let batch = &mut record.batches[position];
         if let Some(hold) = hold
@@ -206,45 +220,5 @@ impl Snapshot<'_> {
                 self.gang.ready_by_ms(record.timeouts).filter(|_| batch.has_hold && batch.pods.len() > 1);
         }
         Ok(())
-    }
-
-    /// Moves the pods of a waiting batch into room that their predecessors left, and returns whether there was some.
-    async fn inherit(&self, record: &mut Record, position: usize, demand: &Demand) -> Result<bool, Error> {
-        for host in 0..record.batches.len() {
-            let batch = &record.batches[host];
-            let Some((hold, (gone, _))) = self.holds.get(&batch.number).zip(batch.vacancy.as_ref()) else {
-                continue;
-            };
-            let Some((_, amounts)) =
-                demand.choices.iter().find(|(it, _)| it.is_none() || *it == batch.gpu_type)
-            else {
-                continue;
-            };
-
-            let spare = growth(&self.needed(batch, hold)?, &ledger::amounts(hold)?);
-            if batch.phase == Phase::Granted
-                && hold.notice_ends_at_ms == 0
-                && hold.labels.get(TERMS) == Some(&demand.terms.label())
-                && demand.terms.run_ms.is_none()
-                && hold.lines.iter().all(|line| line.scope == demand.scope)
-                // A pod that has succeeded passes nothing on, and only the watch tells.
-                && gone.iter().all(|uid| self.gang.gangs.ended.get(uid).is_some_and(|it| !it.has_succeeded))
-                && growth(&spare, amounts).is_empty()
-                && !self.gang.lacks_budget(&demand.scope, amounts.clone()).await
-            {
-                let ready_by_ms = self.gang.ready_by_ms(record.timeouts);
-                let (mut heirs, batch) =
-                    (std::mem::take(&mut record.batches[position].pods), &mut record.batches[host]);
-                let rest = batch.vacancy.take().filter(|(gone, _)| gone.len() > heirs.len());
-                batch.vacancy =
-                    rest.map(|(gone, until_ms)| (gone.into_iter().skip(heirs.len()).collect(), until_ms));
-                if batch.pods.is_empty() && heirs.len() > 1 {
-                    batch.ready_by_ms = batch.ready_by_ms.or(ready_by_ms);
-                }
-                batch.pods.append(&mut heirs);
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 }

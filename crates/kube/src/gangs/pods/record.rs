@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::owner::Suspendable;
 use crate::gangs::lease::Stored;
+use crate::object::Object;
+use crate::workload::Workload;
 
 /// A record with a batch for each fits the 256 KiB of an object's annotations.
 pub(super) const MAX_PODS: usize = 1_000;
@@ -26,6 +28,12 @@ pub(super) struct Batches {
     pub stopped_at_ms: u64,
     /// The owners to resume once the revoked batches are gone.
     pub suspended: BTreeSet<Suspendable>,
+    /// `None` if no controller replaces the pods.
+    pub workload: Option<Workload>,
+    /// Checksums of the owners with which a running group started.
+    pub owners: BTreeSet<u32>,
+    /// When a running group stops, unless its waiting replacements have started.
+    pub whole_by_ms: Option<u64>,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -44,9 +52,9 @@ pub(super) struct Batch {
     /// `None` once a group has been ready, and for other pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready_by_ms: Option<u64>,
-    /// The pods whose room is kept for a replacement, and until when.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub vacancy: Option<(BTreeSet<String>, u64)>,
+    /// Whether the surplus of its hold is of pods that left without success, and becomes a standby.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_vacancy: bool,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -58,6 +66,17 @@ pub(super) enum Phase {
     Shrinking,
     /// Final, with the reason.
     Revoked(String),
+}
+
+pub(super) fn owner_checksum(pod: &Object) -> u32 {
+    Workload::of(pod).map_or(0, |workload| crc32c::crc32c(workload.owner.as_bytes()))
+}
+
+impl Batches {
+    /// Whether a pod is of another run than the running group of that name.
+    pub(super) fn excludes(&self, pod: &Object) -> bool {
+        !self.owners.is_empty() && !self.owners.contains(&owner_checksum(pod))
+    }
 }
 
 impl Batch {

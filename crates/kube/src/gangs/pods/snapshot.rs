@@ -6,10 +6,10 @@ use quorate_client::v1;
 
 use super::record::{Batch, Record};
 use crate::Error;
-use crate::gangs::demand::Workload;
+use crate::gangs::demand::PodSet;
 use crate::gangs::terms::Terms;
 use crate::gangs::{Gang, PREEMPTED, RUN_OVER, ledger, member};
-use crate::holds::is_waiting;
+use crate::holds::{self, is_waiting};
 use crate::object::Object;
 use crate::usage::{self, Amounts};
 
@@ -32,6 +32,25 @@ pub(super) struct Snapshot<'a> {
     /// By uid.
     pub pods: BTreeMap<String, Pod>,
     pub scope: Option<String>,
+}
+
+impl Gang<'_> {
+    /// The watch may lag behind a list that lacks a pod of the record.
+    pub(super) async fn learn_successes(
+        &self,
+        record: &Record,
+        is_listed: impl Fn(&String) -> bool,
+    ) -> Result<(), Error> {
+        let mut granted =
+            record.batches.iter().filter(|batch| !batch.is_waiting()).flat_map(|batch| &batch.pods);
+        if granted.any(|uid| !is_listed(uid) && self.gangs.ended.get(uid).is_none()) {
+            self.pods_with("status.phase=Succeeded")
+                .await?
+                .iter()
+                .for_each(|pod| self.gangs.ended.insert(pod));
+        }
+        Ok(())
+    }
 }
 
 impl<'a> Snapshot<'a> {
@@ -93,14 +112,14 @@ impl<'a> Snapshot<'a> {
 
     /// The amounts that a batch's hold keeps. Those that this replica cannot size so far stay.
     pub(super) fn needed(&self, batch: &Batch, hold: &v1::Hold) -> Result<Amounts, Error> {
-        let (mut needed, mut unknown) = (self.usage(batch)?, ledger::amounts(hold)?);
+        let (mut needed, mut unknown) = (self.usage(batch)?, holds::amounts(hold)?);
         let is_sized = batch.pods.iter().all(|uid| self.pods[uid].has_claims);
         unknown.retain(|name, _| !is_sized || !self.gang.kube.catalog.is_capacity(name));
         needed.append(&mut unknown);
         Ok(needed)
     }
 
-    pub(super) fn workload(&self, batch: &Batch) -> Result<Workload, String> {
+    pub(super) fn pod_set(&self, batch: &Batch) -> Result<PodSet, String> {
         let (kube, members, mut sizes) = (self.gang.kube, self.members(batch), BTreeMap::new());
         let stated = members.iter().map(|pod| Terms::read(kube, &pod.metadata.annotations, pod));
         let mut stated = stated.collect::<Result<BTreeSet<_>, _>>()?;
@@ -116,7 +135,7 @@ impl<'a> Snapshot<'a> {
         });
         let run_ms = run_ms.filter(|_| terms.booking_id != 0 && kube.has_version_15());
         let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
-        Ok(Workload { scope: self.scope.clone(), sizes, terms: Terms { run_ms, is_lasting, ..terms } })
+        Ok(PodSet { scope: self.scope.clone(), sizes, terms: Terms { run_ms, is_lasting, ..terms } })
     }
 
     /// The last moment at which pods still get their grace period before their hold ends, and why it does.

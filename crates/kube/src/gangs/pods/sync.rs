@@ -2,25 +2,28 @@
 //! replica may take it, and may die after any write.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_client::v1;
 use serde_json::{Value, json};
 
 use super::gate;
 use super::plan::Demands;
 use super::record::{Batch, MAX_PODS, Phase, Record};
 use super::snapshot::{Pod, Snapshot};
-use crate::Error;
 use crate::gangs::api::{PODS, State};
 use crate::gangs::blocked::BLOCKED_RESYNC;
 use crate::gangs::demand::Enqueued;
-use crate::gangs::terms::STATUS;
+use crate::gangs::terms::{self, STATUS};
 use crate::gangs::{
     AGAIN, Gang, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, ledger, until_first,
 };
 use crate::object::Object;
 use crate::usage::{self, growth};
+use crate::workload::Workload;
+use crate::{Error, holds, standby};
 
 const CONCURRENT_WRITES: usize = 16;
 /// How long an empty record remembers timeouts, for the pods that an owner creates next.
@@ -28,6 +31,10 @@ const TIMEOUT_MEMORY_MS: u64 = 600_000;
 
 impl Gang<'_> {
     pub(in crate::gangs) async fn step_pods(&self) -> Result<Next, Error> {
+        if self.kube.settings.fails_open && self.gangs.is_outage.load(Ordering::Relaxed) {
+            // The poll of the ledger wakes all gangs after the outage.
+            return Box::pin(self.ungate_replacements()).await;
+        }
         let Some((now, before)) = Box::pin(Snapshot::read(self)).await? else { return Ok(AGAIN) };
         // No failure may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
         let (mut outcome, mut record) = (Box::pin(now.bill(&before)).await, before.clone());
@@ -44,7 +51,10 @@ impl Gang<'_> {
             outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
         }
         outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
-        let delay = Box::pin(now.queue(&mut record, demands)).await;
+        let delay = match Box::pin(now.take_standbys(&mut record, &demands)).await {
+            Ok(false) => Box::pin(now.queue(&mut record, demands)).await,
+            taken => taken.map(|_| AGAIN),
+        };
         let next = Box::pin(now.follow_owners(&mut record)).await;
         outcome?;
         Ok(next?.into_iter().chain(delay?).min())
@@ -78,8 +88,8 @@ impl Snapshot<'_> {
         let (epoch, mut restored) = (self.listed.epoch_id, record.clone());
         for batch in restored.batches.iter_mut().filter(|batch| self.has_lost(batch)) {
             let (key, terms) =
-                (self.gang.restored_key(&record.unique(batch.number), epoch), self.workload(batch));
-            let terms = terms.map(|workload| workload.terms).unwrap_or_default();
+                (self.gang.restored_key(&record.unique(batch.number), epoch), self.pod_set(batch));
+            let terms = terms.map(|pod_set| pod_set.terms).unwrap_or_default();
             let hold = self.gang.restore(key, self.scope.as_ref(), self.usage(batch)?, terms).await?;
             (batch.has_hold, batch.epoch) = (hold.is_some(), epoch);
         }
@@ -96,10 +106,10 @@ impl Snapshot<'_> {
             let hold = self.holds.get(&batch.number);
             owned.extend(hold.map(|hold| hold.hold_id));
             if !batch.is_waiting() {
-                usage::add(&mut uncovered, growth(&ledger::total(hold)?, &self.usage(batch)?));
+                usage::add(&mut uncovered, growth(&holds::total(hold)?, &self.usage(batch)?));
             }
             if let Some(hold) = hold.filter(|_| batch.phase == Phase::Shrinking) {
-                self.gang.trim(hold, &self.needed(batch, hold)?).await?;
+                self.shrink(record, batch, hold).await?;
             }
         }
         // The hold of a batch that ends in this step has no strays.
@@ -117,6 +127,60 @@ impl Snapshot<'_> {
                 self.scope.as_deref(),
             )
             .await
+    }
+
+    /// Keeps the room of departed pods for their replacements, unless it returns to a booking.
+    async fn shrink(&self, record: &Record, batch: &Batch, hold: &v1::Hold) -> Result<(), Error> {
+        let needed = self.needed(batch, hold)?;
+        if let Some(workload) =
+            record.workload.as_ref().filter(|_| batch.has_vacancy && !terms::is_draw(hold))
+            && Box::pin(self.gang.kube.keep_room(workload, std::slice::from_ref(hold), &needed)).await?
+        {
+            return Ok(());
+        }
+        self.gang.trim(hold, &needed).await.map(drop)
+    }
+
+    /// Gives the workload's standbys to its waiting batches, and returns whether it had any.
+    async fn take_standbys(&self, record: &mut Record, demands: &Demands) -> Result<bool, Error> {
+        let Some(job) = record.workload.as_ref().map(Workload::job) else { return Ok(false) };
+        let (queued, new): (Vec<_>, Vec<_>) = record
+            .batches
+            .iter()
+            .filter(|it| it.is_waiting())
+            .partition(|it| self.holds.contains_key(&it.number));
+        let (mut has_taken, mut spent) = (false, None);
+        // Of those in the queue, the last gives up its place.
+        for batch in new.into_iter().chain(queued.last().copied()) {
+            let demand = self.pod_set(batch).ok().and_then(|pod_set| demands[&pod_set].as_ref().ok());
+            let Some(demand) = demand.filter(|it| !it.is_empty() && it.terms.booking_id == 0) else {
+                continue;
+            };
+            let mut standbys = self.gang.kube.list_standbys(&job).await?.holds;
+            standbys.retain(standby::is_usable);
+            if standbys.is_empty() {
+                break;
+            }
+            has_taken = true;
+            let key = self.gang.attempt_key(&record.unique(batch.number));
+            let is_spent = match self.holds.contains_key(&batch.number) {
+                true if demand.fits_into(&holds::total(&standbys)?) => true,
+                true => self.gang.kube.release_standbys(&standbys).await.map(|()| false)?,
+                false => {
+                    let taken = Box::pin(self.gang.take_room(key, demand, &standbys)).await?;
+                    matches!(taken, Some(Enqueued::KeySpent(_)))
+                }
+            };
+            if is_spent {
+                spent = Some(batch.number);
+                break;
+            }
+        }
+        if let Some(number) = spent {
+            record.batches.retain(|batch| batch.number != number);
+            self.gang.store(record).await?;
+        }
+        Ok(has_taken)
     }
 
     async fn follow_grant(&self, record: &Record, batch: &Batch) -> Result<(), Error> {
@@ -154,6 +218,9 @@ impl Snapshot<'_> {
             let status = match gate::group(pod) {
                 _ if !gate::is_gated(pod) || !record.suspended.is_empty() => continue,
                 _ if !has_claims => "Submitted: it waits for its ResourceClaims".to_owned(),
+                Ok(Some((name, _))) if record.excludes(pod) => {
+                    format!("Submitted: it waits for the end of another run of the group {name}")
+                }
                 Ok(Some((name, _))) if is_queued => {
                     format!("Submitted: it waits for the group {name} to start")
                 }
@@ -176,16 +243,16 @@ impl Snapshot<'_> {
             if !batch.is_waiting() {
                 continue;
             }
-            let workload = self.workload(batch);
-            let asked = workload.and_then(|it| Ok((demands[&it].clone()?, it)));
+            let pod_set = self.pod_set(batch);
+            let asked = pod_set.and_then(|it| Ok((demands[&it].clone()?, it)));
             let (state, detail, delay) = match (asked, self.holds.get(&batch.number)) {
                 (Err(problem), _) => (State::Blocked, problem, BLOCKED_RESYNC),
-                (Ok((_, workload)), Some(_)) if let Some(reasons) = explained.get(&workload) => {
+                (Ok((_, pod_set)), Some(_)) if let Some(reasons) = explained.get(&pod_set) => {
                     (State::Queued, format!("behind an equal pod{reasons}"), BLOCKED_RESYNC)
                 }
-                (Ok((_, workload)), Some(hold)) => {
+                (Ok((_, pod_set)), Some(hold)) => {
                     let Some(explanation) = self.gang.explain(hold.hold_id).await? else { return Ok(AGAIN) };
-                    explained.insert(workload, explanation.reasons.clone());
+                    explained.insert(pod_set, explanation.reasons.clone());
                     (State::Queued, explanation.text(), explanation.refresh_delay())
                 }
                 (Ok((demand, _)), None) if demand.is_empty() => return Ok(AGAIN),
@@ -196,7 +263,7 @@ impl Snapshot<'_> {
                     leaving -= batch.pods.len();
                     (State::Queued, "it waits for the room of a terminating pod".to_owned(), RECHECK)
                 }
-                (Ok((demand, workload)), None) => {
+                (Ok((demand, pod_set)), None) => {
                     let key = self.gang.attempt_key(&record.unique(batch.number));
                     let asked =
                         Box::pin(self.gang.enqueue(key, &demand)).await.and_then(|asked| match asked {
@@ -206,11 +273,11 @@ impl Snapshot<'_> {
                                 rejection.map_or(Ok(()), Err)
                             }
                         });
-                    let Err(problem) = self.gang.or_blocked(&workload, asked)? else {
+                    let Err(problem) = self.gang.or_blocked(&pod_set, asked)? else {
                         delays.push(Duration::ZERO);
                         continue;
                     };
-                    demands.insert(workload, Err(problem.clone()));
+                    demands.insert(pod_set, Err(problem.clone()));
                     (State::Blocked, problem, BLOCKED_RESYNC)
                 }
             };
@@ -270,12 +337,8 @@ impl Snapshot<'_> {
             });
         }
         let open: Vec<_> = record.batches.iter().filter(|batch| batch.is_open()).collect();
-        let deadlines = open.iter().flat_map(|it| {
-            [it.ready_by_ms, it.vacancy.as_ref().map(|it| it.1), self.stop(it).map(|it| it.0)]
-        });
-        // A notice can come and go between two polls of the ledger.
-        let longest = if self.holds.values().any(ledger::is_preempted) { RECHECK } else { RESYNC };
-        Ok((!open.is_empty()).then(|| until_first(deadlines.flatten()).min(longest)))
+        let deadlines = open.iter().flat_map(|it| [it.ready_by_ms, self.stop(it).map(|it| it.0)]);
+        Ok((!open.is_empty()).then(|| until_first(deadlines.chain([record.whole_by_ms]).flatten())))
     }
 
     /// Shows a state on the pods of a batch, and as an Event of the first. `Admitted` removes their gates.

@@ -1,0 +1,53 @@
+//! Under `--fail open`, an outage of the ledger lets one gated pod take the place of each pod that has departed. Its
+//! batch still has the hold, and the first step after the outage counts any difference.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::gate;
+use super::record::{Phase, Record};
+use crate::Error;
+use crate::gangs::api::{PODS, State};
+use crate::gangs::terms::STATUS;
+use crate::gangs::{AGAIN, Gang, Next, RESYNC};
+
+const DETAIL: &str = "the ledger does not answer, so it replaces a pod unchecked";
+
+impl Gang<'_> {
+    pub(super) async fn ungate_replacements(&self) -> Result<Next, Error> {
+        let before: Record = self.load().await?.unwrap_or_default();
+        let mut pods = self.pods().await?;
+        let listed: BTreeSet<_> = pods.iter().map(|pod| pod.metadata.uid.clone()).collect();
+        self.learn_successes(&before, |uid| listed.contains(uid)).await?;
+        pods.retain(|pod| gate::is_gated(pod) && !pod.is_terminating() && !before.excludes(pod));
+        pods.sort_by(|a, b| a.metadata.creation_timestamp.cmp(&b.metadata.creation_timestamp));
+
+        let is_placed =
+            |uid: &String| before.batches.iter().any(|it| !it.is_waiting() && it.pods.contains(uid));
+        let mut replacements = pods.iter().map(|pod| &pod.metadata.uid).filter(|uid| !is_placed(uid));
+        let (mut record, mut placed) = (before.clone(), BTreeSet::new());
+        for batch in record.batches.iter_mut().filter(|batch| batch.phase == Phase::Granted) {
+            let departed = batch.pods.difference(&listed).filter(|uid| !self.gangs.ended.has_succeeded(uid));
+            for (old, new) in departed.cloned().collect::<Vec<_>>().into_iter().zip(replacements.by_ref()) {
+                batch.pods.remove(&old);
+                batch.pods.insert(new.clone());
+                placed.insert(new.clone());
+            }
+        }
+        record.batches.retain(|batch| !batch.is_waiting() || batch.pods.is_disjoint(&placed));
+        if !placed.is_empty() && !self.store(&mut record).await? {
+            return Ok(AGAIN);
+        }
+        for pod in &pods {
+            let batch = record.batches.iter().find(|it| it.is_open() && it.pods.contains(&pod.metadata.uid));
+            let Some(batch) = batch else { continue };
+            let metadata = json!({ "annotations": { STATUS: State::Admitted.status(DETAIL) } });
+            let patch = json!({ "metadata": metadata, "spec": self.ungating(pod, batch) });
+            if self.patch(&PODS.resource(), &pod.metadata, patch).await? {
+                self.count("ungate");
+            }
+        }
+        Ok(Some(RESYNC))
+    }
+}

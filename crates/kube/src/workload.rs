@@ -1,0 +1,168 @@
+//! Room belongs to a *workload*: the controller of a pod, or its group. This tells how many pods one lacks.
+
+use std::collections::BTreeSet;
+
+use kube::api::{ApiResource, GroupVersionKind};
+use quorate_base::values::kubernetes::is_dns_name;
+use quorate_client::v1;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::api::Lookup;
+use crate::object::{Kind, MAX_TEXT_BYTES, Object, Reference, Texts};
+use crate::{Error, Kube, gangs};
+
+/// The label of a hold that has [`Workload::owner`].
+pub(super) const OWNER: &str = "workload";
+const GROUP: &str = "group";
+const NAMESPACE: &str = "namespace";
+
+pub(super) const DEPLOYMENTS: &str = "deployments.apps";
+/// The kinds that state their number of pods.
+pub(super) const SERVICES: [&str; 3] = [DEPLOYMENTS, "replicasets.apps", "statefulsets.apps"];
+const JOBS: &str = "jobs.batch";
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Workload {
+    pub namespace: String,
+    /// `RESOURCE.GROUP/NAME` of a pod's controller. A Deployment stands for its ReplicaSets.
+    pub owner: String,
+    /// The gang of a queued group, whose pods may have several owners.
+    pub group: Option<String>,
+}
+
+/// The pods of a workload that have no room.
+pub(super) struct Need {
+    /// `None` if no owner tells.
+    pub lacking: Option<usize>,
+    /// The terminating pods, whose room will come free.
+    pub leaving: usize,
+    /// The gangs of its gated pods.
+    pub waiting: BTreeSet<Reference>,
+}
+
+impl Workload {
+    pub(super) fn of(pod: &Object) -> Option<Self> {
+        let controller = pod.controller()?;
+        let (group, version) = controller.api_version.rsplit_once('/').unwrap_or(("", "v1"));
+        let plural = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, &controller.kind)).plural;
+        let hash = pod.metadata.labels.get("pod-template-hash").filter(|_| controller.kind == "ReplicaSet");
+        let (kind, name) = match hash.and_then(|hash| controller.name.strip_suffix(hash)?.strip_suffix('-')) {
+            Some(deployment) => (Kind::named(DEPLOYMENTS)?, deployment),
+            None => (Kind::new(group, &plural), controller.name.as_str()),
+        };
+        // A tenant writes the reference, which goes into URLs and labels.
+        let owner = format!("{}/{name}", kind.name());
+        (is_dns_name(kind.name()) && is_dns_name(name) && owner.len() <= MAX_TEXT_BYTES).then(|| Self {
+            namespace: pod.metadata.namespace.clone(),
+            owner,
+            group: gangs::group_of(pod),
+        })
+    }
+
+    pub(super) fn of_hold(hold: &v1::Hold) -> Option<Self> {
+        let label = |key: &str| hold.labels.get(key).cloned();
+        Some(Self { namespace: label(NAMESPACE)?, owner: label(OWNER)?, group: label(GROUP) })
+    }
+
+    pub(super) fn labels(&self) -> Texts {
+        let labels =
+            [(NAMESPACE, Some(&self.namespace)), (OWNER, Some(&self.owner)), (GROUP, self.group.as_ref())];
+        labels.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?.clone()))).collect()
+    }
+
+    /// The job of its standbys.
+    pub(super) fn job(&self) -> String {
+        let (kind, name) = self.group.as_deref().map_or_else(|| self.kind_and_name(), |it| ("groups", it));
+        format!("{:.MAX_TEXT_BYTES$}", format!("{kind}/{}/{name}", self.namespace))
+    }
+
+    pub(super) fn kind_and_name(&self) -> (&str, &str) {
+        self.owner.split_once('/').unwrap_or_default()
+    }
+
+    pub(super) fn is_service(&self) -> bool {
+        SERVICES.contains(&self.kind_and_name().0)
+    }
+}
+
+/// The further pods that a Deployment may have during a rollout.
+fn surge(deployment: &Value, replicas: u64) -> u64 {
+    let (spec, status) = (&deployment["spec"], &deployment["status"]);
+    let is_rolling = status["updatedReplicas"].as_u64().unwrap_or(0) < replicas
+        || status["observedGeneration"] != deployment["metadata"]["generation"];
+    match &spec["strategy"]["rollingUpdate"]["maxSurge"] {
+        _ if !is_rolling || replicas == 0 || spec["paused"] == true => 0,
+        Value::String(percent) => {
+            replicas.saturating_mul(percent.trim_end_matches('%').parse().unwrap_or(0)).div_ceil(100)
+        }
+        number => number.as_u64().unwrap_or(0),
+    }
+}
+
+fn has_stopped(job: &Value) -> bool {
+    let mut conditions = job["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.any(|it| it["status"] == "True" && it["type"] != "SuccessCriteriaMet")
+}
+
+impl Kube {
+    /// The number of pods that an owner wants, if it tells, and the selector of a service's pods.
+    async fn wanted_by(&self, workload: &Workload) -> Result<(Option<usize>, Option<String>), Error> {
+        let (kind, name) = workload.kind_and_name();
+        let Some(readable) = Kind::named(kind).filter(|_| workload.is_service() || kind == JOBS) else {
+            return Ok((None, None));
+        };
+        let owner = match self.api.look_up(&readable, Some(&workload.namespace), name).await? {
+            Lookup::Forbidden => return Ok((None, None)),
+            Lookup::Found(owner) if owner["metadata"]["deletionTimestamp"].is_null() => owner,
+            _ => return Ok((Some(0), None)),
+        };
+        if kind == JOBS {
+            return Ok((has_stopped(&owner).then_some(0), None));
+        }
+        let replicas = owner["spec"]["replicas"].as_u64().unwrap_or(1);
+        let labels = Texts::deserialize(&owner["spec"]["selector"]["matchLabels"]).unwrap_or_default();
+        let selector: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let wanted = usize::try_from(replicas.saturating_add(surge(&owner, replicas))).unwrap_or(usize::MAX);
+        Ok((Some(wanted), Some(selector.join(","))))
+    }
+
+    /// From fresh reads: a cache that lags would show a pod whose room is a standby already.
+    pub(super) async fn need(&self, workload: &Workload) -> Result<Need, Error> {
+        let (mut wanted, selector) = self.wanted_by(workload).await?;
+        let selector = workload.group.as_ref().map(|gang| format!("{}={gang}", gangs::GANG)).or(selector);
+        let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new() };
+        let (mut live, mut gated, mut succeeded, mut size) = (0, 0, 0, 0);
+        let mut others = BTreeSet::new();
+        let count = |pod: &Object| {
+            let own = Workload::of(pod);
+            if workload.group.is_none() && own.as_ref().is_none_or(|own| own.owner != workload.owner) {
+                return;
+            }
+            if pod.has_finished() {
+                succeeded += usize::from(pod.has_succeeded());
+            } else if pod.is_terminating() {
+                need.leaving += usize::from(pod.grace_left().is_some_and(|left| !left.is_zero()));
+            } else {
+                match gangs::waiting_gang(pod) {
+                    Some(gang) => {
+                        gated += 1;
+                        need.waiting.insert(gang);
+                    }
+                    None => live += 1,
+                }
+                size = gangs::group_size(pod).max(size);
+                others.extend(own.filter(|own| own.owner != workload.owner));
+            }
+        };
+        if let Some(selector) = &selector {
+            self.api.list(&Kind::Pod, Some(&workload.namespace), selector, count).await?;
+        }
+        for other in &others {
+            wanted = wanted.zip(self.wanted_by(other).await?.0).map(|(sum, more)| sum.saturating_add(more));
+        }
+        // The members that run are of no use without the rest.
+        let wanted = wanted.or_else(|| (live > 0).then(|| size.saturating_sub(succeeded)));
+        Ok(Need { lacking: wanted.map(|wanted| wanted.saturating_sub(live).max(gated)), ..need })
+    }
+}

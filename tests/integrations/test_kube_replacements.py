@@ -1,0 +1,156 @@
+"""A workload keeps its room while its pods are replaced, and returns the room that it does not want."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+from kube_promises import STANDBY
+from kube_setup import MANIFESTS, events, prepare_kube, refusal
+from nodes import Nodes, start_nodes
+from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
+from queued_pods import deployment, queued, running, runs, waits
+
+FLAVORS = pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
+ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
+
+
+@pytest.fixture
+def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Nodes]:
+    with start_nodes(tmp_path / "node", version=getattr(request, "param", None)) as started:
+        yield started
+
+
+def connect(kube, *flags):
+    pool = Pool(kube.nodes)
+    pool.connect_pods(kube, *flags)
+    return pool, kube.namespace("pool/vision")
+
+
+def standbys(pool):
+    return [hold for hold in pool.holds() if hold["consumer"] == STANDBY]
+
+
+def serve_beside_a_waiter(vision, metadata, strategy):
+    """Four replicas fill the guarantee, and a Job waits for the room of any one."""
+    service = deployment(4, 1, metadata)
+    service["spec"]["strategy"] = strategy
+    path = vision.create(service)
+    runs(vision, 4)
+    job = Job(vision, gang(1, 1))
+    job.shows("Queued")
+    return path, job
+
+
+def is_replaced(vision, before):
+    becomes(lambda: (len(running(vision)), running(vision) & before), (4, set()))
+
+
+@pytest.mark.full
+@FLAVORS
+@pytest.mark.parametrize(
+    ("node", "strategy"),
+    [
+        (None, {"type": "Recreate"}),
+        (None, {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}}),
+        (15, {"type": "Recreate"}),
+    ],
+    ids=["recreate", "rolling", "version 15"],
+    indirect=["node"],
+)
+def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadata, strategy):
+    pool, vision = connect(live_kube)
+    path, job = serve_beside_a_waiter(vision, metadata, strategy)
+    before = running(vision)
+    vision.server.call("PATCH", path, {"spec": {"template": {"metadata": {"labels": {"revision": "2"}}}}})
+    is_replaced(vision, before)
+    pool.uses(4)
+    assert job.status().startswith("Queued")
+    vision.server.call("PATCH", path, {"spec": {"replicas": 3}})
+    job.runs(1)
+    assert standbys(pool) == []
+
+
+def test_a_group_keeps_the_room_of_failed_pods_until_the_ready_timeout(live_kube):
+    pool, vision = connect(live_kube, "--ready-timeout=5s", "--admission-ttl=2s")
+    owner = vision.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "trainer"}})
+    uid = vision.server.call("GET", owner).json()["metadata"]["uid"]
+    # This owner replaces no pod, like one that backs off.
+    reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "trainer", "uid": uid, "controller": True}
+    members = [vision.create(gpu_pod(1, ownerReferences=[reference], **queued(4))) for _ in range(4)]
+    runs(vision, 4)
+    waiter = Job(vision, gang(1, 3))
+    waiter.shows("Queued")
+    for member in members[1:]:
+        vision.server.kubelet.finish(member, "Failed")
+    waiter.runs(1)
+    assert members[0] not in running(vision)
+    pool.uses(3)
+
+
+@pytest.mark.full
+def test_failing_open_ungates_only_replacements(live_kube, node):
+    pool, vision = connect(live_kube, "--fail=open")
+    path = vision.create(deployment(2, 1, queued()))
+    runs(vision, 2)
+    evicted = running(vision).pop()
+    node.kill()
+    vision.server.call("PATCH", path, {"spec": {"replicas": 3}})
+    vision.server.call("DELETE", evicted)
+    becomes(lambda: (len(running(vision)), len(vision.pods())), (2, 3))
+    waits(vision, 1, "Submitted")
+    node.start()
+    node.leader()
+    runs(vision, 3)
+    pool.uses(3)
+    assert pool.peak() == 3
+
+
+def test_a_plain_pod_counts_past_a_max_run(live_kube, node):
+    pool, vision = connect(live_kube)
+    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "6s")
+    assert "outlives it" in vision.try_create(gpu_pod(4)).headers["Warning"]
+    becomes(lambda: live_kube.metric('changes_total{action="renew"}') >= 3, True)
+    assert "exceeded quota" in refusal(vision.try_create(gpu_pod(1)))
+    assert (pool.peak(), events(node, "--kind", "expired")) == (4, [])
+    vision.server.call("DELETE", running(vision).pop())
+    becomes(pool.holds, [])
+
+
+def test_the_scheduler_clears_a_node_of_preemptible_pods(live_kube, node):
+    server, classes = live_kube.server, "/apis/scheduling.k8s.io/v1/priorityclasses"
+    server.kubectl("apply", "-f", MANIFESTS / "preemptible-class.yaml")
+    live_kube.stack.callback(server.call, "DELETE", f"{classes}/quorate-preemptible")
+    _, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    node.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
+    for name in ("left", "right"):
+        live_kube.stack.enter_context(server.kubelet.node(name, 4, {"rack": "small", "side": name}))
+    # The two newest, which are the ledger's victims, lie on different nodes.
+    for count, side in enumerate(["left", "right", "left", "right"], 1):
+        spec = pod_spec(2) | {"nodeSelector": {"side": side}}
+        if count % 2:
+            vision.create(gpu_pod(2, **queued(preemptible=True)) | {"spec": spec})
+        else:
+            vision.create(gang(1, 2, {"template": {"spec": spec}}, preemptible=True))
+        runs(vision, count)
+    speech.create(gpu_pod(4, **queued()) | {"spec": pod_spec(4) | {"nodeSelector": {"rack": "small"}}})
+    runs(speech, 1)
+    assert "priorityClassName" not in speech.pods()[0]["spec"]
+
+
+@pytest.mark.full
+def test_the_released_role_still_works_and_is_told_what_it_lacks(control_plane, node):
+    with prepare_kube(control_plane, node) as kube:
+        (role,) = (it for it in yaml.safe_load_all((MANIFESTS / "rbac.yaml").read_text()) if "rules" in it)
+        control_plane.call("PATCH", ROLE, {"rules": role["rules"][:1]})
+        kube.stack.callback(control_plane.call, "DELETE", ROLE)
+        pool, vision = connect(kube)
+        assert "may not get deployments.apps" in kube.log.read_text()
+        assert kube.metric("missing_permissions") > 0
+        _, job = serve_beside_a_waiter(vision, queued(), {"type": "Recreate"})
+        evicted = running(vision).pop()
+        vision.server.call("DELETE", evicted)
+        is_replaced(vision, {evicted})
+        pool.uses(4)
+        assert job.status().startswith("Queued")
