@@ -11,7 +11,7 @@ from nodes import Nodes, start_nodes
 from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
 from queued_pods import deployment, queued, running, runs, waits
 
-FLAVORS = pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
+RECREATE = {"type": "Recreate"}
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
 
 
@@ -42,20 +42,33 @@ def serve_beside_a_waiter(vision, metadata, strategy):
     return path, job
 
 
+def owner(namespace, name):
+    """The tests replace its pods themselves, like a controller after its backoff."""
+    path = namespace.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
+    uid = namespace.server.call("GET", path).json()["metadata"]["uid"]
+    return {"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": uid, "controller": True}
+
+
+def create_members(namespace, reference, count):
+    return [namespace.create(gpu_pod(1, ownerReferences=[reference], **queued(4))) for _ in range(count)]
+
+
 def is_replaced(vision, before):
     becomes(lambda: (len(running(vision)), running(vision) & before), (4, set()))
 
 
 @pytest.mark.full
-@FLAVORS
 @pytest.mark.parametrize(
-    ("node", "strategy"),
+    ("node", "metadata", "strategy"),
     [
-        (None, {"type": "Recreate"}),
-        (None, {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}}),
-        (15, {"type": "Recreate"}),
+        pytest.param(None, queued(), RECREATE, id="recreate queued"),
+        pytest.param(None, {}, RECREATE, id="recreate plain"),
+        pytest.param(None, queued(), {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}}, id="roll queued"),
+        # A ReplicaSet backs off after a denied surge pod, as under a ResourceQuota.
+        pytest.param(None, {}, {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}, id="roll plain"),
+        pytest.param(15, queued(), RECREATE, id="version 15 queued"),
+        pytest.param(15, {}, RECREATE, id="version 15 plain"),
     ],
-    ids=["recreate", "rolling", "version 15"],
     indirect=["node"],
 )
 def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadata, strategy):
@@ -71,21 +84,102 @@ def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadat
     assert standbys(pool) == []
 
 
-def test_a_group_keeps_the_room_of_failed_pods_until_the_ready_timeout(live_kube):
-    pool, vision = connect(live_kube, "--ready-timeout=5s", "--admission-ttl=2s")
-    owner = vision.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "trainer"}})
-    uid = vision.server.call("GET", owner).json()["metadata"]["uid"]
-    # This owner replaces no pod, like one that backs off.
-    reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "trainer", "uid": uid, "controller": True}
-    members = [vision.create(gpu_pod(1, ownerReferences=[reference], **queued(4))) for _ in range(4)]
+@pytest.mark.full
+@pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
+@pytest.mark.parametrize("node", [None, 15], ids=["newest", "version 15"], indirect=True)
+def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
+    pool, vision = connect(live_kube)
+    node.run("quota", "set", "pool/vision", "memory_gb", "4")
+    path, job = serve_beside_a_waiter(vision, metadata, RECREATE)
+    before, spec = running(vision), pod_spec(1)
+    spec["containers"][0]["resources"]["requests"] = {"memory": "1G"}
+    vision.server.call("PATCH", path, {"spec": {"template": {"spec": {"containers": spec["containers"]}}}})
+    is_replaced(vision, before)
+    pool.uses(4)
+    assert job.status().startswith("Queued")
+
+
+@pytest.mark.full
+def test_a_service_that_is_not_rolling_reclaims_for_no_surge(live_kube):
+    pool, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    for _ in range(4):
+        Job(speech, gang(1, 2, preemptible=True)).runs(1)
+    vision.create(deployment(1, 2, {}))
+    becomes(lambda: live_kube.metric('admissions_total{outcome="denied"}') > 2, True)
+    assert len(standbys(pool)) == 1
+
+
+def test_a_group_keeps_the_room_of_failed_pods_and_stops_once_it_has_lost_it(live_kube, node):
+    pool, vision = connect(live_kube, "--ready-timeout=5s")
+    trainer = owner(vision, "trainer")
+
+    def create(count):
+        return create_members(vision, trainer, count)
+
+    def fail(members):
+        for member in members:
+            vision.server.kubelet.finish(member, "Failed")
+        becomes(lambda: sum(int(hold["lines"][0]["held"]) for hold in standbys(pool)), 3)
+
+    # The pods of an earlier run stay.
+    finished = create_members(vision, owner(vision, "earlier"), 4)
+    runs(vision, 4)
+    for member in finished:
+        vision.server.kubelet.finish(member, "Succeeded")
+    becomes(pool.holds, [])
+
+    survivor, *others = create(4)
     runs(vision, 4)
     waiter = Job(vision, gang(1, 3))
     waiter.shows("Queued")
-    for member in members[1:]:
+    fail(others)
+    others = create(3)
+    becomes(lambda: running(vision), {survivor, *others})
+    assert waiter.status().startswith("Queued")
+
+    fail(others)
+    # As their TTL would.
+    for standby in standbys(pool):
+        node.run("release", str(standby["hold_id"]))
+    waiter.runs(1)
+    create(3)
+    becomes(lambda: survivor in running(vision), False)
+    pool.uses(3)
+
+
+@pytest.mark.full
+def test_a_group_whose_pods_terminate_in_turn_keeps_its_room(live_kube):
+    pool, vision = connect(live_kube)
+    trainer = owner(vision, "trainer")
+    members = create_members(vision, trainer, 4)
+    runs(vision, 4)
+    waiter = Job(vision, gang(1, 1))
+    waiter.shows("Queued")
+    with vision.server.kubelet.paused(vision.name):
+        for member in members[:2]:
+            vision.server.call("DELETE", member)
+        replacements = create_members(vision, trainer, 2)
+        waits(vision, 2, "Queued: .*terminating pod")
+        vision.server.call("DELETE", members[0], {"gracePeriodSeconds": 0})
+        becomes(lambda: len(standbys(pool)), 1)
+        waits(vision, 2, "Queued: .*terminating pod")
+    becomes(lambda: running(vision), {*members[2:], *replacements})
+    assert waiter.status().startswith("Queued")
+
+
+@pytest.mark.full
+def test_the_next_run_of_a_group_does_not_inherit_its_room(live_kube):
+    pool, vision = connect(live_kube)
+    first = create_members(vision, owner(vision, "first"), 4)
+    runs(vision, 4)
+    waiter = Job(vision, gang(1, 4))
+    waiter.shows("Queued")
+    create_members(vision, owner(vision, "second"), 4)
+    for member in first:
         vision.server.kubelet.finish(member, "Failed")
     waiter.runs(1)
-    assert members[0] not in running(vision)
-    pool.uses(3)
+    assert standbys(pool) == []
 
 
 @pytest.mark.full
@@ -148,7 +242,7 @@ def test_the_released_role_still_works_and_is_told_what_it_lacks(control_plane, 
         pool, vision = connect(kube)
         assert "may not get deployments.apps" in kube.log.read_text()
         assert kube.metric("missing_permissions") > 0
-        _, job = serve_beside_a_waiter(vision, queued(), {"type": "Recreate"})
+        _, job = serve_beside_a_waiter(vision, queued(), RECREATE)
         evicted = running(vision).pop()
         vision.server.call("DELETE", evicted)
         is_replaced(vision, {evicted})

@@ -249,7 +249,7 @@ impl Kube {
         self.count("start_cost", Box::pin(self.client.start_cost(id, request)).await.err().map(Error::from))
     }
 
-    async fn release(&self, hold_id: u64, if_unchanged: Condition) -> Result<bool, Error> {
+    pub(super) async fn release(&self, hold_id: u64, if_unchanged: Condition) -> Result<bool, Error> {
         let id = Box::pin(self.client.new_request_id()).await?;
         let request = v1::ReleaseRequest { hold_id, if_unchanged, ..Default::default() };
         self.count("release", Box::pin(self.client.release(id, request)).await.err().map(Error::from))

@@ -104,7 +104,9 @@ impl Kube {
         if demand.old.is_some() || attempt > 0 {
             request.key = format!("{}#{}.{attempt}", request.key, demand.review_uid);
         }
-        if let Some(workload) = demand.workload.as_ref().filter(|workload| workload.is_service()) {
+        if let Some(workload) =
+            demand.workload.as_ref().filter(|it| it.is_service() && demand.booking_id == 0)
+        {
             request.labels.insert(OWNER.to_owned(), workload.owner.clone());
         }
         if demand.is_dry_run {

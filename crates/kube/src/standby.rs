@@ -33,6 +33,8 @@ pub(super) struct Standbys {
     /// The jobs that have a standby, so that other admissions need no further call.
     jobs: Mutex<BTreeSet<String>>,
     review_due: Notify,
+    /// Before cluster version 16 a swap takes two steps, between which the ledger would deny another.
+    pub swapping: tokio::sync::Mutex<()>,
 }
 
 type Reserved = Result<v1::ReserveResponse, Error>;
@@ -101,6 +103,7 @@ impl Kube {
         request.labels.extend(terms.map(|(key, value)| (key.clone(), value.clone())));
         match Box::pin(self.swap(old, request)).await {
             Err(error) if error.is_transient() => Err(error),
+            Err(error) if error.is_lost_race() => Err(Error::Later("its holds are still changing")),
             Err(_) => Ok(false),
             Ok(_) => {
                 self.count_change("standby");
@@ -140,27 +143,27 @@ impl Kube {
         &self,
         demand: &Demand<'_>,
         request: v1::ReserveRequest,
-        reserved: Reserved,
+        mut reserved: Reserved,
     ) -> Reserved {
         let Some(workload) = &demand.workload else { return reserved };
-        let is_denied = matches!(reserved.as_ref().err().and_then(Error::reason), Some(Reason::Denied(_)));
         let following = async {
-            if is_denied {
-                return self.after_denial(workload, request).await;
+            if matches!(reserved.as_ref().err().and_then(Error::reason), Some(Reason::Denied(_)))
+                && let Some(grant) = self.after_denial(workload, request).await?
+            {
+                reserved = Ok(grant);
             }
             // The review cannot tell that such a workload has its pod now.
             if reserved.is_ok() && !self.keeps_room(workload) && self.standby_jobs().contains(&workload.job())
             {
                 self.release_standbys(&self.list_standbys(&workload.job()).await?.holds).await?;
             }
-            Ok(None)
+            Ok(())
         };
         let followed = tokio::time::timeout_at(demand.waits_until, Box::pin(following)).await;
-        let handed = followed.unwrap_or(Err(Error::Later("no answer in time"))).unwrap_or_else(|error| {
+        if let Err(error) = followed.unwrap_or(Err(Error::Later("no answer in time"))) {
             self.report(&format!("find room for {}", demand.object.job()), &error);
-            None
-        });
-        handed.map_or(reserved, Ok)
+        }
+        reserved
     }
 
     /// Whether the room of a plain pod passes to its replacement.

@@ -1,5 +1,7 @@
 //! A swap passes room from some holds to a new one in one step, so that no waiter gets it in between.
 
+use std::time::Duration;
+
 use quorate_base::reason;
 use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
@@ -8,6 +10,11 @@ use quorate_client::v1::rejection::Reason;
 use crate::usage::{Amounts, growth};
 use crate::{Error, Kube, holds, plan};
 
+const GROWTH_FAMILY: &str = "kube-growth";
+const GROWTH_TTL_MS: u64 = 5_000;
+/// The time that another replica takes for the two steps of a swap before cluster version 16.
+const OTHER_REPLICAS_SWAP: Duration = Duration::from_millis(200);
+
 impl Kube {
     /// Reserves `request` in exchange for as much of `old` as it needs, unless those holds have changed.
     ///
@@ -15,7 +22,7 @@ impl Kube {
     pub(super) async fn swap(
         &self,
         old: &[v1::Hold],
-        mut request: v1::ReserveRequest,
+        request: v1::ReserveRequest,
     ) -> Result<v1::ReserveResponse, Error> {
         let lines = request.lines.iter().map(|line| Ok((line.resource.clone(), plan::amount(&line.amount)?)));
         let (mut lacking, mut returns) = (lines.collect::<Result<Amounts, Error>>()?, Vec::new());
@@ -30,15 +37,43 @@ impl Kube {
                 givers.push(hold);
             }
         }
-        let is_same_room =
-            lacking.is_empty() && givers.iter().all(|it| it.preemptible == request.preemptible);
+        let _turn = if self.has_version_16() { None } else { Some(self.standbys.swapping.lock().await) };
+        let Some(scope) = scope.filter(|_| !lacking.is_empty()) else {
+            return Box::pin(self.swap_equal(&givers, returns, request)).await;
+        };
+        // Growth is reserved on its own, so that forcing the swap cannot pass a limit.
+        let more = v1::ReserveRequest {
+            key: String::new(),
+            lines: holds::lines(&scope, &lacking),
+            consumer: self.consumer(GROWTH_FAMILY),
+            commit: false,
+            ttl_ms: Some(GROWTH_TTL_MS),
+            ..request.clone()
+        };
+        let hold_id = Box::pin(holds::reserve(&self.client, more)).await?.hold_id;
+        returns.push(Command::Release(v1::ReleaseRequest { hold_id, ..Default::default() }));
+        let swapped = Box::pin(self.swap_equal(&givers, returns, request)).await;
+        if swapped.is_err() {
+            self.release(hold_id, None).await?;
+        }
+        swapped
+    }
 
+    /// A swap in which `returns` free all that `request` takes.
+    async fn swap_equal(
+        &self,
+        givers: &[&v1::Hold],
+        returns: Vec<Command>,
+        mut request: v1::ReserveRequest,
+    ) -> Result<v1::ReserveResponse, Error> {
         let key = std::mem::take(&mut request.key);
+        let has_same_terms = givers.iter().all(|it| it.preemptible == request.preemptible);
+        let mut may_be_counted_twice = !self.has_version_16();
         while let Err(error) = self.exchange(&returns, &request, None).await {
             match error.reason() {
                 Some(Reason::TtlTooLong(limit)) => request.ttl_ms = Some(limit.maximum_ms),
                 Some(Reason::Denied(denied))
-                    if is_same_room
+                    if has_same_terms
                         && request.mode() != v1::Mode::Force
                         && denied
                             .blocking
@@ -46,6 +81,9 @@ impl Kube {
                             .all(|it| matches!(it.rule(), v1::Rule::Earmarked | v1::Rule::Rate)) =>
                 {
                     request.set_mode(v1::Mode::Force);
+                }
+                Some(Reason::Denied(_)) if std::mem::take(&mut may_be_counted_twice) => {
+                    tokio::time::sleep(OTHER_REPLICAS_SWAP).await;
                 }
                 _ => return Err(error),
             }
@@ -61,11 +99,15 @@ impl Kube {
             hold_ids: givers.iter().map(|hold| hold.hold_id).take(holds::MAX_CONDITIONS).collect(),
             ..Default::default()
         }));
-        // Forced growth could pass a limit.
-        let mode = if lacking.is_empty() { v1::Mode::Force.into() } else { request.mode };
-        let request = v1::ReserveRequest { key, mode, if_unchanged, ..request };
+        let request = v1::ReserveRequest { key, mode: v1::Mode::Force.into(), if_unchanged, ..request };
         let grant = Box::pin(holds::reserve(&self.client, request)).await?;
-        self.batch(returns).await.map(|_| grant)
+        let returned = self.batch(returns).await?.into_iter().try_for_each(|it| holds::outcome(it).map(drop));
+        // Another replica has taken the same room. A replayed grant is that replica's own.
+        if returned.is_err() && !grant.replayed {
+            self.release(grant.hold_id, None).await?;
+            returned?;
+        }
+        Ok(grant)
     }
 
     /// A dry run unless there is a key, which may be empty.

@@ -89,7 +89,7 @@ impl Workload {
 /// The further pods that a Deployment may have during a rollout.
 fn surge(deployment: &Value, replicas: u64) -> u64 {
     let (spec, status) = (&deployment["spec"], &deployment["status"]);
-    let is_rolling = status["updatedReplicas"].as_u64().unwrap_or(0) < replicas
+    let is_rolling = status["updatedReplicas"].as_u64() < status["replicas"].as_u64()
         || status["observedGeneration"] != deployment["metadata"]["generation"];
     match &spec["strategy"]["rollingUpdate"]["maxSurge"] {
         _ if !is_rolling || replicas == 0 || spec["paused"] == true => 0,
@@ -132,15 +132,16 @@ impl Kube {
         let (mut wanted, selector) = self.wanted_by(workload).await?;
         let selector = workload.group.as_ref().map(|gang| format!("{}={gang}", gangs::GANG)).or(selector);
         let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new() };
-        let (mut live, mut gated, mut succeeded, mut size) = (0, 0, 0, 0);
-        let mut others = BTreeSet::new();
+        let (mut live, mut gated, mut size) = (0, 0, 0);
+        let (mut others, mut active, mut succeeded) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         let count = |pod: &Object| {
             let own = Workload::of(pod);
             if workload.group.is_none() && own.as_ref().is_none_or(|own| own.owner != workload.owner) {
                 return;
             }
+            let controller = pod.controller().map(|it| it.uid.clone());
             if pod.has_finished() {
-                succeeded += usize::from(pod.has_succeeded());
+                succeeded.extend(pod.has_succeeded().then_some(controller));
             } else if pod.is_terminating() {
                 need.leaving += usize::from(pod.grace_left().is_some_and(|left| !left.is_zero()));
             } else {
@@ -152,6 +153,7 @@ impl Kube {
                     None => live += 1,
                 }
                 size = gangs::group_size(pod).max(size);
+                active.insert(controller);
                 others.extend(own.filter(|own| own.owner != workload.owner));
             }
         };
@@ -161,6 +163,8 @@ impl Kube {
         for other in &others {
             wanted = wanted.zip(self.wanted_by(other).await?.0).map(|(sum, more)| sum.saturating_add(more));
         }
+        // An earlier run of the group may have left its pods.
+        let succeeded = succeeded.iter().filter(|controller| active.contains(*controller)).count();
         // The members that run are of no use without the rest.
         let wanted = wanted.or_else(|| (live > 0).then(|| size.saturating_sub(succeeded)));
         Ok(Need { lacking: wanted.map(|wanted| wanted.saturating_sub(live).max(gated)), ..need })

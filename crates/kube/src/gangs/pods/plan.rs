@@ -78,8 +78,8 @@ impl Snapshot<'_> {
     }
 
     fn note_departures(&self, record: &mut Batches) -> Result<(), Error> {
-        if let Some(pod) = self.pods.values().find(|_| record.workload.is_none() || record.batches.is_empty())
-        {
+        let is_new_run = record.workload.is_none() || record.batches.iter().all(Batch::is_waiting);
+        if let Some(pod) = self.pods.values().find(|_| is_new_run) {
             record.workload = Workload::of(&pod.object);
         }
         for batch in record.batches.iter_mut().filter(|batch| !batch.is_waiting()) {

@@ -22,7 +22,7 @@ use crate::gangs::{
 };
 use crate::object::Object;
 use crate::usage::{self, growth};
-use crate::workload::Workload;
+use crate::workload::{OWNER, Workload};
 use crate::{Error, holds, standby};
 
 const CONCURRENT_WRITES: usize = 16;
@@ -161,10 +161,18 @@ impl Snapshot<'_> {
             if standbys.is_empty() {
                 break;
             }
+            if self.is_of_another_run(record, &standbys[0]) {
+                return self.gang.kube.release_standbys(&standbys[..1]).await.map(|()| true);
+            }
+            let fits = demand.fits_into(&holds::total(&standbys)?);
+            // The rest of a group's room is about to come free.
+            if !fits && batch.pods.len() > 1 && self.leaving(record) > 0 {
+                break;
+            }
             has_taken = true;
             let key = self.gang.attempt_key(&record.unique(batch.number));
             let is_spent = match self.holds.contains_key(&batch.number) {
-                true if demand.fits_into(&holds::total(&standbys)?) => true,
+                true if fits => true,
                 true => self.gang.kube.release_standbys(&standbys).await.map(|()| false)?,
                 false => {
                     let taken = Box::pin(self.gang.take_room(key, demand, &standbys)).await?;
@@ -181,6 +189,19 @@ impl Snapshot<'_> {
             self.gang.store(record).await?;
         }
         Ok(has_taken)
+    }
+
+    /// The next run of a group queues like any other.
+    fn is_of_another_run(&self, record: &Record, standby: &v1::Hold) -> bool {
+        let mut owners = self.pods.values().filter_map(|pod| Workload::of(&pod.object));
+        !record.batches.iter().any(|batch| batch.is_open() && !batch.pods.is_empty())
+            && !owners.any(|it| standby.labels.get(OWNER) == Some(&it.owner))
+    }
+
+    /// The number of terminating pods that still have room.
+    fn leaving(&self, record: &Record) -> usize {
+        let open = record.batches.iter().filter(|batch| batch.is_open());
+        open.flat_map(|batch| self.members(batch)).filter(|pod| pod.is_terminating()).count()
     }
 
     async fn follow_grant(&self, record: &Record, batch: &Batch) -> Result<(), Error> {
@@ -234,9 +255,7 @@ impl Snapshot<'_> {
 
     /// Asks for the room of the waiting batches, and tells their pods why they wait.
     async fn queue(&self, record: &mut Record, mut demands: Demands) -> Result<Next, Error> {
-        let granted =
-            record.batches.iter().filter(|batch| batch.is_open()).flat_map(|batch| self.members(batch));
-        let mut leaving = granted.filter(|pod| pod.is_terminating()).count();
+        let mut leaving = self.leaving(record);
         let (mut delays, mut explained, mut spent, mut outcome) =
             (Vec::new(), BTreeMap::new(), Vec::new(), Ok(()));
         for batch in &record.batches {
@@ -257,10 +276,8 @@ impl Snapshot<'_> {
                 }
                 (Ok((demand, _)), None) if demand.is_empty() => return Ok(AGAIN),
                 // Reclaiming would be needless.
-                (Ok((demand, _)), None)
-                    if batch.pods.len() <= leaving && !self.gang.fits_now(&demand).await =>
-                {
-                    leaving -= batch.pods.len();
+                (Ok((demand, _)), None) if leaving > 0 && !self.gang.fits_now(&demand).await => {
+                    leaving = leaving.saturating_sub(batch.pods.len());
                     (State::Queued, "it waits for the room of a terminating pod".to_owned(), RECHECK)
                 }
                 (Ok((demand, pod_set)), None) => {
