@@ -7,6 +7,8 @@
 #   scripts/peers.sh [etcd] [postgres] [redis] [tigerbeetle]     all of them when none is named; of etcd and
 #                                                                TigerBeetle also one KEY alone
 #   scripts/peers.sh [postgres_gateway] [redis_gateway]          the call of `quorate bench gateway`
+#   scripts/peers.sh postgres_gateway_quorum                     the same with two standbys and quorum commit
+#   scripts/peers.sh postgres_gateway_budget                     and with one budget above all users
 #
 #   PEERS_SECONDS   how long each is measured; 8
 #   TIGERBEETLE     its program; tigerbeetle
@@ -29,7 +31,7 @@ stop_all() {
 
 finish() {
     stop_all
-    if [[ -f $work/pg/postmaster.pid ]]; then kill "$(head -n 1 "$work/pg/postmaster.pid")" 2>/dev/null || true; fi
+    stop_postgres || true
     rm -rf "$work"
 }
 trap finish EXIT
@@ -97,6 +99,13 @@ as=()
 has_postgres() { [[ -x $postgres_bin/initdb ]] && command -v pgbench >/dev/null; }
 sql() { psql -XqAt -v ON_ERROR_STOP=1 -h "$work" -U postgres "$@"; }
 
+run_postgres() { # NAME PORT
+    # Nobody but this script has its socket.
+    "${as[@]}" "$postgres_bin/pg_ctl" -D "$work/pg/$1" -l "$work/pg/$1.log" -w start -o "-c listen_addresses= -k $work \
+        -p $2 -c cluster_name=$1 -c shared_buffers=1GB -c max_connections=200 -c timezone=UTC" >/dev/null 2>&1 ||
+        silent PostgreSQL "$work/pg/$1.log"
+}
+
 start_postgres() {
     mkdir "$work/pg"
     # It refuses to run as root.
@@ -105,20 +114,33 @@ start_postgres() {
         chmod 755 "$work"
         chown postgres "$work" "$work/pg"
     fi
-    "${as[@]}" "$postgres_bin/initdb" -D "$work/pg" -U postgres -A trust >/dev/null
-    # Nobody but this script has its socket.
-    "${as[@]}" "$postgres_bin/pg_ctl" -D "$work/pg" -l "$work/pg/log" -w start \
-        -o "-c listen_addresses= -k $work -c shared_buffers=1GB -c max_connections=200 -c timezone=UTC" >/dev/null 2>&1 ||
-        silent PostgreSQL "$work/pg/log"
+    "${as[@]}" "$postgres_bin/initdb" -D "$work/pg/primary" -U postgres -A trust >/dev/null
+    run_postgres primary 5432
+}
+
+has_quorum() { [[ $(sql -c "select count(*) from pg_stat_replication where sync_state = 'quorum'") == 2 ]]; }
+
+# As in Raft, a commit is on the disks of two nodes of three.
+start_standbys() {
+    local number
+    for number in 1 2; do
+        "${as[@]}" "$postgres_bin/pg_basebackup" -h "$work" -U postgres -D "$work/pg/standby$number" -R -c fast
+        run_postgres "standby$number" $((5432 + number))
+    done
+    sql -c "alter system set synchronous_standby_names = 'any 1 (standby1, standby2)'" -c 'select pg_reload_conf()' >/dev/null
+    wait_until 30 has_quorum || silent PostgreSQL "$work/pg/primary.log"
 }
 
 stop_postgres() {
-    "${as[@]}" "$postgres_bin/pg_ctl" -D "$work/pg" stop -m fast >/dev/null
-    rm -r "$work/pg"
+    local pid_file
+    for pid_file in "$work"/pg/*/postmaster.pid; do
+        [[ ! -f $pid_file ]] || "${as[@]}" "$postgres_bin/pg_ctl" -D "${pid_file%/*}" stop -m immediate >/dev/null
+    done
+    rm -rf "$work/pg"
 }
 
-pgbench_rate() { # OPTION…
-    pgbench -n -M prepared -h "$work" -U postgres "$@" -c 64 -j 1 -T "$SECONDS_EACH" \
+pgbench_rate() { # CONNECTIONS OPTION…
+    pgbench -n -M prepared -h "$work" -U postgres -c "$1" "${@:2}" -j 1 -T "$SECONDS_EACH" \
         postgres >"$work/pgbench.log" 2>&1 || silent PostgreSQL "$work/pgbench.log"
     sed -n 's/^tps = \([0-9]*\).*/\1/p' "$work/pgbench.log"
 }
@@ -132,7 +154,7 @@ postgres_peer() {
     start_postgres
     sql -f "$HERE/postgres.sql"
     printf '\\set q random(1000,1999)\nselect reserve(:q,1,true);\n' >"$work/reserve.sql"
-    tps=$(pgbench_rate -f "$work/reserve.sql")
+    tps=$(pgbench_rate 64 -f "$work/reserve.sql")
     say postgres_unary_64 "$tps/s on 1 node"
     stop_postgres
 }
@@ -194,13 +216,15 @@ WORK
 # shellcheck source=scripts/peers/gateway.sh
 source "$HERE/gateway.sh"
 
+readonly ALL=(etcd postgres redis tigerbeetle postgres_gateway{,_quorum,_budget} redis_gateway)
 peers=("$@")
-((${#peers[@]} > 0)) || peers=(etcd postgres redis tigerbeetle postgres_gateway redis_gateway)
+((${#peers[@]} > 0)) || peers=("${ALL[@]}")
 for peer in "${peers[@]}"; do
     case $peer in
-    etcd | postgres | redis | tigerbeetle | postgres_gateway | redis_gateway) "${peer}_peer" ;;
+    etcd | postgres | redis | tigerbeetle | redis_gateway) "${peer}_peer" ;;
+    postgres_gateway | postgres_gateway_quorum | postgres_gateway_budget) postgres_gateway_peer "$peer" ;;
     etcd_unary_64 | etcd_unary_1) etcd_peer "$peer" ;;
     tigerbeetle_*) tigerbeetle_peer "$peer" ;;
-    *) die "$peer is not a peer: etcd, postgres, redis, tigerbeetle, postgres_gateway or redis_gateway" ;;
+    *) die "$peer is not a peer: ${ALL[*]}" ;;
     esac
 done

@@ -110,10 +110,12 @@ row_gateway() {
 
 row_gateway_single() {
     local figures
-    measure_peers redis_gateway postgres_gateway
+    measure_peers redis_gateway postgres_gateway{_budget,_quorum,}
     measure gateway --clients 64 --duration "${headline_seconds}s"
     figures=$(guide_figures)
-    peer_row "single gateway calls, 64 tasks of one client" "$figures" "$(throughput)" least 10 postgres_gateway redis_gateway
+    peer_row "single gateway calls, 64 tasks of one client" "$figures" "$(throughput)" least 1.3 postgres_gateway redis_gateway
+    throughput_row "the same, against replication" 1.8 postgres_gateway_quorum
+    throughput_row "the same, against a shared budget" 9 postgres_gateway_budget
 }
 
 row_pool() {

@@ -47,20 +47,41 @@ postgres_call() { # TIME VERB KEY ARGUMENT…
     sql -c "select gateway_$2(md5('$3')::uuid, $(printf "'%s', " "${@:4}") to_timestamp($1))"
 }
 
-postgres_gateway_peer() {
-    local tps
+postgres_gateway_peer() { # KEY
+    local setup="1 node" connections=(64) count tps best=0 best_count
     if ! has_postgres; then
-        say postgres_gateway "not installed"
+        say "$1" "not installed"
         return
     fi
     start_postgres
+    if [[ $1 != postgres_gateway ]]; then
+        start_standbys
+        setup="3 nodes with quorum commit"
+    fi
     sql -v users="$GATEWAY_USERS" -f "$HERE/gateway.sql" -c 'insert into account values (0, 150000, 90000, 100)'
     check_gateway postgres
-    tps=$(pgbench_rate -D users="$GATEWAY_USERS" -f "$HERE/gateway.pgbench")
+    if [[ $1 == postgres_gateway_budget ]]; then
+        sql -f "$HERE/gateway-budget.sql"
+        # Further connections only queue for the lock of the budget's row.
+        connections=(1 2 4 8 16 64) setup+=" and one budget above all users"
+    fi
+    for count in "${connections[@]}"; do
+        tps=$(pgbench_rate "$count" -D users="$GATEWAY_USERS" -f "$HERE/gateway.pgbench")
+        if ((tps > best)); then best=$tps best_count=$count; fi
+    done
     [[ $(sql -c "select min(result) > 0 and 2 * count(*) filter (where kind = 'commit') = count(*)
         from event where account > 0") == t ]] || die "PostgreSQL has not granted and committed every call"
-    say postgres_gateway "$tps/s on 1 node"
+    [[ $1 != postgres_gateway_budget ]] || check_budget
+    say "$1" "$best/s on $setup, connections: $best_count"
     stop_postgres
+}
+
+check_budget() {
+    [[ $(sql -c 'select (held, month_used) = (0, (select sum(month_used) from account where id > 0)) from total') == t ]] ||
+        die "PostgreSQL's budget is not the sum of its users"
+    sql -c 'update total set month_limit = month_used + 150'
+    [[ $(postgres_call "$EPOCHSECONDS" hold last 1 model-0 1 0) == 150 &&
+        $(postgres_call "$EPOCHSECONDS" hold over 2 model-0 1 0) == -1 ]] || die "PostgreSQL does not enforce its budget"
 }
 
 redis() { redis-cli -e -s "$work/redis.sock" "$@"; }

@@ -55,7 +55,8 @@ begin
       when a.id is null then -5
       when in_window('month', a.month_used, a.updated_at, t) + a.held + cost > a.month_limit then -1
       when in_window('day', a.day_used, a.updated_at, t) + a.held + cost > a.day_limit then -2
-      else -3 end
+      when refilled(a.tokens, a.per_minute, t - a.updated_at) < o then -3
+      else -1 end
     where key = k and kind = 'hold' returning result into cost;
   return cost;
 end $$;

@@ -197,7 +197,7 @@ impl Workload for Gateway {
     }
 }
 
-/// The guide's monthly tier, with limits that no run reaches.
+/// The guide's monthly tier and one budget above all users, with limits that no run reaches.
 fn declarations(root: &str, options: GatewayOptions) -> Vec<Command> {
     let unlimited = || policy(Limit::Unlimited(Default::default()));
     let mut commands = vec![create_scope(root.into())];
@@ -207,6 +207,8 @@ fn declarations(root: &str, options: GatewayOptions) -> Vec<Command> {
             set_quota(root, resource, unlimited()),
         ]);
     }
+    let total = v1::Policy { period: "month".into(), ..policy(Limit::Amount("3000000".into())) };
+    commands.push(set_quota(root, COST, total));
     let budget = v1::Policy {
         period: "month".into(),
         caps: vec!["2000000/day".into()],
