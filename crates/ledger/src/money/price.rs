@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use ethnum::I256;
 use rust_decimal::Decimal;
+use smallvec::SmallVec;
 
 use super::{ChargeLine, CostKey, Money};
 use crate::value::{MAX_UNITS, Sum, Width, set_entry};
@@ -103,23 +104,28 @@ impl Tariff<'_> {
     }
 
     /// The prices of a resource that bear on a scope: the nearest first, then those with the most labels.
-    fn prices_on(
-        &self,
-        scope: ScopeId,
-        resource: ResourceId,
-    ) -> impl Iterator<Item = (ResourceId, &[PriceStep])> {
-        self.path_up(scope).map(Some).chain([None]).flat_map(move |scope| {
-            let key = |budget| PriceKey { resource, scope, budget: ResourceId(budget) };
-            let set = self.set.filter(|(set, _)| *set == key(set.budget.0));
-            let stored =
-                self.money.prices.range(key(0)..=key(u32::MAX)).map(|(key, steps)| (*key, &steps[..]));
-            let kept = stored.filter(move |(key, _)| set.is_none_or(|(set, _)| set != *key));
-            kept.chain(set).flat_map(move |(key, steps)| {
-                let listed =
-                    self.labels.and_then(|labels| Some(self.money.price_lists.get(&key)?.matching(labels)));
-                listed.into_iter().flatten().chain([steps]).map(move |steps| (key.budget, steps))
-            })
-        })
+    fn prices_on(&self, scope: ScopeId, resource: ResourceId) -> SmallVec<[(ResourceId, &[PriceStep]); 4]> {
+        let mut found = SmallVec::new();
+        for scope in self.path_up(scope).map(Some).chain([None]) {
+            let is_here = |key: &PriceKey| (key.resource, key.scope) == (resource, scope);
+            let set = self.set.filter(|(key, _)| is_here(key));
+            let stored = self.money.prices.range(PriceKey { resource, scope, budget: ResourceId(0) }..);
+            let mut add = |key: PriceKey, steps| {
+                if let Some(labels) = self.labels
+                    && let Some(list) = self.money.price_lists.get(&key)
+                {
+                    list.matching(labels).for_each(|steps| found.push((key.budget, steps)));
+                }
+                found.push((key.budget, steps));
+            };
+            for (key, steps) in stored.take_while(|(key, _)| is_here(key)) {
+                if set.is_none_or(|(set, _)| set != *key) {
+                    add(*key, &steps[..]);
+                }
+            }
+            set.into_iter().for_each(|(key, steps)| add(key, steps));
+        }
+        found
     }
 
     /// The nearest price at a time.
@@ -131,6 +137,7 @@ impl Tariff<'_> {
         time: LogTime,
     ) -> Option<Decimal> {
         self.prices_on(scope, priced)
+            .into_iter()
             .filter(|(into, _)| *into == budget)
             .find_map(|(_, steps)| step_at(steps, time)?.amount)
     }
@@ -168,25 +175,27 @@ impl Tariff<'_> {
 
     /// The first time from one on at which [`Tariff::flows`] may change.
     pub(crate) fn next_change(&self, scope: ScopeId, resource: ResourceId, from: LogTime) -> Option<LogTime> {
-        let onward = self.prices_on(scope, resource).flat_map(|(budget, _)| self.prices_on(scope, budget));
-        let next = |(_, steps): (_, &[PriceStep])| {
+        let mut prices = self.prices_on(scope, resource);
+        let mut budgets: SmallVec<[_; 4]> = prices.iter().map(|(budget, _)| *budget).collect();
+        budgets.dedup();
+        budgets.into_iter().for_each(|budget| prices.extend(self.prices_on(scope, budget)));
+        let next = |(_, steps): &(_, &[PriceStep])| {
             steps.get(steps.partition_point(|step| step.from < from)).map(|step| step.from)
         };
-        self.prices_on(scope, resource).chain(onward).filter_map(next).min()
+        prices.iter().filter_map(next).min()
     }
 
     /// Whether a past time lies within the history of a resource's prices, if it has any.
     pub(crate) fn knows(&self, scope: ScopeId, resource: ResourceId, time: LogTime) -> bool {
-        let starts = || {
-            self.prices_on(scope, resource).filter_map(|(_, steps)| Some((steps.first()?.from, steps.len())))
-        };
+        let prices = self.prices_on(scope, resource);
+        let starts = || prices.iter().filter_map(|(_, steps)| Some((steps.first()?.from, steps.len())));
         starts().min().is_none_or(|(from, _)| from <= time)
             && starts().all(|(from, steps)| from <= time || steps < MAX_STEPS)
     }
 
     /// The last price that ended within a span of time.
     pub(crate) fn ended_price(&self, key: CostKey, span: RangeInclusive<LogTime>) -> Option<Decimal> {
-        let ends = self.prices_on(key.scope, key.priced).flat_map(|(_, steps)| steps.windows(2));
+        let ends = self.prices_on(key.scope, key.priced).into_iter().flat_map(|(_, steps)| steps.windows(2));
         let ends = ends.filter(|pair| pair[0].amount.is_some() && span.contains(&pair[1].from));
         ends.min_by_key(|pair| std::cmp::Reverse(pair[1].from))?[0].amount
     }

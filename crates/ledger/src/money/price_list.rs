@@ -207,10 +207,15 @@ impl Money {
         };
         let scopes = tree.path_up(scope).map(|above| Some(above.id)).chain([None]);
         let lists = scopes.filter_map(|scope| self.price_list(PriceKey { resource, scope, budget }));
-        let keys: BTreeSet<_> = lists.flat_map(|list| &list.shapes).flat_map(|shape| &shape.keys).collect();
+        let mut keys = SmallVec::<[&str; 4]>::new();
+        lists.flat_map(|list| &list.shapes).flat_map(|shape| &shape.keys).for_each(|key| keys.push(key));
+        keys.sort_unstable();
+        keys.dedup();
         let all = all();
-        let mut pairs: Vec<_> =
-            keys.iter().map(|key| (key.as_str(), all.get(key).unwrap_or_default())).collect();
+        if all.iter().map(|(key, _)| key).eq(keys.iter().copied()) {
+            return all;
+        }
+        let mut pairs: Vec<_> = keys.iter().map(|key| (*key, all.get(key).unwrap_or_default())).collect();
         // With more keys than labels can have, all those of the request stand in.
         Labels::from_pairs("labels", &mut pairs).unwrap_or_else(|_| all.clone())
     }

@@ -125,8 +125,8 @@ impl State {
             let steps = self.price_steps(PriceKey { resource, scope, budget }, Some(&Labels::default()));
             step_at(steps, now).is_some_and(|step| step.amount.is_some())
         };
-        [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id))).any(requires)
-            && self.tariff_for(labels).price(scope, resource, budget, now).is_none()
+        self.tariff_for(labels).price(scope, resource, budget, now).is_none()
+            && [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id))).any(requires)
     }
 
     #[inline]
