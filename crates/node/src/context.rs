@@ -33,6 +33,7 @@ pub(super) struct Context {
     pub raft: Raft,
     pub replica: Arc<Replica>,
     pub progress: watch::Receiver<Progress>,
+    pub role_changes: watch::Receiver<()>,
     pub peers: Arc<Peers>,
     pub faults: Faults,
     pub clock: Arc<dyn Clock>,

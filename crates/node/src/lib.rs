@@ -193,6 +193,7 @@ impl Node {
         tasks: &mut JoinSet<()>,
     ) -> Result<Arc<Self>, ProjectionError> {
         let context = Arc::new(Context {
+            role_changes: quorate_engine::raft::role_changes(&parts.raft),
             id: parts.id,
             cluster: parts.cluster,
             configured_members: parts.members,

@@ -402,7 +402,7 @@ impl Runner {
         }
         let fresh = journal.fresh(from + 1, PAGE_BYTES);
         if !fresh.is_empty() {
-            return fresh.iter().try_for_each(|block| fold_block(&mut here, block));
+            return fold_blocks(&mut here, &fresh);
         }
         // Not while they are visited: folding reads the store too.
         let (mut page, mut bytes) = (Vec::new(), 0);
@@ -411,7 +411,7 @@ impl Runner {
             page.push(Bytes::copy_from_slice(block));
             bytes < PAGE_BYTES && page.len() < PAGE_BLOCKS
         })?;
-        let result = page.iter().try_for_each(|block| fold_block(&mut here, block));
+        let result = fold_blocks(&mut here, &page);
         if result.is_err() {
             // What comes next may have been removed before it was folded: then it is made anew.
             let removed = journal.horizon()?;
@@ -467,21 +467,25 @@ impl Runner {
     }
 }
 
-fn fold_block(slots: &mut [(Views<'_>, &mut Slot)], block: &[u8]) -> Result<(), ProjectionError> {
-    let in_full;
+fn fold_blocks(slots: &mut [(Views<'_>, &mut Slot)], blocks: &[Bytes]) -> Result<(), ProjectionError> {
     let mut some = Events::default();
-    if let Some(mut reader) = Reader::of(block)? {
-        while !reader.is_done() {
-            let gist = reader.read(&mut some.bytes, &mut some.touched)?;
-            some.end(gist, slots)?;
+    for block in blocks {
+        if let Some(mut reader) = Reader::of(block)? {
+            while !reader.is_done() {
+                let gist = reader.read(&mut some.bytes, &mut some.touched)?;
+                some.end(gist, slots)?;
+            }
+            continue;
         }
-    } else {
-        in_full = block::in_full(block)?;
+        some.fold_into(slots)?;
+        let in_full = block::in_full(block)?;
+        let mut whole = Events::default();
         for event in block::events(&in_full)? {
-            some.bytes.extend_from_slice(event);
-            let gist = Stored::new(event)?.gist(&mut some.touched)?;
-            some.end(gist, slots)?;
+            whole.bytes.extend_from_slice(event);
+            let gist = Stored::new(event)?.gist(&mut whole.touched)?;
+            whole.end(gist, slots)?;
         }
+        whole.fold_into(slots)?;
     }
     some.fold_into(slots)
 }

@@ -34,6 +34,7 @@ use std::sync::Arc;
 
 pub use fault::Faults;
 pub use log_store::Log;
+use openraft::async_runtime::WatchReceiver as _;
 pub use peers::Peers;
 use quorate_base::planted::{Bug, planted};
 pub use state_machine::StateMachine;
@@ -112,6 +113,26 @@ pub async fn start(
     tokio::spawn(election::run(raft.clone(), log.clone(), peers, settings.clone()));
     tokio::spawn(purge::run(raft.clone(), log, settings.into(), snapshots, tell, faults));
     Ok(raft)
+}
+
+/// Signals each change of the vote, the role, the leader or the membership, and closes when the engine ends. The server
+/// metrics themselves also change with each append that a follower receives.
+#[doc(hidden)]
+pub fn role_changes(raft: &Raft) -> watch::Receiver<()> {
+    let (changes, receiver) = watch::channel(());
+    let mut metrics = raft.server_metrics();
+    let mut known = metrics.borrow_watched().clone();
+    tokio::spawn(async move {
+        while metrics.changed().await.is_ok() {
+            let now = metrics.borrow_watched();
+            known.last_leader_contact = now.last_leader_contact;
+            if known != *now {
+                known = now.clone();
+                changes.send_replace(());
+            }
+        }
+    });
+    receiver
 }
 
 /// Why the consensus engine does not start.

@@ -87,7 +87,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 self.0.store().flush().await?;
             }
             // Offloading yields, so waiting reads get the state's lock before the next entry does.
-            let (outcomes, has_many_changes) = if is_long(&entry) {
+            let (outcomes, is_checkpoint_due) = if is_long(&entry) {
                 let machine = Self(Arc::clone(&self.0));
                 offload(move || machine.apply_entry(entry)).await?
             } else {
@@ -97,9 +97,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 responder.send(Reply { outcomes });
             }
             // Whoever asked does not wait for this.
-            if has_many_changes {
-                let replica = Arc::clone(&self.0);
-                offload(move || replica.checkpoint()).await?;
+            if is_checkpoint_due {
+                self.0.step_checkpoint()?;
             }
             // There may be many short ones, one after the other.
             since_pause += 1;

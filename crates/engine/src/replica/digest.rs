@@ -81,7 +81,7 @@ impl Replica {
     pub async fn digest(&self, least: Revision) -> Result<Digested, io::Error> {
         loop {
             // Rows that changed are written first; when something else is being written, later.
-            self.checkpoint()?;
+            self.checkpoint_in_steps().await?;
             if self.checkpointed()? >= least {
                 let digested = self.digest_of_rows().await?;
                 // A snapshot may have come in between.

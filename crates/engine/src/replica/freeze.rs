@@ -31,7 +31,7 @@ impl Replica {
     #[doc(hidden)]
     pub async fn freeze(&self) -> Result<Frozen, StoreError> {
         // So that little is left to write under the lock.
-        self.checkpoint()?;
+        self.checkpoint_in_steps().await?;
         loop {
             if let Some(frozen) = aside(|| fatal(|| self.try_freeze()))? {
                 return Ok(frozen);
@@ -46,7 +46,7 @@ impl Replica {
             return Err(StoreError::new("copy the state", "an earlier write has failed"));
         }
         let mut current = self.current_mut();
-        if current.state.changed_count() > 0 && !self.write_rows(&writing, &mut current)? {
+        if current.has_unwritten_rows() && !self.write_rows(&writing, &mut current, usize::MAX)? {
             return Ok(None);
         }
         let state = &current.state;

@@ -13,6 +13,7 @@
 //! | `dry_run` | previews on the live state, which is reloaded if one panics |
 //! | `events` | reads stored events |
 //! | `recent_events` | hands just-applied events to the projections in memory |
+//! | `checkpoint` | writes the changed rows, in steps between entries |
 //! | `records` | the spaces in which rows are stored |
 //! | `write_behind` | schedules deferred writes of account rows |
 //! | `recovery` | from stored rows and events back to the state |
@@ -26,6 +27,7 @@
 //!
 //! Knows nothing of the consensus engine, the network or other nodes.
 
+mod checkpoint;
 pub mod decide;
 pub mod digest;
 mod dry_run;
@@ -50,12 +52,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
-use quorate_base::long_work::{aside, wait_aside};
+use quorate_base::long_work::wait_aside;
 use quorate_base::panics::fatal;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::batch::Reader;
-use quorate_codec::{batch, counted, event, keys, local};
-use quorate_ledger::state::{Changes, RowKey};
+use quorate_codec::{batch, event, keys, local};
 use quorate_ledger::{Event, LogTime, Outcome, Revision, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_store::{Batch, Received, Snapshot, Space, StateStore, StoreError};
@@ -67,11 +68,6 @@ use self::events::visit_blocks;
 use self::recent_events::{Fresh, FreshEvents};
 use self::recovery::AppliedState;
 use self::version::SharedVersion;
-
-/// Rows are written at the latest when this many changes have come together: those of some 8,000
-/// reservations. Commands and reads wait while they are written, so it is not many at a time; but an account
-/// that many of them touch is written once, so it is not few.
-const CHANGES_PER_CHECKPOINT: usize = 25_000;
 
 const NO_PANIC: &str = "a panic while applying ends the process";
 
@@ -118,12 +114,13 @@ pub struct Replica {
     generation: AtomicU64,
     /// How often rows were written in this run.
     checkpoints: AtomicU64,
+    /// While set, a step of the checkpoint follows each entry.
+    is_checkpoint_due: AtomicBool,
     /// Held by whoever writes, and by nobody else while everything is replaced, so that what was made of the old
     /// state never gets into the new store. Who writes does not wait for others who do: an entry takes long, and
     /// the next follows at once, so that nobody else would ever have his turn.
     writing: RwLock<()>,
-    /// Held while an entry is applied: a node that is busy with them writes rows between them, as many as there
-    /// are then, and not when it is time to.
+    /// Held while an entry is applied, so that no step of a checkpoint queues behind it.
     applying: Mutex<()>,
     /// True once a write, a replacement or an entry has failed halfway: what is in memory and what is stored have then
     /// parted, and nothing may be written any more.
@@ -152,6 +149,7 @@ impl Replica {
             snapshot: Mutex::new(None),
             generation: AtomicU64::new(0),
             checkpoints: AtomicU64::new(0),
+            is_checkpoint_due: AtomicBool::new(false),
             writing: RwLock::new(()),
             applying: Mutex::default(),
             is_broken: AtomicBool::new(false),
@@ -255,21 +253,6 @@ impl Replica {
         self.checkpoints.load(Ordering::SeqCst)
     }
 
-    /// Writes the rows that changed, if any did. They are durable with the next flush. Does nothing
-    /// while a snapshot is being installed: that brings rows of its own. Nor while rows are read, or an entry is
-    /// applied.
-    pub fn checkpoint(&self) -> Result<bool, StoreError> {
-        let (Ok(_applying), Ok(writing)) = (self.applying.try_lock(), self.writing.try_read()) else {
-            return Ok(false);
-        };
-        let mut current = self.current_mut();
-        match current.state.changed_count() {
-            0 => Ok(false),
-            // Few changes may be the turn of many rows.
-            _ => aside(|| fatal(|| self.write_rows(&writing, &mut current))),
-        }
-    }
-
     /// The one way of writes into the store: after a failure there are no more.
     fn write(&self, _writing: &RwLockReadGuard<'_, ()>, batch: Batch) -> Result<(), StoreError> {
         if self.is_broken.load(Ordering::SeqCst) {
@@ -280,44 +263,6 @@ impl Replica {
             self.is_broken.store(true, Ordering::SeqCst);
         }
         result
-    }
-
-    /// False when rows are being read.
-    fn write_rows(
-        &self,
-        writing: &RwLockReadGuard<'_, ()>,
-        current: &mut AppliedState,
-    ) -> Result<bool, StoreError> {
-        let Ok(_unread) = self.rows.try_write() else {
-            return Ok(false);
-        };
-        let AppliedState { state, behind, has_outdated_keys, .. } = current;
-        let Changes { rows: mut changed, counted } = state.take_changes();
-        let turn = behind.take_turn(state, counted);
-        if !turn.rows.is_empty() {
-            // Holds and requests are most of them, and need not be sorted again.
-            let accounts = RowKey::accounts_in(&changed).end;
-            let mut first = [&changed[..accounts], &turn.rows].concat();
-            first.sort();
-            first.dedup();
-            changed.splice(..accounts, first);
-        }
-        let mut batch = Batch { ops: Vec::with_capacity(changed.len() / 16) };
-        if std::mem::take(has_outdated_keys) {
-            records::write_anew(state, &mut batch);
-        }
-        turn.outdated.into_iter().for_each(|revision| batch.delete(Space::Rows, keys::counted(revision)));
-        if !turn.counted.is_empty() {
-            let record = counted::encode(&turn.counted);
-            batch.put(Space::Rows, keys::counted(state.revision()), record);
-        }
-        records::write(state, &changed, &mut batch);
-        let mut revision = vec![keys::FORMAT];
-        revision.extend_from_slice(&state.revision().to_be_bytes());
-        batch.put(Space::Meta, keys::CHECKPOINT, revision);
-        self.write(writing, batch)?;
-        self.checkpoints.fetch_add(1, Ordering::SeqCst);
-        Ok(true)
     }
 
     // Whoever holds one of these may do so for long: what waits for him does that aside, too.
@@ -364,8 +309,8 @@ impl Replica {
         self.current.try_write().map(|mut current| current.state.index_holds(most)).is_ok()
     }
 
-    /// Applies one entry: decide, evolve, write. Returns the outcomes for the client, and whether it is time to
-    /// write rows.
+    /// Applies one entry: decide, evolve, write. Returns the outcomes for the client, and whether a checkpoint
+    /// is due.
     pub(crate) fn apply_entry(
         &self,
         id: EntryId,
@@ -430,11 +375,11 @@ impl Replica {
         self.write(&writing, batch)?;
         self.fresh.push(started);
         self.fresh.push(fresh);
-        let has_many_changes = current.state.changed_count() >= CHANGES_PER_CHECKPOINT;
+        let is_checkpoint_due = self.is_checkpoint_due(&current);
         let progress = progress_of(&current);
         drop(current);
         self.progress.send_replace(progress);
-        Ok((outcomes, has_many_changes))
+        Ok((outcomes, is_checkpoint_due))
     }
 
     /// Announces an entry before it is applied, for [`Bug::PublishedBeforeBatch`] alone.

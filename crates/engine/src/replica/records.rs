@@ -5,9 +5,10 @@
 
 use quorate_codec::{keys, rows};
 use quorate_ledger::apply::{TOGETHER, warm_rows};
+use quorate_ledger::money::BookKey;
 use quorate_ledger::retry::KeySlot;
 use quorate_ledger::state::RowKey;
-use quorate_ledger::{RequestId, Revision, State};
+use quorate_ledger::{HoldId, RequestId, Revision, State};
 use quorate_store::{Batch, Space, StateStore, StoreError};
 
 /// The spaces with rows.
@@ -48,23 +49,25 @@ pub const fn space_of(key: RowKey) -> Space {
 /// So many forgotten requests are removed as one range. Of fewer it is not worth it: each range costs whoever reads.
 const MANY_FORGOTTEN: usize = 256;
 
-/// Adds to a batch the records of rows that changed, ascending, as they are now.
-pub(super) fn write(state: &State, changed: &[RowKey], batch: &mut Batch) {
-    let requests = changed.partition_point(|key| space_of(*key) != Space::Requests);
-    let (others, mut requests) = changed.split_at(requests);
+/// Takes the forgotten requests out of the changed rows, and deletes them as one range, if they are many.
+pub(super) fn delete_forgotten(state: &State, changed: &mut Vec<RowKey>, batch: &mut Batch) {
     // Requests are mostly forgotten from the front: before the record of the oldest there is nothing any more.
-    if let Some((oldest, _)) = state.decided_from(RequestId::default()).next() {
-        let kept = RowKey::Request(*keys::requests_beside(oldest).start());
-        let forgotten = requests.partition_point(|key| *key < kept);
-        if forgotten >= MANY_FORGOTTEN {
-            batch.delete_range(Space::Requests, keys::record(requests[0]), keys::record(kept));
-            requests = &requests[forgotten..];
-        }
+    let Some((oldest, _)) = state.decided_from(RequestId::default()).next() else { return };
+    let kept = RowKey::Request(*keys::requests_beside(oldest).start());
+    let first = changed.partition_point(|key| space_of(*key) != Space::Requests);
+    let forgotten = first..changed.partition_point(|key| *key < kept);
+    if forgotten.len() >= MANY_FORGOTTEN {
+        batch.delete_range(Space::Requests, keys::record(changed[first]), keys::record(kept));
+        changed.drain(forgotten);
     }
+}
+
+/// Adds to a batch the records of rows that changed, ascending, as they are now.
+pub(super) fn write(state: &State, changed: &[RowKey], first_new_hold: HoldId, batch: &mut Batch) {
     let mut last = None;
-    for part in others.chunks(TOGETHER).chain(requests.chunks(TOGETHER)) {
+    for part in changed.chunks(TOGETHER) {
         warm_rows(state, part);
-        part.iter().for_each(|key| write_one(state, *key, &mut last, batch));
+        part.iter().for_each(|key| write_one(state, *key, first_new_hold, &mut last, batch));
     }
 }
 
@@ -85,19 +88,37 @@ pub(super) fn write_anew(state: &State, batch: &mut Batch) {
         .chain(closed)
         .chain(requests)
         .chain(keys)
-        .for_each(|key| write_one(state, key, &mut last, batch));
+        .for_each(|key| write_one(state, key, HoldId::MAX, &mut last, batch));
 }
 
 /// The record with a row, unless it is that of the last one: those of one record come one after the other.
 #[inline]
-fn write_one(state: &State, key: RowKey, last: &mut Option<RowKey>, batch: &mut Batch) {
+fn write_one(
+    state: &State,
+    key: RowKey,
+    first_new_hold: HoldId,
+    last: &mut Option<RowKey>,
+    batch: &mut Batch,
+) {
     if last.is_some_and(|last| keys::are_together(last, key)) {
         return;
     }
     *last = Some(key);
     match rows::record_of(state, key) {
         Some(record) => batch.put(space_of(key), keys::record(key), record),
+        // Most holds of a gateway come and go between two checkpoints, and need no tombstones.
+        None if first_hold_of(key).is_some_and(|hold| hold >= first_new_hold) => {}
         None => batch.delete(space_of(key), keys::record(key)),
+    }
+}
+
+/// The first hold that the record with a row can be about.
+fn first_hold_of(key: RowKey) -> Option<HoldId> {
+    match key {
+        RowKey::Hold(id) | RowKey::HoldKey(id) => Some(*keys::holds_beside(id).start()),
+        RowKey::Billing(id)
+        | RowKey::Book(BookKey::Claims(id) | BookKey::Markup(id) | BookKey::Meterer(id)) => Some(id),
+        _ => None,
     }
 }
 

@@ -21,6 +21,9 @@ pub struct AppliedState {
     pub state: State,
     /// Rows of it that are to follow.
     pub(super) behind: Behind,
+    pub(super) draft: Option<super::checkpoint::Draft>,
+    /// No stored row is of this hold or a later one. The maximum while that is unknown.
+    pub(super) first_unstored_hold: quorate_ledger::HoldId,
     /// Whether rows lie under the keys of an earlier program, until the next checkpoint.
     pub(super) has_outdated_keys: bool,
     /// The last log entry and the last membership that are in it.
@@ -51,7 +54,16 @@ pub fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
             return Err(Corrupt::new("the state", "it has events but does not say how far it came").into());
         }
         let position = LogPosition::default();
-        return Ok(AppliedState { state, behind, has_outdated_keys, position, time: 0, lineage: None });
+        return Ok(AppliedState {
+            state,
+            behind,
+            draft: None,
+            first_unstored_hold: u64::MAX,
+            has_outdated_keys,
+            position,
+            time: 0,
+            lineage: None,
+        });
     };
     let applied: storage::Applied = local::message("the applied record", &bytes)?;
     if applied.revision != state.revision() {
@@ -60,6 +72,8 @@ pub fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
         return Err(Corrupt::new("the applied record", problem).into());
     }
     Ok(AppliedState {
+        draft: None,
+        first_unstored_hold: u64::MAX,
         time: applied.log_time_ms.max(state.time()),
         lineage: applied.lineage,
         state,

@@ -43,7 +43,7 @@ impl Trial {
         let state = &mut self.0.state;
         attempt(|| {
             let changed = state.take_changed();
-            records::write(state, &changed, &mut Batch::default());
+            records::write(state, &changed, u64::MAX, &mut Batch::default());
             Ok(())
         })
     }

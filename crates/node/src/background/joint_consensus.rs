@@ -19,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
 pub(crate) async fn run(joint: Weak<JointConsensus>) {
-    let Some(mut metrics) = joint.upgrade().map(|joint| joint.context.raft.server_metrics()) else {
+    let Some(mut roles) = joint.upgrade().map(|joint| joint.context.role_changes.clone()) else {
         return;
     };
     loop {
@@ -29,7 +29,7 @@ pub(crate) async fn run(joint: Weak<JointConsensus>) {
             return;
         };
         let (Some(begun), mut progress) = looked else {
-            if metrics.changed().await.is_err() {
+            if roles.changed().await.is_err() {
                 return;
             }
             continue;

@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Looks until the node is gone.
 pub(crate) async fn run(keys: Weak<MemberKeys>) {
-    let Some(mut metrics) = keys.upgrade().map(|keys| keys.context.raft.server_metrics()) else {
+    let Some(mut roles) = keys.upgrade().map(|keys| keys.context.role_changes.clone()) else {
         return;
     };
     loop {
@@ -36,7 +36,7 @@ pub(crate) async fn run(keys: Weak<MemberKeys>) {
             sleep(RETRY).await;
         } else {
             drop(keys);
-            if metrics.changed().await.is_err() {
+            if roles.changed().await.is_err() {
                 return;
             }
         }

@@ -202,7 +202,7 @@ impl Compactor {
                 return Ok(());
             }
         }
-        self.context.replica.checkpoint()?;
+        self.context.replica.checkpoint_in_steps().await?;
         if self.context.replica.checkpointed()? < horizon {
             return Ok(());
         }

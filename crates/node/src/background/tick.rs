@@ -9,7 +9,6 @@ use std::future::pending;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_base::planted::{Bug, planted};
 use tokio::time::{Instant, sleep};
 
@@ -44,9 +43,8 @@ enum Due {
 
 /// Ticks until the node is gone.
 pub(crate) async fn run(ticker: Weak<Ticker>) {
-    let Some((mut progress, mut leadership)) = ticker
-        .upgrade()
-        .map(|ticker| (ticker.context.progress.clone(), ticker.context.raft.server_metrics()))
+    let Some((mut progress, mut leadership)) =
+        ticker.upgrade().map(|ticker| (ticker.context.progress.clone(), ticker.context.role_changes.clone()))
     else {
         return;
     };

@@ -6,18 +6,21 @@ use std::time::Duration;
 use quorate_engine::replica::Replica;
 use quorate_engine::replica::recovery::RecoveryError;
 use quorate_store::StoreError;
-use tokio::time::MissedTickBehavior;
 
 /// Goes on until the store fails. A keyframe is not made before there are so many events since the last.
-pub(super) async fn run(applied: &Replica, interval: Duration, keyframe_events: u64) -> RecoveryError {
-    let mut due = tokio::time::interval(interval);
-    due.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut flushed = 0;
+pub(super) async fn run(
+    applied: &Replica,
+    node: u64,
+    interval: Duration,
+    keyframe_events: u64,
+) -> RecoveryError {
+    // Nodes that start together flush in turn, so that the quorum masks the pause of each.
+    let (mut pause, mut flushed) = (interval / 3 * (node % 3 + 1) as u32, 0);
     loop {
-        due.tick().await;
         if let Err(error) = checkpoint(applied, &mut flushed, keyframe_events).await {
             return error;
         }
+        tokio::time::sleep(std::mem::replace(&mut pause, interval)).await;
     }
 }
 
@@ -27,10 +30,9 @@ pub(super) async fn finish(applied: &Replica) -> Result<(), StoreError> {
     applied.store().flush().await
 }
 
-/// `flushed` counts the checkpoints that are durable. On a busy node few are written here: whoever applies entries
-/// writes them in between.
+/// `flushed` counts the checkpoints that are durable. A busy node writes further ones in between.
 async fn checkpoint(applied: &Replica, flushed: &mut u64, keyframe_events: u64) -> Result<(), RecoveryError> {
-    applied.checkpoint()?;
+    applied.checkpoint_in_steps().await?;
     let written = applied.checkpoints();
     if std::mem::replace(flushed, written) < written {
         applied.store().flush().await?;

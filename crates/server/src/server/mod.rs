@@ -282,6 +282,7 @@ pub async fn run_with(
         )),
         fault = checkpoint::run(
             &applied,
+            config.node_id,
             Duration::from_millis(config.raft.checkpoint_interval_ms),
             config.raft.keyframe_after_events,
         ) => Err(ServerError::Fault(fault.to_string())),
@@ -479,13 +480,12 @@ fn serve_clients(
 
 /// Completes when the consensus engine has met a fault.
 async fn broken(raft: &Raft) -> String {
-    // The server metrics change least often, and close when the engine ends.
-    let mut metrics = raft.server_metrics();
+    let mut roles = raft::role_changes(raft);
     loop {
         if let Some(fatal) = fatal(raft) {
             return fatal;
         }
-        if metrics.changed().await.is_err() {
+        if roles.changed().await.is_err() {
             return fatal(raft).unwrap_or_else(|| "the consensus engine ended".to_owned());
         }
     }
