@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the release program with profile-guided optimisation, and prints its path. It is built twice: first
-# with counters, to be profiled on three nodes of this machine for a minute, then with that profile. This takes
+# with counters, to be profiled on three nodes of this machine for two minutes, then with that profile. This takes
 # half an hour or more on two cores.
 #
 #   scripts/dist.sh
@@ -80,9 +80,20 @@ free_ports() {
     die "there are no six free ports together between 11000 and 31000"
 }
 
-# What it does most: reservations in all the ways in which they come, what becomes of them, and reads.
+train() { # WORK…
+    local words
+    for words in "$@"; do
+        # shellcheck disable=SC2086 # They are words.
+        timeout --foreground 180 "$program" --endpoints "$endpoints" bench $words --duration 6s >"$work/out" 2>&1 || {
+            tail -n 15 "$work/out" "$work"/node*.log >&2
+            die "this failed: quorate bench $words"
+        }
+    done
+}
+
+# Plain reservations and reads on an open cluster, and then the gateway and the pool on a closed one.
 watch_it_work() {
-    local base node work_kind endpoints deadline
+    local base node endpoints deadline
     work=$(mktemp -d)
     base=$(free_ports)
     for node in 1 2 3; do
@@ -100,15 +111,13 @@ watch_it_work() {
         fi
         sleep 0.5
     done
-    for work_kind in "batch --size 8192 --clients 2" "batch --size 1000 --clients 1" \
-        "stream --clients 64 --window 16" "unary --clients 64" "unary --clients 1" "read --clients 64" mixed \
-        "batch --size 8192 --clients 2 --scopes 50000 --ttl 1s"; do
-        # shellcheck disable=SC2086 # They are words.
-        timeout --foreground 120 "$program" --endpoints "$endpoints" bench $work_kind --duration 6s >"$work/out" 2>&1 || {
-            tail -n 15 "$work/out" "$work"/node*.log >&2
-            die "this failed: quorate bench $work_kind"
-        }
-    done
+    train "batch --size 8192 --clients 2" "batch --size 1000 --clients 1 --realistic" "stream --clients 64 --window 16" \
+        "unary --clients 64" "unary --clients 1" "read --clients 64" mixed \
+        "batch --size 8192 --clients 2 --scopes 50000 --ttl 1s"
+    QUORATE_TOKEN=$("$program" --endpoints "$endpoints" auth init --json | sed -n 's/.*"token": *"\([^"]*\)".*/\1/p')
+    export QUORATE_TOKEN
+    train "gateway --clients 64" "gateway --clients 2" "gateway --size 500" \
+        "gateway --clients 64 --reported-cost --label-cap --statements" "pool --clients 64" "pool --size 500"
     # They write what they have counted when they end.
     for node in "${nodes[@]}"; do kill -TERM "$node" 2>/dev/null || true; done
     for node in "${nodes[@]}"; do
@@ -122,7 +131,7 @@ watch_it_work() {
 
 seen=$counting/seen.profdata
 if [[ ! -f $seen || $program -nt $seen || scripts/dist.sh -nt $seen ]]; then
-    echo "Watching it at work for a minute." >&2
+    echo "Watching it at work for two minutes." >&2
     rm -rf "$counts"
     watch_it_work
     "$tools/llvm-profdata" merge --output "$seen.new" "$counts"/*.profraw

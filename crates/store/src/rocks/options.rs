@@ -106,17 +106,20 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
         settings.push("memtable_batch_lookup_optimization=true".to_owned());
     }
     let mut options = parsed(&settings.join(";"))?;
-    options.set_compression_type(match (which, space) {
+    let compression = match (which, space) {
         // Large entries come compressed, and all are gone within minutes: to compress them here took 8 % of all CPU.
         (Instance::Log, _) => DBCompressionType::None,
         // Hashes have nothing in common.
         (Instance::State, Space::Proofs) => DBCompressionType::None,
-        // Kept for ever, and much the same from one to the next.
-        (Instance::State, Space::Events) => DBCompressionType::Zstd,
+        // Kept for long, and much the same from one to the next.
+        (Instance::State, Space::Events | Space::Views | Space::History | Space::Keyframes) => {
+            DBCompressionType::Zstd
+        }
         (Instance::State, _) => DBCompressionType::Lz4,
-    });
-    if space == Space::Events {
-        // Level 1 instead of 3, and else what is usual: they come abridged, and what is left is much the same.
+    };
+    options.set_compression_type(compression);
+    if compression == DBCompressionType::Zstd {
+        // Level 1: the default of 3 saves only 1 % of the bytes of events.
         options.set_compression_options(-14, 1, 0, 0);
     }
     // Memtables are allocated as they fill: an idle node pays for none of this. An atomic flush
