@@ -114,7 +114,7 @@ watch_it_work() {
     train "batch --size 8192 --clients 2" "batch --size 1000 --clients 1 --realistic" "stream --clients 64 --window 16" \
         "unary --clients 64" "unary --clients 1" "read --clients 64" mixed \
         "batch --size 8192 --clients 2 --scopes 50000 --ttl 1s"
-    QUORATE_TOKEN=$("$program" --endpoints "$endpoints" auth init --json | sed -n 's/.*"token": *"\([^"]*\)".*/\1/p')
+    QUORATE_TOKEN=$("$program" --endpoints "$endpoints" --output json auth init | sed -n 's/.*"token": *"\([^"]*\)".*/\1/p')
     export QUORATE_TOKEN
     train "gateway --clients 64" "gateway --clients 2" "gateway --size 500" \
         "gateway --clients 64 --reported-cost --label-cap --statements" "pool --clients 64" "pool --size 500"

@@ -5,7 +5,7 @@ import re
 from harness import eventually
 from kube_setup import Namespace, Object
 from kubelet import path_of
-from queued_jobs import QUEUE, becomes, pod_spec
+from queued_jobs import QUEUE, becomes, gang, pod_spec
 
 
 def queued(group: int = 0, **terms: object) -> Object:
@@ -21,6 +21,12 @@ def deployment(replicas: int, gpus: int, metadata: Object, **spec: object) -> Ob
     template = {"metadata": metadata, "spec": pod_spec(gpus) | {"restartPolicy": "Always"} | spec}
     body = {"replicas": replicas, "selector": {"matchLabels": app}, "template": template}
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "serve"}, "spec": body}
+
+
+def plain_job(pods: int, gpus: int, metadata: Object, **spec: object) -> Object:
+    """Only its template is labelled."""
+    job = gang(pods, gpus, {"template": {"metadata": metadata, "spec": pod_spec(gpus)}} | spec)
+    return job | {"metadata": {"generateName": "job-"}}
 
 
 def running(namespace: Namespace) -> set[str]:

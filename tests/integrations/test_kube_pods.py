@@ -5,7 +5,7 @@ from guide import blocks, run_guide
 from harness import eventually
 from kube_setup import manifest, prepare_kube, refusal, settles
 from queued_jobs import GPUS, LEASES, LIMIT, QUEUE, Job, Pool, becomes, gang, gpu_pod, pod_spec, records
-from queued_pods import deployment, queued, running, runs, waits
+from queued_pods import deployment, plain_job, queued, running, runs, waits
 
 GUIDE = "docs/integrations/kubernetes-pods.md"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -26,12 +26,6 @@ def vision(pool, live_kube):
 @pytest.fixture
 def speech(pool, live_kube):
     return live_kube.namespace("pool/speech")
-
-
-def plain_job(pods, gpus, metadata, **spec):
-    """Only its template is labelled."""
-    job = gang(pods, gpus, {"template": {"metadata": metadata, "spec": pod_spec(gpus)}} | spec)
-    return job | {"metadata": {"generateName": "job-"}}
 
 
 def test_the_guide_works(pool, live_kube, node, tmp_path):

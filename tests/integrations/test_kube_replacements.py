@@ -1,5 +1,6 @@
 """A workload keeps its room while its pods are replaced, and returns the room that it does not want."""
 
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,7 +10,7 @@ from kube_promises import STANDBY
 from kube_setup import MANIFESTS, events, prepare_kube, refusal
 from nodes import Nodes, start_nodes
 from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
-from queued_pods import deployment, queued, running, runs, waits
+from queued_pods import deployment, plain_job, queued, running, runs, waits
 
 RECREATE = {"type": "Recreate"}
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
@@ -53,8 +54,8 @@ def create_members(namespace, reference, count):
     return [namespace.create(gpu_pod(1, ownerReferences=[reference], **queued(4))) for _ in range(count)]
 
 
-def is_replaced(vision, before):
-    becomes(lambda: (len(running(vision)), running(vision) & before), (4, set()))
+def is_replaced(vision, before, count=4):
+    becomes(lambda: (len(running(vision)), running(vision) & before), (count, set()))
 
 
 @pytest.mark.full
@@ -97,6 +98,83 @@ def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
     is_replaced(vision, before)
     pool.uses(4)
     assert job.status().startswith("Queued")
+
+
+def resize(namespace, path, replicas, gpus):
+    template = {"spec": {"containers": pod_spec(gpus)["containers"]}}
+    namespace.server.call("PATCH", path, {"spec": {"replicas": replicas, "template": template}})
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
+def test_fewer_and_larger_pods_keep_the_room(live_kube, metadata):
+    pool, vision = connect(live_kube)
+    path, job = serve_beside_a_waiter(vision, metadata, RECREATE)
+    before = running(vision)
+    resize(vision, path, 2, 2)
+    is_replaced(vision, before, 2)
+    pool.uses(4)
+    assert job.status().startswith("Queued")
+
+
+def test_a_rollout_that_can_never_fit_keeps_the_room_for_its_rollback(live_kube):
+    _, vision = connect(live_kube)
+    path, job = serve_beside_a_waiter(vision, queued(), RECREATE)
+    resize(vision, path, 4, 40)
+    waits(vision, 4, "Queued: .*waits for the rest")
+    resize(vision, path, 4, 1)
+    runs(vision, 4)
+    assert job.status().startswith("Queued")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
+def test_a_larger_pod_reclaims_only_the_difference(live_kube, node, metadata):
+    _, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    node.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
+    service = deployment(1, 3, metadata)
+    service["spec"]["strategy"] = RECREATE
+    path = vision.create(service)
+    runs(vision, 1)
+    before = running(vision)
+    for _ in range(5):
+        Job(speech, gang(1, 1, preemptible=True)).runs(1)
+    resize(vision, path, 1, 4)
+    is_replaced(vision, before, 1)
+    runs(speech, 4)
+
+
+@pytest.mark.full
+def test_a_job_that_loses_all_pods_of_its_group_keeps_the_room_through_its_backoff(live_kube):
+    pool, vision = connect(live_kube)
+    vision.create(plain_job(2, 2, queued(2), backoffLimit=6))
+    runs(vision, 2)
+    waiter, before = Job(vision, gang(1, 4)), running(vision)
+    waiter.shows("Queued")
+    for member in before:
+        vision.server.call("DELETE", member)
+    is_replaced(vision, before, 2)
+    pool.uses(4)
+    assert waiter.status().startswith("Queued")
+
+
+@pytest.mark.full
+def test_a_restore_does_not_revive_a_withdrawn_notice(live_kube, node, tmp_path):
+    pool, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    node.run("quota", "set", "pool", GPUS, "8", "--notice", "6s")
+    vision.create(deployment(8, 1, queued(preemptible=True), terminationGracePeriodSeconds=1))
+    runs(vision, 8)
+    before, claimant = running(vision), Job(speech, gang(1, 2))
+    claimant.shows("Queued")
+    node.run("backup", "create", "-o", tmp_path / "backup")
+    end_ms = max(hold["notice_ends_at_ms"] for hold in pool.holds())
+    claimant.delete()
+    becomes(lambda: time.time() * 1000 > end_ms, True)
+    node.restore(tmp_path / "backup")
+    becomes(lambda: [hold["notice_ends_at_ms"] for hold in pool.holds()], [0] * 8)
+    assert running(vision) == before
 
 
 @pytest.mark.full
@@ -198,6 +276,29 @@ def test_failing_open_ungates_only_replacements(live_kube, node):
     runs(vision, 3)
     pool.uses(3)
     assert pool.peak() == 3
+
+
+@pytest.mark.full
+def test_failing_open_spends_standbys_but_ungates_no_larger_pod(live_kube, node):
+    pool, vision = connect(live_kube, "--fail=open")
+    trainer = owner(vision, "trainer")
+    members = create_members(vision, trainer, 4)
+    runs(vision, 4)
+    vision.server.kubelet.finish(members[0], "Failed")
+    becomes(lambda: len(standbys(pool)), 1)
+    node.kill()
+    larger = vision.create(gpu_pod(2, ownerReferences=[trainer], **queued(4)))
+    (equal,) = create_members(vision, trainer, 1)
+    becomes(lambda: running(vision), {equal, *members[1:]})
+    vision.server.kubelet.finish(members[1], "Failed")
+    (second,) = create_members(vision, trainer, 1)
+    becomes(lambda: running(vision), {equal, second, *members[2:]})
+    vision.server.call("DELETE", larger)
+    node.start()
+    node.leader()
+    becomes(lambda: standbys(pool), [])
+    pool.uses(4)
+    assert running(vision) == {equal, second, *members[2:]}
 
 
 def test_a_plain_pod_counts_past_a_max_run(live_kube, node):

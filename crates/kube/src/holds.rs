@@ -85,6 +85,10 @@ pub(super) fn amounts(hold: &v1::Hold) -> Result<Amounts, Error> {
     amounts_of(&hold.lines)
 }
 
+pub(super) fn requested(request: &v1::ReserveRequest) -> Result<Amounts, Error> {
+    request.lines.iter().map(|line| Ok((line.resource.clone(), crate::plan::amount(&line.amount)?))).collect()
+}
+
 pub(super) fn amounts_of(lines: &[v1::HoldLine]) -> Result<Amounts, Error> {
     lines
         .iter()

@@ -56,6 +56,7 @@ mod reconcile;
 mod renewal;
 mod reserve;
 mod resources;
+mod restore;
 mod settings;
 mod standby;
 mod swap;
@@ -117,6 +118,7 @@ pub struct Kube {
     gpu_types: GpuTypes,
     ready_timeout_ms: u64,
     standbys: standby::Standbys,
+    restore: restore::Restore,
     /// The workloads of the pods that are ending. Only the hold of an admission has that label.
     leaving: recent::Recent<workload::Workload>,
     renewals: renewal::Renewals,
@@ -168,6 +170,7 @@ impl Kube {
             gpu_types,
             ready_timeout_ms: queue.ready_timeout_ms,
             standbys: standby::Standbys::default(),
+            restore: restore::Restore::default(),
             leaving: recent::Recent::default(),
             renewals: renewal::Renewals::default(),
             node_types: placement::NodeTypes::default(),

@@ -2,7 +2,7 @@
 //! or a waiter that reclaims for a denied one.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -30,14 +30,23 @@ const POLL: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct Standbys {
-    /// The jobs that have a standby, so that other admissions need no further call.
-    jobs: Mutex<BTreeSet<String>>,
+    /// The jobs that have a standby, with the number of usable ones. Other admissions need no further call.
+    jobs: Mutex<BTreeMap<String, usize>>,
     review_due: Notify,
     /// Before cluster version 16 a swap takes two steps, between which the ledger would deny another.
     pub swapping: tokio::sync::Mutex<()>,
 }
 
 type Reserved = Result<v1::ReserveResponse, Error>;
+
+/// The result of offering standbys to a new pod.
+pub(super) enum Taken<T> {
+    Swapped(T),
+    /// The pod is larger, and the difference was denied for this reason. The standbys stay, as a rollback needs them.
+    Short(Error),
+    /// The ledger refused the swap, so the standbys were of no use.
+    Released,
+}
 
 /// The time until the first of some holds ends.
 pub(super) fn run_left_ms(holds: &[v1::Hold]) -> Option<u64> {
@@ -51,8 +60,13 @@ pub(super) fn is_usable(hold: &v1::Hold) -> bool {
 }
 
 impl Kube {
-    fn standby_jobs(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    fn standby_jobs(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
         self.standbys.jobs.lock().expect("nothing panics while it holds the standbys")
+    }
+
+    /// As of the last review.
+    pub(super) fn known_standbys(&self, workload: &Workload) -> usize {
+        self.standby_jobs().get(&workload.job()).copied().unwrap_or(0)
     }
 
     /// This cluster's standbys of a job, or of all for "".
@@ -113,18 +127,63 @@ impl Kube {
         }
     }
 
-    /// Swaps standbys into the hold of a new pod. If the ledger refuses that, they are of no use, and are released.
+    /// Swaps standbys into the hold of a new pod.
     pub(super) async fn take_room(
         &self,
         standbys: &[v1::Hold],
         request: v1::ReserveRequest,
-    ) -> Result<Option<v1::ReserveResponse>, Error> {
+    ) -> Result<Taken<v1::ReserveResponse>, Error> {
+        if let Some(denial) = Box::pin(self.queue_growth(standbys, &request)).await? {
+            return Ok(Taken::Short(denial));
+        }
         match Box::pin(self.swap(standbys, request)).await {
             Err(error) if !error.is_transient() && !error.is_lost_race() => {
-                self.release_standbys(standbys).await.map(|()| None)
+                self.release_standbys(standbys).await.map(|()| Taken::Released)
             }
-            swapped => swapped.map(Some),
+            swapped => swapped.map(Taken::Swapped),
         }
+    }
+
+    /// If the room that a pod needs beyond its standbys is denied, queues a further standby for it. Returns the denial.
+    async fn queue_growth(
+        &self,
+        standbys: &[v1::Hold],
+        request: &v1::ReserveRequest,
+    ) -> Result<Option<Error>, Error> {
+        let (room, scope) = (holds::total(standbys)?, request.lines.first().map(|line| &line.scope));
+        let lacking = growth(&room, &holds::requested(request)?);
+        let is_there = |hold: &&v1::Hold| hold.lines.first().map(|line| &line.scope) == scope;
+        let Some((last, scope)) = standbys.last().filter(is_there).zip(scope).filter(|_| !lacking.is_empty())
+        else {
+            return Ok(None);
+        };
+        let mut more = v1::ReserveRequest {
+            key: String::new(),
+            lines: holds::lines(scope, &lacking),
+            consumer: last.consumer.clone(),
+            job: last.job.clone(),
+            labels: last.labels.clone(),
+            commit: false,
+            ttl_ms: Some(last.expires_at_ms.saturating_sub(last.created_at_ms).clamp(1_000, TTL_MS)),
+            ..request.clone()
+        };
+        let denial = match Box::pin(self.client.check(more.clone())).await.map_err(Error::from) {
+            Err(error) if error.is_transient() => return Err(error),
+            Err(error) if matches!(error.reason(), Some(Reason::Denied(_))) => error,
+            _ => return Ok(None),
+        };
+        more.wait_ms = Some(TTL_MS);
+        // An amount above the limit cannot wait.
+        if Box::pin(self.client.check(more.clone())).await.is_ok() {
+            let size = crc32c::crc32c(format!("{lacking:?}").as_bytes());
+            more.key = format!("{}/{}+{size:08x}", more.consumer, last.hold_id);
+            if let Err(error) = Box::pin(holds::reserve(&self.client, more)).await
+                && error.is_transient()
+            {
+                return Err(error);
+            }
+        }
+        Ok(Some(denial))
     }
 
     pub(super) async fn release_standbys(&self, standbys: &[v1::Hold]) -> Result<(), Error> {
@@ -153,7 +212,9 @@ impl Kube {
                 reserved = Ok(grant);
             }
             // The review cannot tell that such a workload has its pod now.
-            if reserved.is_ok() && !self.keeps_room(workload) && self.standby_jobs().contains(&workload.job())
+            if reserved.is_ok()
+                && !self.keeps_room(workload)
+                && self.standby_jobs().contains_key(&workload.job())
             {
                 self.release_standbys(&self.list_standbys(&workload.job()).await?.holds).await?;
             }
@@ -187,8 +248,10 @@ impl Kube {
             match self.take_room(&usable, v1::ReserveRequest { key, ..request.clone() }).await {
                 // A controller creates several pods at once.
                 Err(error) if error.is_lost_race() => {}
-                Ok(None) => {}
-                taken => return taken,
+                Err(error) => return Err(error),
+                Ok(Taken::Released) => {}
+                Ok(Taken::Short(_)) => return Ok(None),
+                Ok(Taken::Swapped(grant)) => return Ok(Some(grant)),
             }
         }
     }
@@ -216,7 +279,7 @@ impl Kube {
             let job = crc32c::crc32c(request.job.as_bytes());
             let key = format!("{}/{job:08x}#{revision}.{number}", request.consumer);
             holds::reserve(&self.client, v1::ReserveRequest { key, ..request.clone() }).await?;
-            self.standby_jobs().insert(request.job.clone());
+            self.standby_jobs().entry(request.job.clone()).or_default();
         }
         Ok(())
     }
@@ -253,8 +316,9 @@ impl Kube {
         for hold in listed.holds {
             by_job.entry(hold.job.clone()).or_default().push(hold);
         }
-        self.standby_jobs().retain(|job| !before.contains(job) || by_job.contains_key(job));
-        self.standby_jobs().extend(by_job.keys().cloned());
+        self.standby_jobs().retain(|job, _| !before.contains_key(job) || by_job.contains_key(job));
+        let usable = |holds: &[v1::Hold]| holds.iter().filter(|hold| is_usable(hold)).count();
+        self.standby_jobs().extend(by_job.iter().map(|(job, holds)| (job.clone(), usable(holds))));
         for (job, standbys) in by_job {
             if let Err(error) = Box::pin(self.review_workload(&job, standbys)).await {
                 self.report(&format!("review the standbys of {job}"), &error);
@@ -283,7 +347,18 @@ impl Kube {
         let size = |hold: &v1::Hold| holds::amounts(hold).map_or(Decimal::ZERO, |it| it.values().sum());
         kept.sort_by_key(|hold| (is_waiting(hold), Reverse(size(hold))));
         let wanted = need.lacking.unwrap_or(if is_queued { usize::MAX } else { 1 });
-        surplus.extend(kept.drain(wanted.min(kept.len())..).rev());
+        // Larger pods need several standbys each.
+        let mut needed = need.pod_size;
+        needed.values_mut().for_each(|amount| *amount = amount.saturating_mul(wanted.into()));
+        let mut count = wanted.min(kept.len());
+        while let Some(next) = kept.get(count) {
+            let (lacking, offered) = (growth(&holds::total(&kept[..count])?, &needed), holds::amounts(next)?);
+            if !offered.keys().any(|resource| lacking.contains_key(resource)) {
+                break;
+            }
+            count += 1;
+        }
+        surplus.extend(kept.drain(count..).rev());
         if let Some(gangs) = self.pods.as_ref().filter(|_| !kept.is_empty()) {
             need.waiting.into_iter().for_each(|gang| gangs.wake(gang));
         }

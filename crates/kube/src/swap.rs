@@ -7,8 +7,8 @@ use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::v1::rejection::Reason;
 
-use crate::usage::{Amounts, growth};
-use crate::{Error, Kube, holds, plan};
+use crate::usage::growth;
+use crate::{Error, Kube, holds};
 
 const GROWTH_FAMILY: &str = "kube-growth";
 const GROWTH_TTL_MS: u64 = 5_000;
@@ -24,8 +24,7 @@ impl Kube {
         old: &[v1::Hold],
         request: v1::ReserveRequest,
     ) -> Result<v1::ReserveResponse, Error> {
-        let lines = request.lines.iter().map(|line| Ok((line.resource.clone(), plan::amount(&line.amount)?)));
-        let (mut lacking, mut returns) = (lines.collect::<Result<Amounts, Error>>()?, Vec::new());
+        let (mut lacking, mut returns) = (holds::requested(&request)?, Vec::new());
         let scope = request.lines.first().map(|line| line.scope.clone());
         let mut givers = Vec::new();
         for hold in old.iter().filter(|hold| hold.lines.iter().all(|it| Some(&it.scope) == scope.as_ref())) {

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::api::Lookup;
 use crate::object::{Kind, MAX_TEXT_BYTES, Object, Reference, Texts};
+use crate::usage::{Amounts, Usage};
 use crate::{Error, Kube, gangs};
 
 /// The label of a hold that has [`Workload::owner`].
@@ -39,6 +40,18 @@ pub(super) struct Need {
     pub leaving: usize,
     /// The gangs of its gated pods.
     pub waiting: BTreeSet<Reference>,
+    /// The amounts of a service's next pod.
+    pub pod_size: Amounts,
+}
+
+/// The wishes of an owner, as far as it tells them.
+#[derive(Default)]
+struct Wanted {
+    pods: Option<usize>,
+    /// Of a service's pods.
+    selector: Option<String>,
+    pod_size: Amounts,
+    is_active_job: bool,
 }
 
 impl Workload {
@@ -106,32 +119,43 @@ fn has_stopped(job: &Value) -> bool {
 }
 
 impl Kube {
-    /// The number of pods that an owner wants, if it tells, and the selector of a service's pods.
-    async fn wanted_by(&self, workload: &Workload) -> Result<(Option<usize>, Option<String>), Error> {
+    async fn wanted_by(&self, workload: &Workload) -> Result<Wanted, Error> {
         let (kind, name) = workload.kind_and_name();
         let Some(readable) = Kind::named(kind).filter(|_| workload.is_service() || kind == JOBS) else {
-            return Ok((None, None));
+            return Ok(Wanted::default());
         };
         let owner = match self.api.look_up(&readable, Some(&workload.namespace), name).await? {
-            Lookup::Forbidden => return Ok((None, None)),
-            Lookup::Found(owner) if owner["metadata"]["deletionTimestamp"].is_null() => owner,
-            _ => return Ok((Some(0), None)),
+            Lookup::Forbidden => return Ok(Wanted::default()),
+            Lookup::Found(owner)
+                if owner["metadata"]["deletionTimestamp"].is_null()
+                    && (kind != JOBS || !has_stopped(&owner)) =>
+            {
+                owner
+            }
+            _ => return Ok(Wanted { pods: Some(0), ..Wanted::default() }),
         };
         if kind == JOBS {
-            return Ok((has_stopped(&owner).then_some(0), None));
+            return Ok(Wanted { is_active_job: true, ..Wanted::default() });
         }
         let replicas = owner["spec"]["replicas"].as_u64().unwrap_or(1);
         let labels = Texts::deserialize(&owner["spec"]["selector"]["matchLabels"]).unwrap_or_default();
         let selector: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let wanted = usize::try_from(replicas.saturating_add(surge(&owner, replicas))).unwrap_or(usize::MAX);
-        Ok((Some(wanted), Some(selector.join(","))))
+        let pods = usize::try_from(replicas.saturating_add(surge(&owner, replicas))).unwrap_or(usize::MAX);
+        let template = Object::deserialize(&owner["spec"]["template"]).ok();
+        let pod_size = template.and_then(|it| self.catalog.convert(&Usage::of(&Kind::Pod, &it).amounts).ok());
+        Ok(Wanted {
+            pods: Some(pods),
+            selector: Some(selector.join(",")),
+            pod_size: pod_size.unwrap_or_default(),
+            is_active_job: false,
+        })
     }
 
     /// From fresh reads: a cache that lags would show a pod whose room is a standby already.
     pub(super) async fn need(&self, workload: &Workload) -> Result<Need, Error> {
-        let (mut wanted, selector) = self.wanted_by(workload).await?;
+        let Wanted { pods: mut wanted, selector, pod_size, is_active_job } = self.wanted_by(workload).await?;
         let selector = workload.group.as_ref().map(|gang| format!("{}={gang}", gangs::GANG)).or(selector);
-        let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new() };
+        let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new(), pod_size };
         let (mut live, mut gated, mut size) = (0, 0, 0);
         let (mut others, mut active, mut succeeded) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         let count = |pod: &Object| {
@@ -161,12 +185,15 @@ impl Kube {
             self.api.list(&Kind::Pod, Some(&workload.namespace), selector, count).await?;
         }
         for other in &others {
-            wanted = wanted.zip(self.wanted_by(other).await?.0).map(|(sum, more)| sum.saturating_add(more));
+            wanted =
+                wanted.zip(self.wanted_by(other).await?.pods).map(|(sum, more)| sum.saturating_add(more));
         }
         // An earlier run of the group may have left its pods.
         let succeeded = succeeded.iter().filter(|controller| active.contains(*controller)).count();
         // The members that run are of no use without the rest.
         let wanted = wanted.or_else(|| (live > 0).then(|| size.saturating_sub(succeeded)));
+        // A Job that has lost all pods of its group is backing off.
+        let wanted = wanted.or((is_active_job && workload.group.is_some()).then_some(usize::MAX));
         Ok(Need { lacking: wanted.map(|wanted| wanted.saturating_sub(live).max(gated)), ..need })
     }
 }

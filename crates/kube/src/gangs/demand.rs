@@ -10,6 +10,7 @@ use quorate_client::v1::rejection::Reason;
 use super::terms::{GPU_TYPES, Terms};
 use super::{Gang, member};
 use crate::holds::{self, TERMS};
+use crate::standby::Taken;
 use crate::usage::{self, Amounts, growth};
 use crate::{Error, Kube, standby};
 
@@ -211,13 +212,13 @@ impl Gang<'_> {
         self.enqueued(&key, reserved).await
     }
 
-    /// Swaps standbys into the hold of a demand. `None` if they did not suffice, and are released.
+    /// Swaps standbys into the hold of a demand.
     pub(super) async fn take_room(
         &self,
         key: String,
         demand: &Demand,
         standbys: &[v1::Hold],
-    ) -> Result<Option<Enqueued>, Error> {
+    ) -> Result<Taken<Enqueued>, Error> {
         let (room, choices) = (holds::total(standbys)?, &demand.choices);
         let choice = choices.iter().min_by_key(|(_, amounts)| growth(&room, amounts).len());
         let demand = Demand { choices: choice.into_iter().cloned().collect(), ..demand.clone() };
@@ -226,10 +227,13 @@ impl Gang<'_> {
             run_ms: standby::run_left_ms(standbys),
             ..self.immediate_request(&demand)
         };
-        match Box::pin(self.kube.take_room(standbys, request)).await.transpose() {
-            Some(swapped) => self.enqueued(&key, swapped).await.map(Some),
-            None => Ok(None),
-        }
+        let swapped = match Box::pin(self.kube.take_room(standbys, request)).await {
+            Ok(Taken::Short(denial)) => return Ok(Taken::Short(denial)),
+            Ok(Taken::Released) => return Ok(Taken::Released),
+            Ok(Taken::Swapped(grant)) => Ok(grant),
+            Err(error) => Err(error),
+        };
+        self.enqueued(&key, swapped).await.map(Taken::Swapped)
     }
 
     async fn enqueued(

@@ -96,6 +96,10 @@ impl Gang<'_> {
         let mut listed = holds::list(&self.kube.client, &self.consumer(), &self.id.job()).await?;
         listed.holds.retain(|hold| self.kube.owner(hold).as_ref() == Some(self.id));
         self.gangs.queue.note_seen(self.id, &listed.holds);
+        if self.kube.restore.may_have_stale_waiters(listed.epoch_id) && listed.holds.iter().any(is_preempted)
+        {
+            return Err(Error::Later("its notice may be of a waiter from before a restore"));
+        }
         Ok(listed)
     }
 
@@ -149,6 +153,7 @@ impl Gang<'_> {
                 continue;
             }
             if is_waiting(hold) {
+                self.kube.restore.note_stale_waiter();
                 self.resize(hold, &Amounts::new(), "release").await?;
             } else {
                 self.trim(hold, &uncovered).await?;

@@ -158,6 +158,9 @@ async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
             Ok(listed) => {
                 let now: BTreeSet<_> =
                     listed.holds.iter().filter_map(|hold| Some(state_of(kube.owner(hold)?, hold))).collect();
+                if Some(listed.epoch_id) != epoch {
+                    before.clear();
+                }
                 let changed = now.symmetric_difference(&before).chain(seen.difference(&now));
                 changed.for_each(|(id, ..)| gangs.queue.wake(id.clone()));
                 before = now;

@@ -1,18 +1,21 @@
-//! Under `--fail open`, an outage of the ledger lets one gated pod take the place of each pod that has departed. Its
-//! batch still has the hold, and the first step after the outage counts any difference.
+//! Under `--fail open`, an outage of the ledger lets one gated pod take the place of each pod that has departed, unless it
+//! is larger. The batch or a standby still has the room, and the first step after the outage counts any difference.
 
 use std::collections::BTreeSet;
 
 use serde_json::json;
 
 use super::gate;
-use super::record::{Phase, Record};
+use super::record::{Batch, Phase, Record};
 use crate::Error;
 use crate::gangs::api::{PODS, State};
 use crate::gangs::terms::STATUS;
 use crate::gangs::{AGAIN, Gang, Next, RESYNC};
+use crate::usage::growth;
 
 const DETAIL: &str = "the ledger does not answer, so it replaces a pod unchecked";
+/// Marks a batch that counts on a standby. After the outage, its hold is forced like one that a restore has lost.
+const NO_EPOCH: u64 = u64::MAX;
 
 impl Gang<'_> {
     pub(super) async fn ungate_replacements(&self) -> Result<Next, Error> {
@@ -20,12 +23,19 @@ impl Gang<'_> {
         let mut pods = self.pods().await?;
         let listed: BTreeSet<_> = pods.iter().map(|pod| pod.metadata.uid.clone()).collect();
         self.learn_successes(&before, |uid| listed.contains(uid)).await?;
+        let is_placed =
+            |uid: &String| before.batches.iter().any(|it| !it.is_waiting() && it.pods.contains(uid));
         pods.retain(|pod| gate::is_gated(pod) && !pod.is_terminating() && !before.excludes(pod));
         pods.sort_by(|a, b| a.metadata.creation_timestamp.cmp(&b.metadata.creation_timestamp));
 
-        let is_placed =
-            |uid: &String| before.batches.iter().any(|it| !it.is_waiting() && it.pods.contains(uid));
-        let mut replacements = pods.iter().map(|pod| &pod.metadata.uid).filter(|uid| !is_placed(uid));
+        let largest = before.largest.iter().filter_map(|(name, it)| Some((name.clone(), it.parse().ok()?)));
+        let (largest, mut replacements) = (largest.collect(), Vec::new());
+        for pod in pods.iter().filter(|pod| !is_placed(&pod.metadata.uid)) {
+            if growth(&largest, &self.kube.stored_size(pod).await?.0).is_empty() {
+                replacements.push(&pod.metadata.uid);
+            }
+        }
+        let mut replacements = replacements.into_iter();
         let (mut record, mut placed) = (before.clone(), BTreeSet::new());
         for batch in record.batches.iter_mut().filter(|batch| batch.phase == Phase::Granted) {
             let departed = batch.pods.difference(&listed).filter(|uid| !self.gangs.ended.has_succeeded(uid));
@@ -34,6 +44,22 @@ impl Gang<'_> {
                 batch.pods.insert(new.clone());
                 placed.insert(new.clone());
             }
+        }
+        let standbys = before.workload.as_ref().map_or(0, |it| self.kube.known_standbys(it));
+        let spent = before.batches.iter().filter(|batch| batch.epoch == NO_EPOCH).count();
+        for new in replacements.take(standbys.saturating_sub(spent)) {
+            let batch = Batch {
+                number: record.next,
+                pods: BTreeSet::from([new.clone()]),
+                phase: Phase::Granted,
+                has_hold: true,
+                epoch: NO_EPOCH,
+                gpu_type: before.batches.iter().find_map(|batch| batch.gpu_type.clone()),
+                ..Batch::default()
+            };
+            record.batches.push(batch);
+            record.next += 1;
+            placed.insert(new.clone());
         }
         record.batches.retain(|batch| !batch.is_waiting() || batch.pods.is_disjoint(&placed));
         if !placed.is_empty() && !self.store(&mut record).await? {

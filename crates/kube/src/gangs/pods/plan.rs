@@ -12,7 +12,7 @@ use crate::gangs::demand::{Demand, PodSet};
 use crate::gangs::{NOT_READY, is_past};
 use crate::holds::{self, is_waiting};
 use crate::object::Object;
-use crate::usage::growth;
+use crate::usage::{Amounts, growth, raise};
 use crate::workload::Workload;
 
 /// The demand of each waiting pod set, or why it is blocked.
@@ -74,7 +74,17 @@ impl Snapshot<'_> {
             }
         }
         self.follow_group(record);
+        self.note_largest(record);
         Ok(demands)
+    }
+
+    fn note_largest(&self, record: &mut Batches) {
+        let granted = record.batches.iter().filter(|batch| batch.is_open()).flat_map(|batch| &batch.pods);
+        let mut largest = Amounts::new();
+        granted.filter_map(|uid| self.pods.get(uid)).for_each(|pod| raise(&mut largest, pod.size.clone()));
+        if !largest.is_empty() {
+            record.largest = largest.into_iter().map(|(name, amount)| (name, amount.to_string())).collect();
+        }
     }
 
     fn note_departures(&self, record: &mut Batches) -> Result<(), Error> {

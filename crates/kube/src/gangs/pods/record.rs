@@ -1,6 +1,6 @@
 //! The batches of a gang. A pod stays in a granted batch until it is gone, so a late removal of its gate is covered.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +34,8 @@ pub(super) struct Batches {
     pub owners: BTreeSet<u32>,
     /// When a running group stops, unless its waiting replacements have started.
     pub whole_by_ms: Option<u64>,
+    /// The usage of the largest granted pods, which bounds their replacements during an outage.
+    pub largest: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -21,6 +21,7 @@ use crate::gangs::{
     AGAIN, Gang, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, ledger, until_first,
 };
 use crate::object::Object;
+use crate::standby::Taken;
 use crate::usage::{self, growth};
 use crate::workload::{OWNER, Workload};
 use crate::{Error, holds, standby};
@@ -52,8 +53,8 @@ impl Gang<'_> {
         }
         outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
         let delay = match Box::pin(now.take_standbys(&mut record, &demands)).await {
-            Ok(false) => Box::pin(now.queue(&mut record, demands)).await,
-            taken => taken.map(|_| AGAIN),
+            Ok(None) => Box::pin(now.queue(&mut record, demands)).await,
+            taken => taken,
         };
         let next = Box::pin(now.follow_owners(&mut record)).await;
         outcome?;
@@ -141,15 +142,15 @@ impl Snapshot<'_> {
         self.gang.trim(hold, &needed).await.map(drop)
     }
 
-    /// Gives the workload's standbys to its waiting batches, and returns whether it had any.
-    async fn take_standbys(&self, record: &mut Record, demands: &Demands) -> Result<bool, Error> {
-        let Some(job) = record.workload.as_ref().map(Workload::job) else { return Ok(false) };
+    /// Gives the workload's standbys to its waiting batches. `None` if those have to queue.
+    async fn take_standbys(&self, record: &mut Record, demands: &Demands) -> Result<Next, Error> {
+        let Some(job) = record.workload.as_ref().map(Workload::job) else { return Ok(None) };
         let (queued, new): (Vec<_>, Vec<_>) = record
             .batches
             .iter()
             .filter(|it| it.is_waiting())
             .partition(|it| self.holds.contains_key(&it.number));
-        let (mut has_taken, mut spent) = (false, None);
+        let (mut has_taken, mut is_short, mut spent) = (false, false, None);
         // Of those in the queue, the last gives up its place.
         for batch in new.into_iter().chain(queued.last().copied()) {
             let demand = self.pod_set(batch).ok().and_then(|pod_set| demands[&pod_set].as_ref().ok());
@@ -162,33 +163,37 @@ impl Snapshot<'_> {
                 break;
             }
             if self.is_of_another_run(record, &standbys[0]) {
-                return self.gang.kube.release_standbys(&standbys[..1]).await.map(|()| true);
+                return self.gang.kube.release_standbys(&standbys[..1]).await.map(|()| AGAIN);
             }
             let fits = demand.fits_into(&holds::total(&standbys)?);
             // The rest of a group's room is about to come free.
             if !fits && batch.pods.len() > 1 && self.leaving(record) > 0 {
                 break;
             }
-            has_taken = true;
-            let key = self.gang.attempt_key(&record.unique(batch.number));
-            let is_spent = match self.holds.contains_key(&batch.number) {
-                true if fits => true,
-                true => self.gang.kube.release_standbys(&standbys).await.map(|()| false)?,
-                false => {
-                    let taken = Box::pin(self.gang.take_room(key, demand, &standbys)).await?;
-                    matches!(taken, Some(Enqueued::KeySpent(_)))
-                }
-            };
-            if is_spent {
-                spent = Some(batch.number);
+            if self.holds.contains_key(&batch.number) {
+                spent = (fits || !is_short).then_some(batch.number);
                 break;
+            }
+            let key = self.gang.attempt_key(&record.unique(batch.number));
+            match Box::pin(self.gang.take_room(key, demand, &standbys)).await? {
+                Taken::Swapped(Enqueued::KeySpent(_)) => {
+                    spent = Some(batch.number);
+                    break;
+                }
+                Taken::Short(denial) => {
+                    is_short = true;
+                    let detail =
+                        format!("it has the room of a smaller pod, and waits for the rest: {denial}");
+                    self.show(batch, State::Queued, &detail).await?;
+                }
+                Taken::Swapped(Enqueued::Done) | Taken::Released => has_taken = true,
             }
         }
         if let Some(number) = spent {
             record.batches.retain(|batch| batch.number != number);
             self.gang.store(record).await?;
         }
-        Ok(has_taken)
+        Ok(if has_taken || spent.is_some() { AGAIN } else { is_short.then_some(RECHECK) })
     }
 
     /// The next run of a group queues like any other.
