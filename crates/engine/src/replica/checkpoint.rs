@@ -140,7 +140,7 @@ impl Replica {
             if let Some(Draft { batch, rows, changes, first_new_hold }) = &mut current.draft {
                 let step = left.min(rows.len());
                 aside_if(step > LONG_WORK, || {
-                    records::write(&current.state, &rows.as_slice()[..step], *first_new_hold, batch)
+                    records::write(&current.state, &rows.as_slice()[..step], *first_new_hold, batch);
                 });
                 rows.take(step).for_each(drop);
                 (left, *changes) = (left - step, current.state.changed_count());

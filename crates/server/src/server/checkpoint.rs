@@ -15,7 +15,7 @@ pub(super) async fn run(
     keyframe_events: u64,
 ) -> RecoveryError {
     // Nodes that start together flush in turn, so that the quorum masks the pause of each.
-    let (mut pause, mut flushed) = (interval / 3 * (node % 3 + 1) as u32, 0);
+    let (mut pause, mut flushed) = (interval / 3 * u32::try_from(node % 3 + 1).unwrap_or(1), 0);
     loop {
         if let Err(error) = checkpoint(applied, &mut flushed, keyframe_events).await {
             return error;
