@@ -87,7 +87,7 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
     assert powers(render(tmp_path, "pod-queue")) == plain("rbac", "webhook", "pods-rbac", "pods-webhook")
     expected = plain("rbac", "webhook", "jobs-rbac", "jobs-webhook")
     kinds = [{"apiGroups": [""], "resources": ["secrets"]}, {"apiGroups": ["batch"], "resources": ["jobs"]}]
-    expected["ClusterRole"][1:1] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
+    expected["ClusterRole"][4:4] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
     creation = {"apiVersions": ["*"], "operations": ["CREATE"], "scope": "Namespaced"}
     expected["ValidatingWebhookConfiguration"][0]["rules"] += [kind | creation for kind in kinds]
     objects = render(tmp_path, "permissions", "--set=webhook.missingRequests=refuse")

@@ -14,7 +14,7 @@ use super::object::{Kind, Reference};
 use super::plan::{Desired, Step};
 use super::queue::Batch;
 use super::usage::{self, Amounts};
-use super::workload::{OWNER, Workload};
+use super::workload::Workload;
 use super::{Error, Kube, RETRY, TICK, holds, plan};
 
 const CONCURRENCY: usize = 16;
@@ -275,7 +275,7 @@ impl Kube {
         if_unchanged: Condition,
         may_be_spent: bool,
     ) -> Result<bool, Error> {
-        let mut request = v1::ReserveRequest {
+        let request = v1::ReserveRequest {
             key: self.key(object) + suffix,
             mode: v1::Mode::Force.into(),
             commit: true,
@@ -283,13 +283,6 @@ impl Kube {
             if_unchanged,
             ..self.reservation(object, missing)
         };
-        if object.kind == Kind::Pod
-            && let Some(pod) = self.api.get(&object.kind, &object.namespace, &object.name).await?
-        {
-            request.labels.extend(
-                Workload::of(&pod).filter(Workload::is_service).map(|it| (OWNER.to_owned(), it.owner)),
-            );
-        }
         match holds::reserve(&self.client, request).await {
             Ok(grant) if grant.replayed => Ok(false),
             Ok(grant) => {
