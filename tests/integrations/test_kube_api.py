@@ -35,6 +35,8 @@ def test_a_replica_whose_token_is_refused_admits_nothing(kube: Kube, node: Nodes
     kube.enforce("--admission-ttl=4s")
     token.write_text("expired")
     becomes_ready(kube, False)
+    # The watch of another kind may be lost before that of the pods.
+    eventually(lambda: refusal(namespace.try_create(pod("1"), "?dryRun=All"), 503))
     assert " is lost" in refusal(namespace.try_create(pod("1")), 503)
     assert kube.request("GET", "/healthz").status_code == 200
     assert holds(node) == []
@@ -85,6 +87,8 @@ def test_a_rotated_ca_stops_admission_until_its_file_follows(node: Nodes, tmp_pa
         server.session.verify = str(authority.path)
         server.start()
         becomes_ready(kube, False)
+        # The watch of another kind may be lost before that of the pods.
+        eventually(lambda: refusal(namespace.try_create(pod("1"), "?dryRun=All"), 503))
         assert " is lost" in refusal(namespace.try_create(pod("1")), 503)
 
         shutil.copy(authority.path, trusted)
