@@ -1,11 +1,12 @@
-//! When the next entry is made: of all that has come together, without waiting for more.
+//! Adaptive group commit: when the next entry is made. A command that finds no entry in flight goes at once.
 
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::fair_queue::FairQueue;
 use super::queue::Pending;
@@ -24,6 +25,16 @@ const WORTH_AN_ENTRY: usize = 256;
 /// How long fewer commands than that wait at most for the entry that is under way: its leader may be gone.
 const LONGEST_GATHER: Duration = Duration::from_millis(10);
 
+/// For so long after an entry was proposed, the next may linger. Under a steady load that bounds the syncs and messages.
+pub(super) const LINGER: Duration = Duration::from_millis(2);
+
+/// The entry that this node proposed last as the leader.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Proposed {
+    pub(super) at: Instant,
+    pub(super) commands: usize,
+}
+
 type Waiting = mpsc::UnboundedReceiver<Pending>;
 
 /// Gathers and carries until the node is gone.
@@ -31,6 +42,7 @@ pub(crate) async fn run(writes: Weak<WritePath>, mut waiting: Waiting) {
     let slots = Arc::new(Semaphore::new(IN_FLIGHT as usize));
     let mut under_way = JoinSet::new();
     let mut turns = FairQueue::default();
+    let mut last = None;
     loop {
         let slot = Arc::clone(&slots).acquire_owned().await.expect("nobody closes it");
         while under_way.try_join_next().is_some() {}
@@ -41,12 +53,7 @@ pub(crate) async fn run(writes: Weak<WritePath>, mut waiting: Waiting) {
             }
         }
         take_ready(&mut turns, &mut waiting).await;
-        let is_alone = || slots.try_acquire_many(IN_FLIGHT - 1).is_ok();
-        if !is_alone() {
-            // No timer delays a lone command: this is for those that come while others are on their way.
-            drop(timeout(LONGEST_GATHER, take_until(&mut turns, &mut waiting, &slots)).await);
-            take_waiting(&mut turns, &mut waiting);
-        }
+        gather(&mut turns, &mut waiting, &slots, last).await;
         let Some(writes) = writes.upgrade() else {
             return;
         };
@@ -55,6 +62,9 @@ pub(crate) async fn run(writes: Weak<WritePath>, mut waiting: Waiting) {
         let parts = turns.next(writes.proposals.speed.time_of(ahead));
         // All of them may have come too late.
         if !parts.is_empty() {
+            let commands = parts.iter().map(|part| part.requests.len()).sum();
+            // Forwarded commands linger on the leader.
+            last = writes.context.leading_term().map(|_| Proposed { at: Instant::now(), commands });
             under_way.spawn(async move { writes.carry(parts, slot).await });
         }
     }
@@ -82,11 +92,32 @@ async fn take_ready(turns: &mut FairQueue, waiting: &mut Waiting) {
     }
 }
 
-/// Takes what comes until it is worth an entry, or nothing else is under way any more.
-async fn take_until(turns: &mut FairQueue, waiting: &mut Waiting, slots: &Semaphore) {
-    while turns.commands() < WORTH_AN_ENTRY {
+/// Collects further commands while another entry is in flight, and then lingers. The caller holds one of the `slots`.
+pub(super) async fn gather(
+    turns: &mut FairQueue,
+    waiting: &mut Waiting,
+    slots: &Semaphore,
+    last: Option<Proposed>,
+) {
+    if slots.try_acquire_many(IN_FLIGHT - 1).is_ok() {
+        return;
+    }
+    let answered = timeout(LONGEST_GATHER, slots.acquire_many(IN_FLIGHT - 1));
+    take_until(turns, waiting, WORTH_AN_ENTRY, answered).await;
+    if let Some(last) = last.filter(|last| last.at.elapsed() < LINGER) {
+        // Callers in a closed loop send again once they are answered, and after them nobody comes.
+        let enough = WORTH_AN_ENTRY.min(turns.commands() + last.commands);
+        take_until(turns, waiting, enough, sleep_until(last.at + LINGER)).await;
+    }
+    take_waiting(turns, waiting);
+}
+
+/// Takes commands until there are `enough`, or until the `end`.
+async fn take_until(turns: &mut FairQueue, waiting: &mut Waiting, enough: usize, end: impl Future) {
+    let mut end = pin!(end);
+    while turns.commands() < enough {
         tokio::select! {
-            _ = slots.acquire_many(IN_FLIGHT - 1) => return,
+            _ = &mut end => return,
             pending = waiting.recv() => match pending {
                 Some(pending) => turns.push(pending),
                 None => return,

@@ -437,3 +437,29 @@ async fn what_has_waited_until_its_answer_would_be_late_makes_room_for_what_has_
     assert_eq!(kinds(ATTEMPT / 2, ATTEMPT * 100).await, (1, None), "it has half of its time");
     assert_eq!(kinds(ATTEMPT, Duration::ZERO).await, (0, Some(ErrorKind::Untried)));
 }
+
+/// How long one command is kept back, if an entry of two is answered at once and `later` more commands follow.
+async fn lingering(is_in_flight: bool, later: u64) -> (Duration, usize) {
+    let (slots, began) = (tokio::sync::Semaphore::new(1), Instant::now());
+    let in_flight = is_in_flight.then(|| slots.try_acquire().expect("it is free"));
+    let (mut turns, (sender, mut waiting)) = (FairQueue::default(), mpsc::unbounded_channel());
+    turns.push(group_by("a", 1, 1, 1));
+    let last = Some(batcher::Proposed { at: began, commands: 2 });
+    let callers = async {
+        drop(in_flight);
+        for number in 0..later {
+            yield_now().await;
+            yield_now().await;
+            assert!(sender.send(group_by("a", 2 + number, 1, 1)).is_ok());
+        }
+    };
+    tokio::join!(batcher::gather(&mut turns, &mut waiting, &slots, last), callers);
+    (began.elapsed(), turns.commands())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entry_lingers_only_behind_another_and_only_for_as_many_commands_as_that_had() {
+    assert_eq!(lingering(false, 2).await, (Duration::ZERO, 1));
+    assert_eq!(lingering(true, 2).await, (Duration::ZERO, 3));
+    assert_eq!(lingering(true, 1).await, (batcher::LINGER, 2));
+}
