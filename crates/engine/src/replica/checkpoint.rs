@@ -1,8 +1,8 @@
 //! A checkpoint writes the changed rows as of one revision, without stopping `apply` for long.
 //!
-//! It works like the pre-copy of a live migration. A *round* encodes the rows that have changed into a batch, a step at
-//! a time. Rows that change meanwhile belong to the next round, whose records supersede the earlier ones in the batch.
-//! Rounds get shorter, and the batch is written once one ends with no row changed.
+//! It works like the pre-copy of a live migration. A *pass* encodes the rows that have changed into a batch, a step at
+//! a time. Rows that change meanwhile belong to the next pass, whose records supersede the earlier ones in the batch.
+//! Passes get shorter, and the batch is written once one ends with no row changed.
 
 use std::sync::RwLockReadGuard;
 use std::sync::atomic::Ordering::SeqCst;
@@ -18,8 +18,8 @@ use quorate_store::{Batch, Space, StoreError};
 use super::recovery::AppliedState;
 use super::{Replica, records};
 
-/// Bounds the memory of a checkpoint, and the events that a restart folds.
-const CHANGES_PER_CHECKPOINT: usize = 250_000;
+/// Bounds the memory of a checkpoint, the pause for its write, and the events that a restart folds.
+const CHANGES_PER_CHECKPOINT: usize = 50_000;
 
 /// About half a millisecond of work.
 const ROWS_PER_STEP: usize = if cfg!(test) { 2 } else { 512 };
@@ -34,9 +34,9 @@ const IDLE: Duration = Duration::from_millis(2);
 #[derive(Debug, Default)]
 pub(super) struct Draft {
     batch: Batch,
-    /// The rows that this round has yet to encode, ascending.
+    /// The rows that this pass has yet to encode, ascending.
     rows: std::vec::IntoIter<RowKey>,
-    /// The number of changes for the next round, as of the last step.
+    /// The number of changes for the next pass, as of the last step.
     changes: usize,
     /// Holds from this one on have no row in the store or the batch.
     first_new_hold: HoldId,
@@ -47,10 +47,24 @@ impl AppliedState {
         self.draft.is_some() || self.state.changed_count() > 0
     }
 
-    fn begin_round(&mut self) {
-        let Self { state, behind, has_outdated_keys, draft, first_unstored_hold, .. } = self;
-        let Changes { mut rows, counted } = state.take_changes();
-        let turn = behind.take_turn(state, counted);
+    fn begin_pass(&mut self) {
+        // Only the first pass takes a turn of the write-behind: with a turn each, passes would not get shorter.
+        let (mut batch, mut rows) = match self.draft.take() {
+            Some(draft) => (draft.batch, self.state.take_changed()),
+            None => self.take_turn(),
+        };
+        if std::mem::take(&mut self.has_outdated_keys) {
+            records::write_anew(&self.state, &mut batch);
+        }
+        records::delete_forgotten(&self.state, &mut rows, &mut batch);
+        let first_new_hold = std::mem::replace(&mut self.first_unstored_hold, HoldId::MAX);
+        self.draft = Some(Draft { batch, rows: rows.into_iter(), changes: 0, first_new_hold });
+    }
+
+    /// Returns the changes of the counter journal, and the rows to write.
+    fn take_turn(&mut self) -> (Batch, Vec<RowKey>) {
+        let Changes { mut rows, counted } = self.state.take_changes();
+        let turn = self.behind.take_turn(&self.state, counted);
         if !turn.rows.is_empty() {
             // Holds and requests are most of them, and need not be sorted again.
             let accounts = RowKey::accounts_in(&rows).end;
@@ -59,17 +73,12 @@ impl AppliedState {
             first.dedup();
             rows.splice(..accounts, first);
         }
-        let mut batch = draft.take().unwrap_or_default().batch;
-        if std::mem::take(has_outdated_keys) {
-            records::write_anew(state, &mut batch);
-        }
+        let mut batch = Batch::default();
         turn.outdated.into_iter().for_each(|revision| batch.delete(Space::Rows, keys::counted(revision)));
         if !turn.counted.is_empty() {
-            batch.put(Space::Rows, keys::counted(state.revision()), counted::encode(&turn.counted));
+            batch.put(Space::Rows, keys::counted(self.state.revision()), counted::encode(&turn.counted));
         }
-        records::delete_forgotten(state, &mut rows, &mut batch);
-        let first_new_hold = std::mem::replace(first_unstored_hold, HoldId::MAX);
-        *draft = Some(Draft { batch, rows: rows.into_iter(), changes: 0, first_new_hold });
+        (batch, rows)
     }
 }
 
@@ -81,7 +90,7 @@ impl Replica {
         self.try_write_rows(usize::MAX)
     }
 
-    /// As [`Self::checkpoint`], while entries and reads go on.
+    /// Writes a checkpoint while entries and reads go on. Waits for an install of a snapshot, and for readers of rows.
     #[doc(hidden)]
     pub async fn checkpoint_in_steps(&self) -> Result<(), StoreError> {
         self.is_checkpoint_due.store(true, SeqCst);
@@ -104,7 +113,8 @@ impl Replica {
         if self.is_checkpoint_due.load(SeqCst) { self.try_write_rows(ROWS_PER_STEP) } else { Ok(false) }
     }
 
-    pub(super) fn is_checkpoint_due(&self, current: &AppliedState) -> bool {
+    /// Returns whether a checkpoint is due, by an earlier request or by the number of changes.
+    pub(super) fn request_checkpoint_if_due(&self, current: &AppliedState) -> bool {
         let has_many_changes = current.state.changed_count() >= CHANGES_PER_CHECKPOINT;
         self.is_checkpoint_due.fetch_or(has_many_changes, SeqCst) || has_many_changes
     }
@@ -128,12 +138,13 @@ impl Replica {
         current: &mut AppliedState,
         most: usize,
     ) -> Result<bool, StoreError> {
+        let changes = current.state.changed_count();
         let Ok(_unread) = self.rows.try_write() else {
-            self.is_checkpoint_due.store(false, SeqCst);
+            // The checkpoint stays due, and resumes after the reader without a long step to catch up.
+            current.draft.iter_mut().for_each(|draft| draft.changes = changes);
             return Ok(false);
         };
-        // A step outpaces the entries before it, so each round is at most half as long as the last.
-        let changes = current.state.changed_count();
+        // A step outpaces the entries before it, so each pass is at most half as long as the last.
         let new = current.draft.as_ref().map_or(0, |draft| changes.saturating_sub(draft.changes));
         let mut left = most.saturating_add(2 * new);
         loop {
@@ -151,14 +162,13 @@ impl Replica {
             if current.state.changed_count() == 0 {
                 break;
             }
-            aside_if(changes > LONG_WORK || current.has_outdated_keys, || current.begin_round());
+            aside_if(changes > LONG_WORK || current.has_outdated_keys, || current.begin_pass());
         }
         let mut batch = current.draft.take().unwrap_or_default().batch;
         let revision = [&[keys::FORMAT][..], &current.state.revision().to_be_bytes()].concat();
         batch.put(Space::Meta, keys::CHECKPOINT, revision);
         aside_if(batch.ops.len() > LONG_WORK, || self.write(writing, batch))?;
-        current.first_unstored_hold =
-            (current.state.revision() + 1).saturating_add(current.state.epoch().hold_offset());
+        current.first_unstored_hold = current.state.next_hold();
         self.checkpoints.fetch_add(1, SeqCst);
         self.is_checkpoint_due.store(false, SeqCst);
         Ok(true)
@@ -230,12 +240,20 @@ mod tests {
                 assert!(steps < SCOPES, "the entries outpace the checkpoint");
                 assert_eq!(replica.checkpointed().unwrap(), before);
                 reserve(&replica, steps * 7);
+                if steps == 2 {
+                    let _reader = replica.rows.try_read().unwrap();
+                    assert!(!replica.step_checkpoint().unwrap());
+                    assert!(replica.is_checkpoint_due.load(SeqCst), "a reader has cancelled the checkpoint");
+                }
                 let release = v1::ReleaseRequest { hold_id: first + steps, ..Default::default() };
                 apply(&replica, Message::Release(release));
                 steps += 1;
             }
             assert!(steps > 3, "it took {steps} steps");
             assert_eq!(replica.checkpointed().unwrap(), replica.read().revision());
+            let journal = |revision| replica.store.get(Space::Rows, &keys::counted(revision)).unwrap();
+            let records = (first..=replica.read().revision()).filter_map(journal).count();
+            assert!(records <= 1, "the write-behind took {records} turns");
             let stored = recovery::load(&*replica.store).unwrap().state;
             assert!(stored.rows().eq(replica.read().rows()));
         }

@@ -375,7 +375,7 @@ impl Replica {
         self.write(&writing, batch)?;
         self.fresh.push(started);
         self.fresh.push(fresh);
-        let is_checkpoint_due = self.is_checkpoint_due(&current);
+        let is_checkpoint_due = self.request_checkpoint_if_due(&current);
         let progress = progress_of(&current);
         drop(current);
         self.progress.send_replace(progress);

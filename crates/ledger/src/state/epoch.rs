@@ -58,8 +58,9 @@ impl State {
     }
 
     /// The id of a hold that the next event creates.
+    #[doc(hidden)]
     #[inline]
-    pub(crate) fn next_hold(&self) -> HoldId {
+    pub fn next_hold(&self) -> HoldId {
         (self.revision + 1).saturating_add(self.epoch().hold_offset())
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_engine::replica::Replica;
 use quorate_engine::replica::recovery::RecoveryError;
 use quorate_store::StoreError;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// Goes on until the store fails. A keyframe is not made before there are so many events since the last.
 pub(super) async fn run(
@@ -15,12 +16,14 @@ pub(super) async fn run(
     keyframe_events: u64,
 ) -> RecoveryError {
     // Nodes that start together flush in turn, so that the quorum masks the pause of each.
-    let (mut pause, mut flushed) = (interval / 3 * u32::try_from(node % 3 + 1).unwrap_or(1), 0);
+    let first = Instant::now() + interval / 3 * u32::try_from(node % 3 + 1).unwrap_or(1);
+    let (mut ticks, mut flushed) = (interval_at(first, interval), 0);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
         if let Err(error) = checkpoint(applied, &mut flushed, keyframe_events).await {
             return error;
         }
-        tokio::time::sleep(std::mem::replace(&mut pause, interval)).await;
+        ticks.tick().await;
     }
 }
 
