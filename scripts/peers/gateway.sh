@@ -66,6 +66,8 @@ postgres_gateway_peer() { # KEY
         connections=(1 2 4 8 16 64) setup+=" and one budget above all users"
     fi
     for count in "${connections[@]}"; do
+        # No number of connections inherits the dead rows of another.
+        ((best == 0)) || sql -c vacuum -c checkpoint
         tps=$(pgbench_rate "$count" -D users="$GATEWAY_USERS" -f "$HERE/gateway.pgbench")
         if ((tps > best)); then best=$tps best_count=$count; fi
     done
