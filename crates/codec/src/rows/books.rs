@@ -30,6 +30,7 @@ pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
         BookKey::Month((scope, month)) => (9, 0, scope.0, month.0),
         BookKey::Markup(hold) => (10, hold, 0, 0),
         BookKey::Meterer(hold) => (12, hold, 0, 0),
+        BookKey::Issuer((number, (scope, resource))) => (13, number.into(), scope.0, resource.0),
         BookKey::CapCounter(((scope, resource), cap, _)) => (11, cap, scope.0, resource.0),
     }
 }
@@ -88,6 +89,7 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
         }
         BookRow::Markup(_, percent) => Message::Markup(number::write(*percent)),
         BookRow::Meterer(_, scope) => Message::Meterer(stored::Meterer { scope_id: scope.map(|it| it.0) }),
+        BookRow::Issuer(_, scope) => Message::IssuerScopeId(scope.0),
         BookRow::CapCounter((.., slot), it) => Message::CapCounter(stored::CapCounter {
             slot: *slot,
             value: it.value.to_string(),
@@ -155,6 +157,11 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
         }
         Message::Markup(percent) => BookRow::Markup(row.id, cost::decode_number(&percent)?),
         Message::Meterer(it) => BookRow::Meterer(row.id, it.scope_id.map(ScopeId)),
+        Message::IssuerScopeId(grant) => {
+            let number =
+                u32::try_from(row.id).map_err(|_| Corrupt::new(WHAT, "a credit's number is too large"))?;
+            BookRow::Issuer((number, place), ScopeId(grant))
+        }
         Message::CapCounter(it) => {
             let offset = if it.offset.is_empty() { [0; 32] } else { array(&it.offset, WHAT, "an offset")? };
             let pending = Pending { held: decode_sum(&it.held)?, hourly: decode_sum(&it.hourly)?, offset };

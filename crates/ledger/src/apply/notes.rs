@@ -20,6 +20,9 @@ use crate::{Body, Cause, Event, FlatEvent, Name, Path, Place, Policy, ResourceId
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
 
+/// Most wallets that are searched for packs of units.
+const MAX_WALLETS: usize = 16_384;
+
 impl State {
     /// The verdict of an event with its notes, once the whole request is folded.
     #[inline]
@@ -99,6 +102,9 @@ impl State {
                 }
             }
             Body::Credit(it) if it.change == CreditChange::Added => self.note_credit(event, it),
+            Body::PriceListed(it) if it.key.is_markup() && it.step.amount.is_some() => {
+                self.note_packs(event, it.key.scope);
+            }
             Body::Unchanged { .. } if let Action::AddCredit(add) = part_of(action, event) => {
                 self.note_kept_terms(event, add);
             }
@@ -134,12 +140,31 @@ impl State {
             None => "it has no enforced limit of its own".to_owned(),
             Some(..=0) => "the holds without a notice fit its limit".to_owned(),
             Some(_) if count as usize >= reclaim::MAX_VICTIMS => "repeat this for the rest".to_owned(),
+            Some(units) if self.has(rules::LAST_RESORT_VICTIMS) => format!(
+                "{} stay over its limit: firm holds and unlent guarantees are not reclaimed",
+                self.zero(place.1).total(units)
+            ),
             Some(units) => format!(
                 "{} stay over its limit: firm holds and guarantees are not reclaimed",
                 self.zero(place.1).total(units)
             ),
         };
         self.note_at(event, place.0, &format!("{name}, new notices: {count}; {rest}"));
+    }
+
+    /// The first customers below a new markup that have bought units.
+    fn note_packs(&mut self, event: &FlatEvent<'_>, top: Option<ScopeId>) {
+        let has_pack = |place: &Place| {
+            !self.is_cost(place.1)
+                && top.is_none_or(|top| self.is_within(place.0, top))
+                && self.open_credits(*place).any(|it| it.terms.kind == CreditKind::Payment)
+        };
+        let packs: Vec<_> = self.money.wallets().take(MAX_WALLETS).filter(has_pack).take(3).collect();
+        for (scope, resource) in packs {
+            let name = &self.resource(resource).name;
+            let text = format!("has bought {name}, and units pay no reported cost: that is still billed");
+            self.note_at(event, scope, &text);
+        }
     }
 
     /// A new credit that does less to a statement than its issuer may expect.

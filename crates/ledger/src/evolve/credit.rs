@@ -1,9 +1,11 @@
 //! Draws credits down and refills them as events are folded.
 
 use super::time::Settled;
+use crate::access::Permission;
 use crate::event::{CreditChange, CreditEvent, Overrun, Touched};
 use crate::money::{
-    Accounting, BookKey, Credit, CreditKind, CreditPayment, Debts, Ending, NOT_REFILLED, Phase, REFILLABLE,
+    Accounting, BookKey, BookRow, Credit, CreditKind, CreditPayment, Debts, Ending, NOT_REFILLED, Phase,
+    REFILLABLE,
 };
 use crate::outcome::Payer;
 use crate::state::{Due, Position, RowKey};
@@ -275,7 +277,28 @@ impl State {
         });
     }
 
-    /// Gives a kind to the credits that have come within a customer, as if the seller had issued them.
+    /// Before a credit is added outside a customer: its kind will depend on its issuer, if it comes into one.
+    pub(super) fn note_issuer(&mut self, event: &FlatEvent<'_>, credit: &CreditEvent) {
+        let is_unclassed = credit.change == CreditChange::Added && credit.terms.kind == CreditKind::Plain;
+        let Some((.., signed)) =
+            event.cause.request().filter(|_| is_unclassed && self.has(rules::PAYER_RIGHTS))
+        else {
+            return;
+        };
+        let (place, path) = ((credit.scope, credit.resource), self.scope(credit.scope).path.clone());
+        if let Some(grant) = self.highest_grant(signed, event, Permission::Credits, &path).flatten() {
+            self.write_book(BookRow::Issuer((self.credit_count(place), place), grant));
+        }
+    }
+
+    /// Returns the grant of its issuer, unless that is the top, unknown or deleted.
+    fn take_issuer(&mut self, place: Place, number: u32) -> Option<ScopeId> {
+        let grant = *self.money.issuers().get(&(number, place))?;
+        self.erase(RowKey::Book(BookKey::Issuer((number, place))));
+        self.find_scope(grant).map(|_| grant)
+    }
+
+    /// Gives a kind to the credits that have come within a customer. An issuer outside of it counts as the seller.
     pub(super) fn class_credits(&mut self, within: Option<ScopeId>) {
         if !self.has(rules::PAY_ONCE) || self.money.enrollments().is_empty() {
             return;
@@ -285,8 +308,13 @@ impl State {
             None => self.money.wallets().collect(),
         };
         for place in places {
-            let kind = self.credit_kind(place, |_| true);
+            if self.money.customer_of(&self.tree, place.0).is_none() {
+                continue;
+            }
             for number in 0..self.credit_count(place) {
+                let issuer = self.take_issuer(place, number);
+                let kind = self
+                    .credit_kind(place, |customer| !issuer.is_some_and(|it| self.is_within(it, customer)));
                 self.change_credit(place, number, |credit| {
                     if credit.terms.kind == CreditKind::Plain {
                         credit.terms.kind = kind;
@@ -299,6 +327,7 @@ impl State {
     pub(crate) fn drop_wallet(&mut self, place: Place) {
         self.erase(RowKey::Book(BookKey::Debts(place)));
         for number in (0..self.credit_count(place)).rev() {
+            self.take_issuer(place, number);
             self.mark(RowKey::Credit(place.0, place.1, number));
             self.put_credit(place, number, None);
         }

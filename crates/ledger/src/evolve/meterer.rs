@@ -1,31 +1,48 @@
 //! A principal with `actuals` meters the calls that it holds. No lesser principal takes their actual use from it.
 
+use std::sync::Arc;
+
 use crate::access::Permission;
 use crate::event::{EventLine, Reserved};
 use crate::money::BookRow;
-use crate::{FlatEvent, HoldId, ResourceKind, State, rules};
+use crate::{FlatEvent, HoldId, Path, ResourceKind, ScopeId, State, rules};
 
 impl State {
-    /// Records the highest grant of `actuals` that the maker of a new hold of budget has, before its waiter is gone.
+    /// Records the highest grant of `actuals` that the maker of a new hold has, before its waiter is gone.
     pub(super) fn note_meterer(&mut self, event: &FlatEvent<'_>, Reserved { hold, lines, .. }: &Reserved) {
-        let is_held =
-            |it: &&EventLine| !it.held.is_zero() && self.resource(it.resource).kind == ResourceKind::Budget;
-        let Some(line) =
-            lines.iter().filter(|_| self.has_auth() && self.has(rules::PAYER_RIGHTS)).find(is_held)
-        else {
+        if !self.has_auth() || !self.has(rules::PAYER_RIGHTS) {
             return;
-        };
-        let maker = self.waiter(*hold).map(|it| &it.signed).or(event.cause.request().map(|it| it.2)).cloned();
-        let asker = maker.and_then(|signed| self.asker(&signed, event.time));
-        let Some(rights) = asker.as_ref().and_then(|it| it.rights.as_ref().ok()) else { return };
-        let mut grants = rights.subtrees().iter().filter(|it| it.1.has(Permission::Actuals));
-        if rights.top().has(Permission::Actuals) {
-            self.write_book(BookRow::Meterer(*hold, None));
-        } else if let Some(scope) =
-            grants.find(|it| line.path.is_within(&it.0)).and_then(|it| self.scope_at(&it.0))
-        {
-            self.write_book(BookRow::Meterer(*hold, Some(scope.id)));
         }
+        let is_metered = |it: &&EventLine| match self.resource(it.resource).kind {
+            ResourceKind::Budget => !it.held.is_zero(),
+            ResourceKind::Capacity => {
+                event.cost.is_some() || self.money.customer_of(&self.tree, it.scope).is_some()
+            }
+        };
+        let Some(line) = lines.iter().find(is_metered) else { return };
+        let maker = self.waiter(*hold).map(|it| &it.signed).or(event.cause.request().map(|it| it.2)).cloned();
+        if let Some(grant) =
+            maker.and_then(|it| self.highest_grant(&it, event, Permission::Actuals, &line.path))
+        {
+            self.write_book(BookRow::Meterer(*hold, grant));
+        }
+    }
+
+    /// The highest scope above a path at which a signer has a permission. `Some(None)` is the top.
+    pub(super) fn highest_grant(
+        &mut self,
+        signed: &Arc<str>,
+        event: &FlatEvent<'_>,
+        permission: Permission,
+        path: &Path,
+    ) -> Option<Option<ScopeId>> {
+        let asker = self.asker(signed, event.time)?;
+        let rights = asker.rights.as_ref().ok()?;
+        if rights.top().has(permission) {
+            return Some(None);
+        }
+        let (grant, _) = rights.subtrees().iter().find(|it| it.1.has(permission) && path.is_within(&it.0))?;
+        Some(Some(self.scope_at(grant)?.id))
     }
 
     /// Before a request changes a hold: remembers it if the principal ranks below its meterer, and says so.

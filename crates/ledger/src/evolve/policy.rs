@@ -84,7 +84,10 @@ impl State {
                 }
                 self.erase(RowKey::Transfer(*id));
             }
-            Body::Credit(credit) => self.fold_credit(credit, at),
+            Body::Credit(credit) => {
+                self.note_issuer(event, credit);
+                self.fold_credit(credit, at);
+            }
             Body::Increase(increase) => self.fold_increase(increase, at),
             Body::Invoice(invoice) => self.fold_invoice(invoice),
             Body::PriceListed(listed) => self.fold_price_listed(listed),

@@ -69,8 +69,11 @@ tables! {
     /// Of a live or unsettled hold with a reported cost.
     markups: Markup(HoldId, Decimal),
     cap_counters: CapCounter(CounterKey, CapCounter),
-    /// Of a live or unsettled hold of budget: the highest scope at which its maker has `actuals`. `None` is the top.
+    /// Of a live or unsettled hold of budget or with a price: the highest scope at which its maker has `actuals`.
+    /// `None` is the top.
     meterers: Meterer(HoldId, Option<ScopeId>),
+    /// Of a credit outside any customer, by its number: the highest scope at which its issuer has `credits`.
+    issuers: Issuer((u32, Place), ScopeId),
 }
 
 impl Money {

@@ -138,6 +138,7 @@ impl<'a> Permit<'a> {
     }
 
     fn settle(self, id: HoldId, settlement: Settlement<'_>) -> Allowed {
+        self.may_change_accrual(id)?;
         if let Settlement::Actual(actual) = settlement {
             return self.actual(id, actual);
         }

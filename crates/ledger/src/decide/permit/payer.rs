@@ -5,8 +5,8 @@ use rust_decimal::Decimal;
 use super::{Allowed, Permit};
 use crate::access::{Permission, Refunder, permission_denied};
 use crate::event::CreditChange;
-use crate::money::{ChargeLine, CreditKind};
-use crate::{Body, Decision, HoldLine, Name, Path, Place, Quota, ResourceKind, ScopeId, rules};
+use crate::money::{BillingLine, ChargeLine, CreditKind};
+use crate::{Body, Decision, HoldId, HoldLine, Name, Path, Place, Quota, ResourceKind, ScopeId, rules};
 
 impl Permit<'_> {
     #[inline]
@@ -63,6 +63,25 @@ impl Permit<'_> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// A customer pays for a capacity while its hold lasts, so only the meterer changes that hold.
+    #[inline]
+    pub(super) fn may_change_accrual(self, hold: HoldId) -> Allowed {
+        let state = self.state;
+        let is_billed = |line: &BillingLine| {
+            state.resource(line.key.priced).kind == ResourceKind::Capacity
+                && state.money.customer_of(&state.tree, line.key.scope).is_some()
+        };
+        if !state.billing(hold).is_some_and(|it| it.lines.iter().any(is_billed))
+            || !state.ranks_below_meterer(self.rights, hold)
+        {
+            return Ok(());
+        }
+        self.hold(Permission::Settle, hold, &[])?;
+        Err(permission_denied(
+            "this hold is billed while it lasts, so changing it needs the permission actuals where its maker has it",
+        ))
     }
 
     fn sells(self, scope: ScopeId, action: &str) -> Allowed {
