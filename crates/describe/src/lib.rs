@@ -135,7 +135,7 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             let can_borrow = rejection.omitted == 0
                 && !denied.blocking.is_empty()
                 && denied.blocking.iter().all(|blocking| blocking.rule() == v1::Rule::Guaranteed);
-            let hint = "the rest is booked or guaranteed to others: a preemptible request would fit";
+            let hint = "the rest is booked, guaranteed to others or about to be cut: a preemptible request would fit";
             lines.chain(can_borrow.then(|| hint.to_owned())).collect()
         }
         Some(Reason::PreconditionFailed(failed)) => failed.violations.clone(),

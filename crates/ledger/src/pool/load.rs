@@ -110,12 +110,13 @@ pub(crate) struct Loads<'a> {
     pub(crate) view: View,
     /// Sorted by place.
     changes: SmallVec<[(Place, i128); 8]>,
-    new_floor: Option<(Place, i128)>,
+    /// The last of a place counts.
+    new_floors: Vec<(Place, i128)>,
 }
 
 impl<'a> Loads<'a> {
     pub(crate) fn new(pool: &'a Pool, tree: &'a Tree, view: View) -> Self {
-        Self { pool, tree, view, changes: SmallVec::new(), new_floor: None }
+        Self { pool, tree, view, changes: SmallVec::new(), new_floors: Vec::new() }
     }
 
     pub(crate) fn with(mut self, demand: &Demand, sign: i128) -> Self {
@@ -136,9 +137,10 @@ impl<'a> Loads<'a> {
     }
 
     fn floor(&self, place: Place) -> i128 {
-        self.new_floor
-            .filter(|(at, _)| *at == place)
-            .map_or_else(|| self.view.floor(self.tree.sharing_at(place)), |(_, floor)| floor)
+        self.new_floors
+            .iter()
+            .rfind(|(at, _)| *at == place)
+            .map_or_else(|| self.view.floor(self.tree.sharing_at(place)), |(_, floor)| *floor)
     }
 
     pub(crate) fn add(&mut self, line: Place, mut units: i128) {
@@ -178,7 +180,7 @@ impl<'a> Loads<'a> {
     pub(crate) fn set_sharing(&mut self, place: Place, sharing: &Sharing<Amount>) {
         let parent = self.tree.scope(place.0).parent;
         self.attach(place, parent, -1);
-        self.new_floor = Some((place, self.view.floor(sharing)));
+        self.new_floors.push((place, self.view.floor(sharing)));
         self.attach(place, parent, 1);
     }
 }

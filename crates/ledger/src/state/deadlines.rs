@@ -11,6 +11,9 @@ use crate::{HoldId, LogTime, Policy, ResourceId, Revision, ScopeId, rules};
 /// Older accruals, as after an outage, cannot wait: a late one corrects the balance of only one period.
 pub(crate) const MAX_BACKLOG_MS: u64 = 60_000;
 
+/// Bounds the search of [`State::before_raise`].
+const MAX_SIMULTANEOUS: usize = 256;
+
 /// What is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Due {
@@ -37,10 +40,28 @@ impl State {
         let horizon = if defers { now.saturating_sub(MAX_BACKLOG_MS) } else { now };
         let cost = self.deadlines.cost.first().filter(|(time, _)| *time <= horizon);
         let policy = self.deadlines.policy.first().filter(|(time, _)| *time <= now);
+        let policy = policy.map(|first| self.before_raise(first).unwrap_or(first));
         let order = |&&(time, due): &&(LogTime, Due)| {
             (time, !(self.has(rules::EXACT_PERIODS) && matches!(due, Due::Billing(_))), due)
         };
         cost.into_iter().chain(policy).min_by_key(order).map(|(_, due)| *due)
+    }
+
+    /// If a deadline raises a guarantee: another quota's of the same time, which may make the room for it.
+    fn before_raise(&self, first: &(LogTime, Due)) -> Option<&(LogTime, Due)> {
+        let is_raise = |&(time, due): &(LogTime, Due)| {
+            let Due::Quota(scope, resource) = due else { return None };
+            let quota = self.quota_at((scope, resource))?;
+            let guaranteed = |policy: &Policy| policy.sharing().guaranteed();
+            let mut due = quota.schedule().iter().filter(|item| item.start <= time);
+            Some(due.any(|item| {
+                matches!(&item.plan, Planned::Change { policy, fields }
+                    if guaranteed(&quota.policy.changed(policy, fields.as_deref())) > guaranteed(&quota.policy))
+            }))
+        };
+        is_raise(first).filter(|it| *it && self.has(rules::SCHEDULED_GUARANTEES))?;
+        let simultaneous = self.deadlines.policy.iter().take_while(|it| it.0 == first.0);
+        simultaneous.take(MAX_SIMULTANEOUS).find(|it| is_raise(it) == Some(false))
     }
 
     /// Whether accruals that were due by a time still wait.

@@ -131,7 +131,7 @@ pub(crate) const DEFERRED_STARTS: Since = Since(16);
 pub(crate) const CONFINED_BACKOFF: Since = Since(16);
 /// A cut is checked against bookings with the notice that it sets.
 pub(crate) const NOTICE_OF_CUT: Since = Since(16);
-/// In an overdrawn pool, a booking also preempts the holds within guarantees.
+/// In an overdrawn pool, a booking or the reclaim after a cut also preempts the holds within guarantees.
 pub(crate) const LAST_RESORT_VICTIMS: Since = Since(16);
 /// A patch of an assigned quota is an exception over its template.
 pub(crate) const EXCEPTIONS: Since = Since(16);
@@ -149,3 +149,7 @@ pub(crate) const PAYER_RIGHTS: Since = Since(16);
 pub(crate) const LATE_USE: Since = Since(16);
 /// The key of an atomic batch names its sole new hold.
 pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);
+/// A scheduled raise of a guarantee is checked against the schedule, and follows the other changes of its time.
+pub(crate) const SCHEDULED_GUARANTEES: Since = Since(16);
+/// A firm job with a declared run time must fit each scheduled cut before its end, whatever is guaranteed.
+pub(crate) const RUNS_FIT_CUTS: Since = Since(16);

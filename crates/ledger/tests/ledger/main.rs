@@ -368,6 +368,7 @@ scripts! {
     the_fair_share_remembers_recent_use: "fair_share",
     exactly_one_alternative_is_granted: "alternatives",
     no_renewal_passes_a_run_time: "run_times",
+    scheduled_changes_count_for_guarantees_and_jobs: "scheduled_cuts",
     a_job_needs_room_once_and_only_until_its_end: "admitted_once",
     a_run_time_holds_its_cost_within_the_running_windows: "run_cost",
     a_draw_queues_and_reclaims_like_any_request: "waiting_draws",

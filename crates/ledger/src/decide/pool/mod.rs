@@ -1,8 +1,9 @@
 //! The rules of shared pools and bookings. A request must leave the room of bookings (`booked`), of guarantees (`firm`),
-//! of claimants (`shared`) and of `heads`. Otherwise it may `queue`, and `reclaim` room from borrowers.
+//! of claimants (`shared`) and of `heads`, and fit scheduled `cuts`. Otherwise it may `queue`, and `reclaim` room.
 
 pub(super) mod booked;
 pub(crate) mod booking;
+mod cuts;
 pub(crate) mod firm;
 pub(crate) mod forecast;
 pub(crate) mod heads;
@@ -28,6 +29,9 @@ pub(super) fn intrusions(cx: Context<'_>, step: &Step<'_>, admission: Admission)
     if admission.metering.takes_tokens && (step.preemptible || step.is_pooled(cx.state)) {
         // One warning about bookings is enough.
         found.extend(shared::intrusions(Context { force: admission.force && found.is_empty(), ..cx }, step));
+    }
+    if found.is_empty() && admission.metering.takes_tokens {
+        found = cuts::of_step(cx, step);
     }
     found
 }

@@ -5,13 +5,16 @@ use std::collections::BTreeMap;
 
 use quorate_base::reason;
 
+use super::pending::MAX_SEARCHED;
 use crate::decide::Context;
 use crate::decide::pool::firm::Cut;
 use crate::decide::pool::forecast::{self, Forecast};
 use crate::decide::pool::{booked, firm};
 use crate::pool::{Loads, View};
-use crate::tree::Planned;
-use crate::{Amount, Body, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal};
+use crate::tree::{Planned, Scheduled};
+use crate::{
+    Amount, Body, LogTime, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal, rules,
+};
 
 /// The needs of a place with their bounds, in units.
 #[derive(Clone, Copy)]
@@ -80,12 +83,16 @@ impl Balance {
     }
 }
 
-/// A pool as it is, or after one change.
+/// A pool as it is or as it is scheduled to be, perhaps after one change.
+#[derive(Clone)]
 struct Scenario<'a> {
     cx: Context<'a>,
     /// Promised, firm, current and projected.
     loads: [Loads<'a>; 4],
-    quota: Option<(Place, Quota)>,
+    /// The quotas that differ from those of the state.
+    quotas: BTreeMap<Place, Quota>,
+    /// The time that it is of, or 0 for the present.
+    from: LogTime,
     returned: Option<Revision>,
     /// Their paths are affected.
     changed: Vec<Place>,
@@ -97,16 +104,62 @@ impl<'a> Scenario<'a> {
             cx,
             loads: [View::Promised, View::Firm, View::Current, View::Projected]
                 .map(|view| cx.state.loads(view)),
-            quota: None,
+            quotas: BTreeMap::new(),
+            from: 0,
             returned: None,
             changed: Vec::new(),
         }
     }
 
+    /// The tree of a place after the changes that are scheduled until a time.
+    fn scheduled(cx: Context<'a>, (scope, resource): Place, time: LogTime) -> Self {
+        let (state, root) = (cx.state, cx.state.root_of(scope));
+        let timed = state.deadlines.quotas().range((resource, ScopeId(0))..=(resource, ScopeId(u32::MAX)));
+        let near = timed.take(MAX_SEARCHED).map(|(_, id)| *id).filter(|id| state.is_within(*id, root));
+        near.fold(Self { from: time, ..Self::present(cx) }, |scenario, id| {
+            let Some(quota) = state.quota_at((id, resource)) else { return scenario };
+            let (mut later, is_due) = (quota.clone(), |item: &Scheduled| item.start <= time);
+            later.live_mut().schedule.retain(|it| !is_due(it) || !matches!(it.plan, Planned::Change { .. }));
+            for item in quota.schedule().iter().filter(|it| is_due(it)) {
+                if let Planned::Change { policy, fields } = &item.plan {
+                    later.replace_policy(later.policy.changed(policy, fields.as_deref()), item.start);
+                }
+            }
+            scenario.replacing((id, resource), later)
+        })
+    }
+
+    /// The pool before and after a scheduled raise of a guarantee. A cut takes effect even if the changes before it are
+    /// cancelled, so it cannot count on them.
+    fn around_raise(cx: Context<'a>, body: &Body) -> Option<[Self; 2]> {
+        let Body::QuotaScheduled { scope, resource, item, .. } = body else { return None };
+        let (Planned::Change { policy, fields }, place) = (&item.plan, (*scope, *resource)) else {
+            return None;
+        };
+        policy.sharing().guarantee.filter(|_| cx.state.has(rules::SCHEDULED_GUARANTEES))?;
+        let before = Self::scheduled(cx, place, item.start);
+        let old = before.quota(place)?;
+        let mut new = old.clone();
+        new.replace_policy(old.policy.changed(policy, fields.as_deref()), item.start);
+        let ceiling = |quota: &Quota| quota.assured().unwrap_or(i128::MAX);
+        let is_raise = new.policy.sharing().guaranteed() > old.policy.sharing().guaranteed()
+            && ceiling(&new) >= ceiling(old);
+        let after = Self { changed: vec![place], ..before.clone().replacing(place, new) };
+        is_raise.then_some([before, after])
+    }
+
+    fn replacing(mut self, place: Place, quota: Quota) -> Self {
+        self.loads.iter_mut().for_each(|loads| loads.set_sharing(place, quota.policy.sharing()));
+        self.quotas.insert(place, quota);
+        self
+    }
+
+    fn quota(&self, place: Place) -> Option<&Quota> {
+        self.quotas.get(&place).or_else(|| self.cx.state.quota_at(place))
+    }
+
     fn with_quota(cx: Context<'a>, place: Place, quota: Quota) -> Self {
-        let mut scenario = Self::present(cx);
-        scenario.loads.iter_mut().for_each(|loads| loads.set_sharing(place, quota.policy.sharing()));
-        Self { quota: Some((place, quota)), changed: vec![place], ..scenario }
+        Self { changed: vec![place], ..Self::present(cx).replacing(place, quota) }
     }
 
     fn with_policy(
@@ -163,28 +216,27 @@ impl<'a> Scenario<'a> {
     }
 
     fn balance(&self, place: Place) -> Balance {
-        let state = self.cx.state;
-        let quota = self
-            .quota
-            .as_ref()
-            .filter(|(at, _)| *at == place)
-            .map(|(_, quota)| quota)
-            .or_else(|| state.quota_at(place));
+        let (state, quota) = (self.cx.state, self.quota(place));
         let cuts = quota.map(|quota| firm::cuts(state, place, quota, self.returned)).unwrap_or_default();
         let guarantee = quota
             .and_then(|quota| quota.policy.sharing().guarantee)
             .map(Amount::units)
             .or_else(|| state.tree.limit_above(place).map(|_| 0));
         let promised = self.loads[0].at(place);
-        let excess = |cut: &Cut| firm::peak(self.cx, self.loads[1].clone(), place, cut.from) - cut.ceiling;
+        let excess = |cut: &Cut| {
+            firm::peak(self.cx, self.loads[1].clone(), place, cut.from.max(self.from)) - cut.ceiling
+        };
         let firm_excess = cuts.iter().filter(|_| promised > 0).map(excess).fold(0, i128::max);
         Balance { promised, guarantee, firm_excess, ceiling: cuts.last().map(|cut| cut.ceiling) }
     }
 
     fn conflicts(self) -> Vec<Conflict> {
-        let present = Self::present(self.cx);
+        self.conflicts_beyond(&Self::present(self.cx))
+    }
+
+    fn conflicts_beyond(&self, before: &Self) -> Vec<Conflict> {
         self.places()
-            .filter_map(|place| self.balance(place).conflict(present.balance(place), self.cx.state, place))
+            .filter_map(|place| self.balance(place).conflict(before.balance(place), self.cx.state, place))
             .collect()
     }
 }
@@ -192,8 +244,13 @@ impl<'a> Scenario<'a> {
 /// Most decisions are of holds, and pay only for this test.
 #[inline]
 pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
-    let scenario = if body.is_routine() { None } else { Scenario::after(cx, body) };
-    scenario.map_or_else(Vec::new, Scenario::conflicts)
+    if body.is_routine() {
+        return Vec::new();
+    }
+    match Scenario::around_raise(cx, body) {
+        Some([before, after]) => after.conflicts_beyond(&before),
+        None => Scenario::after(cx, body).map_or_else(Vec::new, Scenario::conflicts),
+    }
 }
 
 #[inline]

@@ -12,7 +12,7 @@ use crate::value::{Window, time_text};
 use crate::{Amount, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// Most quotas with a deadline that are searched for conflicts, besides ancestors.
-const MAX_SEARCHED: usize = 256;
+pub(super) const MAX_SEARCHED: usize = 256;
 
 /// The policy that a scheduled change to `new` leads to, or the reason to drop it.
 pub(super) fn outcome(

@@ -148,8 +148,14 @@ impl<'a> Candidates<'a> {
     }
 
     /// Takes the holds that are left once no scope borrows, the lowest priority and the newest first, until a place is
-    /// within a ceiling. Only a forced hold or cut leaves it over then. Takes none if all would not suffice.
-    pub(super) fn take_guaranteed(&mut self, place: Place, ceiling: i128, query: &Query<'_>) -> Vec<HoldId> {
+    /// within a ceiling. Only a forced hold or cut leaves it over then. A booking takes none if all would not suffice.
+    pub(super) fn take_guaranteed(
+        &mut self,
+        place: Place,
+        ceiling: i128,
+        query: &Query<'_>,
+        is_booking: bool,
+    ) -> Vec<HoldId> {
         let (state, mut taken) = (self.state, Vec::new());
         let lines: Vec<_> = state.pool.victim_lines().take(MAX_WORK.saturating_sub(self.work) / 2).collect();
         self.work += lines.len();
@@ -170,7 +176,7 @@ impl<'a> Candidates<'a> {
             taken.push(id);
             heap.extend(next(self, line));
         }
-        if self.loads.at(place) > ceiling && !self.is_exhausted() {
+        if is_booking && self.loads.at(place) > ceiling && !self.is_exhausted() {
             for id in taken.drain(..) {
                 self.count(id, 1);
                 self.taken.remove(&id);

@@ -175,8 +175,8 @@ fn growth(state: &State, touched: &Touched) -> i128 {
         .sum()
 }
 
-/// The victims whose end brings some places as far under their ceilings as possible. Borrowers go first, and only the
-/// `openings` of bookings take holds within a guarantee.
+/// The victims whose end brings some places as far under their ceilings as possible. Borrowers go first, and holds
+/// within a guarantee last. Without the `openings` of bookings, it is for a cut.
 pub(crate) fn relieve(
     cx: Context<'_>,
     mut ceilings: Vec<(Place, i128)>,
@@ -187,7 +187,7 @@ pub(crate) fn relieve(
     let query = Query { filter: Filter::ANY, skips: &|_, _| false, accepts: &|_, _| true };
     ceilings.retain(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
     ceilings.sort_by_key(|(place, _)| std::cmp::Reverse(cx.state.path_up(place.0).count()));
-    let has_last_resort = !openings.is_empty() && cx.state.has(rules::LAST_RESORT_VICTIMS);
+    let has_last_resort = cx.state.has(rules::LAST_RESORT_VICTIMS);
     for (place, ceiling) in &mut ceilings {
         while candidates.loads.at(*place) > *ceiling
             && let Some(id) = candidates.below(*place, &query)
@@ -196,7 +196,7 @@ pub(crate) fn relieve(
             victims.push(id);
         }
         if has_last_resort && candidates.loads.at(*place) > *ceiling {
-            victims.extend(candidates.take_guaranteed(*place, *ceiling, &query));
+            victims.extend(candidates.take_guaranteed(*place, *ceiling, &query, !openings.is_empty()));
         }
         *ceiling = candidates.loads.at(*place).max(*ceiling);
     }
