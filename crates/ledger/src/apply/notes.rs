@@ -23,6 +23,9 @@ const MAX_CHECKED: u32 = 32;
 /// Most wallets that are searched for packs of units.
 const MAX_WALLETS: usize = 16_384;
 
+/// Most packs that one answer names.
+const MAX_PACKS: usize = 3;
+
 impl State {
     /// The verdict of an event with its notes, once the whole request is folded.
     #[inline]
@@ -159,7 +162,7 @@ impl State {
                 && top.is_none_or(|top| self.is_within(place.0, top))
                 && self.open_credits(*place).any(|it| it.terms.kind == CreditKind::Payment)
         };
-        let packs: Vec<_> = self.money.wallets().take(MAX_WALLETS).filter(has_pack).take(3).collect();
+        let packs: Vec<_> = self.money.wallets().take(MAX_WALLETS).filter(has_pack).take(MAX_PACKS).collect();
         for (scope, resource) in packs {
             let name = &self.resource(resource).name;
             let text = format!("has bought {name}, and units pay no reported cost: that is still billed");

@@ -291,11 +291,11 @@ impl State {
         }
     }
 
-    /// Returns the grant of its issuer, unless that is the top, unknown or deleted.
+    /// Returns the grant of its issuer, unless that is the top or unknown.
     fn take_issuer(&mut self, place: Place, number: u32) -> Option<ScopeId> {
         let grant = *self.money.issuers().get(&(number, place))?;
         self.erase(RowKey::Book(BookKey::Issuer((number, place))));
-        self.find_scope(grant).map(|_| grant)
+        Some(grant)
     }
 
     /// Gives a kind to the credits that have come within a customer. An issuer outside of it counts as the seller.
@@ -313,8 +313,11 @@ impl State {
             }
             for number in 0..self.credit_count(place) {
                 let issuer = self.take_issuer(place, number);
-                let kind = self
-                    .credit_kind(place, |customer| !issuer.is_some_and(|it| self.is_within(it, customer)));
+                // A tenant may have deleted the scope of its grant.
+                let is_outside =
+                    |grant, customer| self.find_scope(grant).is_some() && !self.is_within(grant, customer);
+                let kind =
+                    self.credit_kind(place, |customer| issuer.is_none_or(|it| is_outside(it, customer)));
                 self.change_credit(place, number, |credit| {
                     if credit.terms.kind == CreditKind::Plain {
                         credit.terms.kind = kind;

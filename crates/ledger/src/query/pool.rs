@@ -4,7 +4,7 @@ use ethnum::I256;
 use rust_decimal::Decimal;
 
 use crate::decide::pool::reclaim::{self, NoReclaim, entitlement};
-use crate::decide::pool::{queue, shared};
+use crate::decide::pool::{cuts, queue, shared};
 use crate::decide::{Context, legacy};
 use crate::pool::{HISTORY_DECIMALS, SHARE_BITS, View, Waiter, rescaled};
 use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ScopeId, State, rules};
@@ -66,6 +66,9 @@ impl State {
         };
         if !shared::fits_empty_pool(cx, &demand) {
             return "it can never fit under the present limits".into();
+        }
+        if cuts::blocks(cx, waiter) {
+            return "it is firm, and would run into a scheduled cut of a limit; a short enough --for avoids that".into();
         }
         let mut brief = waiter.clone();
         brief.terms.run_ms = Some(1);

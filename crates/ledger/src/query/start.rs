@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::Context;
 use crate::decide::pool::reclaim::{self, NoReclaim};
-use crate::decide::pool::{firm, heads, queue};
+use crate::decide::pool::{cuts, firm, heads, queue};
 use crate::pool::{BookedWindow, Demand, Loads, View, Waiter, overlapping};
 use crate::value::Window;
 use crate::{HoldId, HoldLine, LogTime, Place, State, rules};
@@ -52,7 +52,8 @@ impl State {
         // A draw may also wait for the other holds of its booking.
         let variants =
             waiters.filter(|it| it.booking().is_none() || it.is_claimant()).flat_map(Waiter::variants);
-        let mut pending: Vec<_> = variants.filter(|it| queue::lacks_only_room(cx, it)).collect();
+        let mut pending: Vec<_> =
+            variants.filter(|it| queue::lacks_only_room(cx, it) && !cuts::blocks(cx, it)).collect();
         pending.retain(|it| !matches!(reclaim::claim(cx, it, &mut 0), Err(NoReclaim::Budgets(_))));
         pending.iter().find(|it| it.id == waiter.id)?;
         let (mut outlook, mut claimants) = (Outlook::new(cx, waiter)?, BTreeMap::new());

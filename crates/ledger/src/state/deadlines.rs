@@ -1,5 +1,6 @@
 //! The order and the time in which overdue deadlines take effect.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::State;
@@ -47,21 +48,33 @@ impl State {
         cost.into_iter().chain(policy).min_by_key(order).map(|(_, due)| *due)
     }
 
-    /// If a deadline raises a guarantee: another quota's of the same time, which may make the room for it.
-    fn before_raise(&self, first: &(LogTime, Due)) -> Option<&(LogTime, Due)> {
-        let is_raise = |&(time, due): &(LogTime, Due)| {
-            let Due::Quota(scope, resource) = due else { return None };
-            let quota = self.quota_at((scope, resource))?;
+    /// If a deadline raises a guarantee: one of the same time that may make the room, by a lower guarantee in its pool or
+    /// by a change above it.
+    fn before_raise(&self, &(time, first): &(LogTime, Due)) -> Option<&(LogTime, Due)> {
+        let Due::Quota(scope, resource) = first else { return None };
+        let changes = |id: ScopeId, way: Ordering| {
+            let Some(quota) = self.quota_at((id, resource)) else { return false };
             let guaranteed = |policy: &Policy| policy.sharing().guaranteed();
-            let mut due = quota.schedule().iter().filter(|item| item.start <= time);
-            Some(due.any(|item| {
-                matches!(&item.plan, Planned::Change { policy, fields }
-                    if guaranteed(&quota.policy.changed(policy, fields.as_deref())) > guaranteed(&quota.policy))
-            }))
+            quota.schedule().iter().filter(|item| item.start <= time).any(|item| match &item.plan {
+                Planned::Change { policy, fields } => {
+                    guaranteed(&quota.policy.changed(policy, fields.as_deref()))
+                        .cmp(&guaranteed(&quota.policy))
+                        == way
+                }
+                Planned::Override { .. } => false,
+            })
         };
-        is_raise(first).filter(|it| *it && self.has(rules::SCHEDULED_GUARANTEES))?;
-        let simultaneous = self.deadlines.policy.iter().take_while(|it| it.0 == first.0);
-        simultaneous.take(MAX_SIMULTANEOUS).find(|it| is_raise(it) == Some(false))
+        if !self.has(rules::SCHEDULED_GUARANTEES) || !changes(scope, Ordering::Greater) {
+            return None;
+        }
+        let find = |accepts: &dyn Fn(ScopeId) -> bool| {
+            let simultaneous = self.deadlines.policy.iter().take_while(|it| it.0 == time).skip(1);
+            simultaneous
+                .take(MAX_SIMULTANEOUS)
+                .find(|it| matches!(it.1, Due::Quota(id, of) if of == resource && accepts(id)))
+        };
+        find(&|id| self.root_of(id) == self.root_of(scope) && changes(id, Ordering::Less))
+            .or_else(|| find(&|id| self.is_within(scope, id)))
     }
 
     /// Whether accruals that were due by a time still wait.

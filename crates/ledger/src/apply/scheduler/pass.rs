@@ -8,7 +8,7 @@ use super::walk::Walk;
 use super::{Blocks, ENTRY_BUDGET, Examined, Run};
 use crate::decide::admission::run_cost;
 use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
-use crate::decide::pool::{firm, forecast, queue};
+use crate::decide::pool::{cuts, firm, forecast, queue};
 use crate::event::{QueueChange, WaitEnd};
 use crate::outcome::Blocking;
 use crate::pool::{Demand, Earmark, View, Waiter};
@@ -205,6 +205,7 @@ impl Run<'_> {
         waiter.choices().iter().flatten().count() * (DECISION_STEPS - 1)
             + self.sweep_steps(waiter) * (1 + heads.count())
             + run_cost::steps(self.state)
+            + cuts::steps(self.context(), waiter)
     }
 
     pub(super) fn examine(&mut self, id: HoldId) -> Examined {

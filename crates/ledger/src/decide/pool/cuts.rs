@@ -1,13 +1,17 @@
 //! A firm job cannot be reclaimed, so with a declared run time it must fit each cut that is scheduled before its end.
 
+use std::ops::Range;
+
 use super::firm::{self, Cut, MAX_EXPIRIES};
 use super::shared::{self, overrun};
 use crate::decide::Context;
 use crate::decide::admission::Step;
 use crate::event::Overrun;
-use crate::pool::View;
-use crate::tree::Rule;
-use crate::{LogTime, Place, State, rules};
+use crate::pool::{View, Waiter};
+use crate::tree::{Planned, Rule};
+use crate::{HoldId, LogTime, Place, Quota, State, rules};
+
+const JOBS_PER_STEP: usize = 8;
 
 /// The places at which a new, larger or longer job would exceed a cut.
 #[inline]
@@ -23,23 +27,70 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     };
     let places = state.spread(&demand).into_iter().filter(|(_, asked)| *asked > 0);
     let found = places.filter_map(|(place, asked)| {
-        let cuts = firm::cuts(state, place, state.quota_at(place)?, None);
-        let reached = cuts.iter().filter(|cut| (from.max(1)..end).contains(&cut.from));
-        let excess = |cut: &Cut| firm_use(state, place, cut.from) + asked - cut.ceiling;
-        let shortfall = reached.map(excess).max().filter(|it| *it > 0)?;
-        Some(overrun(state, place, Rule::Guaranteed, asked, shortfall, true))
+        let excess =
+            |cut: Cut| firm_use(cx, place, cut.from, step.waiter.map(|it| it.id)) + asked - cut.ceiling;
+        let shortfall = during(state, place, from..end).map(excess).max().filter(|it| *it > 0)?;
+        let can_fit = last_ceiling(state.quota_at(place)?).is_none_or(|it| asked <= it);
+        Some(overrun(state, place, Rule::Guaranteed, asked, shortfall, can_fit))
     });
     found.collect()
 }
 
-/// The firm use of a place at a later time. A hold without a run time may be renewed until then.
-fn firm_use(state: &State, place: Place, time: LogTime) -> i128 {
-    let root = state.root_of(place.0);
+/// The cuts that a waiter would reach if it started now, each with its place and the waiter's units there.
+fn of_waiter(cx: Context<'_>, waiter: &Waiter) -> Vec<(Place, i128, Cut)> {
+    let state = cx.state;
+    let is_job = waiter.is_firm() && waiter.booking().is_none() && state.has(rules::RUNS_FIT_CUTS);
+    let Some(run_ms) = waiter.terms.run_ms.filter(|_| is_job) else { return Vec::new() };
+    let cuts = state.spread(&waiter.demand(&state.tree)).into_iter().flat_map(|(place, asked)| {
+        during(state, place, cx.now..cx.now.saturating_add(run_ms)).map(move |cut| (place, asked, cut))
+    });
+    cuts.collect()
+}
+
+/// Whether a cut keeps a waiter from starting now.
+pub(crate) fn blocks(cx: Context<'_>, waiter: &Waiter) -> bool {
+    let exceeds = |(place, asked, cut): (_, i128, Cut)| {
+        firm_use(cx, place, cut.from, Some(waiter.id)) + asked > cut.ceiling
+    };
+    of_waiter(cx, waiter).into_iter().any(exceeds)
+}
+
+/// Whether a cut would do so in an empty pool too.
+pub(super) fn excludes(cx: Context<'_>, waiter: &Waiter) -> bool {
+    of_waiter(cx, waiter).into_iter().any(|(_, asked, cut)| asked > cut.ceiling)
+}
+
+/// The steps that cuts add to the decision of a waiter.
+pub(crate) fn steps(cx: Context<'_>, waiter: &Waiter) -> usize {
+    of_waiter(cx, waiter).len() * cx.state.holds.jobs.len().min(MAX_EXPIRIES) / JOBS_PER_STEP
+}
+
+fn during(state: &State, place: Place, time: Range<LogTime>) -> impl Iterator<Item = Cut> {
+    let cuts = state.quota_at(place).map(|quota| firm::cuts(state, place, quota, None)).unwrap_or_default();
+    cuts.into_iter().filter(move |cut| cut.from > 0 && time.contains(&cut.from))
+}
+
+/// The limit after all scheduled changes.
+fn last_ceiling(quota: &Quota) -> Option<i128> {
+    let last = quota.schedule().iter().fold(quota.policy.clone(), |old, item| match &item.plan {
+        Planned::Change { policy, fields } => old.changed(policy, fields.as_deref()),
+        Planned::Override { .. } => old,
+    });
+    last.effective().map(|limit| limit.units())
+}
+
+/// The firm use of a place at a later time, with the claimants ahead of a waiter. A hold without a run time may be
+/// renewed until then.
+fn firm_use(cx: Context<'_>, place: Place, time: LogTime, waiter: Option<HoldId>) -> i128 {
+    let (state, root) = (cx.state, cx.state.root_of(place.0));
+    let below = |(line, units): (Place, i128)| if state.is_below(line, place) { units } else { 0 };
     let runs = state.pool.run_ends(root, 0).take_while(|(end, _)| *end <= time).take(MAX_EXPIRIES);
     let ended = runs.map(|(_, id)| id).filter(|id| state.preemptible(*id).is_none());
     // Victims have left the view of preemptible holds. Counted as firm, they would refuse their own claimant.
     let victims = state.pool.notices(root).take(MAX_EXPIRIES).map(|(id, _)| id);
-    let lines = ended.chain(victims).flat_map(|id| state.demand_of(id));
-    let gone: i128 = lines.filter(|(line, _)| state.is_below(*line, place)).map(|(_, units)| units).sum();
-    state.taken_at(place) - state.load_at(place, View::Preemptible) - gone
+    let gone: i128 = ended.chain(victims).flat_map(|id| state.demand_of(id)).map(below).sum();
+    let ahead = state.pool.claimants(root).take_while(|it| Some(it.id) != waiter);
+    let claims = ahead.filter(|it| it.is_firm() && it.ends(&state.tree, cx.now)[1] > time);
+    let claimed: i128 = claims.flat_map(|it| it.demand(&state.tree)).map(below).sum();
+    state.taken_at(place) - state.load_at(place, View::Preemptible) - gone + claimed
 }

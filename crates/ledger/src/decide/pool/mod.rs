@@ -3,7 +3,7 @@
 
 pub(super) mod booked;
 pub(crate) mod booking;
-mod cuts;
+pub(crate) mod cuts;
 pub(crate) mod firm;
 pub(crate) mod forecast;
 pub(crate) mod heads;
