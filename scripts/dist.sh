@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the release program with profile-guided optimisation, and prints its path. It is built twice: first
 # with counters, to be profiled on three nodes of this machine for two minutes, then with that profile. This takes
-# half an hour or more on two cores.
+# about an hour on two cores.
 #
 #   scripts/dist.sh
 #   scripts/dist.sh --untrained   without a profile: the program of `cargo build --release`
@@ -50,7 +50,7 @@ build() { # FOLDER FLAG
 }
 
 counting=$CARGO_TARGET_DIR/counting counts=$CARGO_TARGET_DIR/counting/counts
-echo "Building the program with counters (10 minutes, if it has changed)." >&2
+echo "Building the program with counters (20 minutes, if it has changed)." >&2
 build "$counting" "-Cprofile-generate=$counts"
 program=$counting/$host/dist/quorate
 
@@ -142,6 +142,6 @@ fi
 profile=$counting/seen-$(sha256sum "$seen" | cut -c1-16).profdata
 cp "$seen" "$profile"
 find "$counting" -maxdepth 1 -name 'seen-*.profdata' ! -path "$profile" -delete
-echo "Building the program with what was seen (10 minutes, if that is new)." >&2
+echo "Building the program with what was seen (25 minutes, if that is new)." >&2
 build "$CARGO_TARGET_DIR/trained" "-Cprofile-use=$profile"
 echo "$CARGO_TARGET_DIR/trained/$host/dist/quorate"

@@ -13,7 +13,7 @@ jobs:
 
   packages:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     container:
       # The packages need at least this image's glibc.
       image: rust:1.95-bookworm
@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - run: scripts/release.sh "$GITHUB_REF_NAME"
       - uses: ./.github/actions/setup
-      - run: scripts/package.sh --out packages
+      - run: scripts/package.sh --binary "$(scripts/dist.sh)" --out packages
       - run: scripts/test-install.sh --packages packages tar deb wheel npm chart
       - uses: actions/upload-artifact@v6
         with:
