@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Makes the packages of a release and their SHA256SUMS, and prints their paths.
 #
-#   scripts/package.sh [--binary PROGRAM] [--out DIR] [KIND…]
+#   scripts/package.sh [--trained | --binary PROGRAM] [--out DIR] [KIND…]
 #
 #   tar, deb           the program, for this machine's architecture
 #   wheel, npm, chart  the Python client, the TypeScript client, the Helm chart
-#   --binary PROGRAM   package this program instead of building the release one: --binary "$(scripts/dist.sh)"
+#   --trained          build the program with profile-guided optimisation, by scripts/dist.sh
+#   --binary PROGRAM   package this program instead of building the release one
 #   --out DIR          where the packages go; by default `packages` in cargo's target directory
 #
 # Without a kind it makes all five.
@@ -22,6 +23,10 @@ while (($# > 0)); do
     case $1 in
     tar | deb | wheel | npm | chart)
         kinds+=("$1")
+        shift
+        ;;
+    --trained)
+        binary=$("$QUORATE_ROOT/scripts/dist.sh")
         shift
         ;;
     --binary | --out)

@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - run: scripts/release.sh "$GITHUB_REF_NAME"
       - uses: ./.github/actions/setup
-      - run: scripts/package.sh --binary "$(scripts/dist.sh)" --out packages
+      - run: scripts/package.sh --trained --out packages
       - run: scripts/test-install.sh --packages packages tar deb wheel npm chart
       - uses: actions/upload-artifact@v6
         with:
