@@ -9,7 +9,7 @@ use crate::decide::admission::Step;
 use crate::event::Overrun;
 use crate::pool::{View, Waiter};
 use crate::tree::{Planned, Rule};
-use crate::{HoldId, LogTime, Place, Quota, State, rules};
+use crate::{Amount, HoldId, LogTime, Place, Quota, State, rules};
 
 const JOBS_PER_STEP: usize = 8;
 
@@ -76,7 +76,7 @@ fn last_ceiling(quota: &Quota) -> Option<i128> {
         Planned::Change { policy, fields } => old.changed(policy, fields.as_deref()),
         Planned::Override { .. } => old,
     });
-    last.effective().map(|limit| limit.units())
+    last.effective().map(Amount::units)
 }
 
 /// The firm use of a place at a later time, with the claimants ahead of a waiter. A hold without a run time may be
