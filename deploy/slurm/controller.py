@@ -13,7 +13,7 @@ import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from math import inf
 
 import grant
@@ -23,7 +23,7 @@ import prolog
 import uncounted
 from allocation import Unsizable
 from cluster import RELEASES, Cluster, SlurmError
-from demand import Gang, allocated_lines, alternatives, is_free, is_preemptible, time_limit
+from demand import Gang, allocated_lines, alternatives, as_borrower, is_free, is_preemptible, time_limit
 from ledger import (
     Hold,
     LedgerError,
@@ -116,7 +116,7 @@ class Controller:
     def line_up(self, queue: dict[str, Gang], holds: dict[str, list[Hold]], by_array: Counter[str]) -> dict[str, Hold]:
         """Queues pending jobs in their order, and returns their holds. That of a job that needs none is empty."""
         kept: dict[str, Hold] = {}
-        places, throttles = order.Places(), dict[str, int]()
+        places, throttles, refused = order.Places(), dict[str, int](), set[object]()
         for name, gang in queue.items():
             with self.isolated(name):
                 if all(job.is_eligible for job in gang) and is_free(gang):
@@ -138,15 +138,33 @@ class Controller:
                         throttles[array] = 0
                         throttles[array] = read_throttle(gang[0].id) or sys.maxsize
                     if by_array[array] < throttles[array]:
-                        if hold := self.enqueue(name, gang):
+                        if (hold := self.enqueue(name, gang)) or self.borrow(name, gang, None, refused):
                             by_array[array] += 1
                         else:
                             # Its other tasks would be rejected too.
                             throttles[array] = 0
-                if hold:
+                if hold and not (is_waiting(hold) and self.borrow(name, gang, hold, refused)):
                     places.add(gang, hold)
                     kept[name] = hold
         return kept
+
+    def borrow(self, name: str, gang: Gang, waiter: Hold | None, refused: set[object]) -> bool:
+        """Narrows a job without a firm grant to its preemptible partitions if it can start there, and queues it anew.
+
+        The next pass hands it over, since Slurm may size it differently there. `refused` has the requests that cannot.
+        """
+        borrower, request = as_borrower(gang), tuple(map(obstacles.request, gang))
+        if not borrower or request in refused:
+            return False
+        with self.isolated(name), suppress(Rejection, Unsizable):
+            if all(map(obstacles.is_startable, borrower)) and grant.can_borrow(name, borrower, waiter):
+                for job in borrower:
+                    job.set(f"Partition={job.fields['Partition']}")
+                self.release([waiter] if waiter else [])
+                self.enqueue(name, borrower)
+                return True
+        refused.add(request)
+        return False
 
     def read_again(self, kept: dict[str, Hold]) -> dict[str, Hold]:
         """The releases of this pass may have granted waiters."""

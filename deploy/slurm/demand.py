@@ -4,6 +4,7 @@ import os
 import re
 from collections import Counter, defaultdict
 from contextlib import suppress
+from dataclasses import replace
 from decimal import Decimal
 
 from allocation import Estimate, Size, Unsizable, allocated, gpu_size, reported_size
@@ -99,6 +100,15 @@ def is_free(gang: Gang) -> bool:
 def is_preemptible(gang: Gang) -> bool:
     partitions = {name for job in gang for name in job.partitions}
     return partitions <= set(os.environ["PREEMPTIBLE"].split())
+
+
+def as_borrower(gang: Gang) -> Gang:
+    """A firm job in only its preemptible partitions. Empty if a component names none."""
+    preemptible = os.environ["PREEMPTIBLE"].split()
+    kept = [",".join(name for name in job.partitions if name in preemptible) for job in gang]
+    if not all(kept) or is_preemptible(gang):
+        return []
+    return [replace(job, fields=job.fields | {"Partition": names}) for job, names in zip(gang, kept)]
 
 
 def time_limit(gang: Gang) -> float:

@@ -1,5 +1,7 @@
 """Reserves the hold of a job, and keeps it as large as the allocation and longer than the run."""
 
+from __future__ import annotations
+
 import logging
 from contextlib import suppress
 from decimal import Decimal
@@ -13,6 +15,7 @@ from ledger import (
     Rejection,
     as_arguments,
     covers,
+    exchange,
     get_hold,
     held_lines,
     is_reclaimed,
@@ -53,6 +56,10 @@ def choices(gang: Gang) -> list[Lines]:
     # A requeued job has the max-run as its limit, rounded up to minutes.
     allowed = [lines for lines in wanted if limit == inf or limit < max_run(lines) + 60]
     if not allowed:
+        # The prolog lowers the limit to the max-run.
+        limit = max(0 if job.has_default_time else job.shortest_time for job in gang)
+        allowed = [lines for lines in wanted if limit < max_run(lines) + 60]
+    if not allowed:
         most = max(map(max_run, wanted))
         raise Rejection(f"its time limit of {limit / 60:g} min exceeds the quota's max-run of {most / 60:g} min")
     return [lines for index, lines in enumerate(allowed) if lines not in allowed[:index]]
@@ -61,6 +68,16 @@ def choices(gang: Gang) -> list[Lines]:
 def request(name: str, gang: Gang) -> Hold:
     """Queues a pending job."""
     return reserve(name, gang, choices(gang), "--wait=7d", "--no-block")
+
+
+def can_borrow(name: str, gang: Gang, waiter: Hold | None) -> bool:
+    """A preemptible job would be granted at once, in place of its waiter."""
+    terms = (waiter or {"job": name}) | {"preemptible": True, "confirm_release": True, "defer_cost": True}
+    for lines in choices(gang):
+        with suppress(Rejection):
+            exchange([terms], lines, run_time(gang, lines) if time_limit(gang) < inf else inf, "--preview")
+            return True
+    return False
 
 
 def reserve(name: str, gang: Gang, wanted: list[Lines], *flags: str) -> Hold:

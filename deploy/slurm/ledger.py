@@ -157,7 +157,8 @@ def exchange(holds: list[Hold], lines: Lines, run_seconds: float, *flags: str, i
     ]
     if run_seconds < inf:
         request["run_ms"] = round(run_seconds * 1000)
-    batch = [*({"release": {"hold_id": hold["hold_id"]}} for hold in holds), {"reserve": request | {"commit": True}}]
+    releases = [{"release": {"hold_id": hold["hold_id"]}} for hold in holds if "hold_id" in hold]
+    batch = [*releases, {"reserve": request | {"commit": True}}]
     flags = flags or (unique_key(request["job"]),)
     return dict(ledger("batch", "--atomic", "--file=-", *flags, stdin=json.dumps(batch), identity=identity))
 

@@ -93,6 +93,11 @@ def is_shut_out(job: Job) -> bool:
     )
 
 
+def is_startable(job: Job) -> bool:
+    """A partition has enough usable nodes, and would start the job once they are free."""
+    return bool(Estimate(job).fitting_partitions(without=job.lost_nodes)) and not is_shut_out(job)
+
+
 def refuses(partition: dict[str, str], job: Job) -> bool:
     most = min(number(partition.get(name, "")) or inf for name in ("MaxNodes", "TotalNodes"))
     is_too_long = count_seconds(partition.get("MaxTime", "")) < job.shortest_time < inf

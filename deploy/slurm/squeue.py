@@ -130,6 +130,12 @@ class Job:
         return min([self.time_limit, *map(count_seconds, self.details("TimeMin"))])
 
     @property
+    def has_default_time(self) -> bool:
+        """Slurm shows a job without --time with the limit that a partition would give it."""
+        partitions = (self.cluster.partitions.get(name, {}) for name in self.partitions)
+        return any(count_seconds(it.get("DefaultTime") or it.get("MaxTime", "")) == self.time_limit for it in partitions)
+
+    @property
     def time_used(self) -> float:
         # With a skewed clock, squeue shows INVALID.
         seconds = count_seconds(self.fields["TimeUsed"])

@@ -101,3 +101,36 @@ def test_a_firm_job_ends_at_the_max_run(slurm: Slurm) -> None:
     assert slurm.field("1", "TimeLimit") == "1:00"
     slurm.settles({})
     assert slurm.field("1", "State") == "CANCELLED"
+
+
+def test_a_job_that_may_be_shortened_starts_under_the_max_run(slurm: Slurm) -> None:
+    slurm.node.run("quota", "set", "acme", "vcpus", "8", "--max-run=1h")
+    slurm.admin("scontrol update PartitionName=batch MaxTime=2-0")
+    for flags in "-t4:00:00 --time-min=30", "", "-t4:00:00", "-t4:00:00 --time-min=90":
+        slurm.submit(f"-Aweb {flags}")
+    slurm.settles({"1": "2", "2": "2"})
+    # The backfill scheduler may start a job with its minimum.
+    assert slurm.field("1", "TimeLimit") in ("30:00", "1:00:00")
+    assert [slurm.field(job, "TimeLimit") for job in "23"] == ["1:00:00", "4:00:00"]
+    explains(slurm, "3", "240 min exceeds the quota's max-run")
+    explains(slurm, "4", "90 min exceeds the quota's max-run")
+
+
+def test_a_job_in_both_kinds_of_partition_borrows_only_if_that_starts_it(slurm: Slurm) -> None:
+    slurm.controller.set(PREEMPTIBLE="spare")
+    for account in "ml", "web":
+        slurm.node.run("quota", "set", f"acme/{account}", "vcpus", "inherit", "--guarantee=4")
+    slurm.admin("scontrol update PartitionName=spare State=DOWN")
+    for _ in range(3):
+        slurm.submit("-pbatch,spare -c4")
+    slurm.settles({"1": "4", "2": "waiting", "3": "waiting"})
+    slurm.admin("scontrol update PartitionName=spare State=UP")
+    slurm.settles({"1": "4", "2": "4", "3": "waiting"})
+    assert [slurm.field(job, "Partition") for job in "23"] == ["spare", "batch,spare"]
+    holds = slurm.node.json("hold", "list", "--include-waiters")["holds"]
+    assert [hold["job"] for hold in holds if hold["preemptible"]] == ["slurm/hpc/2"]
+    # No firm hold could ever be this large.
+    slurm.user("scancel 1 2 3")
+    slurm.submit("-pbatch,spare -c6")
+    slurm.settles({"4": "6"})
+    assert slurm.field("4", "Partition") == "spare"
