@@ -10,7 +10,7 @@ use crate::decide::quota::{exceptions, pending};
 use crate::decide::{Context, credit};
 use crate::event::{AutomationEvent, CreditChange, CreditEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
-use crate::money::{COST, ChargeLine, Credit, CreditKind};
+use crate::money::{ChargeLine, Credit, CreditKind};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
@@ -19,12 +19,6 @@ use crate::{Body, Cause, Event, FlatEvent, Name, Path, Place, Policy, ResourceId
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
-
-/// Most wallets that are searched for packs of units.
-const MAX_WALLETS: usize = 16_384;
-
-/// Most packs that one answer names.
-const MAX_PACKS: usize = 3;
 
 impl State {
     /// The verdict of an event with its notes, once the whole request is folded.
@@ -60,6 +54,7 @@ impl State {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 if let Some(previous) = previous {
                     self.note_lost(part_of(action, event), event, (*scope, *resource), previous, policy);
+                    self.note_new_windows(event, (*scope, *resource), previous);
                 }
                 self.note_conflicts(event, *scope, *resource);
             }
@@ -105,9 +100,6 @@ impl State {
                 }
             }
             Body::Credit(it) if it.change == CreditChange::Added => self.note_credit(event, it),
-            Body::PriceListed(it) if it.key.is_markup() && it.step.amount.is_some() => {
-                self.note_packs(event, it.key.scope);
-            }
             Body::Unchanged { .. } if let Action::AddCredit(add) = part_of(action, event) => {
                 self.note_kept_terms(event, add);
             }
@@ -155,19 +147,28 @@ impl State {
         self.note_at(event, place.0, &format!("{name}, new notices: {count}; {rest}"));
     }
 
-    /// The first customers below a new markup that have bought units.
-    fn note_packs(&mut self, event: &FlatEvent<'_>, top: Option<ScopeId>) {
-        let has_pack = |place: &Place| {
-            !self.is_cost(place.1)
-                && top.is_none_or(|top| self.is_within(place.0, top))
-                && self.open_credits(*place).any(|it| it.terms.kind == CreditKind::Payment)
+    /// The ledger keeps no dates of past use, so a first period or cap cannot count it.
+    fn note_new_windows(&mut self, event: &FlatEvent<'_>, place: Place, old: &Policy) {
+        let account = self.account(place.0, place.1).filter(|it| !it.used.is_zero());
+        let Some(quota) = account.and_then(|it| it.quota.as_ref()) else { return };
+        let has_new_period = old.timing().period.is_none()
+            && quota.policy.timing().period.is_some()
+            && quota.period_at(event.time).is_some_and(|it| it.used.is_zero());
+        let has_new_cap =
+            (quota.policy.pacing().cap_ids().zip(quota.all_caps_at(event.time))).any(|(id, (_, it))| {
+                it.window.start == event.time && old.pacing().cap_ids().all(|old| old != id)
+            });
+        let window = match (has_new_period, has_new_cap) {
+            (true, _) => "period",
+            (false, true) => "cap",
+            (false, false) => return,
         };
-        let packs: Vec<_> = self.money.wallets().take(MAX_WALLETS).filter(has_pack).take(MAX_PACKS).collect();
-        for (scope, resource) in packs {
-            let name = &self.resource(resource).name;
-            let text = format!("has bought {name}, and units pay no reported cost: that is still billed");
-            self.note_at(event, scope, &text);
-        }
+        let name = &self.resource(place.1).name;
+        self.note_at(
+            event,
+            place.0,
+            &format!("{name} starts its new {window} at 0: earlier use does not count in it"),
+        );
     }
 
     /// A new credit that does less to a statement than its issuer may expect.
@@ -178,10 +179,6 @@ impl State {
     ) {
         let is_postpaid =
             self.is_customer(scope) && self.is_cost(resource) && !self.has_zero_limit((scope, resource));
-        let is_prepaid = || {
-            let cost = self.tree.last_resource(COST);
-            cost.is_some_and(|cost| self.path_up(scope).any(|above| self.has_zero_limit((above.id, cost))))
-        };
         let text = match terms.kind {
             CreditKind::Allotment => {
                 "gets an allotment, which is room and no payment: its use is billed, or paid by a credit above; issue a \
@@ -189,18 +186,6 @@ impl State {
             }
             CreditKind::Payment if is_postpaid => {
                 "pays with this credit only above its limit; use within the limit is billed, which only --discount lowers"
-            }
-            CreditKind::Payment
-                if !self.is_cost(resource)
-                    && self.find_scope(scope).is_some()
-                    && self.has_markup(scope, event.time) =>
-            {
-                "is under a markup, and units pay no reported cost: that is still billed"
-            }
-            CreditKind::Payment
-                if !self.is_cost(resource) && self.find_scope(scope).is_some() && is_prepaid() =>
-            {
-                "is prepaid, so these units pass only while its balance of cost_usd would cover them; that balance is not drawn"
             }
             _ => return,
         };

@@ -8,7 +8,7 @@ use crate::pool::Scheduling;
 use crate::retry::Key;
 use crate::tree::IncreaseId;
 use crate::value::Settings;
-use crate::{HoldId, Name, Path, Resource, Revision};
+use crate::{HoldId, LogTime, Name, Path, Resource, Revision};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Operation<'a> {
@@ -84,6 +84,8 @@ pub(crate) struct Reservation<'a> {
     pub(crate) alternative: u8,
     /// Of a probe: it starts after this delay, by which victims have made its room.
     pub(crate) starts_in: Option<u64>,
+    /// Of a probe: its priced victims with the ends of their notices, in the order of their ids.
+    pub(crate) victims: &'a [(HoldId, LogTime)],
 }
 
 #[derive(Clone, Copy)]
@@ -296,6 +298,7 @@ impl<'a> Reservation<'a> {
             wait_ms: None,
             alternative: 0,
             starts_in: None,
+            victims: &[],
         }
     }
 }

@@ -47,7 +47,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         );
         return Err(refusal(reason::SCOPE_NOT_HELD, problem));
     }
-    let reported = reported::add_line(state, &mut lines, command.cost.as_deref(), Some(id), cx.now)?;
+    let reported = reported::add_line(cx, &mut lines, command.cost.as_deref(), Some(id), cx.now)?;
     let held = call.tags.as_deref().cloned().unwrap_or_default();
     let tags = Arc::new(Tags { labels: held.labels.overlaid(&command.labels), ..held });
     if let Some(hold) = live.filter(|_| state.holds.unsettled.get(id).is_some()) {

@@ -3,16 +3,17 @@
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
+use super::Context;
 use super::admission::overflow::uncountable;
 use super::lines::Found;
 use crate::command::Settlement;
-use crate::money::{COST, Reported};
-use crate::{HoldId, LogTime, Rejection, ResourceKind, State, malformed, refusal};
+use crate::money::{COST, Credit, CreditKind, Phase, Reported};
+use crate::{HoldId, LogTime, Rejection, ResourceKind, State, malformed, refusal, rules};
 
 /// Adds the line of a cost, if a markup applies. That of a `hold` outlives its end, and a move of the scope.
 #[inline]
 pub(super) fn add_line(
-    state: &State,
+    Context { state, now, .. }: Context<'_>,
     lines: &mut Vec<Found<'_>>,
     cost: Option<&Decimal>,
     hold: Option<HoldId>,
@@ -26,6 +27,9 @@ pub(super) fn add_line(
     let place = (lines[0].scope.id, resource);
     let held = || state.money.markups().get(&hold?).copied();
     let Some(markup) = state.money.markup_at(&state.tree, place, time).or_else(held) else { return Ok(None) };
+    if state.has(rules::PACKS_BEFORE_MARKUPS) && lines.iter().any(|line| draws_pack(state, line, now)) {
+        return Ok(None);
+    }
     let (reported, zero) = (Reported { base, markup }, state.zero(resource));
     let amount = reported.units(zero.scale()).and_then(|units| zero.of_units(units));
     let amount = amount.ok_or_else(|| uncountable(state, place))?;
@@ -33,6 +37,18 @@ pub(super) fn add_line(
         lines.push(Found { resource, amount, minimum: amount, ..lines[0] });
     }
     Ok(Some(Box::new(reported)))
+}
+
+/// A pack pays units at their price, so a reported cost beside it would be a second payment.
+fn draws_pack(state: &State, line: &Found<'_>, now: LogTime) -> bool {
+    let is_pack =
+        |it: &Credit| it.terms.kind == CreditKind::Payment && it.phase != Phase::Pending && it.unspent() > 0;
+    !state.is_cost(line.resource)
+        && state.money.wallets().len() > 0
+        && state.places_up((line.scope.id, line.resource)).any(|place| {
+            state.open_credits(place).any(is_pack)
+                && state.position(place, now).overage() + line.amount.units() > 0
+        })
 }
 
 /// The quantities of a hold with a reported cost have no price, so settling them apart from it would make them free.

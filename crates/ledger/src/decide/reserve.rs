@@ -30,7 +30,7 @@ pub(crate) fn reserve(
     let Reserve { commit, flags, mode, .. } = *terms;
     let asked_lines = terms.choices().nth(reservation.alternative.into()).unwrap_or(terms.lines());
     let mut lines = find_reserved(state, asked_lines)?;
-    let reported = reported::add_line(state, &mut lines, terms.cost.as_deref(), None, cx.now)?;
+    let reported = reported::add_line(cx, &mut lines, terms.cost.as_deref(), None, cx.now)?;
     let asked = NewHold::of(&lines, commit);
     let step = &mut Step {
         booking: booking.map(|id| booking::open(cx, id, &asked.lines)).transpose()?,
@@ -38,6 +38,7 @@ pub(crate) fn reserve(
         preemptible: scheduling.preemptible,
         priority: scheduling.priority,
         starts_in: reservation.starts_in,
+        victims: reservation.victims,
         waiter,
         new_flags: Some(flags),
         run_cost: RunCost::Admitted,

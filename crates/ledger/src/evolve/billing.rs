@@ -25,12 +25,15 @@ impl State {
     /// A run counts while its terms and its billing exist, so those rows can come and go in any order.
     #[inline]
     pub(super) fn index_run_cost(&mut self, id: HoldId, is_in: bool) {
-        if let Some(run) = self.job_terms(id).run.filter(|run| run.is_declared)
-            && let Some(billing) = self.billing(id)
-            && let Some(until) = billing.funded_until().filter(|it| *it < run.ends_at)
-        {
-            let root = self.root_of(billing.lines[0].key.scope);
-            toggle(&mut self.pool.unfunded, (root, until, id), is_in);
+        let Some(billing) = self.billing(id) else { return };
+        let Some(until) = billing.funded_until() else { return };
+        match self.job_terms(id).run.filter(|run| run.is_declared) {
+            Some(run) if until < run.ends_at => {
+                let root = self.root_of(billing.lines[0].key.scope);
+                toggle(&mut self.pool.unfunded, (root, until, id), is_in);
+            }
+            Some(_) => {}
+            None => toggle(&mut self.pool.open_ended, id, is_in),
         }
     }
 

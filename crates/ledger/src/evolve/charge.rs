@@ -58,7 +58,7 @@ impl State {
             funded.sort_by_key(|it| (self.is_cost(it.place.1), Reverse(self.path_up(it.place.0).count())));
         }
         for before in funded {
-            self.burn_credits(event, before, settled, metering.at, &mut accounting);
+            self.burn_credits(event, before, settled, metering, &mut accounting);
         }
         if let Some(spends) = receipted {
             self.repay_allowances(event.returned(), &mut accounting);

@@ -9,7 +9,7 @@ use crate::money::{
 };
 use crate::outcome::Payer;
 use crate::state::{Due, Position, RowKey};
-use crate::tree::CreditMeter;
+use crate::tree::{CreditMeter, Metering};
 use crate::value::MAX_TOTAL;
 use crate::{
     Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, ScopeId, State, rules,
@@ -118,7 +118,7 @@ impl State {
         event: &FlatEvent<'_>,
         Funded { place, used, held, owed }: Funded,
         settled: &Settled,
-        at: LogTime,
+        Metering { at, used_at, .. }: Metering,
         accounting: &mut Accounting,
     ) {
         if !self.may_owe(place) {
@@ -172,6 +172,7 @@ impl State {
             // Holds that move away may be the old ones.
             let covered = burn.covered(accounting);
             let unpaid = burn.settle_pins(hold.or((freed > 0).then_some(0)), spent.max(0), covered, freed);
+            let unpaid = used_at.map_or(unpaid, |time| burn.draw_lapsed(time, unpaid, covered));
             pins = burn.payments.len();
             burn.pay_debt(unpaid, covered);
         } else if has_receipts {
@@ -461,6 +462,25 @@ impl Burn<'_> {
                 let needed = ending.held.min(position.held_above_allowance()) - pinned;
                 credit.forfeited += credit.unspent() - needed.clamp(0, credit.unspent());
                 pinned += credit.unspent();
+            });
+        }
+        spent
+    }
+
+    /// Late use draws the credits that have expired since. Returns the rest of the spend.
+    fn draw_lapsed(&mut self, used_at: LogTime, mut spent: i128, covered: i128) -> i128 {
+        let position = &mut self.position;
+        for (number, lapsed) in self.state.money.lapsed(self.place, used_at) {
+            self.state.change_credit(self.place, number, |credit| {
+                let payable =
+                    if credit.terms.kind == CreditKind::Allotment { spent } else { spent - covered };
+                let units = payable.min(position.overage() - position.meter.debt).clamp(0, lapsed);
+                credit.forfeited -= units;
+                self.payments
+                    .push((credit.terms.payer(), credit.pay(units, position.period, &mut self.unreceipted)));
+                position.meter.paid += units;
+                self.paid += units;
+                spent -= units;
             });
         }
         spent

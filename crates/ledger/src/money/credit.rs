@@ -101,6 +101,13 @@ impl Credit {
         self.terms.amount.units() - self.spent - self.forfeited
     }
 
+    /// The units that lapsed when it expired, if it was valid at a time.
+    pub(crate) fn lapsed_since(&self, time: LogTime) -> i128 {
+        let has_expired = matches!(self.phase, Phase::Ended(ending) if !ending.is_voided);
+        let was_valid = self.terms.from <= time && self.terms.until.is_some_and(|until| time < until);
+        if has_expired && was_valid { self.forfeited - self.reduced } else { 0 }
+    }
+
     /// Voiding a discount takes it off the statement again.
     pub(crate) fn voidable(&self) -> i128 {
         if self.terms.kind == CreditKind::Discount { self.spent } else { self.unspent() }
@@ -141,6 +148,15 @@ impl Money {
     pub(crate) fn refillable(&self, (scope, resource): Place) -> impl Iterator<Item = &Credit> {
         let newest = self.credits(scope, resource).iter().rev().take(REFILLABLE as usize);
         newest.filter(|it| it.spent > 0 && it.terms.kind != CreditKind::Discount)
+    }
+
+    /// The numbers of the expired credits that can still pay late use, with their lapsed units.
+    pub(crate) fn lapsed(&self, (scope, resource): Place, used_at: LogTime) -> Vec<(u32, i128)> {
+        let credits = self.credits(scope, resource);
+        let newest = (0..).zip(credits).skip(credits.len().saturating_sub(REFILLABLE as usize));
+        let mut lapsed: Vec<_> = newest.filter(|(_, it)| it.lapsed_since(used_at) > 0).collect();
+        lapsed.sort_by_key(|(_, it)| (it.terms.priority, it.terms.until));
+        lapsed.into_iter().map(|(number, it)| (number, it.lapsed_since(used_at))).collect()
     }
 
     pub(crate) fn credit_named(&self, scope: ScopeId, resource: ResourceId, name: &str) -> Option<&Credit> {

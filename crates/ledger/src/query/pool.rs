@@ -88,6 +88,9 @@ impl State {
             NoReclaim::NotRoom => {
                 "a lock, a budget, a rate or a policy blocks it, and no victim changes that".into()
             }
+            NoReclaim::Unpaid => {
+                "a budget blocks it, and the jobs that it could preempt hold too little of that budget".into()
+            }
             NoReclaim::FirmRoom => {
                 "it is firm, and firm holds, bookings and the guarantees of others leave it no room".into()
             }

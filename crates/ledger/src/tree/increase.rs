@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{CapSelector, PeriodUse, Policy, Quota, cap_id};
+use super::{CapSelector, PeriodUse, Planned, Policy, Quota, cap_id};
 use crate::value::{DAY_MS, Every, time_text};
 use crate::{Amount, Limit, LogTime};
 
@@ -371,6 +371,18 @@ impl Quota {
                 .or_else(|| is_covered.then(|| format!("the {} now covers it", it.target.noun())))
         };
         self.live_increases().filter_map(|it| Some(it.ended(now, &cause(it)?))).collect()
+    }
+
+    /// This quota once the scheduled changes of its policy up to a time have taken effect.
+    pub(crate) fn with_changes_until(&self, time: LogTime) -> Self {
+        let mut later = self.clone();
+        later.live_mut().schedule.retain(|it| it.start > time || !matches!(it.plan, Planned::Change { .. }));
+        for item in self.schedule().iter().filter(|it| it.start <= time) {
+            if let Planned::Change { policy, fields } = &item.plan {
+                later.replace_policy(later.policy.changed(policy, fields.as_deref()), item.start);
+            }
+        }
+        later
     }
 
     /// Returns the old policy. Unlike `set_policy`, it leaves the meter alone.

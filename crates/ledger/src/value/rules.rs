@@ -145,7 +145,7 @@ pub(crate) const PAY_ONCE: Since = Since(16);
 pub(crate) const OPEN_LOTS: Since = Since(16);
 /// No payer lowers an amount that another principal has metered, limited or invoiced.
 pub(crate) const PAYER_RIGHTS: Since = Since(16);
-/// Late use counts against no rate, and against no cap whose window began after it.
+/// Late use counts against no rate and no cap whose window began after it, and draws the credits of its time.
 pub(crate) const LATE_USE: Since = Since(16);
 /// The key of an atomic batch names its sole new hold.
 pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);
@@ -153,3 +153,7 @@ pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);
 pub(crate) const SCHEDULED_GUARANTEES: Since = Since(16);
 /// A firm job with a declared run time must fit each scheduled cut before its end, whatever is guaranteed.
 pub(crate) const RUNS_FIT_CUTS: Since = Since(16);
+/// A call that draws on a pack of units has its list price, also under a markup.
+pub(crate) const PACKS_BEFORE_MARKUPS: Since = Since(16);
+/// A prepaid balance need not cover the cost that a pack pays, or the past use of a scope that moves in.
+pub(crate) const PREPAID_ROOM: Since = Since(16);

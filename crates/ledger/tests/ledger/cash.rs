@@ -158,6 +158,13 @@ impl Run {
                 )?;
             }
             16 => {
+                let force = ["", "force"][units as usize % 2];
+                self.at_price(
+                    self.price,
+                    &format!("consume {user}@cost_usd={units} used={units}d_ago {force}"),
+                )?;
+            }
+            17 => {
                 let hold = self.ledger.grant(&format!("reserve {user}@api_calls=2 force"));
                 let id = self.at_price(self.price, &format!("commit {hold} {line} actual"))?;
                 self.charges.extend(id.map(|id| (id, self.price, false)));

@@ -371,6 +371,7 @@ scripts! {
     scheduled_changes_count_for_guarantees_and_jobs: "scheduled_cuts",
     a_job_needs_room_once_and_only_until_its_end: "admitted_once",
     a_run_time_holds_its_cost_within_the_running_windows: "run_cost",
+    a_run_leaves_others_their_money_and_counts_on_that_of_its_victims: "run_cost_sharing",
     a_draw_queues_and_reclaims_like_any_request: "waiting_draws",
     jobs_of_different_resources_do_not_starve_each_other: "several_resources",
     an_estimate_counts_on_reclaim: "estimates",

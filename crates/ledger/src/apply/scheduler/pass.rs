@@ -204,7 +204,7 @@ impl Run<'_> {
         let heads = self.state.pool.heads(self.state.root_of(waiter.home())).filter(|_| waiter.is_firm());
         waiter.choices().iter().flatten().count() * (DECISION_STEPS - 1)
             + self.sweep_steps(waiter) * (1 + heads.count())
-            + run_cost::steps(self.state)
+            + run_cost::steps(self.state, waiter)
             + cuts::steps(self.context(), waiter)
     }
 

@@ -102,6 +102,13 @@ impl<'a> Charge<'a> {
         if self.change.accrues() { growth.max(1) } else { growth }
     }
 
+    /// The units of late use that credits will pay although they have expired since.
+    fn paid_by_lapsed(&self, cx: Context<'_>, used_at: LogTime, asked: i128) -> i128 {
+        let place = (self.scope.id, self.resource);
+        let lapsed = cx.state.money.lapsed(place, used_at).into_iter().map(|(_, units)| units).sum();
+        (cx.state.position(place, cx.now).overage() + asked).clamp(0, lapsed)
+    }
+
     #[inline]
     pub(super) fn needs_room(&self, admission: Admission) -> bool {
         admission.is_checked
@@ -307,8 +314,14 @@ pub(super) fn over_limit(
     }
     let blocking = |rule, limit| explain::blocking(cx, charge, rule, limit, admission);
 
-    if let Some(ceiling) = quota.ceiling_in(cx.state, cx.now).filter(|ceiling| taken > ceiling.amount.units())
-    {
+    let ceiling = quota.ceiling_in(cx.state, cx.now).map(|mut ceiling| {
+        if let Some(used_at) = admission.metering.used_at {
+            let lapsed = charge.paid_by_lapsed(cx, used_at, charge.asked(admission));
+            ceiling.amount = ceiling.amount.total(ceiling.amount.units() + lapsed);
+        }
+        ceiling
+    });
+    if let Some(ceiling) = ceiling.filter(|ceiling| taken > ceiling.amount.units()) {
         let is_promised = is_drawn
             && cx.state.bookings.is_booked((charge.scope.id, charge.resource))
             && quota.effective().is_none_or(|limit| taken <= limit.units());

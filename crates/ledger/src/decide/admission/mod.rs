@@ -5,6 +5,7 @@ pub(super) mod charge;
 pub(super) mod explain;
 mod label_caps;
 pub(super) mod overflow;
+mod prepaid;
 pub(crate) mod run_cost;
 
 use std::num::NonZeroU64;
@@ -21,8 +22,8 @@ use crate::pool::{Booking, Demand, Jump, Waiter, during};
 use crate::state::Reversal;
 use crate::value::{Width, Window};
 use crate::{
-    HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind, ScopeId, State,
-    rules,
+    HoldId, HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind, ScopeId,
+    State, rules,
 };
 
 /// What changes at the scope of a line, and so at all its ancestors.
@@ -62,6 +63,7 @@ pub(crate) struct Step<'a> {
     pub(super) run_cost: RunCost,
     /// As in a `Reservation`.
     pub(super) starts_in: Option<u64>,
+    pub(super) victims: &'a [(HoldId, LogTime)],
     /// The scope of a move, which has charges and no lines.
     pub(super) moved: Option<ScopeId>,
     /// Of an accrual, which only charges a hold up to this time.
@@ -174,6 +176,7 @@ pub(super) fn admit<'a>(
     if has_label_caps && cost.is_none() {
         cost = label_caps::recorded_labels(step);
     }
+    run_cost::deduct_victims(cx.state, step);
 
     // Limits, caps and rates, at each account.
     let (mut touched, mut findings) = (Vec::with_capacity(step.charges.len()), Findings::default());
@@ -194,7 +197,9 @@ pub(super) fn admit<'a>(
             let counts =
                 |over: &Over| step.moved.is_none_or(|it| !run_cost::is_later_cost(cx, it, charge, over));
             if charge.needs_room(admission) && !is_vacated {
-                findings.add(charge, over_limit().filter(counts));
+                let is_unpaid =
+                    |_: &Over| !prepaid::is_paid_elsewhere(cx, step, cost.as_ref().map(|it| &it.0), charge);
+                findings.add(charge, over_limit().filter(counts).filter(is_unpaid));
             }
             if !quota.cap_uses().is_empty() {
                 charge::over_caps(cx, charge, quota, admission, receipted)

@@ -11,6 +11,7 @@ use crate::event::{Overrun, OverrunReason};
 use crate::hold::RunTime;
 use crate::money::{Billing, BillingLine};
 use crate::outcome::Blocking;
+use crate::pool::Waiter;
 use crate::tree::{Enforcement, Increase, Metering, Planned, Rule};
 use crate::value::{MAX_TOTAL, MAX_UNITS, Window};
 use crate::{
@@ -212,14 +213,47 @@ fn rests(cx: Context<'_>, step: &Step<'_>, place: Place, until: LogTime) -> i128
         let lines = billing.lines.iter().map(|it| (it.key.scope, it.key.budget));
         let horizon = lines.map(|line| *horizons.entry(line).or_insert_with(|| horizon(cx, line))).min()?;
         let end = cx.state.job_terms(id).run.filter(|_| held_until >= horizon)?.ends_at;
+        let end = victim_end(step, id).map_or(end, |it| end.min(it));
         Some(unheld(cx.state, billing, place, end.min(until)))
     });
     rests.fold(0, i128::saturating_add)
 }
 
-/// The steps that those jobs add to a decision, at most.
-pub(crate) fn steps(state: &State) -> usize {
-    if state.has(rules::RUN_COST) { state.pool.unfunded.len().min(MAX_JOBS) / JOBS_PER_STEP } else { 0 }
+/// The cost before a time of the running holds without a declared run time. A job that took it would end them at their
+/// next renewal.
+fn renewals(state: &State, step: &Step<'_>, place: Place, until: LogTime) -> i128 {
+    let ids =
+        state.pool.open_ended.iter().take(MAX_JOBS).filter(|id| step.before.is_none_or(|it| it.id != **id));
+    let costs = ids.filter_map(|&id| {
+        let end = state.notice_end(id).or_else(|| victim_end(step, id));
+        let end = end.into_iter().chain(state.job_terms(id).run.map(|run| run.ends_at)).fold(until, Ord::min);
+        Some(unheld(state, state.billing(id)?, place, end))
+    });
+    costs.fold(0, i128::saturating_add)
+}
+
+/// The steps that those jobs add to the decision of a waiter, at most.
+pub(crate) fn steps(state: &State, waiter: &Waiter) -> usize {
+    let open_ended = waiter.terms.run_ms.map_or(0, |_| state.pool.open_ended.len());
+    let jobs = state.pool.unfunded.len().min(MAX_JOBS) + open_ended.min(MAX_JOBS);
+    if state.has(rules::RUN_COST) { jobs / JOBS_PER_STEP } else { 0 }
+}
+
+fn victim_end(step: &Step<'_>, id: HoldId) -> Option<LogTime> {
+    Some(step.victims[step.victims.binary_search_by_key(&id, |it| it.0).ok()?].1)
+}
+
+/// Lowers the charges of a probe by the cost that its victims hold for the time after their notice.
+#[inline]
+pub(super) fn deduct_victims(state: &State, step: &mut Step<'_>) {
+    for &(id, end) in step.victims {
+        let Some(billing) = state.billing(id) else { continue };
+        for charge in &mut step.charges {
+            let lines = lines_below(state, billing, (charge.scope.id, charge.resource));
+            let later = lines.map(|line| (line.held.units() - billing.accrued(line, end).0).max(0));
+            charge.change.held -= later.sum::<i128>();
+        }
+    }
 }
 
 /// The windows that have room for the held cost of a step, but not for its unheld cost beside the rests of others.
@@ -267,8 +301,13 @@ pub(super) fn overruns(
                 growth -= held_after(cx, (moved, place.1), end, None).min(growth);
                 rest = rests(cx, step, (moved, place.1), end);
             }
-            if (growth > 0 || rest > 0 || change.accrues()) && growth <= allowance.room().max(0) {
-                let others = if is_of_labels { 0 } else { rests(cx, step, place, end) };
+            let is_asking = growth > 0 || rest > 0 || change.accrues() || !step.victims.is_empty();
+            if is_asking && growth <= allowance.room().max(0) {
+                let admitted = own.filter(|_| step.run_cost == RunCost::Admitted);
+                let renewed =
+                    || admitted.map_or(0, |(_, run_end)| renewals(state, step, place, run_end.min(end)));
+                let others =
+                    if is_of_labels { 0 } else { rests(cx, step, place, end).saturating_add(renewed()) };
                 let asked = growth.saturating_add(rest);
                 found.extend(
                     overrun(state, place, allowance, asked, others).filter(|_| rest > 0 || others > 0),

@@ -8,8 +8,8 @@ use crate::decide::Context;
 use crate::decide::admission::Step;
 use crate::event::Overrun;
 use crate::pool::{View, Waiter};
-use crate::tree::{Planned, Rule};
-use crate::{Amount, HoldId, LogTime, Place, Quota, State, rules};
+use crate::tree::Rule;
+use crate::{HoldId, LogTime, Place, State, rules};
 
 const JOBS_PER_STEP: usize = 8;
 
@@ -30,7 +30,8 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
         let excess =
             |cut: Cut| firm_use(cx, place, cut.from, step.waiter.map(|it| it.id)) + asked - cut.ceiling;
         let shortfall = during(state, place, from..end).map(excess).max().filter(|it| *it > 0)?;
-        let can_fit = last_ceiling(state.quota_at(place)?).is_none_or(|it| asked <= it);
+        let last = state.quota_at(place)?.with_changes_until(LogTime::MAX).policy.effective();
+        let can_fit = last.is_none_or(|it| asked <= it.units());
         Some(overrun(state, place, Rule::Guaranteed, asked, shortfall, can_fit))
     });
     found.collect()
@@ -68,15 +69,6 @@ pub(crate) fn steps(cx: Context<'_>, waiter: &Waiter) -> usize {
 fn during(state: &State, place: Place, time: Range<LogTime>) -> impl Iterator<Item = Cut> {
     let cuts = state.quota_at(place).map(|quota| firm::cuts(state, place, quota, None)).unwrap_or_default();
     cuts.into_iter().filter(move |cut| cut.from > 0 && time.contains(&cut.from))
-}
-
-/// The limit after all scheduled changes.
-fn last_ceiling(quota: &Quota) -> Option<i128> {
-    let last = quota.schedule().iter().fold(quota.policy.clone(), |old, item| match &item.plan {
-        Planned::Change { policy, fields } => old.changed(policy, fields.as_deref()),
-        Planned::Override { .. } => old,
-    });
-    last.effective().map(Amount::units)
 }
 
 /// The firm use of a place at a later time, with the claimants ahead of a waiter. A hold without a run time may be

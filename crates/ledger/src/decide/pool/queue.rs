@@ -166,12 +166,27 @@ fn merged(mut rejections: Vec<Rejection>) -> Rejection {
 
 /// Decides the reservation of a waiter anew.
 pub(crate) fn grant(cx: Context<'_>, waiter: &Waiter, explains: bool) -> Decided {
-    choose(cx.state, waiter.variants().map(|variant| decide(cx, &variant, None, explains))).map_err(merged)
+    choose(cx.state, waiter.variants().map(|variant| decide(cx, &variant, None, &[], explains)))
+        .map_err(merged)
 }
 
 /// Decides the lines of a waiter as if victims had made their room after a delay.
 pub(crate) fn probe(cx: Context<'_>, waiter: &Waiter, delay_ms: u64) -> Decided {
-    decide(cx, waiter, Some(delay_ms), false)
+    probe_with(cx, waiter, delay_ms, &[])
+}
+
+/// The same with further victims. All its victims return the cost that they hold for the time after their notice.
+pub(crate) fn probe_with(cx: Context<'_>, waiter: &Waiter, delay_ms: u64, further: &[HoldId]) -> Decided {
+    let state = cx.state;
+    let ids = state.victims_of(waiter.id).chain(further.iter().copied());
+    let priced = ids.filter(|id| state.has(rules::RUN_COST) && state.billing(*id).is_some());
+    let ends = priced.filter_map(|id| {
+        let of_notice = cx.now.saturating_add(state.tree.notice_of(&state.live_hold(id)?.lines));
+        Some((id, state.notice_end(id).unwrap_or(of_notice)))
+    });
+    let mut victims: Vec<_> = ends.collect();
+    victims.sort_unstable();
+    decide(cx, waiter, Some(delay_ms), &victims, false)
 }
 
 /// Whether nothing but other holds, heads and bookings keeps the lines of a waiter out.
@@ -185,7 +200,13 @@ pub(crate) fn lacks_only_room(cx: Context<'_>, waiter: &Waiter) -> bool {
         }
 }
 
-fn decide(cx: Context<'_>, waiter: &Waiter, starts_in: Option<u64>, explains: bool) -> Decided {
+fn decide(
+    cx: Context<'_>,
+    waiter: &Waiter,
+    starts_in: Option<u64>,
+    victims: &[(HoldId, LogTime)],
+    explains: bool,
+) -> Decided {
     let WaitTerms { scheduling, flags, commit, ttl_ms, tags, draw, .. } = waiter.terms.clone();
     if let Some(id) = waiter.booking()
         && booking::draw(cx.state, cx.state.booking(id)?, &waiter.lines) != draw
@@ -207,7 +228,13 @@ fn decide(cx: Context<'_>, waiter: &Waiter, starts_in: Option<u64>, explains: bo
         .with_flags(flags);
     reserve::reserve(
         cx,
-        Reservation { scheduling, starts_in, booking: waiter.booking(), ..Reservation::of(&reserve) },
+        Reservation {
+            scheduling,
+            starts_in,
+            victims,
+            booking: waiter.booking(),
+            ..Reservation::of(&reserve)
+        },
         Some(waiter),
         explains,
     )

@@ -11,7 +11,7 @@ use crate::decide::pool::firm::Cut;
 use crate::decide::pool::forecast::{self, Forecast};
 use crate::decide::pool::{booked, firm};
 use crate::pool::{Loads, View};
-use crate::tree::{Planned, Scheduled};
+use crate::tree::Planned;
 use crate::{
     Amount, Body, LogTime, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal, rules,
 };
@@ -118,14 +118,7 @@ impl<'a> Scenario<'a> {
         let near = timed.take(MAX_SEARCHED).map(|(_, id)| *id).filter(|id| state.is_within(*id, root));
         near.fold(Self { from: time, ..Self::present(cx) }, |scenario, id| {
             let Some(quota) = state.quota_at((id, resource)) else { return scenario };
-            let (mut later, is_due) = (quota.clone(), |item: &Scheduled| item.start <= time);
-            later.live_mut().schedule.retain(|it| !is_due(it) || !matches!(it.plan, Planned::Change { .. }));
-            for item in quota.schedule().iter().filter(|it| is_due(it)) {
-                if let Planned::Change { policy, fields } = &item.plan {
-                    later.replace_policy(later.policy.changed(policy, fields.as_deref()), item.start);
-                }
-            }
-            scenario.replacing((id, resource), later)
+            scenario.replacing((id, resource), quota.with_changes_until(time))
         })
     }
 

@@ -14,7 +14,8 @@ use crate::command::Reclaim;
 use crate::decide::{Context, find, quota_name, reserve};
 use crate::event::{QueueChange, Touched};
 use crate::hold::BookingId;
-use crate::pool::{NoticeCause, View, Waiter, rescaled};
+use crate::outcome::Blocking;
+use crate::pool::{Demand, NoticeCause, View, Waiter, rescaled};
 use crate::tree::Rule;
 use crate::{Decision, HoldId, LogTime, Place, Rejection, ResourceId, ResourceKind, State, malformed, rules};
 
@@ -34,6 +35,8 @@ pub(crate) struct Victim {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NoReclaim {
     NotRoom,
+    /// The money that its victims would return does not suffice.
+    Unpaid,
     FirmRoom,
     BehindHead,
     OtherVictims,
@@ -82,13 +85,26 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     let notices =
         demand.iter().filter(|_| !waiter.is_claimant()).map(|(line, _)| booking::notice(state, *line));
     let delay_ms = notices.max().unwrap_or(0);
-    let probed = queue::probe(cx, waiter, delay_ms).map_err(|it| beyond_victims(&it))?;
+    let probed = match queue::probe(cx, waiter, delay_ms) {
+        Err(rejection) if !may_be_held_by_victims(state, &demand, &rejection) => {
+            return Err(beyond_victims(&rejection));
+        }
+        probed => probed.ok(),
+    };
     let notice_ms = if waiter.is_firm() { 0 } else { state.tree.notice_of(&waiter.lines) };
     let openings = forecast::openings_for(cx, state.root_of(waiter.home()), BookingId::MAX, notice_ms);
     let mut search = Search::new(cx, waiter, &openings);
     let victims = search.run();
     *work += search.candidates.work;
-    let victims = victims?;
+    let (victims, probed) = match probed {
+        Some(probed) => (victims?, probed),
+        None => {
+            *work += DECISION_STEPS;
+            let victims = victims.map_err(|_| NoReclaim::Unpaid)?;
+            let ids: Vec<_> = victims.iter().map(|it| it.id).collect();
+            (victims, queue::probe_with(cx, waiter, delay_ms, &ids).map_err(|_| NoReclaim::Unpaid)?)
+        }
+    };
     if waiter.is_claimant() {
         return Ok(victims);
     }
@@ -104,6 +120,22 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
         }
     }
     check_affordable(cx, waiter, &probed.touched, work).map(|()| victims)
+}
+
+/// Whether a waiter lacks only money, which the runs of preemptible holds may have.
+fn may_be_held_by_victims(state: &State, demand: &Demand, rejection: &Rejection) -> bool {
+    let Rejection::Denied(blocking) = rejection else { return false };
+    let is_held = |it: &Blocking| {
+        let (scope, resource) = (state.scope_at(&it.quota.scope)?.id, state.resource_id(&it.quota.resource)?);
+        let is_run_cost = state.resource(resource).kind == ResourceKind::Budget
+            && !matches!(it.rule, Rule::Rate | Rule::LabelCap)
+            && it.shortfall <= it.held;
+        Some(
+            is_run_cost
+                && demand.iter().any(|(line, _)| state.load_at((scope, line.1), View::Preemptible) > 0),
+        )
+    };
+    state.has(rules::RUN_COST) && blocking.iter().all(|it| is_held(it) == Some(true))
 }
 
 fn beyond_victims(rejection: &Rejection) -> NoReclaim {

@@ -254,13 +254,22 @@ impl Judge {
                 let taken = self.state.standing(scope.id, scope.account(cost).unwrap(), now).taken();
                 let rivals = self.state.waiters_from(0).filter(|it| it.is_claimant() && it.id != id);
                 let rivals = rivals.filter(|it| self.state.is_within(it.lines[0].scope, scope.id));
-                taken.number() + rivals.chain([waiter]).map(highest_cost).sum::<Decimal>() > limit.number()
+                let cost = |it: &Waiter| highest_cost(it) + self.renewals_during(it, scope);
+                taken.number() + rivals.chain([waiter]).map(cost).sum::<Decimal>() > limit.number()
             })
         };
         let is_open = |draw: Draw| {
             self.state.booking(draw.booking).is_ok_and(|it| it.windows[0].start <= now && !it.claimed)
         };
         waiter.terms.draw.is_none_or(is_open) && !self.state.path_up(waiter.lines[0].scope).any(lacks_money)
+    }
+
+    /// The cost of the holds without a run time, if they are renewed throughout a waiter's run.
+    fn renewals_during(&self, waiter: &Waiter, scope: &Scope) -> Decimal {
+        let holds = self.state.holds_from(0).filter(|it| self.state.job_terms(it.id).run.is_none());
+        let lines = holds.flat_map(|it| &it.lines).filter(|it| self.state.is_within(it.scope, scope.id));
+        let minutes = waiter.terms.run_ms.unwrap_or(0) / 60_000;
+        lines.map(|it| it.held.number()).sum::<Decimal>() * Decimal::from(minutes)
     }
 
     fn check_budget(&self, now: LogTime) -> Checked {
