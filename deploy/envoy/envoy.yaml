@@ -29,17 +29,20 @@ static_resources:
                         # other model calls, with the same settings.
                         - match: {safe_regex: {regex: "/llm/.*:streamGenerateContent"}}
                           route: &model_route {cluster: backend, timeout: 600s, idle_timeout: 600s}
-                          metadata: &model_metadata {filter_metadata: {tokens: {estimate: &estimate "1000"}}}
+                          metadata: &model_metadata
+                            filter_metadata:
+                              # The estimate is for a prompt that cannot be measured, and an answer without usage.
+                              prompt: {estimate: "1000", before_admission: true}
                           # 64 MiB, for JSON responses too.
                           request_body_buffer_limit: &buffer_limit 67108864
                           typed_per_filter_config:
-                            request_options: &enabled {"@type": type.googleapis.com/envoy.config.route.v3.FilterConfig, config: {}}
+                            prompt: &enabled {"@type": type.googleapis.com/envoy.config.route.v3.FilterConfig, config: {}}
                             tokens: *enabled
                             sse_usage: *enabled
                             envoy.filters.http.ratelimit: &model_limits
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
                               rate_limits:
-                                # Before the request: one call and an estimate of its tokens, both or neither.
+                                # Before the request: one call and the tokens of its prompt, both or neither.
                                 - actions:
                                     - generic_key: {descriptor_key: meter, descriptor_value: calls}
                                     - &tenant
@@ -47,12 +50,21 @@ static_resources:
                                 - actions:
                                     - generic_key: {descriptor_key: meter, descriptor_value: estimate}
                                     - *tenant
-                                  hits_addend: {number: *estimate}
+                                  # A free call has no estimate, so Envoy omits this descriptor.
+                                  hits_addend: {format: "%DYNAMIC_METADATA(quorate:estimate)%"}
+                                # Spends nothing, but refuses a free call too if no rule matches its tenant.
+                                - actions:
+                                    - generic_key: {descriptor_key: meter, descriptor_value: tokens}
+                                    - *tenant
+                                    - generic_key: {descriptor_key: estimate, descriptor_value: "0"}
                                 # After the response: the count of tokens.lua corrects the estimate.
                                 - actions:
                                     - generic_key: {descriptor_key: meter, descriptor_value: tokens}
                                     - *tenant
-                                    - generic_key: {descriptor_key: estimate, descriptor_value: *estimate}
+                                    - metadata:
+                                        descriptor_key: estimate
+                                        metadata_key: {key: quorate, path: [{key: estimate}]}
+                                        default_value: "0"
                                   hits_addend: {format: "%DYNAMIC_METADATA(quorate:tokens)%"}
                                   apply_on_stream_done: true
                         - match: {prefix: /llm/}
@@ -60,7 +72,7 @@ static_resources:
                           metadata: *model_metadata
                           request_body_buffer_limit: *buffer_limit
                           typed_per_filter_config:
-                            request_options: *enabled
+                            prompt: *enabled
                             tokens: *enabled
                             json_usage: *enabled
                             sse_usage: *enabled
@@ -75,6 +87,11 @@ static_resources:
                                   - generic_key: {descriptor_key: meter, descriptor_value: calls}
                                   - request_headers: {header_name: x-tenant, descriptor_key: tenant, skip_if_absent: true}
                 http_filters:
+                  - name: prompt
+                    disabled: true
+                    typed_config: &script
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code: {filename: deploy/envoy/tokens.lua}
                   - name: envoy.filters.http.ratelimit
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
@@ -97,30 +114,11 @@ static_resources:
                             num_retries: 8
                             # Envoy also takes max_interval as the timeout of each try.
                             retry_back_off: {base_interval: 0.005s, max_interval: 3s}
-                  # After the rate limit filter, so that only admitted requests are buffered and corrected.
-                  - name: request_options
-                    disabled: true
-                    typed_config:
-                      "@type": type.googleapis.com/envoy.extensions.filters.http.json_to_metadata.v3.JsonToMetadata
-                      request_rules:
-                        # Backends read JSON under other content types too.
-                        allow_content_types_regex: {regex: "(?i)(application|text)/.*"}
-                        allow_empty_content_type: true
-                        rules:
-                          - selectors: [{key: stream}]
-                            on_present: {metadata_namespace: quorate, key: stream}
-                            on_missing: &no_stream {metadata_namespace: quorate, key: stream, value: false}
-                            on_error: *no_stream
-                          - selectors: [{key: stream_options}, {key: include_usage}]
-                            on_present: {metadata_namespace: quorate, key: include_usage}
-                          - selectors: [{key: background}]
-                            on_present: {metadata_namespace: quorate, key: background}
-                  # Responses pass the filters from the last to the first, so the script sees what the next three found.
+                  # After the rate limit filter, so that only admitted requests are corrected. Responses pass the
+                  # filters from the last to the first, so the script sees what the next three found.
                   - name: tokens
                     disabled: true
-                    typed_config:
-                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
-                      default_source_code: {filename: deploy/envoy/tokens.lua}
+                    typed_config: *script
                   - name: json_usage
                     disabled: true
                     typed_config:

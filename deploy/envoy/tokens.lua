@@ -1,10 +1,12 @@
--- Turns the usage that the filters of envoy.yaml extract into the metadata quorate:tokens. See
--- docs/integrations/envoy.md. No script runs after a hang-up, so that value is always what the call costs if it ends
--- now.
+-- Runs twice in envoy.yaml. Before admission, it measures the prompt as the metadata quorate:estimate. After it, it
+-- turns the usage that the filters extract into quorate:tokens. No script runs after a hang-up, so that value is always
+-- what the call costs if it ends now. See docs/integrations/envoy.md.
 local BYTES_PER_TOKEN = 4
 local MAX_PROMPT_TOKENS = 200000
--- The model may have run.
-local TIMEOUTS = {[408] = true, [504] = true, [524] = true}
+local MIN_ATTACHMENT_BYTES = 1000
+local TEXT_KEYS = {'"content"[%s:]*"$', '"text"[%s:]*"$', '"prompt"[%s:]*"$', '"input"[%s:]*"$'}
+-- The call was cut short, so the model may have run.
+local REQUEST_TIMEOUT = 408
 local STORED = {
   "/responses/", "/chat/completions", "/conversations/", "/batches", "/files", "/models$", "/models/",
   "/cachedContents",
@@ -18,6 +20,10 @@ local TEXT_FIELDS = {"content", "text", "delta", "arguments", "partial_json", "t
 local BEDROCK_TEXT_FIELDS = {"input", "generation", "outputText", unpack(TEXT_FIELDS)}
 local BEDROCK_HEADERS = {
   input = "input", output = "output", cache_write = "cache-write-input", cache_read = "cache-read-input",
+}
+local USAGE_FIELDS = {
+  total_tokens = "total", totalTokens = "total", totalTokenCount = "total", input_tokens = "input",
+  output_tokens = "output", cache_creation_input_tokens = "cache_write", cache_read_input_tokens = "cache_read",
 }
 
 local function get(handle)
@@ -44,17 +50,27 @@ local function header_count(headers, name)
   if count and count >= 0 and count <= 1e9 then return count end
 end
 
+local function unescaped(json)
+  return (json:gsub("\\u%x%x%x%x", "___"):gsub("\\.", "_"))
+end
+
 local function prompt_tokens(body)
   -- The size of an attachment says little about its tokens.
   local text = body:gsub(";base64,[%w+/=\\]*", "")
   for _, field in ipairs({"data", "bytes"}) do text = text:gsub('"' .. field .. '"%s*:%s*"[%w+/=\\_-]*"', "") end
-  return math.min(math.ceil(#text / BYTES_PER_TOKEN), MAX_PROMPT_TOKENS)
+  -- APIs have many more fields for one, so a long string of base64 counts only where text belongs.
+  text = text:gsub('()"([%w+/=\\_-]*)"', function(at, value)
+    if #value < MIN_ATTACHMENT_BYTES or matches(text:sub(math.max(at - 40, 1), at), TEXT_KEYS) then return end
+    -- Text without spaces has escapes, and base64 only that of the slash.
+    if not value:find("\\[^/]") then return '""' end
+  end)
+  return math.min(math.ceil(#unescaped(text) / BYTES_PER_TOKEN), MAX_PROMPT_TOKENS)
 end
 
 local function text_tokens(json, fields)
-  local unescaped, size = json:gsub("\\u%x%x%x%x", "___"):gsub("\\.", "_"), 0
+  local plain, size = unescaped(json), 0
   for _, field in ipairs(fields) do
-    for text in unescaped:gmatch('"' .. field .. '"%s*:%s*"([^"]*)"') do size = size + #text end
+    for text in plain:gmatch('"' .. field .. '"%s*:%s*"([^"]*)"') do size = size + #text end
   end
   return size / BYTES_PER_TOKEN
 end
@@ -64,16 +80,55 @@ local function streamed_tokens(line)
   return count > 0 and math.max(1, count) or 0
 end
 
+local function decode_hex(hex)
+  return string.char(tonumber(hex, 16))
+end
+
+-- The members of a JSON object as text, where each begins, and where the object ends. The last of a name counts.
+-- Envoy's own parser rejects what backends accept, such as a lone surrogate or an integer of 2^63.
+local function members(json)
+  local text, values, starts, depth, at, name = (json or ""):gsub("\\.", "__"), {}, {}, 0, 0, nil
+  repeat
+    at = text:find(depth == 1 and '["{}%[%],]' or '["{}%[%]]', at + 1)
+    if not at then return {} end
+    local char = text:sub(at, at)
+    if char == '"' then
+      local close = text:find('"', at + 1, true) or #text
+      local start = depth == 1 and text:match("^%s*:%s*()", close + 1)
+      if start then
+        name = json:sub(at + 1, close - 1):gsub("\\u00(%x%x)", decode_hex)
+        starts[name] = start
+      end
+      at = close
+    elseif char == "{" or char == "[" then
+      depth = depth + 1
+    else
+      if depth == 1 and name then values[name], name = json:sub(starts[name], at - 1):match("^.*%S"), nil end
+      if char ~= "," then depth = depth - 1 end
+    end
+  until depth <= 0
+  return values, starts, at
+end
+
 -- Edits the text, since encoding it again would reorder schemas and round large integers.
-local function with_usage(body)
-  local function blank(text)
-    if text ~= '"stream_options"' then return ("_"):rep(#text) end
+local function with_member(json, name, value)
+  local values, starts, close = members(json)
+  if values[name] then return json:sub(1, starts[name] - 1) .. value .. json:sub(starts[name] + #values[name]) end
+  return json:sub(1, close - 1) .. (next(values) and ',"' or '"') .. name .. '":' .. value .. json:sub(close)
+end
+
+local function with_usage(body, options)
+  options = options and options:find("^{") and options or "{}"
+  return with_member(body, "stream_options", with_member(options, "include_usage", "true"))
+end
+
+-- For an answer that Envoy's parser may have rejected. A caller can cause that, since answers repeat its tools.
+local function scan_usage(handle, json)
+  local answer = members(json)
+  if answer.response then answer = members(answer.response) end
+  for field, count in pairs((members(answer.usage or answer.usageMetadata))) do
+    if USAGE_FIELDS[field] and count:find("^%d+$") then set(handle, USAGE_FIELDS[field], tonumber(count)) end
   end
-  local top_level = body:gsub("\\.", "__"):gsub('"[^"]*"', blank):gsub("{", "_", 1):gsub("%b{}", blank)
-  local option = '"stream_options":{"include_usage":true}'
-  local first, last = top_level:find('"stream_options"%s*:%s*[%w_]+')
-  if first then return body:sub(1, first - 1) .. option .. body:sub(last + 1) end
-  return (body:gsub("}%s*$", "," .. option .. "}"))
 end
 
 -- The second result is true if the call reported no usage.
@@ -89,55 +144,74 @@ local function tokens(call, streamed)
   if total > 0 then return total end
   if call.error and streamed == 0 then return 0 end
   if input > 0 then return math.ceil(input + streamed) end
-  return math.max(call.minimum, math.ceil((call.prompt or 0) + streamed)), true
+  return math.max(tonumber(call.estimate) or 0, math.ceil((call.prompt or 0) + streamed)), true
+end
+
+local function target(handle)
+  -- The query can hold an API key.
+  local raw_path = handle:headers():get(":path"):match("^[^?]*")
+  return handle:headers():get(":method"), raw_path:gsub("/$", ""):gsub("%%(%x%x)", decode_hex), raw_path
+end
+
+local function request_body(handle)
+  -- Backends read JSON under other content types too. Other uploads are not buffered.
+  local kind = (handle:headers():get("content-type") or ""):lower()
+  local may_be_json = kind == "" or matches(kind, {"^application/", "^text/"})
+  return (may_be_json or handle:headers():get(":method") ~= "POST") and handle:body()
+end
+
+local function measure(handle)
+  local method, path = target(handle)
+  local body = bytes(request_body(handle))
+  -- A stored response repeats usage that is already charged.
+  local is_stored = matches(path, STORED) and (method ~= "POST" and body == "" or body:find(METADATA_UPDATE) ~= nil)
+    or method == "PATCH" and path:find("/cachedContents/") ~= nil
+  local is_free = is_stored or matches(path, TOKEN_COUNTERS)
+  local minimum = is_free and 0 or tonumber(handle:metadata():get("estimate"))
+  set(handle, "is_stored", is_stored)
+  set(handle, "minimum", minimum)
+  if is_free then return end
+  local prompt = prompt_tokens(body)
+  set(handle, "prompt", prompt)
+  -- A descriptor takes only text.
+  set(handle, "estimate", tostring(prompt > 0 and prompt or minimum))
 end
 
 function envoy_on_request(handle)
-  local headers, call = handle:headers(), get(handle)
-  -- The query can hold an API key.
-  local raw_path = headers:get(":path"):match("^[^?]*")
-  local path = raw_path:gsub("/$", ""):gsub("%%(%x%x)", function(hex)
-    return string.char(tonumber(hex, 16))
-  end)
-  local method = headers:get(":method")
-  local is_post = method == "POST"
+  if not get(handle).minimum then measure(handle) end
+  if handle:metadata():get("before_admission") then return end
+  local method, path, raw_path = target(handle)
+  local buffer = request_body(handle)
+  local body = bytes(buffer)
+  local request = members(body)
   -- An image has a background too, such as "transparent".
-  if is_post and (call.background and not path:find("/images/") or path:find("/batches$")) then
+  local is_background = not (matches(request.background or "null", {"^null$", "^false$"}) or path:find("/images/"))
+  if method == "POST" and (is_background or path:find("/batches$")) then
     set(handle, "tokens", 0)
     handle:respond({[":status"] = "400", ["content-type"] = "application/json"},
       '{"error":{"type":"invalid_request_error","message":"This gateway cannot meter background calls and batches."}}')
   end
   -- The filters cannot read a compressed response.
-  headers:replace("accept-encoding", "identity")
-  -- Other uploads are not buffered.
-  local buffer = (call.stream ~= nil or not is_post) and handle:body()
-  local body = bytes(buffer)
-  -- A stored response repeats usage that is already charged.
-  local is_stored = matches(path, STORED) and (not is_post and body == "" or body:find(METADATA_UPDATE) ~= nil)
-    or method == "PATCH" and path:find("/cachedContents/") ~= nil
-  local is_free = is_stored or matches(path, TOKEN_COUNTERS)
-  if not is_free then
-    set(handle, "prompt", prompt_tokens(body))
-    if call.stream == true and call.include_usage ~= true and path:find("/completions$") then
-      local length = buffer:setBytes(with_usage(body))
-      handle:headers():replace("content-length", length)
-      set(handle, "hides_usage", true)
-    end
+  handle:headers():replace("accept-encoding", "identity")
+  local options = request.stream_options
+  if request.stream == "true" and members(options).include_usage ~= "true" and path:find("/completions$") then
+    local length = buffer:setBytes(with_usage(body, options))
+    handle:headers():replace("content-length", length)
+    set(handle, "hides_usage", true)
   end
   set(handle, "path", raw_path)
   set(handle, "has_array", matches(path, {":streamGenerateContent$", ":predict$"}))
-  set(handle, "is_stored", is_stored)
-  set(handle, "minimum", is_free and 0 or tonumber(handle:metadata():get("estimate")))
   set(handle, "tokens", (tokens(get(handle), 0)))
 end
 
 -- Each reader takes the unread text of a response. It returns the tokens of the output that it read, and the rest.
-local function read_sse(_, text, chunk, hides_usage)
+local function read_sse(handle, text, chunk, hides_usage)
   local streamed = 0
   -- Some backends end without a newline.
   local lines = text:sub(-12) == "data: [DONE]" and text .. "\n" or text:match("^.*\n") or ""
   local visible = lines:gsub("[^\n]*\n[\r\n]*", function(line)
     streamed = streamed + streamed_tokens(line)
+    if line:find('"total_?[tT]oken') then scan_usage(handle, line) end
     -- A client that did not ask for usage may read choices[0] of every event.
     if hides_usage and line:find('"choices"%s*:%s*%[%s*%]') and line:find('"total_tokens"') then return "" end
   end)
@@ -168,10 +242,11 @@ end
 function envoy_on_response(handle)
   local headers, call = handle:headers(), get(handle)
   -- A denied request has spent no estimate, so it must get no refund.
-  if not call.minimum then return end
+  if not call.path or handle:metadata():get("before_admission") then return end
   local status, kind = tonumber(headers:get(":status")), headers:get("content-type") or ""
   -- Envoy's own errors lack this header, and can follow a model's work.
-  if status >= 300 and not TIMEOUTS[status] and headers:get("x-envoy-upstream-service-time") then call.error = true end
+  local is_from_backend = headers:get("x-envoy-upstream-service-time")
+  if status >= 300 and status ~= REQUEST_TIMEOUT and is_from_backend then call.error = true end
   -- InvokeModel's bodies differ by model, but its headers do not.
   if not (call.total or call.output) then
     for key, name in pairs(BEDROCK_HEADERS) do
@@ -194,8 +269,15 @@ function envoy_on_response(handle)
       charged, lacks_usage = tokens(call, streamed)
       set(handle, "tokens", final or charged)
     end
+  elseif lacks_usage and kind:lower():find("^application/json") then
+    scan_usage(handle, bytes(handle:body()))
+    charged, lacks_usage = tokens(get(handle), 0)
+    set(handle, "tokens", final or charged)
   end
   if lacks_usage and charged > 0 and not (final or call.error) then
+    -- The answer is whole, and its output may be no text.
+    charged = math.max(charged, call.minimum)
+    set(handle, "tokens", charged)
     handle:logWarn(("No usage in the answer to %s: charged %d tokens"):format(call.path, charged))
   end
 end

@@ -139,7 +139,8 @@ class Envoy:
         resources = self.config["static_resources"]
         manager = resources["listeners"][0]["filter_chains"][0]["filters"][0]["typed_config"]
         self.routes = manager["route_config"]["virtual_hosts"][0]["routes"]
-        self.filter = manager["http_filters"][0]["typed_config"]
+        self.filters = manager["http_filters"]
+        [self.filter] = (it["typed_config"] for it in self.filters if it["name"] == "envoy.filters.http.ratelimit")
         self.cluster = resources["clusters"][0]
 
     def write(self) -> Path:

@@ -4,7 +4,7 @@ import json
 import re
 import uuid
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection, IncompleteRead
 from typing import Any
 
@@ -34,17 +34,18 @@ class Tenant:
     def __init__(self, nodes: Nodes, envoy: Envoy, calls: int = 9) -> None:
         self.nodes, self.envoy, self.name = nodes, envoy, uuid.uuid4().hex
         budget(nodes, f"api/{self.name}", str(calls))
-        nodes.run("quota", "set", f"api/{self.name}", "llm_tokens", "100000")
+        nodes.run("quota", "set", f"api/{self.name}", "llm_tokens", "200000")
 
     def call(self, target: str, request: Any, reply: Reply) -> tuple[int, bytes]:
-        """Hangs up once it has read all of a reply that hangs."""
+        """Hangs up once it has read all of a reply that hangs. A request of bytes is sent as it is."""
         self.envoy.backend.reply = reply
         method, path = target.split()
         headers = {"x-tenant": self.name, "content-type": "application/json", "accept-encoding": "gzip, br"}
         # Envoy must not let a caller cut a call short.
         headers["x-envoy-upstream-rq-timeout-ms"] = "1"
         with closing(HTTPConnection(self.envoy.address, timeout=PATIENCE)) as connection:
-            connection.request(method, f"/llm/v1/{path}", request and json.dumps(request), headers)
+            body = request if isinstance(request, bytes) else request and json.dumps(request)
+            connection.request(method, f"/llm/v1/{path}", body, headers)
             with connection.getresponse() as response:
                 return response.status, response.read(len(reply.encode()) if reply.ending == "hang" else None)
 
@@ -56,6 +57,7 @@ CHAT, RESPONSES, MESSAGES = "POST chat/completions", "POST responses", "POST mes
 PROMPT = {"messages": [{"role": "user", "content": "word" * 2000}]}
 STREAM = PROMPT | {"stream": True}
 WITH_USAGE = STREAM | {"stream_options": {"include_usage": True}}
+SHORT = WITH_USAGE | {"messages": [{"role": "user", "content": "Hello"}]}
 LARGE = "QUJD" * 750_000
 CHAT_USAGE = {"choices": [], "usage": {"prompt_tokens": 30_000, "completion_tokens": 2000, "total_tokens": 32_000}}
 CHAT_DELTA = {"choices": [{"delta": {"content": 'a "b' * 10}}], "usage": None}
@@ -89,8 +91,12 @@ CALLS: dict[str, tuple[str, Any, Reply, int]] = {
     "message stream": (MESSAGES, STREAM, message_stream(output_tokens=2000, input_tokens=None), 2345),
     "cumulative usage": (MESSAGES, STREAM, message_stream(output_tokens=2000, **INPUT | {"input_tokens": 9}), 2349),
     "large bodies": (RESPONSES, attached(LARGE), Reply({"output": LARGE} | RESPONSE), 77),
+    "bare attachments": (CHAT, PROMPT | {"images": [LARGE] * 2}, Reply({}), by_size(PROMPT | {"images": [""] * 2})),
     "large response": (RESPONSES, PROMPT, Reply({"output": LARGE} | RESPONSE), 77),
     "large event": (RESPONSES, STREAM, Reply([{"response": {"output": LARGE[:1_200_000]} | RESPONSE}]), 77),
+    "lone surrogate in a response": (MESSAGES, PROMPT, Reply({"text": "\ud83d", "usage": RESPONSE["usage"]}), 77),
+    "large number in an event": (RESPONSES, STREAM, Reply([{"response": {"tools": [2**64 - 1]} | RESPONSE}]), 77),
+    "usage in the output": (RESPONSES, PROMPT, Reply({"output": [2**64 - 1, RESPONSE]}), by_size(PROMPT)),
     "header and body": (CHAT, PROMPT, Reply(CHAT_USAGE, headers={"x-tokens-used": "12"}), 12),
     "header and stream": (CHAT, WITH_USAGE, Reply([CHAT_USAGE], headers={"x-tokens-used": "12"}), 12),
     "bad header": (CHAT, PROMPT, Reply(CHAT_USAGE, headers={"x-tokens-used": "-1"}), 32_000),
@@ -101,24 +107,31 @@ CALLS: dict[str, tuple[str, Any, Reply, int]] = {
     "response hang-up": (RESPONSES, STREAM, Reply([CREATED, TEXT_DELTA], ending="hang"), by_size(STREAM) + 10),
     "early hang-up": (RESPONSES, STREAM, Reply([CREATED], ending="hang"), by_size(STREAM)),
     "message hang-up": (MESSAGES, STREAM, Reply([START, BLOCK_DELTA], ending="hang"), 355),
+    "short hang-up": (CHAT, SHORT, Reply([CHAT_DELTA], ending="hang"), by_size(SHORT) + 10),
+    "short stream without usage": (CHAT, SHORT, Reply([CHAT_DELTA]), ESTIMATE),
+    "short call without usage": ("POST audio/speech", {"input": "Hello"}, Reply({}), ESTIMATE),
+    "escaped text": (CHAT, {"system": "語" * 4000}, Reply({}), by_size({"system": "abc" * 4000})),
     "hang-up after usage": (CHAT, WITH_USAGE, Reply([CHAT_USAGE], ending="hang"), 32_000),
     "rejected": (CHAT, PROMPT, Reply(ERROR, 429), 0),
     "failed": (CHAT, PROMPT, Reply(ERROR, 500), 0),
+    "failed by a timeout": (CHAT, PROMPT, Reply(ERROR, 504), 0),
     "failed with usage": (RESPONSES, PROMPT, Reply(RESPONSE, 500), 77),
     "failed before a token": (MESSAGES, STREAM, Reply([START, ERROR]), 0),
     "failed response": (RESPONSES, STREAM, Reply([CREATED, {"response": ERROR}]), 0),
     "failed after a token": (MESSAGES, STREAM, Reply([START, BLOCK_DELTA, ERROR]), 355),
-    "timeout with a file": (CHAT, attached(f";base64,{LARGE}"), Reply(ERROR, 504), by_size(attached(""))),
-    "timeout with much text": (CHAT, attached(LARGE), Reply(ERROR, 504), 200_000),
+    "timeout with a file": (CHAT, attached(f";base64,{LARGE}"), Reply(ERROR, 408), by_size(attached(""))),
+    "timeout with much text": (CHAT, attached(LARGE), Reply(ERROR, 408), 200_000),
     "stored response": ("GET responses/resp_1", None, Reply(RESPONSE), 0),
     "stored stream": ("GET responses/resp_1?stream=true", None, Reply([{"response": RESPONSE}]), 0),
     "updated completion": (f"{CHAT}/chatcmpl-1", {"metadata": {}}, Reply(CHAT_USAGE), 0),
     "token count": (f"{MESSAGES}/count_tokens", PROMPT, Reply({"input_tokens": 2000}), 0),
+    "free path with usage": (f"{MESSAGES}/count_tokens", PROMPT, Reply(RESPONSE), 77),
     "free path in the query": (f"{CHAT}?/messages/count_tokens", PROMPT, Reply({}), by_size(PROMPT)),
     "prompt on a free path": ("GET chat/completions", PROMPT, Reply(CHAT_USAGE), 32_000),
     "image": ("POST images/generations", {"background": "transparent"}, Reply(RESPONSE), 77),
     "null options": (RESPONSES, {"background": None, "stream": None}, Reply(RESPONSE), 77),
     "no object": (CHAT, [1], Reply(ERROR, 400), 0),
+    "nested options": (CHAT, {"a": [{"stream": True}], "b": {"background": True}, "c": "stream"}, Reply(RESPONSE), 77),
 }
 
 GEMINI, BEDROCK = "POST models/gemini-2.5-pro", "POST model/us.amazon.nova-pro-v1%3A0"
@@ -275,6 +288,85 @@ def test_a_model_stream_is_asked_for_usage_that_the_caller_does_not_see(
     assert json.loads(envoy.backend.received) == request | WITH_USAGE
     assert envoy.backend.received.count(b'"stream_options"') == 2, "no duplicate key"
     eventually(tenant.paid, 32_000)
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        r'"user": "\ud83d"',
+        '"seed": 18446744073709551615',
+        '"top_p": NaN',
+        '"stream": false, "stream_options": { }',
+        r'"stream_options": {}, "stream_\u006fptions": {"include_usage": false}',
+        '"stream_options": {"include_obfuscation": false}',
+        '"stream_options": {"include_usage": null , "include_obfuscation": false}',
+    ],
+)
+def test_the_options_of_a_model_call_are_read_as_a_backend_reads_them(ledger: Nodes, envoy: Envoy, fields: str) -> None:
+    tenant, body = Tenant(ledger, envoy), f'{{{fields}, "stream" : true }}\n'.encode()
+    assert tenant.call(CHAT, body, Reply([CHAT_DELTA, CHAT_USAGE])) == (200, Reply([CHAT_DELTA]).encode())
+    expected = json.loads(body, parse_constant=str)
+    expected.setdefault("stream_options", {})["include_usage"] = True
+    assert json.loads(envoy.backend.received, parse_constant=str) == expected
+    eventually(tenant.paid, 32_000)
+    for value, status in [("true", 400), ("false", 200)]:
+        assert tenant.call(RESPONSES, f'{{{fields}, "background": {value}}}'.encode(), Reply(RESPONSE))[0] == status
+
+
+@pytest.mark.parametrize("body", [b'{"stream": true, "user": "', b'}"stream": true}', b"{" * 300_000], ids=len)
+def test_a_model_call_that_is_no_json_is_left_to_the_backend(ledger: Nodes, envoy: Envoy, body: bytes) -> None:
+    tenant = Tenant(ledger, envoy)
+    assert tenant.call(CHAT, body, Reply(RESPONSE, 400))[0] == 400
+    assert envoy.backend.received == body
+    eventually(tenant.paid, 77)
+
+
+def test_running_model_calls_count_with_their_prompts(ledger: Nodes, envoy: Envoy) -> None:
+    tenant, request = Tenant(ledger, envoy), {"prompt": "word" * 60_000}
+    envoy.backend.reply = Reply([CREATED], ending="hang")
+    with ExitStack() as stack:
+        statuses = []
+        for _ in range(5):
+            connection = stack.enter_context(closing(HTTPConnection(envoy.address, timeout=PATIENCE)))
+            connection.request("POST", "/llm/v1/completions", json.dumps(request), {"x-tenant": tenant.name})
+            statuses.append(stack.enter_context(connection.getresponse()).status)
+        assert statuses == [200, 200, 200, 429, 429]
+        tenant.paid(3 * by_size(request))
+    assert tenant.call(CHAT, PROMPT, Reply(RESPONSE))[0] == 200
+    eventually(tenant.paid, 3 * by_size(request) + 77)
+
+
+def test_a_spent_budget_refuses_no_free_call(ledger: Nodes, envoy: Envoy) -> None:
+    tenant = Tenant(ledger, envoy, calls=3)
+    tenant.call(CHAT, PROMPT, Reply({}, headers={"x-tokens-used": "200000"}))
+    eventually(tenant.paid, 200_000)
+    calls = [(CHAT, SHORT), ("GET models", None), (f"{MESSAGES}/count_tokens", PROMPT), ("GET models", None)]
+    assert [tenant.call(target, request, Reply({}))[0] for target, request in calls] == [429, 200, 200, 429]
+    tenant.paid(200_000)
+    budget(ledger, "api/anonymous", "9")
+    assert envoy.ask(None, "/llm/v1/models") == "NO_RULE"
+
+
+def test_short_model_calls_take_only_their_prompts_from_a_rate(ledger: Nodes, envoy: Envoy) -> None:
+    tenant = Tenant(ledger, envoy)
+    ledger.run("quota", "set", f"api/{tenant.name}", "llm_tokens", "unlimited", "--rate", f"{3 * by_size(SHORT)}/24h")
+    reply = Reply({"usage": {"total_tokens": by_size(SHORT)}})
+    assert [tenant.call(CHAT, SHORT, reply)[0] for _ in range(4)] == [200, 200, 200, 429]
+
+
+def test_the_script_also_meters_behind_a_fixed_estimate(ledger: Nodes) -> None:
+    def fix(envoy: Envoy) -> None:
+        envoy.filters[:] = (it for it in envoy.filters if it["name"] != "prompt")
+        envoy.routes[1]["metadata"] = {"filter_metadata": {"tokens": {"estimate": str(ESTIMATE)}}}
+        limits = envoy.routes[1]["typed_per_filter_config"]["envoy.filters.http.ratelimit"]["rate_limits"]
+        limits[1]["hits_addend"] = {"number": ESTIMATE}
+        limits[-1]["actions"][-1] = {"generic_key": {"descriptor_key": "estimate", "descriptor_value": str(ESTIMATE)}}
+
+    with start_envoy(ledger, fix) as envoy:
+        tenant = Tenant(ledger, envoy)
+        for name in ["stored response", "early hang-up", "chat stream"]:
+            tenant.call(*CALLS[name][:3])
+        eventually(tenant.paid, by_size(STREAM) + 32_000)
 
 
 def test_a_model_call_that_is_refused_pays_nothing_and_gets_no_refund(ledger: Nodes, envoy: Envoy) -> None:
