@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 from decimal import Decimal
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -321,6 +322,32 @@ def test_half_a_stream_has_a_reported_cost(user: User, route: str, model: str, m
     assert user.spent() == Decimal("0.000072" if model == CLAUDE else "0.0000525")
 
 
+@pytest.mark.parametrize(
+    ("route", "model", "is_cached"),
+    [
+        (CHAT, "gpt-4o", True),
+        (CHAT, "gpt-4o", False),
+        ("messages", "gpt-4o", True),
+        *(pytest.param(route, CLAUDE, True, marks=full) for route in (CHAT, "messages")),
+    ],
+)
+@pytest.mark.parametrize("mode", ["stall", "plain", pytest.param("break", marks=full)])
+def test_only_a_cut_stream_pays_an_estimate(user: User, route: str, model: str, is_cached: bool, mode: str) -> None:
+    user.markup()
+    text = {"type": "text", "text": f"mode {mode}" + " word" * 2000}
+    content = [text | {"cache_control": {"type": "ephemeral"}} if is_cached else text]
+    last = {"stall": [b"three"], "break": [b"broken", b"error"], "plain": [b"[DONE]", b"message_stop"]}[mode]
+    with user.send(mode, route, model=model, stream=True, messages=[{"role": "user", "content": content}]) as stream:
+        assert any(word in line for line in stream.getresponse() for word in last)
+    user.spent()
+    assert {charge.receipt.basis == v1.BASIS_ESTIMATED for charge in user.charges()} == {mode != "plain"}
+    fresh, cached = (user.admin.usage(user.scope, name).used for name in ("input_tokens", "cached_tokens"))
+    if mode == "plain" or model == CLAUDE:
+        assert (fresh, cached) == (9, 0), "the provider's report"
+    else:
+        assert 2000 < (cached if is_cached else fresh) <= fresh + cached < 2600
+
+
 def test_no_route_reaches_a_model_without_a_payer(user: User) -> None:
     user.limit("cost_usd", "0")
     body = {"model": "large", "messages": [{"role": "user", "content": "hello"}], "priority": 0}
@@ -340,7 +367,9 @@ def test_a_key_tries_its_loggers_without_budget(user: User) -> None:
 
 def test_a_call_that_can_never_fit_says_why(user: User) -> None:
     user.limit("input_tokens", "1000000", rate="100/1m")
-    assert "whole limit on input_tokens (203 > 100)" in user.ask("word" * 200, status=400)
+    assert "whole limit on input_tokens (201 > 100)" in user.ask("word" * 400, status=400)
+    # Its size suggests 123 tokens, but it may have fewer.
+    user.ask("word" * 120)
     user.ask(max_tokens=-1)
 
 
@@ -353,6 +382,54 @@ def test_a_cap_on_a_model_falls_back_to_a_cheaper_one(user: User, route: str, st
     user.ask("plain", route, model="gpt-4o-or-mini", stream=stream)
     assert [request["model"] for request in user.models.requests] == ["gpt-4o-mini"]
     assert user.spent() == Decimal("0.00000315")
+
+
+def run_sessions(user: User, sessions: str, running: int, **fields: object) -> list[int]:
+    """The sorted statuses of a call for each letter, of which so many run before the first is answered."""
+    with ExitStack() as stack:
+        calls = []
+        for session in sessions:
+            calls.append(stack.enter_context(user.send("wait", model="gpt-4o", litellm_session_id=session, **fields)))
+            user.await_calls(min(len(calls), running))
+        user.models.proceed.set()
+        return sorted(call.getresponse().status for call in calls)
+
+
+@pytest.mark.parametrize("limit", [None, 16_000])
+def test_sessions_overdraw_their_caps_side_by_side_and_by_one_call_each(user: User, limit: int | None) -> None:
+    user.markup()
+    user.limit("cost_usd", "1", label_caps=["0.05/month,session=*"])
+    user.models.usage = {"completion_tokens": 5000}
+    assert run_sessions(user, "abcdab", 4, max_tokens=limit) == [200] * 4 + [429] * 2
+    assert user.spent() == 4 * Decimal("0.0500225")
+
+
+def test_sessions_that_overdraw_their_caps_overdraw_the_budget_by_one_call_at_most(user: User) -> None:
+    user.markup()
+    user.limit("cost_usd", "0.4", label_caps=["0.05/month,session=*"])
+    user.models.usage = {"completion_tokens": 16_000}
+    # Two worst cases fit, and the third call overdraws the budget.
+    assert run_sessions(user, "abcdef", 3, max_tokens=16_000) == [200] * 3 + [429] * 3
+    assert user.spent() == 3 * Decimal("0.1600225")
+
+
+def test_a_session_has_one_overdraft_whichever_limit_lacks_room(user: User) -> None:
+    def denials(count: int) -> None:
+        request = v1.ListEventsRequest(filter=v1.EventFilter(scope=user.scope, kinds=["denied"]))
+        assert len(user.admin.call(rpc.Events.ListEvents, request).events) >= count
+
+    user.markup()
+    user.models.usage = {"completion_tokens": 5000}
+    user.limit("cost_usd", "1", label_caps=["0.05/month,session=*"])
+    for session, limits in (("a", (16_000, 200_000)), ("b", (200_000, 16_000))):
+        calls, fields = user.models.calls + 1, {"model": "gpt-4o", "litellm_session_id": session}
+        user.models.proceed.clear()
+        with user.send("wait", max_tokens=limits[0], **fields) as first:
+            user.await_calls(calls)
+            with user.send("wait", max_tokens=limits[1], **fields) as second:
+                eventually(partial(denials, 2 * calls))
+                user.models.proceed.set()
+                assert [call.getresponse().status for call in (first, second)] == [200, 429]
 
 
 @pytest.mark.parametrize(("label", "field"), [("session", "litellm_session_id"), ("customer", "user")])

@@ -1,16 +1,21 @@
 """Finds room for a call: for its worst case, or else as the one call that may overdraw, or else later."""
 
 import asyncio
+import hashlib
+import math
 import random
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import AbstractContextManager, ExitStack
+import uuid
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, replace
 from decimal import Decimal
 
 from .. import Denied, Rejected, v1
 from ._estimate import SAFE_OUTPUT, Estimate
-from ._meter import Hold, Meter, Order, Use
+from ._meter import WAIT_SECONDS, Hold, Meter, Order, Use
+from ._model import exact
+from ._settings import LABELS
 from ._tokens import Tokens
 
 # The ledger allows one live hold of a name in a scope, across all workers.
@@ -20,8 +25,12 @@ FIRST_PAUSE_SECONDS, LONGEST_PAUSE_SECONDS = 0.05, 1.0
 # Others wait for an overdraft, so that of a killed proxy must expire soon.
 OVERDRAFT_TTL_SECONDS = 30
 LEAST_COST = Decimal("1e-9")
-# A hold in a scope above: its amounts, its name and that scope.
-Guard = tuple[Use, str, str]
+# A worst case that needs more guards overdraws the whole scope.
+MOST_PARTS = 16
+# The size of a prompt suggests at most so many times its tokens.
+OVERESTIMATE = 2
+# A further hold of an overdraft: its terms, its amounts, its name and its scope.
+Guard = tuple[Order, Use, str, str]
 
 
 class Busy(Denied):
@@ -40,6 +49,7 @@ class Admission:
     limit: int | None = None
     pause: float = 0
     ticket: Hold | None = None
+    ticket_suffix: str = ""
 
     async def run(self, check_caller: Callable[[], Awaitable[None]], waiting: AbstractContextManager[None]) -> Hold:
         """A waiter polls, since the running calls may be another worker's."""
@@ -73,7 +83,7 @@ class Admission:
             if self.batch:
                 raise denial
             self.limit = await self._output_limit()
-            return await self._overdraw()
+            return await self._overdraw(denial)
         except Denied as error:
             self._return_ticket()
             if not all(map(self._will_fit, error.rejection.denied.blocking)):
@@ -103,35 +113,107 @@ class Admission:
             return estimate.lowered(int(min(covered, default=estimate.output)))
         return None
 
-    async def _overdraw(self) -> Hold:
-        least = self.estimate.least()
-        plan, guards = await self._plan_guards(await self._check_turn(least)), list[int]()
-        order = self.order if self.order.is_job else self._brief()
-        # The hold shares this list, so each guard is renewed and released with it.
-        hold = await self.meter.admit(order, least, OVERDRAFT, guards)
+    async def _overdraw(self, denial: Denied) -> Hold:
         try:
+            return await self._overdraw_with(self.estimate.least(), denial)
+        except Denied as error:
+            if not any(map(_exceeds_limit, error.rejection.denied.blocking)):
+                raise
+        # Only a lower bound can show that a call never fits.
+        least = self.estimate.least(input_tokens=max(self.estimate.known // OVERESTIMATE, 1))
+        return await self._overdraw_with(least, denial)
+
+    async def _overdraw_with(self, least: Use, denial: Denied) -> Hold:
+        """The overdraft of one label value if that suffices, or else that of the scope. Each excludes the other."""
+        with suppress(Denied):
+            if hold := await self._overdraw_label(least, denial):
+                return hold
+        has_cost = await self._check_turn(least)
+        rivals = [OVERDRAFT + self._suffix(label) for label in LABELS if label in self.order.labels]
+        return await self._take(least, OVERDRAFT, await self._plan_guards(has_cost), rivals)
+
+    async def _overdraw_label(self, least: Use, denial: Denied) -> Hold | None:
+        """If only the caps on one label lack room, the other limits can hold the worst case under unused values."""
+        blocking, worst, count = denial.rejection.denied.blocking, self.estimate.worst(self.limit), 1
+        if not any(map(self._label, blocking)):
+            return None
+        try:
+            await self.meter.check(self.order, worst)
+        except Denied as error:
+            blocking = error.rejection.denied.blocking
+            count += max(map(_whole_caps, blocking))
+        label, *others = set(map(self._label, blocking))
+        if not label or others or count > MOST_PARTS or not await self._is_free(least, OVERDRAFT):
+            return None
+        suffix, order = self._suffix(label), self._terms()
+        has_cost = await self._check_turn(least, suffix)
+        tokens = Tokens(*(math.ceil(amount / count) for amount in worst.tokens))
+        part = Use(tokens, worst.cost and exact(float(worst.cost) / count))
+        orders = [replace(order, labels={**order.labels, label: uuid.uuid4().hex}) for _ in range(count)]
+        plan = [(terms, part, "", order.scope) for terms in orders] + await self._plan_guards(has_cost)
+        return await self._take(least, OVERDRAFT + suffix, plan, [OVERDRAFT])
+
+    def _label(self, quota: v1.Blocking) -> str:
+        """Of a cap on the scope itself. Prices can depend on the labels of the model, so a guard must keep those."""
+        label = quota.selector.partition("=")[0]
+        return label if label in LABELS and label in self.order.labels and quota.scope == self.order.scope else ""
+
+    def _suffix(self, label: str) -> str:
+        """A value can be as long as a whole name."""
+        return f"-{label}-{hashlib.sha256(self.order.labels[label].encode()).hexdigest()[:16]}"
+
+    async def _take(self, least: Use, name: str, plan: list[Guard], rivals: Sequence[str]) -> Hold:
+        guards = list[int]()
+        await self._check_names(least, rivals)
+        # The hold shares this list, so each guard is renewed and released with it.
+        hold = await self.meter.admit(self._terms(), least, name, guards)
+        try:
+            # Of two rivals that race, at least one sees the other.
+            await self._check_names(least, rivals)
             for guard in plan:
-                guards += [(await self.meter.reserve(order, *guard)).hold_id]
+                guards += [(await self.meter.reserve(*guard)).hold_id]
         except BaseException:
-            self.meter.settle(hold, Use())
+            # The next try needs this room.
+            await asyncio.wait([self.meter.settle(hold, Use())], timeout=WAIT_SECONDS)
             raise
         return hold
 
-    async def _check_turn(self, least: Use) -> bool:
-        """Whether a markup applies. The ticket keeps an agent's next call from overtaking the waiters each time."""
-        if not self.ticket:
-            await self.meter.check(self.order, least, NEXT)
+    async def _check_names(self, least: Use, names: Sequence[str]) -> None:
+        """The ledger rejects a taken name before it looks for room."""
+        for name in names:
+            with suppress(Denied):
+                await self.meter.check(self.order, least, name)
+
+    async def _is_free(self, least: Use, name: str) -> bool:
         try:
-            return bool((await self.meter.check(self.order, least, OVERDRAFT)).held_cost)
+            await self._check_names(least, [name])
+        except Rejected as error:
+            if error.reason != TAKEN:
+                raise
+            return False
+        return True
+
+    async def _check_turn(self, least: Use, suffix: str = "") -> bool:
+        """Whether a markup applies. The ticket keeps an agent's next call from overtaking the waiters each time."""
+        if suffix != self.ticket_suffix:
+            self._return_ticket()
+        if not self.ticket:
+            await self.meter.check(self.order, least, NEXT + suffix)
+        try:
+            return bool((await self.meter.check(self.order, least, OVERDRAFT + suffix)).held_cost)
         except Rejected as error:
             if error.reason == TAKEN and self.pause and not self.ticket:
-                self.ticket = await self.meter.admit(self._brief(), _token(least), NEXT)
+                self.ticket = await self.meter.admit(self._brief(), _token(least), NEXT + suffix)
+                self.ticket_suffix = suffix
             raise
 
     def _return_ticket(self) -> None:
         if self.ticket:
             self.meter.settle(self.ticket, Use())
             self.ticket = None
+
+    def _terms(self) -> Order:
+        return self.order if self.order.is_job else self._brief()
 
     def _brief(self) -> Order:
         return replace(self.order, ttl=min(self.order.ttl, OVERDRAFT_TTL_SECONDS), is_job=False)
@@ -152,7 +234,7 @@ class Admission:
             try:
                 answer = await self.meter.check(self.order, form, name, scope)
                 if form is not use or bool(answer.held_cost) == has_cost:
-                    return [(form, name, scope)]
+                    return [(self._terms(), form, name, scope)]
             except Rejected as error:
                 if isinstance(error, Denied) or error.reason == TAKEN:
                     raise
@@ -171,6 +253,16 @@ class Admission:
 def _token(use: Use) -> Use:
     """The least that a name can be held with."""
     return Use(Tokens(1), use.cost and LEAST_COST)
+
+
+def _exceeds_limit(quota: v1.Blocking) -> bool:
+    return 0 < Decimal(quota.limit or 0) < Decimal(quota.requested or 0)
+
+
+def _whole_caps(quota: v1.Blocking) -> int:
+    """How often the request fills the cap of an unused value."""
+    is_capped = quota.selector.endswith("=*") and Decimal(quota.limit or 0)
+    return int(Decimal(quota.requested) / Decimal(quota.limit)) if is_capped else 0
 
 
 def _idle_room(quota: v1.Blocking) -> Decimal:

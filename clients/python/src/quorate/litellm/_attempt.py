@@ -23,7 +23,7 @@ from ._model import Model
 from ._refusal import Refusal, answer_to, check_request
 from ._request import Request
 from ._settings import Settings
-from ._tokens import Tokens, answered, get, read, reported
+from ._tokens import Tokens, answered, get, read, reported, wrote_cache
 
 # Where LiteLLM notes the usage of a stream that broke, or that a guardrail blocked.
 BROKEN_USAGE = "combined_usage_object"
@@ -72,7 +72,11 @@ class Attempt:
         if not response or isinstance(details.get("async_complete_streaming_response"), dict | list | str):
             return None
         use = self.use(response, details.get("response_cost"))
-        return self.unlogged(True) if use.tokens.output_tokens <= 1 and self.request.has_failed else use
+        if use.tokens.output_tokens <= 1 and self.request.has_failed:
+            return self.unlogged(True)
+        # After a hang-up, LiteLLM reads a stream of the Responses API to its end.
+        is_whole = not self.request.is_cut or get(response, "type") == "response.completed"
+        return use if is_whole or self._is_cache_hit() else self._counted(use, response)
 
     def unlogged(self, has_failed: bool) -> Use:
         """The usage that has passed through, or else a count."""
@@ -89,10 +93,19 @@ class Attempt:
             usage = usage.model_copy(update={"completion_tokens": output, "completion_tokens_details": None})
         response = ModelResponse(model=self.estimate.model.name, usage=usage)
         use = self.use(response, self.log.response_cost_calculator(response))
+        if isinstance(counted, Usage):
+            return self._counted(use, response)
         return use._replace(estimated=use.estimated or has_failed or not is_final)
 
-    def guess(self, output_tokens: int) -> Use:
-        use = self.estimate.charge(output_tokens)
+    def _counted(self, use: Use, response: object) -> Use:
+        """LiteLLM counts half a stream itself, and knows nothing of the cache. Anthropic reports the input first."""
+        is_reported = use.tokens.cached_tokens or wrote_cache(response) or self.estimate.model.provider == "anthropic"
+        if self.estimate.asks_for_cache and not is_reported:
+            return self.guess(use.tokens.output_tokens, use.tokens.input_tokens)
+        return use._replace(estimated=True)
+
+    def guess(self, output_tokens: int, input_tokens: int = 0) -> Use:
+        use = self.estimate.charge(output_tokens, input_tokens)
         return use._replace(cost=use.cost or Decimal(0))
 
     def job(self, job_id: str) -> Job:

@@ -41,6 +41,7 @@ class Estimate:
         self._request = request = {**request, **extra} if isinstance(extra, dict) else request
         self._call_type, self.model = call_type, model
         self._prompt = prompt = Prompt(request)
+        self.asks_for_cache = bool(prompt.cache_ttls)
         texts = request.get("prompt")
         prompts = (sum(not isinstance(text, int) for text in texts) or 1) if isinstance(texts, list) else 1
         self._choices = prompts * (largest(request, "n", "best_of", "candidateCount", "candidate_count") or 1)
@@ -72,16 +73,17 @@ class Estimate:
     def worst(self, output: int | None = None) -> Use:
         return self._use(self.ceiling(output), is_worst=True)
 
-    def least(self, output: int = 1) -> Use:
+    def least(self, output: int = 1, input_tokens: int = 0) -> Use:
         """The input that the request shows, read from the provider's cache if it may be there."""
         may_be_cached = self.known >= CACHEABLE_TOKENS and "claude" not in self.model.name
-        return self.charge(min(output, self.output) * self._choices, may_be_cached)
+        return self.charge(min(output, self.output) * self._choices, input_tokens, may_be_cached)
 
-    def charge(self, output_tokens: int, is_cached: bool = False) -> Use:
-        """For unreported use: this output, and the input that the request shows."""
-        is_cached = (is_cached or bool(self._prompt.cache_ttls)) and self._call_type in GENERATIVE
-        cached = self.known - 1 if is_cached else 0
-        return self._use(Tokens(self.known - cached, output_tokens, cached), is_worst=False)
+    def charge(self, output_tokens: int, input_tokens: int = 0, is_cached: bool = False) -> Use:
+        """For unreported use: this output, and by default the input that the request shows."""
+        is_cached = (is_cached or self.asks_for_cache) and self._call_type in GENERATIVE
+        known = input_tokens or self.known
+        cached = known - 1 if is_cached else 0
+        return self._use(Tokens(known - cached, output_tokens, cached), is_worst=False)
 
     def _thinking_budget(self) -> int:
         """Claude rejects a limit below it."""

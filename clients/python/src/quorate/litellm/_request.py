@@ -17,6 +17,7 @@ from ._tokens import get
 # By their names in QUORATE_LITELLM_UNMETERED. The queue lets a caller set prices, and no hook sees a run.
 UNMETERED_ROUTES = {"queue": r"/queue/chat/completions/?$", "arun_thread": r"/threads/[^/]+/runs/?$"}
 CLIENT_CLOSED_REQUEST = 499
+LAST_EVENT = re.compile(rb'data: \[DONE]|"(message_stop|finishReason|response\.completed|response\.incomplete)"')
 
 
 @dataclass
@@ -46,6 +47,11 @@ class Request:
         """Whether the provider has. The Messages API ends a failed stream by an event, and calls no failure hook."""
         is_error = self.status >= HTTPStatus.BAD_REQUEST and self.status != CLIENT_CLOSED_REQUEST
         return not self.is_stopped and (is_error or b"event: error\n" in b"".join(self.sent))
+
+    @property
+    def is_cut(self) -> bool:
+        """Whether a stream has ended early. Many callers hang up as soon as they have its last event."""
+        return self.is_stream and not self.is_complete and not LAST_EVENT.search(b"".join(self.sent[-2:]))
 
     async def check_caller(self) -> None:
         """LiteLLM would make the call for a caller that has hung up while it waited."""

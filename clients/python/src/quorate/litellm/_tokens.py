@@ -44,6 +44,11 @@ def reported(response: object) -> Tokens | None:
     return Tokens(max(prompt - cached, 0), output, cached) if prompt or output else None
 
 
+def wrote_cache(response: object) -> bool:
+    usage = get(response, "usage") or get(response, "response", "usage")
+    return bool(get(usage, "cache_creation_input_tokens") or get(usage, "input_tokens_details", "cache_write_tokens"))
+
+
 def read(sent: bytes) -> tuple[dict[str, Any], int]:
     """The usage that an answer or its server-sent events report, and a count of their output."""
     usage: dict[str, Any] = {}
