@@ -156,3 +156,56 @@ async fn an_inventory_takes_fractional_sizes_and_nothing() {
     let emptied = large + &item("k0", "null") + &item("k1", "null");
     shell.failure(&reconcile(&emptied).await, 4, &["releases 3 of 4 holds"]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_tells_of_a_budget_that_never_resets() {
+    let (_cluster, shell) = single().await;
+    let table = |rows: &str| save(&shell, "t.csv", format!("scope,resource,limit,period\n{rows}\n"));
+    assert_says(
+        &apply(&shell, &table("a,vcpus,8\na,cost_usd,50\nb,api_calls,5")).await,
+        &["t.csv:3: the budget a:cost_usd has no period, so it never resets (and 1 more", "column period"],
+    );
+    // The second keeps the period of the first.
+    for rows in [
+        "a,cost_usd,50,month",
+        "a,cost_usd,60",
+        "a,cost_usd,60,none",
+        "c,cost_usd,0.00\nc,api_calls,unlimited\nc,vcpus,8",
+    ] {
+        assert!(!apply(&shell, &table(rows)).await.contains("never resets"), "{rows}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_name_or_a_limit_with_a_period_gets_one_hint() {
+    let (_cluster, shell) = single().await;
+    shell.answer("scope create acme").await;
+    let diff =
+        |name: &str| format!("diff -f {}", save(&shell, &format!("{name}.csv"), format!("a,{name},8")));
+    for (words, hint) in [
+        (diff("gpus"), "see: quorate resource list"),
+        (diff("vcpu"), "did you mean vcpus?"),
+        ("quota set acme nvidia.com/gpu 8".to_owned(), "see: quorate resource list"),
+        ("template get gold".to_owned(), "see: quorate template list"),
+        ("scope get n/e".to_owned(), "see: quorate scope list"),
+        ("scope create n/e/w".to_owned(), "create its parents first, from the top: quorate scope create n"),
+        ("scope create acme/e/w".to_owned(), "from the top: quorate scope create acme/e"),
+        ("scope create acmee/w".to_owned(), "did you mean acme?"),
+    ] {
+        let finished = shell.run(&words).await;
+        let lines: Vec<_> = finished.stderr.lines().collect();
+        assert!(finished.code == Some(1) && lines.len() == 2 && lines[1].ends_with(hint), "{finished:?}");
+    }
+    shell.failure("quota set acme cost_usd 50/month", 2, &["--period"]).await;
+    assert!(!shell.run("quota set acme cost_usd 1/2").await.stderr.contains("--period"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_exact_heading_max_run_is_read_without_a_guarantee() {
+    let (_cluster, shell) = single().await;
+    for (heading, is_read) in [("Max run", false), ("notice", false), ("max_run", true)] {
+        let file = save(&shell, "t.csv", format!("scope,resource,limit,{heading}\na,vcpus,8,4h"));
+        assert_eq!(apply(&shell, &file).await.contains("ignored columns"), !is_read, "{heading}");
+        assert_eq!(policy(&shell, "a vcpus").await["max_run_ms"] == 14_400_000, is_read, "{heading}");
+    }
+}

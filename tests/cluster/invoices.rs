@@ -7,6 +7,8 @@ use crate::files::{apply, policy, save};
 use crate::harness::Cluster;
 use crate::imports::single;
 
+const REQUIRE: &str = "quorate price require";
+
 async fn run_all(shell: &Shell, commands: &[&str]) {
     for words in commands {
         shell.answer(words).await;
@@ -29,13 +31,14 @@ async fn csv(shell: &Shell, arguments: &str) -> Vec<String> {
     finished.stdout.lines().map(str::to_owned).collect()
 }
 
-/// The number of changes, and the notes.
+/// The number of changes, and the notes about the file.
 async fn import(shell: &Shell, text: &str, flags: &str) -> (u64, String) {
     let file = save(shell, "prices", text);
     let finished = shell.run(&format!("price import -f {file}{flags} --timeout 5m --output json")).await;
     assert_eq!(finished.code, Some(0), "{finished:?}");
     let answer: serde_json::Value = serde_json::from_str(&finished.stdout).expect("JSON");
-    (answer["changed"].as_u64().expect("a count"), finished.stderr.replace(&format!("note: {file}: "), ""))
+    let notes: String = finished.stderr.split_inclusive('\n').filter(|it| !it.contains(REQUIRE)).collect();
+    (answer["changed"].as_u64().expect("a count"), notes.replace(&format!("note: {file}: "), ""))
 }
 
 async fn amounts(shell: &Shell, model: &str) -> serde_json::Value {
@@ -110,6 +113,25 @@ async fn a_required_price_rejects_an_unknown_model_until_it_is_turned_off() {
         shell.answer("price set input_tokens 0.0375 --per million").await.contains("cost_usd --decimals 10")
     );
     assert!(!shell.answer("price set input_tokens 0.075 --per million").await.contains("warning"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_tells_when_an_unlisted_model_is_free() {
+    let (_cluster, shell) = with_tokens().await;
+    let free = async |rows: &str| {
+        let file = save(&shell, "p.csv", format!("model,input,output\n{rows}"));
+        let finished = shell.run(&format!("price import -f {file} --per million --scope o/a")).await;
+        assert_eq!(finished.code, Some(0), "{finished:?}");
+        let note = finished.stderr.lines().find(|line| line.contains(REQUIRE)).unwrap_or_default();
+        ["input_tokens", "output_tokens"].map(|resource| note.contains(resource))
+    };
+    assert_eq!(free("large,2,10").await, [true, true]);
+    run_all(&shell, &["price require input_tokens --scope o", "price set output_tokens 1 --scope o/b"]).await;
+    assert_eq!(free("large,2,10").await, [false, true]);
+    shell.answer("price require input_tokens --scope o --off").await;
+    assert_eq!(free("large,2,10\n,,20").await, [true, false]);
+    assert_eq!(free("large,inherit,10").await, [false, false]);
+    assert_eq!(free("large,,10\n,,inherit").await, [false, true]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

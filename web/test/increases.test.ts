@@ -145,7 +145,7 @@ scenario("a denial offers the cap or the guarantee that it lacks, and nothing fo
 );
 
 scenario(
-  "the allowance proposes the binding cap, and the dialog has the other targets",
+  "the standing proposes the binding cap, and the dialog has the other targets",
   FIRST_VISIT,
   async (page, node) => {
     await node.shell(`quorate scope create llm

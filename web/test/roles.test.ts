@@ -174,10 +174,10 @@ scenario("a person with several subtrees picks one", FIRST_VISIT, async (page, n
 
 scenario("a consumer has the consumer view, until it is granted more", FIRST_VISIT, async (page, node) => {
   await enterAs(page, node, "consumer", "acme/ml");
-  assert.deepEqual(await menu(page), ["Allowance"]);
-  await sees(card(page, "vcpus"), /At most 15 .*available/, "15 of 20 left", /Taken\s*5/);
+  assert.deepEqual(await menu(page), ["Standing"]);
+  await sees(card(page, "vcpus"), /At most 15 .*obtainable/, "15 of 20 left", /Taken\s*5/);
   await field(page, "Scope").fill("acme/ml/vision");
-  await sees(card(page, "vcpus"), /At most 5 .*available/, "5 of 10 left", /Taken\s*5/);
+  await sees(card(page, "vcpus"), /At most 5 .*obtainable/, "5 of 10 left", /Taken\s*5/);
   await grant(node, "kim", "viewer", "acme/ml");
   await page.reload();
   await sees(card(page, "Fullest quotas"), "acme/ml/vision");

@@ -29,12 +29,26 @@ scenario("a consumer in a full pool sees its guarantee, its work and nothing of 
   });
   await page.goto("/");
   await signIn(page, await createKey(node, "kim", "consumer", "lab/speech"));
-  await sees(card(page, "vcpus"), "Nothing available now", /Guaranteed\s*16/, /wait/i);
+  await sees(card(page, "vcpus"), "Nothing obtainable now", /Guaranteed\s*16/, /wait/i);
   await sees(card(page, "Running"), "mine", "2 vcpus");
   await sees(card(page, "Waiting"), "next", "4 vcpus");
   await sees(card(page, "Latest denials"), "8 vcpus");
   assert.doesNotMatch(await page.locator("main").innerText(), /rival|7,?77/);
   await isUsable(page);
+});
+
+scenario("a consumer whom others' guarantees stop is offered a guarantee, not a limit", PHONE, async (page, node) => {
+  await node.shell(`for scope in lab lab/ada lab/bob; do quorate scope create $scope; done
+    quorate quota set lab vcpus 8
+    for scope in lab/ada lab/bob; do quorate quota set $scope vcpus 6 --guarantee 4; done
+    quorate reserve lab/ada:vcpus=3 --ttl 1h`);
+  await initAuth(node);
+  await page.goto("/");
+  await signIn(page, await createKey(node, "ada", "consumer", "lab/ada"));
+  await sees(card(page, "vcpus"), "less than 3", "others' guarantees", "borrow");
+  assert.doesNotMatch(await card(page, "vcpus").innerText(), /Binding/);
+  await button(page, "Ask for more").click();
+  await sees(page.getByRole("dialog"), "Give the guarantee that you need");
 });
 
 scenario("a link shows one customer its cap, reads nothing else, and ends with its key", PHONE, async (page, node) => {
@@ -54,7 +68,12 @@ scenario("a link shows one customer its cap, reads nothing else, and ends with i
     (request) => request.resourceType() === "fetch" && called.add(new URL(request.url()).pathname),
   );
   await customer.goto(address);
-  await sees(card(customer, "cost_usd"), "$0.03 available now", "the cap of $10.00 per day", "$290.03 of $300.00 left");
+  await sees(
+    card(customer, "cost_usd"),
+    "$0.03 obtainable now",
+    "the cap of $10.00 per day",
+    "$290.03 of $300.00 left",
+  );
   await sees(customer.getByRole("listitem").filter({ hasText: "Binding" }), "cap", "$0.03 of $10.00 left", "resets in");
   await sees(card(customer, "Spend"), "$9.97");
   assert.equal(await customer.locator("a, button").count(), 0);

@@ -98,6 +98,48 @@ async fn a_consumer_learns_to_borrow_or_to_reclaim_and_nothing_of_its_neighbour(
     assert_has(&standing, json!({"quotas/0/used": "1", "running": [], "denials": [], "spend": null}));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn no_limit_is_proposed_that_a_hidden_obstacle_makes_useless() {
+    let pool = [
+        "quota set org concurrent_gpus 8",
+        "quota set org/ada concurrent_gpus 6 --guarantee 4",
+        "quota set org/bob concurrent_gpus 6 --guarantee 4",
+        "reserve org/ada:concurrent_gpus=3",
+        "quota set org cost_usd 100",
+        "quota set org/ada cost_usd 30",
+        "consume org/bob:cost_usd=93",
+    ];
+    let site = Site::new(1, &pool).await;
+    let ada = site.key("consumer", "org/ada").await;
+    let gpus = site.quota(&ada, "concurrent_gpus").await;
+    let expected = json!({"available": "3", "blocked": false,
+        "remedies": ["REMEDY_WAIT", "REMEDY_BORROW", "REMEDY_ASK"],
+        "binding/0/rule": "RULE_GUARANTEED", "binding/0/limit": null, "binding/1": null,
+        "asks/0/guarantee": true, "asks/0/amount": "6", "asks/1": null});
+    assert_has(&gpus, expected);
+    assert!(text(&gpus["advice"]).starts_with("You can take less than 3 "), "{gpus}");
+    let expected = json!({"available": "30", "binding/0/kind": "CONSTRAINT_KIND_HIDDEN", "asks": []});
+    assert_has(&site.quota(&ada, "cost_usd").await, expected);
+
+    // Without the right to a dry run, a hidden limit changes nothing.
+    let link = site.token(&site.admin, "usage link org/ada").await;
+    site.administer("auth role put reader view").await;
+    for token in [link, site.key("reader", "org/ada").await] {
+        let expected = json!({"binding/0/scope": "org/ada", "binding/1": null});
+        assert_has(&site.quota(&token, "cost_usd").await, expected);
+    }
+
+    // Where both bind, the limit alone would not help.
+    site.administer("quota set org/ada concurrent_gpus 4 --guarantee 4").await;
+    let expected = json!({"asks/0/guarantee": false, "asks/0/amount": "5", "asks/1/guarantee": true});
+    assert_has(&site.quota(&ada, "concurrent_gpus").await, expected);
+
+    site.administer("quota set org concurrent_gpus 16").await;
+    let expected = json!({"binding/0/scope": "org/ada", "binding/1": null,
+        "asks/0/guarantee": false, "asks/0/amount": "5", "asks/1": null});
+    assert_has(&site.quota(&ada, "concurrent_gpus").await, expected);
+}
+
 async fn complete(site: &Site, token: &str) -> Value {
     let read = async || Some(site.json(token, "usage view").await).filter(|it| it["incomplete"] == false);
     eventually("the projections have caught up", read).await

@@ -17,7 +17,7 @@ import { QuotaPage } from "../pages/quota/QuotaPage";
 import { QuotasPage } from "../pages/QuotasPage";
 import { RequestsPage } from "../pages/requests/RequestsPage";
 import { RulesPage } from "../pages/rules/RulesPage";
-import { AllowancePage } from "../pages/standing/AllowancePage";
+import { StandingPage } from "../pages/standing/StandingPage";
 import { StatementPage } from "../pages/statements/StatementPage";
 import { StatementsPage } from "../pages/statements/StatementsPage";
 import { TemplatesPage } from "../pages/TemplatesPage";
@@ -41,7 +41,7 @@ const PAGES: Page[] = [
   { path: "tree", component: TreePage, needs: "view", menu: { title: "Tree", icon: "tree", key: "t" } },
   { path: "quotas", component: QuotasPage, needs: "view", menu: { title: "Quotas", icon: "bars", key: "q" } },
   { path: "quota", component: QuotaPage, needs: "view", under: "quotas" },
-  { path: "allowance", component: AllowancePage, needs: "check", menu: { title: "Allowance", icon: "bars", key: "a" } },
+  { path: "allowance", component: StandingPage, needs: "check", menu: { title: "Standing", icon: "bars", key: "a" } },
   { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
   { path: "queue", component: QueuePage, needs: "view", menu: { title: "Queue", icon: "queue", key: "w" } },
   { path: "requests", component: RequestsPage, needs: "view", menu: { title: "Requests", icon: "inbox", key: "u" } },
@@ -78,7 +78,7 @@ const PAGES: Page[] = [
 
 export const isAllowed = ({ needs, atTop }: Page) => (atTop ? may(needs, "") : maySomewhere(needs));
 
-/** The allowance is for scopes of which the other pages show nothing. */
+/** The standing is for scopes of which the other pages show nothing. */
 const isOfUse = ({ needs }: Page) => needs !== "check" || subtrees("check").some((scope) => !may("view", scope));
 
 export const offeredPages = () => PAGES.filter((page) => isAllowed(page) && isOfUse(page));

@@ -143,7 +143,11 @@ pub(crate) fn limit(text: &str) -> Result<v1::Limit, String> {
         "unlimited" => v1::limit::Limit::Unlimited(v1::Unlimited {}),
         "inherit" => v1::limit::Limit::Inherit(v1::Inherit {}),
         _ => v1::limit::Limit::Amount(amount_of(text).map_err(|problem| {
-            format!("{problem}; a limit is an amount such as 20 or 0.5, 'unlimited' or 'inherit'")
+            if text.contains('/') && text.ends_with(char::is_alphabetic) {
+                format!("{problem}; give the period separately: with `quota set --period`, or as `period` in a file")
+            } else {
+                format!("{problem}; a limit is an amount such as 20 or 0.5, 'unlimited' or 'inherit'")
+            }
         })?),
     };
     Ok(v1::Limit { limit: Some(limit) })

@@ -1,4 +1,4 @@
-//! Hints for a name that does not exist: the most similar one that does.
+//! Hints for a name that does not exist: the most similar one that does, or else the next step.
 //!
 //! They are a courtesy, so a lookup that fails or is slow only leaves the hint out.
 
@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use super::context::Context;
 use super::failure::Failure;
+use crate::render::output::quoted;
 
 const PATIENCE: Duration = Duration::from_secs(1);
 
@@ -17,21 +18,43 @@ const PATIENCE: Duration = Duration::from_secs(1);
 const CANDIDATES: u32 = 1_000;
 
 /// A hint to print after a failure that names something unknown.
-pub(crate) async fn hint(client: &Client, failure: &Failure) -> Option<String> {
+pub(crate) async fn hint(client: &Client, failure: &Failure, invocation: &[String]) -> Option<String> {
+    let failure = if let Failure::Located { failure, .. } = failure { &**failure } else { failure };
     let Failure::Client(ClientError::Rejected { rejection: Some(rejection), .. }) = failure else {
         return None;
     };
-    let similar = async {
-        match rejection.reason.as_ref()? {
-            Reason::UnknownScopes(unknown) => similar_scope(client, unknown.scopes.first()?).await,
-            Reason::UnknownResources(unknown) => {
-                most_similar(unknown.resources.first()?, resources(client).await?)
+    let creates_scope = invocation.windows(2).any(|words| words == ["scope", "create"]);
+    let lookup = async {
+        let (what, similar) = match rejection.reason.as_ref()? {
+            Reason::UnknownScopes(unknown) => {
+                let path = unknown.scopes.first()?;
+                match similar_scope(client, path).await {
+                    None if creates_scope => return Some(first_parent(client, path).await),
+                    similar => ("scope", similar),
+                }
             }
-            Reason::UnknownTemplate(unknown) => most_similar(&unknown.template, templates(client).await?),
-            _ => None,
-        }
+            Reason::UnknownResources(unknown) => {
+                ("resource", most_similar(unknown.resources.first()?, resources(client).await?))
+            }
+            Reason::UnknownTemplate(unknown) => {
+                ("template", most_similar(&unknown.template, templates(client).await?))
+            }
+            _ => return None,
+        };
+        Some(next_step(what, similar))
     };
-    Some(format!("did you mean {}?", timeout(PATIENCE, similar).await.ok()??))
+    timeout(PATIENCE, lookup).await.ok()?
+}
+
+/// The hint to create the topmost missing scope of a path.
+async fn first_parent(client: &Client, path: &str) -> String {
+    let mut first = path;
+    while let Some((above, _)) = first.rsplit_once('/')
+        && has_scope(client, above).await == Some(false)
+    {
+        first = above;
+    }
+    format!("create its parents first, from the top: quorate scope create {}", quoted(first))
 }
 
 /// Says so if a filter names what is not there. That is no error: it may have been deleted, or be created later.
@@ -54,9 +77,13 @@ pub(crate) async fn note_unknown(context: &Context<'_>, scope: &str, resource: &
 }
 
 fn missing(what: &str, name: &str, similar: Option<String>) -> String {
+    format!("there is no {what} {name}; {}", next_step(what, similar))
+}
+
+fn next_step(what: &str, similar: Option<String>) -> String {
     match similar {
-        Some(similar) => format!("there is no {what} {name}; did you mean {similar}?"),
-        None => format!("there is no {what} {name}; see: quorate {what} list"),
+        Some(similar) => format!("did you mean {similar}?"),
+        None => format!("see: quorate {what} list"),
     }
 }
 

@@ -180,7 +180,7 @@ pub(crate) async fn carry_out(
     if let (Err(failure), Format::Table) = (&result, global.output) {
         let advice =
             Box::pin(crate::call::advice::after_denial(&context.client, failure, context.questions)).await;
-        *hint = spelling::hint(&context.client, failure).await.or(advice);
+        *hint = spelling::hint(&context.client, failure, &global.invocation).await.or(advice);
     }
     result
 }

@@ -14,7 +14,7 @@ export function Caps({ title, windows, unit }: { title: string; windows: CapWind
   if (windows.length === 0) return null;
   return (
     <Card title={title}>
-      <Table columns={["Cap", ">Used", ">Available", "Ends"]}>
+      <Table columns={["Cap", ">Used", ">Left", "Ends"]}>
         {windows.map((cap) => (
           <tr key={`${cap.window},${cap.selector}`}>
             <th scope="row">

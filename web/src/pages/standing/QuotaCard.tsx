@@ -29,7 +29,7 @@ export function QuotaCard({ quota, unitOf, children }: Props) {
     <Card title={quota.resource} aside={blocked && <Badge tone="danger">Blocked</Badge>}>
       <div class="standing padded">
         <p class="headline">
-          <Available quota={quota} />
+          <Obtainable quota={quota} />
         </p>
         {quota.advice && <p class="sentence">{localized(quota.advice)}</p>}
         {children}
@@ -55,17 +55,17 @@ export function QuotaCard({ quota, unitOf, children }: Props) {
   );
 }
 
-function Available({ quota: { available, unit, blocked, hidden_limit, unknown_cost } }: { quota: QuotaStanding }) {
+function Obtainable({ quota: { available, unit, blocked, hidden_limit, unknown_cost } }: { quota: QuotaStanding }) {
   if (blocked)
     return (
       <>
-        <strong>Nothing</strong> available now
+        <strong>Nothing</strong> obtainable now
       </>
     );
   if (available === undefined)
     return hidden_limit ? (
       <>
-        <strong>Some</strong> available now, under a limit above your scope
+        <strong>Some</strong> obtainable now, under a limit above your scope
       </>
     ) : (
       <>
@@ -78,7 +78,7 @@ function Available({ quota: { available, unit, blocked, hidden_limit, unknown_co
       <strong>
         <Figure value={available} unit={unit} />
       </strong>{" "}
-      {unitText(unit)} available now
+      {unitText(unit)} obtainable now
     </>
   );
 }

@@ -41,7 +41,7 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
           </a>
           {may("check", path) && (
             <a class="button" href={href("allowance", { scope: path })}>
-              Allowance
+              Standing
             </a>
           )}
           <a class="button" href={href("rules", { explain: path })}>

@@ -15,6 +15,7 @@
 //! | `merge` | one plan from several documents; the place of what the server refuses |
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
+//! | `periods` | the note on budgets of a table that never reset |
 //! | `kueue` | Kueue's `ClusterQueue` and `Cohort` |
 //! | `quota_scopes` | the scopes of a `ResourceQuota` |
 //! | `prices` | the files of `price import` |
@@ -31,6 +32,7 @@ mod kueue;
 mod ledger_view;
 mod manifest;
 mod merge;
+mod periods;
 mod plan_files;
 mod prices;
 mod quota_scopes;

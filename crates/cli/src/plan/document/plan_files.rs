@@ -22,7 +22,7 @@ use super::merge::{Places, canonical};
 use super::read::{Encoder, expected};
 use super::source_map::Mark;
 use super::table::Row;
-use super::{InFile as _, folder, kueue, ledger_view, manifest, merge, table};
+use super::{InFile as _, folder, kueue, ledger_view, manifest, merge, periods, table};
 use crate::call::failure::Failure;
 use crate::render::output::descriptor;
 
@@ -93,6 +93,7 @@ impl PlanFiles {
         let mut loaded = LoadedPlan { plan, places, source: (!rows.is_empty()).then_some(digest) };
         if !rows.is_empty() {
             ledger_view::complete(client, &mut loaded, &rows).await?;
+            periods::note_missing(client, &loaded, &rows).await;
         }
         Ok(loaded)
     }

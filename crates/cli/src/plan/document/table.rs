@@ -61,7 +61,8 @@ const COLUMNS: [&str; 39] = [
     "auto_approve_for",
 ];
 const REQUIRED: usize = 3;
-/// Read only beside `guarantee`: older tables may have a `weight` or a `notice` with another meaning.
+/// Read only beside `guarantee`: older tables may have a `weight` or a `notice` with another meaning. The exact heading
+/// `max_run` has no other.
 const SHARING: [&str; 6] = ["guarantee", "lend", "weight", "notice", "max_run", "half_life"];
 const SYNONYMS: [(&str, &str); 10] = [
     ("guaranteed", "guarantee"),
@@ -409,7 +410,8 @@ fn columns(sheet: &Sheet<'_>, notes: &mut Vec<Problem>) -> Result<Vec<(usize, &'
     let has_guarantees = known.iter().any(|(_, name)| *name == "guarantee");
     let is_read = |name: &str| has_guarantees || !SHARING[1..].contains(&name);
     let is_dropped = |(index, name): &mut (usize, &str)| {
-        !is_read(name) && sheet.options.new_name(&sheet.header[*index]).is_none()
+        let cell = &sheet.header[*index];
+        !is_read(name) && !cell.eq_ignore_ascii_case("max_run") && sheet.options.new_name(cell).is_none()
     };
     unread.extend(known.extract_if(.., is_dropped).map(|(index, _)| index));
     unread.sort_unstable();

@@ -203,6 +203,7 @@ impl ImportPricesArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let resources = document::resources(&context.client).await?;
         let loaded = self.file.load(&resources)?;
+        PriceFile::note_free(&context.client, &loaded.plan.prices).await;
         match self.preview.is_wanted() {
             true => show_diff(context, loaded, false).await.map(drop),
             false => show_apply(context, loaded, false).await,

@@ -47,7 +47,14 @@ fn ask_text(standing: &v1::QuotaStanding) -> String {
     }
 }
 
-pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait, now: LogTime) -> String {
+/// `is_less` says that a hidden obstacle denies the amount that the visible limits leave.
+pub(super) fn of(
+    standing: &v1::QuotaStanding,
+    asked: Option<Amount>,
+    is_less: bool,
+    wait: Wait,
+    now: LogTime,
+) -> String {
     let resource = &standing.resource;
     let binding = standing.binding.iter().map(|it| it.description.as_str()).collect::<Vec<_>>().join(" and ");
     let cause = if binding.is_empty() { binding } else { format!(", because of {binding}") };
@@ -58,6 +65,9 @@ pub(super) fn of(standing: &v1::QuotaStanding, asked: Option<Amount>, wait: Wait
             return format!("You can take {asked} {resource} now, if your budget covers its cost.");
         }
         (false, Some(asked), _) => return format!("You can take {asked} {resource} now."),
+        (false, None, Some(most)) if is_less => {
+            format!("You can take less than {most} {resource} now{cause}.")
+        }
         (false, None, Some(most)) if standing.hidden_limit => {
             format!("You can take at most {most} {resource} now{cause}. A hidden limit may allow less.")
         }

@@ -114,7 +114,14 @@ fn quotas(
         Some(_) => *path == scope.path,
         None => caller.session.rights.at(path.as_str()).has(Permission::Ask),
     };
-    let asker = remedies::Asker { sight: &caller.sight, may_ask: &may_ask, has_waited: request.has_waited };
+    let may_check =
+        caller.session.link.is_none() && caller.session.rights.at(scope.path.as_str()).has(Permission::Check);
+    let asker = remedies::Asker {
+        sight: &caller.sight,
+        may_ask: &may_ask,
+        may_check,
+        has_waited: request.has_waited,
+    };
     let probe = |resource| Probe { state, now, scope: scope.id, resource, tags, preemptible: false };
     resources
         .into_iter()

@@ -15,7 +15,7 @@ use crate::service::read::quota::usage;
 /// Fails only for an amount that cannot be counted.
 pub(super) fn standing(
     probe: Probe<'_>,
-    asker @ Asker { sight, .. }: Asker<'_>,
+    asker @ Asker { sight, may_check, .. }: Asker<'_>,
     asked: Option<Amount>,
 ) -> Result<v1::QuotaStanding, Rejection> {
     let Probe { state, resource, .. } = probe;
@@ -33,16 +33,21 @@ pub(super) fn standing(
     let mut amount = asked.unwrap_or(least);
     let mut refusal = probe.check(amount).err();
     standing.blocked = refusal.is_some();
+    let mut is_less = false;
     if let Some(available) = available.filter(|_| !standing.blocked) {
-        amount = available.plus(least);
+        // A hidden obstacle may bind first, and raising a visible limit would not get past it.
+        is_less =
+            may_check && standing.hidden_limit && matches!(probe.check(available), Err(Rejection::Denied(_)));
+        amount = if is_less { available } else { available.plus(least) };
         refusal = probe.check(amount).err();
     }
     refusal.iter_mut().for_each(|refusal| sight.rejection(refusal));
     match refusal {
         Some(Rejection::Denied(mut all)) => {
-            // Otherwise the answer would compare a hidden limit with a visible one.
-            all.retain(|blocking| standing.blocked || sees(&blocking.quota.scope));
-            let can_borrow = if standing.blocked {
+            // Only a caller who could learn it from a dry run may compare a hidden limit with a visible one.
+            let names_hidden = standing.blocked || may_check;
+            all.retain(|blocking| names_hidden || sees(&blocking.quota.scope));
+            let can_borrow = if names_hidden {
                 is_shared && borrower.check(amount).is_ok()
             } else {
                 borrowable > available
@@ -56,7 +61,7 @@ pub(super) fn standing(
         _ => {}
     }
     let wait = wait(probe, asker, amount, &standing.binding);
-    standing.advice = advice::of(&standing, asked, wait, probe.now);
+    standing.advice = advice::of(&standing, asked, is_less, wait, probe.now);
     let is_booked = |it: &v1::Constraint| it.rule() == v1::Rule::Guaranteed && probe.has_booked(&it.scope);
     if standing.binding.iter().any(is_booked) {
         standing.advice +=

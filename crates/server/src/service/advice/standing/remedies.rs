@@ -17,6 +17,7 @@ use crate::service::call::sight::Sight;
 pub(super) struct Asker<'a> {
     pub sight: &'a Sight,
     pub may_ask: &'a dyn Fn(&Path) -> bool,
+    pub may_check: bool,
     pub has_waited: bool,
 }
 

@@ -13,11 +13,11 @@ import { ShareDialog } from "./ShareDialog";
 import { Standing } from "./Standing";
 
 /** The standing of a scope for a person who is signed in, and so may ask for more. */
-export function AllowancePage() {
+export function StandingPage() {
   const scope = filteredScope("check");
   return (
     <>
-      <PageHeader title="Allowance" subtitle="What you can take now, what limits it, and how to get more.">
+      <PageHeader title="Standing" subtitle="What you can take now, what limits it, and how to get more.">
         {scope && may("view", scope) && (
           <DialogButton large dialog={<ShareDialog scope={scope} />}>
             Share a link
@@ -27,14 +27,14 @@ export function AllowancePage() {
       <div class="fields filters">
         <ScopeFilter permission="check" label="Scope" everywhere="acme/ml" />
       </div>
-      {scope ? <Allowance scope={scope} /> : <Empty>Enter the path of a scope.</Empty>}
+      {scope ? <ScopeStanding scope={scope} /> : <Empty>Enter the path of a scope.</Empty>}
     </>
   );
 }
 
 const none = () => Promise.resolve({ items: [], next: "" });
 
-function Allowance({ scope }: { scope: string }) {
+function ScopeStanding({ scope }: { scope: string }) {
   const query = useQuery(scope, (signal) => standing({ scope }, signal));
   const path = query.data?.scope ?? scope;
   const mayAsk = may("ask", path);
