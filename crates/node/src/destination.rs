@@ -60,18 +60,33 @@ impl Ownership {
         let mut others = Vec::new();
         for (other, is_top) in folders.chain(is_taken.then(|| (settings.clone(), true))) {
             let destination = Destination::open(&other, cluster)?;
-            if let Some((lineage, file)) = destination.newest_file().await?
-                && (is_top || self.precedes_the_ledger(&file)?)
+            let tips = destination.newest_files().await?;
+            if let Some(file) = tips.iter().map(|(_, file)| file).max_by_key(|file| file.last_modified)
+                && (is_top || self.precedes_the_ledger(file)?)
             {
-                let (files, source) = match cluster {
-                    "" => ("the archive", format!("{} --lineage {lineage}", other.destination)),
-                    _ => ("the backups", format!("{} --roll-forward", destination.name_of(&file))),
+                let command = |(lineage, file): &(u64, File)| {
+                    let source = match cluster {
+                        "" => format!("{} --lineage {lineage}", other.destination),
+                        _ => format!("{} --roll-forward", destination.name_of(file)),
+                    };
+                    format!("quorate backup restore {source} --config NODE.toml")
+                };
+                // The newest lineage may be a drill that outlived production.
+                let choice = match tips.len() {
+                    1 => "",
+                    _ => {
+                        ". It has several histories, and each but the first began with a restore, perhaps a drill. \
+                          Choose production's"
+                    }
                 };
                 let advice = format!(
-                    "{} has {files} of another ledger, and this cluster writes to {}. To get that ledger back, stop all \
-                     nodes, empty their data directories, and restore the same source for each: quorate backup restore \
-                     {source} --config NODE.toml; see docs/operations/backup.md#another-ledger-in-the-destination",
-                    other.destination, home.destination
+                    "{} has {} of another ledger, and this cluster writes to {}. To get that ledger back, stop all \
+                     nodes, empty their data directories, and restore the same source for each{choice}: {}; see \
+                     docs/operations/backup.md#another-ledger-in-the-destination",
+                    other.destination,
+                    if cluster.is_empty() { "the archive" } else { "the backups" },
+                    home.destination,
+                    tips.iter().map(command).collect::<Vec<_>>().join(", or ")
                 );
                 others.push((file.last_modified, advice));
             }

@@ -50,6 +50,9 @@ async fn a_drill_and_production_keep_their_own_histories() {
     let forward = format!("{backup} --roll-forward");
     shell.failure(&restore(&cluster.nodes[0], &forward), 1, &["--lineage", &lineage.to_string()]).await;
 
+    let said = shell.run(&restore(&cluster.nodes[0], &format!("{folder} --lineage {lineage}"))).await.stderr;
+    assert!(said.contains(&format!("lineage 0 has events up to {last}")), "{said}");
+
     cluster.nodes = production;
     reserve(&shell, 4).await;
     archived(&cluster).await;

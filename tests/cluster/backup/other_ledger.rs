@@ -90,7 +90,9 @@ async fn a_new_ledger_leaves_the_files_of_a_lost_one_alone_and_both_restore() {
     cluster.nodes[0].form().await;
     let advice = format!("restore {own_backups}/lineage-");
     let is_named = async || cluster.nodes[0].status(false).await.filter(|it| it.problem.contains(&advice));
-    eventually("its newest lineage is named", is_named).await;
+    let problem = eventually("its newest lineage is named", is_named).await.problem;
+    let first = format!("Choose production's: quorate backup restore {own_backups}/test-");
+    assert!(problem.contains(&first), "{problem}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

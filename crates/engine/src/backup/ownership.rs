@@ -112,13 +112,13 @@ impl Destination {
         Ok(None)
     }
 
-    /// The last file of the lineage that was written last, with that lineage.
-    pub async fn newest_file(&self) -> Result<Option<(u64, File)>, DestinationError> {
+    /// The last file of each lineage, from the oldest lineage on.
+    pub async fn newest_files(&self) -> Result<Vec<(u64, File)>, DestinationError> {
         let mut last = Vec::new();
         for id in self.lineages().await? {
             last.extend(self.files(id).await?.pop().map(|file| (id, file)));
         }
-        Ok(last.into_iter().max_by_key(|(_, file)| file.last_modified))
+        Ok(last)
     }
 
     /// Its full path or URL.

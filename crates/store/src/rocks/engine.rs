@@ -378,7 +378,8 @@ impl Engine {
             count => {
                 let path = self.db.path();
                 let reason = background::reason(path);
-                Err(StoreError::new(action, explain::background(path, count, reason.as_deref())))
+                let problem = explain::background(path, count, reason.as_deref());
+                Err(self.lock.remember_damage(StoreError::new(action, problem)))
             }
         }
     }
@@ -416,7 +417,7 @@ impl Engine {
     }
 
     fn failed(&self, action: &'static str, error: &rocksdb::Error) -> StoreError {
-        StoreError::new(action, explain(self.db.path(), error))
+        self.lock.remember_damage(StoreError::new(action, explain(self.db.path(), error)))
     }
 }
 

@@ -17,6 +17,8 @@ use crate::StoreError;
 #[derive(Debug)]
 pub(super) struct DirectoryLock {
     _file: File,
+    /// The file that says that a read has met corruption.
+    damage_marker: PathBuf,
 }
 
 impl DirectoryLock {
@@ -25,13 +27,37 @@ impl DirectoryLock {
         let path = data_dir.join("LOCK");
         let file = File::create(&path).map_err(failed(ACTION, &path))?;
         match file.try_lock() {
-            Ok(()) => Ok(Arc::new(Self { _file: file })),
+            Ok(()) => Ok(Arc::new(Self { _file: file, damage_marker: data_dir.join("DAMAGED") })),
             Err(TryLockError::WouldBlock) => {
                 let problem = format!("another process is using the data directory {}", data_dir.display());
                 Err(StoreError::new(ACTION, problem))
             }
             Err(TryLockError::Error(error)) => Err(failed(ACTION, &path)(error)),
         }
+    }
+
+    /// A start reads few tables, so without a marker a damaged node would come back as healthy.
+    pub(super) fn remember_damage(&self, error: StoreError) -> StoreError {
+        if error.is_corruption()
+            && !self.damage_marker.exists()
+            && let Err(failure) = replace_file("record the damage", &self.damage_marker, error.to_string())
+        {
+            tracing::error!(%failure, "the next start may not notice the damage");
+        }
+        error
+    }
+
+    /// Runs `verify` if damage was met, and forgets the damage once that passes.
+    pub(super) fn verify_if_damaged(
+        &self,
+        verify: impl FnOnce() -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        if !self.damage_marker.exists() {
+            return Ok(());
+        }
+        tracing::warn!("this node has met damaged data, so it verifies all checksums before it starts");
+        verify()?;
+        fs::remove_file(&self.damage_marker).map_err(failed("forget the damage", &self.damage_marker))
     }
 }
 

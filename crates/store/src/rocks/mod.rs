@@ -102,7 +102,8 @@ impl RocksStore {
             high_water.raise(log.sequence())?;
         }
 
-        let state = RocksState::open(data_dir, create, shared, lock)?;
+        let state = RocksState::open(data_dir, create, shared, Arc::clone(&lock))?;
+        lock.verify_if_damaged(|| log.read_all(&|| true).and_then(|()| state.read_all()))?;
         // Nothing is written of what an older program would not know before this is.
         if format < Some(FORMAT) {
             complete(data_dir)?;

@@ -110,6 +110,10 @@ impl RocksState {
         self.live().engine.check(action)
     }
 
+    pub(super) fn read_all(&self) -> Result<(), StoreError> {
+        self.live().engine.read_all(&|| true)
+    }
+
     fn next_folder(&self) -> u64 {
         self.folders.fetch_add(1, Ordering::Relaxed)
     }

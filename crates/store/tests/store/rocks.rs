@@ -348,6 +348,26 @@ async fn a_flipped_byte_in_a_table_is_an_error_of_every_read_that_meets_it() {
 }
 
 #[tokio::test]
+async fn a_store_that_has_met_damage_opens_again_only_once_that_is_gone() {
+    let node = Node::new();
+    let state = node.open().state;
+    state.write(put(Space::Events, key(1), vec![7; 1_000])).unwrap();
+    state.flush().await.unwrap();
+    drop(state);
+    let table = node.file(LIVE, ".sst");
+    let intact = fs::read(&table).unwrap();
+    flip_byte(&table, 30);
+    node.open().state.get(Space::Events, &key(1)).unwrap_err();
+
+    for _ in 0..2 {
+        assert_says(&node.refusal(), "is damaged: this node must be replaced");
+    }
+    fs::write(&table, intact).unwrap();
+    assert!(node.open().state.get(Space::Events, &key(1)).unwrap().is_some());
+    assert!(!node.path("DAMAGED").exists());
+}
+
+#[tokio::test]
 async fn a_snapshot_is_read_before_it_is_sent_and_damage_in_it_is_found() {
     let node = Node::new();
     let state = node.open().state;

@@ -301,8 +301,13 @@ fn omissions(
         ),
         Some(Err(error)) => warnings.push(format!("the archive may have later events; {error}")),
         Some(Ok(all)) => warnings.extend(all.tips.iter().filter_map(|tip| {
-            if tip.lineage.id != followed.unwrap_or(backup.lineage) {
-                return (tip.time > reached.time).then(|| format!("{tip}, and is not followed"));
+            let own = followed.unwrap_or(backup.lineage);
+            if tip.lineage.id != own {
+                // A drill has a later clock, and still lacks the events of production after its cut.
+                let cut = all.get(own).ok().and_then(|own| own.lineage.inherits.get(&tip.lineage.id));
+                let has_more =
+                    tip.time > reached.time || cut.is_some_and(|cut| *cut < tip.history.listing.last());
+                return has_more.then(|| format!("{tip}, and is not followed"));
             }
             let (first, last) = (reached.revision + 1, tip.history.listing.last());
             if let Some(name) =

@@ -3,6 +3,7 @@
 
 mod lineage;
 mod record;
+mod stall;
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -22,6 +23,7 @@ use quorate_proto::v1;
 use quorate_store::Space;
 use tokio::time::{Instant, sleep};
 
+use self::stall::Stall;
 use super::proposer::Proposer;
 use crate::archive::{ArchiveReader, fetch};
 use crate::backup::{Backup, Backups};
@@ -50,6 +52,7 @@ pub(crate) struct Archiver {
 
 pub(crate) async fn run(archiver: Weak<Archiver>) {
     let (mut due, mut manifest, mut snapshot) = (Instant::now(), None, Ok(()));
+    let mut stall = Stall::default();
     while let Some(archiver) = archiver.upgrade() {
         let (compacted, mut pause) = (archiver.context.compacted_at(), POLL);
         let folder = archiver.context.replica.epochs().get().folder();
@@ -62,8 +65,11 @@ pub(crate) async fn run(archiver: Weak<Archiver>) {
             && archiver.context.progress.borrow().revision > 0
             && (due <= Instant::now() || archiver.has_work(compacted))
         {
-            let round =
-                Isolated::new("the archiver", Box::pin(archiver.round(id, &mut due, &mut snapshot))).await;
+            let round = Isolated::new(
+                "the archiver",
+                Box::pin(archiver.round(id, &mut due, &mut snapshot, &mut stall)),
+            )
+            .await;
             let failure = round.unwrap_or_else(|panicked| Err(crate::Error::panicked(panicked).into())).err();
             let problem = failure.map(|error| {
                 format!("the archive at {} is failing: {error}", archiver.settings.store.destination)
@@ -100,6 +106,7 @@ impl Archiver {
         id: u64,
         due: &mut Instant,
         snapshot: &mut Result<(), String>,
+        stall: &mut Stall,
     ) -> Result<(), ArchiveError> {
         self.reader.clear_cache();
         let Home { settings, foreign } = self.ownership.home(&self.settings.store, "").await?;
@@ -132,9 +139,11 @@ impl Archiver {
             self.record(&listing).await;
         }
         let newest = self.context.state().revision();
-        self.reader.status().archived = listing.reach(removed).min(newest);
+        let archived = listing.reach(removed).min(newest);
+        self.reader.status().archived = archived;
+        let interval = Duration::from_millis(self.settings.store.interval_ms);
         if is_due {
-            *due = Instant::now() + Duration::from_millis(self.settings.store.interval_ms);
+            *due = Instant::now() + interval;
         }
         while verified < compacted {
             let name = listing.find(verified + 1)?;
@@ -162,6 +171,7 @@ impl Archiver {
             }
             self.reader.status().damaged.remove(&name);
         }
+        stall.check(archived, newest, interval, Instant::now())?;
         Ok(snapshot.clone()?)
     }
 
