@@ -22,10 +22,10 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, replicasets, statefulsets]
     verbs: [get]
-  # A pod that selects no GPU type counts under that of its node.
+  # A pod that selects no GPU type counts under that of its node, and is given a type that has a usable node.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get]
+    verbs: [get, list]
   # Preemptible pods get the class quorate-preemptible, if it exists.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]

@@ -35,6 +35,7 @@ PAGES = {
 WEBHOOK = {
     "POST /validate": "The validating admission webhook of [`quorate kube`](../integrations/kubernetes.md).",
     "POST /mutate": "Its mutating webhook, for queued Jobs and pods.",
+    "POST /place": "Its mutating webhook that pins a plain pod to a GPU type.",
     "POST /warn": "Its webhook that warns of devices that no quota counts.",
     "GET /healthz": "Liveness.",
     "GET /readyz": "Readiness.",

@@ -84,7 +84,8 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
         return powers(by_name("---\n".join((ROOT / f"deploy/kubernetes/{name}.yaml").read_text() for name in names)))
 
     assert powers(render(tmp_path, None)) == plain("rbac", "webhook")
-    assert powers(render(tmp_path, "pod-queue")) == plain("rbac", "webhook", "pods-rbac", "pods-webhook")
+    with_types = plain("rbac", "webhook", "gpu-types-webhook", "pods-rbac", "pods-webhook")
+    assert powers(render(tmp_path, "pod-queue")) == with_types
     expected = plain("rbac", "webhook", "jobs-rbac", "jobs-webhook")
     kinds = [{"apiGroups": [""], "resources": ["secrets"]}, {"apiGroups": ["batch"], "resources": ["jobs"]}]
     expected["ClusterRole"][4:4] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]

@@ -2,8 +2,9 @@
 
 import pytest
 from kube_setup import refusal, settles
-from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
-from queued_pods import deployment, queued, runs, waits
+from kubelet import NODE
+from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec, register
+from queued_pods import deployment, queued, running, runs, waits
 
 DRA = "resource.k8s.io/v1"
 CLASS = "gpu.example.com"
@@ -110,3 +111,96 @@ def test_the_granted_type_sets_the_node_selector(live_kube, node):
     becomes(lambda: [pod["spec"]["nodeSelector"] for pod in job.pods("Pending")], [{"model": "H"}])
     settles(node, "pool", h100=2, a100=2)
     assert pool.forced() == []
+
+
+def connect_with_nodes(kube, **limits):
+    """Each type has a node, and no other node is schedulable."""
+    for name, model in ("h100", "H"), ("a100", "A"):
+        kube.stack.enter_context(kube.server.kubelet.node(name, 8, {"model": model}))
+    cordon(kube, NODE)
+    kube.stack.callback(cordon, kube, NODE, False)
+    return connect_with_types(kube, **limits)
+
+
+def cordon(kube, name, is_cordoned=True):
+    kube.server.call("PATCH", f"/api/v1/nodes/{name}", {"spec": {"unschedulable": is_cordoned}})
+
+
+def hosts(namespace):
+    live = (pod for pod in namespace.pods("Running") if "deletionTimestamp" not in pod["metadata"])
+    return sorted(pod["spec"]["nodeName"] for pod in live)
+
+
+def pinned(namespace, body):
+    """The model that a dry run is given, or its refusal."""
+    answer = namespace.try_create(body, "?dryRun=All")
+    return answer.json()["spec"].get("nodeSelector", {}).get("model") if answer.ok else answer.status_code
+
+
+def test_a_plain_pod_is_pinned_to_a_type_with_room_and_its_replacement_to_that_of_its_standby(live_kube, node):
+    pool, vision = connect_with_nodes(live_kube, h100=2, a100=0)
+    register(live_kube, "gpu-types-webhook.yaml")
+    becomes(lambda: pinned(vision, gpu_pod(2)), "H")
+    assert pinned(vision, gpu_pod(3)) == 403
+    assert pinned(vision, gpu_pod(2, **queued())) is None
+    vision.create(deployment(1, 2, {}))
+    becomes(lambda: hosts(vision), ["h100"])
+    assert pinned(vision, gpu_pod(2)) == 403
+
+    node.run("quota", "set", "pool", "a100", "2")
+    waiter = Job(vision, gang(1, 2, **{"gpu-types": "h100"}))
+    waiter.shows("Queued")
+    (evicted,) = running(vision)
+    Job(live_kube.namespace("pool/speech"), gang(1, 2, **{"gpu-types": "a100"})).runs(1)
+    vision.server.call("DELETE", evicted)
+    becomes(lambda: (evicted in running(vision), hosts(vision)), (False, ["h100"]))
+    settles(node, "pool", h100=2, a100=2)
+    assert waiter.status().startswith("Queued")
+    assert pool.peak() == 4
+
+
+@pytest.mark.full
+def test_a_plain_pod_stays_open_if_each_type_has_room_and_reclaims_for_one_if_none_has(live_kube, node):
+    _, vision = connect_with_nodes(live_kube, h100=2, a100=0)
+    register(live_kube, "gpu-types-webhook.yaml")
+    becomes(lambda: pinned(vision, gpu_pod(2)), "H")
+    node.run("quota", "set", "pool", "a100", "2")
+    assert pinned(vision, gpu_pod(2)) is None
+    node.run("quota", "set", "pool", "a100", "0")
+    node.run("quota", "set", "pool/vision", "h100", "inherit", "--guarantee", "2")
+    Job(live_kube.namespace("pool/speech"), gang(1, 2, preemptible=True)).runs(1)
+    becomes(lambda: vision.try_create(gpu_pod(2)).ok, True)
+    becomes(lambda: hosts(vision), ["h100"])
+
+
+def test_a_type_without_a_schedulable_node_is_left_out_unless_no_other_could_fit(live_kube, node):
+    _, vision = connect_with_nodes(live_kube, h100=2, a100=4)
+    cordon(live_kube, "a100")
+    Job(vision, gang(1, 1))
+    vision.create(deployment(1, 1, queued()))
+    becomes(lambda: hosts(vision), ["h100", "h100"])
+    waiter = Job(vision, gang(1, 1))
+    waiter.shows("Queued")
+    speech = live_kube.namespace("pool/speech")
+    Job(speech, gang(1, 3)).shows("Admitted")
+    cordon(live_kube, "a100", False)
+    waiter.runs(1)
+    becomes(lambda: hosts(speech), ["a100"])
+
+
+@pytest.mark.full
+def test_a_rollout_over_two_types_keeps_the_room_of_both(live_kube, node):
+    pool, vision = connect_with_nodes(live_kube, h100=2, a100=0)
+    register(live_kube, "gpu-types-webhook.yaml")
+    becomes(lambda: pinned(vision, gpu_pod(2)), "H")
+    path = vision.create(deployment(2, 2, {}))
+    runs(vision, 1)
+    node.run("quota", "set", "pool", "a100", "2")
+    runs(vision, 2)
+    before, waiter = running(vision), Job(live_kube.namespace("pool/speech"), gang(1, 2))
+    waiter.shows("Queued")
+    change = {"strategy": {"type": "Recreate", "rollingUpdate": None}, "template": {"metadata": {"labels": {"v": "2"}}}}
+    vision.server.call("PATCH", path, {"spec": change})
+    becomes(lambda: (running(vision) & before, hosts(vision)), (set(), ["a100", "h100"]))
+    pool.uses(4)
+    assert waiter.status().startswith("Queued")

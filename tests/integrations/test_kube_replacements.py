@@ -349,3 +349,76 @@ def test_the_released_role_still_works_and_is_told_what_it_lacks(control_plane, 
         is_replaced(vision, {evicted})
         pool.uses(4)
         assert job.status().startswith("Queued")
+
+
+def stateful_group(size):
+    service = deployment(size, 1, queued(size)) | {"kind": "StatefulSet"}
+    service["spec"]["podManagementPolicy"] = "Parallel"
+    return service
+
+
+def test_a_waiting_group_takes_its_size_from_its_newest_pod(live_kube):
+    _, vision = connect(live_kube)
+    blocker = Job(vision, gang(1, 2))
+    blocker.runs(1)
+    path = vision.create(stateful_group(4))
+    waits(vision, 4, "Queued: .*requested 4")
+    # Creation times are in whole seconds.
+    newest = max(pod["metadata"]["creationTimestamp"] for pod in vision.pods())
+    becomes(lambda: time.strftime("%FT%TZ", time.gmtime()) > newest, True)
+    # A smaller run of another owner must not split the group.
+    other = vision.create(gpu_pod(1, ownerReferences=[owner(vision, "other")], **queued(2)))
+    becomes(lambda: "to start" in vision.server.call("GET", other).text, True)
+    assert len(running(vision)) == 1
+    vision.server.call("DELETE", other)
+    vision.server.call("PATCH", path, stateful_group(2))
+    runs(vision, 3)
+
+
+def test_a_group_with_too_few_replicas_is_blocked_and_keeps_no_room(live_kube):
+    pool, vision = connect(live_kube)
+    path = vision.create(stateful_group(4))
+    runs(vision, 4)
+    vision.server.call("PATCH", path, {"spec": {"replicas": 3}})
+    pool.uses(3)
+    with vision.server.kubelet.paused(vision.name):
+        for member in running(vision):
+            vision.server.call("DELETE", member)
+    waits(vision, 3, "Blocked: its group has the size 4, but only 3 replicas")
+    becomes(pool.holds, [])
+    vision.server.call("PATCH", path, {"spec": {"replicas": 4}})
+    runs(vision, 4)
+
+
+def test_a_denied_bare_pod_reclaims_for_a_retry_of_its_size(live_kube):
+    pool, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    for _ in range(4):
+        Job(speech, gang(1, 2, preemptible=True)).runs(1)
+    refusal(vision.try_create(gpu_pod(5)))
+    assert standbys(pool) == []
+    refusal(vision.try_create(gpu_pod(2)))
+    becomes(lambda: [hold["state"] for hold in standbys(pool)], ["HOLD_STATE_HELD"])
+    vision.create(gpu_pod(0))
+    vision.create(gpu_pod(2))
+    pool.uses(8)
+    assert (len(running(speech)), standbys(pool), pool.peak()) == (3, [], 8)
+
+
+@pytest.mark.full
+def test_a_replacement_passes_a_later_cut_within_its_run_but_no_limit(live_kube, node):
+    pool, vision = connect(live_kube)
+    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "1h")
+    vision.create(deployment(1, 2, queued()))
+    runs(vision, 1)
+    (before,), evicted = pool.holds(), running(vision)
+    node.run("quota", "set", "pool/vision", GPUS, "0", "--at", "+30m")
+    vision.server.call("DELETE", *evicted)
+    is_replaced(vision, evicted, 1)
+    pool.uses(2)
+    (after,) = pool.holds()
+    assert after["ends_at_ms"] < after["created_at_ms"] + before["ends_at_ms"] - before["created_at_ms"]
+    node.run("quota", "set", "pool/vision", GPUS, "1", "--force")
+    vision.server.call("DELETE", *running(vision))
+    waits(vision, 1, "Blocked")
+    pool.uses(0)

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError};
@@ -21,8 +23,8 @@ use super::{Error, Kube, gangs};
 
 /// The words of a `ResourceQuota`, by which Argo and Tekton know to wait.
 const EXCEEDED: &str = "exceeded quota";
-const SELECT_A_TYPE: &str =
-    "the pod needs room in each GPU type that it could get: select one by nodeSelector, or queue the pod";
+const SELECT_A_TYPE: &str = "the pod needs room in each GPU type that it could get: select one by nodeSelector, \
+     queue the pod, or apply gpu-types-webhook.yaml";
 
 /// The outcome for the metrics, and the response.
 type Answer = (&'static str, Value);
@@ -100,6 +102,32 @@ impl Kube {
         Ok(reviewed(request.uid, json!({ "allowed": true, "warnings": warnings })))
     }
 
+    /// Pins a new plain pod to one GPU type if it needs that. It refuses nothing: validation enforces the limits.
+    pub(super) async fn place(&self, Review { request }: Review, patience: Duration) -> Value {
+        let pinning = async {
+            let is_new_pod = request.kind() == Some(Kind::Pod) && request.old_object.is_none();
+            let Some(pod) = request.object.as_deref().filter(|_| is_new_pod) else { return Ok(None) };
+            let mut pod = parse(&Kind::Pod, pod)?;
+            pod.metadata.namespace = request.namespace.clone().unwrap_or_default();
+            let Some(name) = Box::pin(self.choose_type(&pod)).await? else { return Ok(None) };
+            pod.spec.node_selector.extend(self.gpu_types.selector(Some(&name)));
+            Ok::<_, Error>(Some(pod.spec.node_selector))
+        };
+        // An outage must leave the create the time for its validation.
+        let pinned = tokio::time::timeout(patience / 3, Box::pin(pinning)).await;
+        let mut response = json!({ "allowed": true });
+        match pinned.unwrap_or(Err(Error::Later("no answer in time"))) {
+            Ok(None) => {}
+            Ok(Some(selector)) => {
+                let patch = json!([{ "op": "add", "path": "/spec/nodeSelector", "value": selector }]);
+                response["patchType"] = "JSONPatch".into();
+                response["patch"] = STANDARD.encode(patch.to_string()).into();
+            }
+            Err(error) => self.report("choose a GPU type", &error),
+        }
+        reviewed(request.uid, response)
+    }
+
     async fn admit(&self, client: &Client, request: &Request, waits_until: Instant) -> Result<Answer, Error> {
         let kind = request.kind().filter(|kind| self.kinds.contains(kind));
         let (Some(kind), Some(new)) = (kind, &request.object) else { return Ok(allow(None, Vec::new())) };
@@ -135,7 +163,7 @@ impl Kube {
             }
             if !self.is_left_to_gang(&demand.new) {
                 demand.booking_id = gangs::booking(&new.metadata.annotations).map_err(Error::Invalid)?;
-                demand.workload = Workload::of(&new).filter(|_| self.has_version_14());
+                demand.workload = self.has_version_14().then(|| Workload::of_plain(self, &new));
             }
         }
         let open_types = if old.is_none() { self.open_types(&demand.new).await? } else { Amounts::new() };

@@ -14,11 +14,14 @@ use serde_json::value::RawValue;
 use tokio::time::{Instant, timeout};
 
 use super::object::{Kind, Object};
+use super::permissions::NODES;
 use super::transport::Transport;
 use super::{Access, Error};
 
 const GET_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const PAGE_SIZE: u32 = 250;
+/// Nodes are large, and one that is ready suffices.
+const NODE_SAMPLE: u32 = 16;
 
 pub(super) enum Lookup {
     Found(Value),
@@ -126,6 +129,19 @@ impl Api {
             Ok(Err(kube::Error::Api(status))) if status.code == 403 => Ok(Lookup::Forbidden),
             Ok(text) => serde_json::from_str(&text?).map(Lookup::Found).map_err(unreadable),
         }
+    }
+
+    /// Whether a node of a label selector is ready and not cordoned. `None` if the role may not list nodes.
+    pub(super) async fn has_schedulable_node(&self, labels: &str) -> Result<Option<bool>, Error> {
+        let uncordoned = ListParams::default().labels(labels).fields("spec.unschedulable=false");
+        let request =
+            Request::new(self.path(&Kind::of_name(NODES), None)).list(&uncordoned.limit(NODE_SAMPLE));
+        let page: Object = match timeout(GET_TIMEOUT, self.read(request)).await {
+            Err(_) => return Err(Error::Api("no answer in time".to_owned())),
+            Ok(Err(kube::Error::Api(status))) if status.code == 403 => return Ok(None),
+            Ok(text) => serde_json::from_str(&text?).map_err(unreadable)?,
+        };
+        Ok(Some(page.items.iter().flatten().any(Object::is_ready) || !page.metadata.next_page.is_empty()))
     }
 
     /// Visits the objects of one namespace, or of all, that now match a label selector.

@@ -31,6 +31,7 @@ mod admission;
 mod api;
 mod cache;
 mod catalog;
+mod choice;
 mod claims;
 mod cleanup;
 mod confirm;
@@ -123,6 +124,7 @@ pub struct Kube {
     leaving: recent::Recent<workload::Workload>,
     renewals: renewal::Renewals,
     node_types: placement::NodeTypes,
+    schedulable: choice::Schedulable,
     missing_permissions: permissions::Missing,
     catalog: Catalog,
     warning_log: uncounted::WarningLog,
@@ -174,6 +176,7 @@ impl Kube {
             leaving: recent::Recent::default(),
             renewals: renewal::Renewals::default(),
             node_types: placement::NodeTypes::default(),
+            schedulable: choice::Schedulable::default(),
             missing_permissions: permissions::Missing::default(),
             warning_log: uncounted::WarningLog::default(),
             settings,

@@ -9,6 +9,7 @@ use crate::workload::SERVICES;
 use crate::{Error, Kube};
 
 pub(super) const NODES: &str = "nodes";
+const NODE_LIST: &str = "the list of nodes";
 pub(super) const PRIORITY_CLASSES: &str = "priorityclasses.scheduling.k8s.io";
 pub(super) const PREEMPTIBLE_CLASS: &str = "quorate-preemptible";
 
@@ -25,6 +26,14 @@ impl Kube {
         !self.missing().contains(kind)
     }
 
+    fn note_permission(&self, kind: &'static str, is_granted: bool, effect: &str) {
+        if is_granted {
+            self.missing().remove(kind);
+        } else if self.missing().insert(kind) {
+            tracing::warn!("the role may not get {kind}, so {effect}; apply this release's rbac.yaml");
+        }
+    }
+
     pub(super) async fn check_permissions(&self) -> Result<(), Error> {
         let services =
             SERVICES.map(|kind| (kind, Some("default"), "their pods can lose their room when replaced"));
@@ -37,11 +46,11 @@ impl Kube {
         for (kind, namespace, effect) in needed {
             // The API server authorizes a read before it looks for the name.
             let found = self.api.look_up(&Kind::of_name(kind), namespace, PREEMPTIBLE_CLASS).await?;
-            if !matches!(found, Lookup::Forbidden) {
-                self.missing().remove(kind);
-            } else if self.missing().insert(kind) {
-                tracing::warn!("the role may not get {kind}, so {effect}; apply this release's rbac.yaml");
-            }
+            self.note_permission(kind, !matches!(found, Lookup::Forbidden), effect);
+        }
+        if !self.gpu_types.names().is_empty() {
+            let is_granted = self.api.has_schedulable_node("").await?.is_some();
+            self.note_permission(NODE_LIST, is_granted, "a pod can get a GPU type that has no usable node");
         }
         self.metrics.missing_permissions.set(i64::try_from(self.missing().len()).unwrap_or(i64::MAX));
         Ok(())

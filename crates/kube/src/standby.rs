@@ -23,7 +23,7 @@ pub(super) const FAMILY: &str = "kube-standby";
 const TTL_MS: u64 = 20 * 60_000;
 /// Above the default, or a preemptible Job of the pod's own team could keep its guarantee.
 const PRIORITY: i32 = 1;
-const WAIT_MS: u64 = 24 * 3_600_000;
+pub(super) const WAIT_MS: u64 = 24 * 3_600_000;
 /// The most waiters that one denial leaves. The next denial goes on.
 const MAX_RECLAIMS: usize = 16;
 const POLL: Duration = Duration::from_secs(2);
@@ -57,6 +57,11 @@ pub(super) fn run_left_ms(holds: &[v1::Hold]) -> Option<u64> {
 
 pub(super) fn is_usable(hold: &v1::Hold) -> bool {
     !is_waiting(hold) && hold.notice_ends_at_ms == 0
+}
+
+/// The waiter that reclaims for a denied request.
+pub(super) fn claimant(request: v1::ReserveRequest) -> v1::ReserveRequest {
+    v1::ReserveRequest { priority: PRIORITY, wait_ms: Some(WAIT_MS), ..request }
 }
 
 impl Kube {
@@ -264,8 +269,7 @@ impl Kube {
         queued: usize,
         revision: u64,
     ) -> Result<(), Error> {
-        let request = v1::ReserveRequest { priority: PRIORITY, wait_ms: Some(WAIT_MS), ..request };
-        let mut request = self.standby(workload, request);
+        let mut request = self.standby(workload, claimant(request));
         if !self.has_version_15() || !self.would_preempt(&mut request).await? {
             return Ok(());
         }
@@ -285,7 +289,7 @@ impl Kube {
     }
 
     /// Also shortens the TTL to a quota's maximum.
-    async fn would_preempt(&self, request: &mut v1::ReserveRequest) -> Result<bool, Error> {
+    pub(super) async fn would_preempt(&self, request: &mut v1::ReserveRequest) -> Result<bool, Error> {
         loop {
             match Box::pin(self.client.check(request.clone())).await.map_err(Error::from) {
                 Ok(preview) => return Ok(!preview.displaced.is_empty() || preview.displaced_omitted > 0),

@@ -19,6 +19,7 @@ impl Kube {
     /// Reserves `request` in exchange for as much of `old` as it needs, unless those holds have changed.
     ///
     /// Limits, budgets and locks decide as for any request. Room that was held already passes earmarks and rates.
+    /// Within the rest of its run time it also passes the cuts that were scheduled since its grant.
     pub(super) async fn swap(
         &self,
         old: &[v1::Hold],
@@ -26,8 +27,12 @@ impl Kube {
     ) -> Result<v1::ReserveResponse, Error> {
         let (mut lacking, mut returns) = (holds::requested(&request)?, Vec::new());
         let scope = request.lines.first().map(|line| line.scope.clone());
-        let mut givers = Vec::new();
-        for hold in old.iter().filter(|hold| hold.lines.iter().all(|it| Some(&it.scope) == scope.as_ref())) {
+        let (mut old, mut givers) = (old.iter().collect::<Vec<_>>(), Vec::new());
+        // The standby of another GPU type stays whole for another pod.
+        old.sort_by_key(|hold| hold.lines.iter().any(|line| !lacking.contains_key(&line.resource)));
+        for hold in
+            old.into_iter().filter(|hold| hold.lines.iter().all(|it| Some(&it.scope) == scope.as_ref()))
+        {
             let held = holds::amounts(hold)?;
             let kept = growth(&lacking, &held);
             if kept != held {
@@ -67,6 +72,11 @@ impl Kube {
     ) -> Result<v1::ReserveResponse, Error> {
         let key = std::mem::take(&mut request.key);
         let has_same_terms = givers.iter().all(|it| it.preemptible == request.preemptible);
+        let is_same_run = request.run_ms.is_some() && givers.iter().all(|it| it.ends_at_ms != 0);
+        let is_passed = |rule: v1::Rule| {
+            matches!(rule, v1::Rule::Earmarked | v1::Rule::Rate)
+                || is_same_run && rule == v1::Rule::Guaranteed
+        };
         let mut may_be_counted_twice = !self.has_version_16();
         while let Err(error) = self.exchange(&returns, &request, None).await {
             match error.reason() {
@@ -74,10 +84,7 @@ impl Kube {
                 Some(Reason::Denied(denied))
                     if has_same_terms
                         && request.mode() != v1::Mode::Force
-                        && denied
-                            .blocking
-                            .iter()
-                            .all(|it| matches!(it.rule(), v1::Rule::Earmarked | v1::Rule::Rate)) =>
+                        && denied.blocking.iter().all(|it| is_passed(it.rule())) =>
                 {
                     request.set_mode(v1::Mode::Force);
                 }

@@ -1,4 +1,4 @@
-//! The HTTPS server: `/validate`, `/mutate`, `/warn`, the probes and the metrics.
+//! The HTTPS server: `/validate`, `/mutate`, `/place`, `/warn`, the probes and the metrics.
 
 use std::convert::Infallible;
 use std::io;
@@ -91,16 +91,21 @@ async fn route(kube: &Kube, tls: &Tls, origin: &Origin, request: Request<Incomin
         ("GET" | "HEAD", "/metrics") => {
             response(200, prometheus::TEXT_FORMAT, kube.metrics.text(kube.check_ready().is_ok(), tls))
         }
-        ("POST", "/validate" | "/mutate" | "/warn")
+        ("POST", "/validate" | "/mutate" | "/place" | "/warn")
             if kube.settings.needs_client_certificate && origin.subject.is_none() =>
         {
             text(403, "a client certificate with a common name is needed")
         }
-        ("POST", "/validate" | "/mutate" | "/warn") => review(kube, &head.uri, Body::new(body)).await,
-        (_, "/validate" | "/mutate" | "/warn" | "/healthz" | "/readyz" | "/metrics") => {
+        ("POST", "/validate" | "/mutate" | "/place" | "/warn") => {
+            review(kube, &head.uri, Body::new(body)).await
+        }
+        (_, "/validate" | "/mutate" | "/place" | "/warn" | "/healthz" | "/readyz" | "/metrics") => {
             text(405, "the method is not allowed here")
         }
-        _ => text(404, "there are POST /validate, /mutate and /warn, and GET /healthz, /readyz and /metrics"),
+        _ => text(
+            404,
+            "there are POST /validate, /mutate, /place and /warn, and GET /healthz, /readyz and /metrics",
+        ),
     }
 }
 
@@ -117,6 +122,7 @@ async fn review(kube: &Kube, uri: &Uri, body: Body) -> Response<Body> {
     let answer = async {
         match uri.path() {
             "/mutate" => Box::pin(gangs::mutate(kube, &body)).await,
+            "/place" => Ok(Box::pin(kube.place(serde_json::from_slice(&body)?, patience)).await),
             "/warn" => kube.warn(serde_json::from_slice(&body)?, patience).await,
             _ => Ok(kube.review(serde_json::from_slice(&body)?, patience).await),
         }

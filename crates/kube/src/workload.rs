@@ -42,6 +42,8 @@ pub(super) struct Need {
     pub waiting: BTreeSet<Reference>,
     /// The amounts of a service's next pod.
     pub pod_size: Amounts,
+    /// The replicas of a group that cannot start, because they are fewer than its size.
+    pub too_few: Option<usize>,
 }
 
 /// The wishes of an owner, as far as it tells them.
@@ -70,6 +72,15 @@ impl Workload {
             namespace: pod.metadata.namespace.clone(),
             owner,
             group: gangs::group_of(pod),
+        })
+    }
+
+    /// Bare pods of one size stand in for each other, since a retry may have another name.
+    pub(super) fn of_plain(kube: &Kube, pod: &Object) -> Self {
+        Self::of(pod).unwrap_or_else(|| {
+            let size = kube.gpu_types.deselect(Usage::of(&Kind::Pod, pod).amounts);
+            let owner = format!("pods/{:08x}", crc32c::crc32c(format!("{size:?}").as_bytes()));
+            Self { namespace: pod.metadata.namespace.clone(), owner, group: None }
         })
     }
 
@@ -155,8 +166,8 @@ impl Kube {
     pub(super) async fn need(&self, workload: &Workload) -> Result<Need, Error> {
         let Wanted { pods: mut wanted, selector, pod_size, is_active_job } = self.wanted_by(workload).await?;
         let selector = workload.group.as_ref().map(|gang| format!("{}={gang}", gangs::GANG)).or(selector);
-        let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new(), pod_size };
-        let (mut live, mut gated, mut size) = (0, 0, 0);
+        let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new(), pod_size, too_few: None };
+        let (mut live, mut gated, mut size) = (0, 0, gangs::GroupSize::default());
         let (mut others, mut active, mut succeeded) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         let count = |pod: &Object| {
             let own = Workload::of(pod);
@@ -176,7 +187,7 @@ impl Kube {
                     }
                     None => live += 1,
                 }
-                size = gangs::group_size(pod).max(size);
+                size.note(pod);
                 active.insert(controller);
                 others.extend(own.filter(|own| own.owner != workload.owner));
             }
@@ -187,6 +198,12 @@ impl Kube {
         for other in &others {
             wanted =
                 wanted.zip(self.wanted_by(other).await?.pods).map(|(sum, more)| sum.saturating_add(more));
+        }
+        let (size, awaits_group) =
+            (size.get(), workload.group.is_some() && workload.is_service() && live == 0);
+        // It keeps its room briefly, as if no owner told: the pods of a further owner may be about to appear.
+        if awaits_group && wanted.is_some_and(|wanted| wanted < size) {
+            return Ok(Need { too_few: wanted, ..need });
         }
         // An earlier run of the group may have left its pods.
         let succeeded = succeeded.iter().filter(|controller| active.contains(*controller)).count();

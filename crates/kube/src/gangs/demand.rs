@@ -9,6 +9,7 @@ use quorate_client::v1::rejection::Reason;
 
 use super::terms::{GPU_TYPES, Terms};
 use super::{Gang, member};
+use crate::choice::Choice;
 use crate::holds::{self, TERMS};
 use crate::standby::Taken;
 use crate::usage::{self, Amounts, growth};
@@ -34,7 +35,7 @@ pub(super) struct PodSet {
 pub(super) struct Demand {
     pub scope: String,
     /// At least one, each with its GPU type.
-    pub choices: Vec<(Option<String>, Amounts)>,
+    pub choices: Vec<Choice>,
     pub terms: Terms,
 }
 
@@ -68,7 +69,13 @@ impl PodSet {
         if is_contradicted || types.is_empty() && !open.is_empty() {
             return Err(Error::Invalid("its nodeSelector contradicts each of its GPU types".to_owned()));
         }
-        let preferred = types.first().filter(|_| !terms.gpu_types.is_empty()).cloned();
+        let named: Vec<_> = if terms.gpu_types.is_empty() {
+            Vec::new()
+        } else {
+            types.iter().map(|name| (Some(name.clone()), Amounts::new())).collect()
+        };
+        let named = Box::pin(kube.schedulable_choices("", named, false)).await?;
+        let preferred = named.into_iter().next().and_then(|(name, _)| name);
         let Some(scope) = self.scope.clone() else {
             return Ok(Demand { scope: String::new(), choices: vec![(preferred, Amounts::new())], terms });
         };
@@ -88,6 +95,7 @@ impl PodSet {
         if choices.len() > most {
             return Err(Error::Invalid(format!("name at most {most} of the GPU types in {GPU_TYPES}")));
         }
+        let choices = Box::pin(kube.schedulable_choices(&scope, choices, terms.is_preemptible)).await?;
         Ok(Demand { scope, choices, terms })
     }
 }

@@ -35,7 +35,7 @@ use quorate_base::clock::{Clock as _, SystemClock};
 pub(super) use self::admission::{admit_pod, mutate};
 pub(super) use self::api::check_setup;
 pub(super) use self::member::{Flavor, GANG};
-pub(super) use self::pods::{group_of, group_size, waiting_gang};
+pub(super) use self::pods::{GroupSize, group_of, waiting_gang};
 pub(super) use self::terms::{QUEUE, booking, opts_in, warnings};
 pub(super) use self::watch::run;
 use crate::Kube;

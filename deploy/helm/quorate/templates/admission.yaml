@@ -20,10 +20,10 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, replicasets, statefulsets]
     verbs: [get]
-  # A pod that selects no GPU type counts under that of its node.
+  # A pod that selects no GPU type counts under that of its node, and is given a type that has a usable node.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get]
+    verbs: [get, list]
   # Preemptible pods get the class quorate-preemptible, if it exists.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
@@ -76,4 +76,21 @@ webhooks:
         operations: [CREATE]
         resources: [jobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
         scope: Namespaced
+{{- if or $webhook.gpuTypes (contains "gpu_types" $webhook.config) }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+{{ include "quorate.registration" (list $ "kube-gpu-types") }}
+webhooks:
+  # Pins a plain pod to a GPU type that has room. No limit depends on it.
+  {{- include "quorate.webhook" (list $ "gpu-types.quorate.io" "/place") | replace "Policy: Fail" "Policy: Ignore" }}
+    sideEffects: None
+    reinvocationPolicy: IfNeeded
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+        scope: Namespaced
+{{- end }}
 {{- end }}

@@ -1,5 +1,7 @@
 //! The scheduling gate: the mutating webhook adds it, and the validating one lets only a grant remove it.
 
+use std::collections::BTreeMap;
+
 use quorate_base::values::kubernetes::is_dns_name;
 use serde_json::{Value, json};
 
@@ -42,9 +44,22 @@ pub(super) fn group(pod: &Object) -> Result<Option<(&str, usize)>, String> {
     }
 }
 
-/// 1 outside a group.
-pub(crate) fn group_size(pod: &Object) -> usize {
-    group(pod).ok().flatten().map_or(1, |(_, size)| size)
+/// The creation time and the stated size of each owner's newest pod. An older pod may be of an outdated template.
+#[derive(Default)]
+pub(crate) struct GroupSize(BTreeMap<String, (Option<String>, usize)>);
+
+impl GroupSize {
+    pub(crate) fn note(&mut self, pod: &Object) {
+        let size = group(pod).ok().flatten().map_or(1, |(_, size)| size);
+        let owner = Workload::of(pod).map_or_else(|| pod.metadata.uid.clone(), |it| it.owner);
+        let newest = self.0.entry(owner).or_default();
+        *newest = std::mem::take(newest).max((pod.metadata.creation_timestamp.clone(), size));
+    }
+
+    /// The largest, so that no run starts in part. 1 outside a group.
+    pub(crate) fn get(&self) -> usize {
+        self.0.values().map(|(_, size)| *size).max().unwrap_or(1)
+    }
 }
 
 /// The gang of a queued pod that is in a group.

@@ -15,4 +15,4 @@ mod snapshot;
 mod sync;
 
 pub(super) use self::gate::mutate;
-pub(crate) use self::gate::{group_of, group_size, waiting_gang};
+pub(crate) use self::gate::{GroupSize, group_of, waiting_gang};

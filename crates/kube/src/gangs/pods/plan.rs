@@ -19,9 +19,10 @@ use crate::workload::Workload;
 pub(super) type Demands = BTreeMap<PodSet, Result<Demand, String>>;
 
 impl Snapshot<'_> {
-    fn group_size(&self) -> usize {
-        let live = self.pods.values().filter(|pod| !pod.object.is_terminating());
-        live.map(|pod| gate::group_size(&pod.object)).max().unwrap_or(1)
+    pub(super) fn group_size(&self) -> usize {
+        let mut size = gate::GroupSize::default();
+        self.pods.values().filter(|pod| !pod.object.is_terminating()).for_each(|pod| size.note(&pod.object));
+        size.get()
     }
 
     fn running<'a>(&'a self, record: &'a Batches) -> impl Iterator<Item = &'a Object> {

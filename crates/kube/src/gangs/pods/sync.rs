@@ -240,6 +240,15 @@ impl Snapshot<'_> {
 
     async fn follow_unbatched(&self, record: &Record) -> Result<(), Error> {
         let is_queued = record.batches.iter().any(Batch::is_waiting);
+        let size = self.group_size();
+        let is_unstarted = size > 1 && record.batches.is_empty() && record.suspended.is_empty();
+        if let Some(workload) = record.workload.as_ref().filter(|it| is_unstarted && it.is_service())
+            && let Some(replicas) = Box::pin(self.gang.kube.need(workload)).await?.too_few
+        {
+            let all = Batch { pods: self.pods.keys().cloned().collect(), ..Batch::default() };
+            let detail = format!("its group has the size {size}, but only {replicas} replicas");
+            return self.show(&all, State::Blocked, &detail).await;
+        }
         for Pod { object: pod, has_claims, .. } in self.unbatched(record) {
             let status = match gate::group(pod) {
                 _ if !gate::is_gated(pod) || !record.suspended.is_empty() => continue,
@@ -250,7 +259,7 @@ impl Snapshot<'_> {
                 Ok(Some((name, _))) if is_queued => {
                     format!("Submitted: it waits for the group {name} to start")
                 }
-                Ok(Some((name, size))) => gate::incomplete(name, size),
+                Ok(Some((name, _))) => gate::incomplete(name, size),
                 _ => format!("Submitted: at most {MAX_PODS} pods of one owner queue or run at once"),
             };
             self.set_status(pod, &status, None).await?;

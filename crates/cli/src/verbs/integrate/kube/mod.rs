@@ -41,7 +41,7 @@ struct ServeArgs {
     /// A name for this Kubernetes cluster: the same for all its replicas, and for no other cluster
     #[arg(long, value_name = "NAME", value_parser = cluster_name)]
     cluster: String,
-    /// Where to serve HTTPS: /validate, /mutate, /warn, /healthz, /readyz and /metrics
+    /// Where to serve HTTPS: /validate, /mutate, /place, /warn, /healthz, /readyz and /metrics
     #[arg(long, value_name = "HOST:PORT", default_value = "0.0.0.0:8443")]
     listen: String,
     /// The webhook's certificate in PEM; reloaded when it changes
