@@ -215,6 +215,35 @@ async fn a_table_changes_only_the_settings_of_autoscaling_that_it_gives() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_row_for_a_new_scope_keeps_the_settings_of_its_tier() {
+    let (_cluster, shell) = with_acme(1, "").await;
+    let tiers = "
+templates: [{name: monthly, quotas: [{resource: cost_usd, policy: {limit: 300, period: month, caps: [20/day]}}]}]
+rules: [{scope: acme, name: users, pattern: 'u*', template: monthly}]";
+    shell.answer(&format!("apply -f {}", save(&shell, "tiers.yaml", tiers))).await;
+    // The second table is too large for one command.
+    for (name, users) in [("ua", 1), ("ub", 5000)] {
+        let rows: Vec<_> = (0..users).map(|n| format!("acme/{name}{n},cost_usd,500,\n")).collect();
+        let others = format!("acme/{name}-free,cost_usd,500,none\nacme/no-{name},cost_usd,500,\n");
+        let table = format!("scope,resource,limit,caps\n{others}{}", rows.concat());
+        let file = save(&shell, "users.csv", &table);
+        let applied = shell.run(&format!("apply -f {file}")).await;
+        assert_eq!(applied.code, Some(0), "{applied:?}");
+        for (scope, expected) in [
+            (format!("{name}{}", users - 1), json!(["month", ["20/day"]])),
+            (format!("{name}-free"), json!(["month", []])),
+            (format!("no-{name}"), json!(["", []])),
+        ] {
+            let policy =
+                shell.json(&format!("quota get acme/{scope} cost_usd")).await["quota"]["policy"].take();
+            assert_eq!(policy["limit"]["amount"], "500", "{scope}");
+            assert_eq!(json!([policy["period"], policy["caps"]]), expected, "{scope}");
+        }
+        assert!(shell.run(&format!("diff -f {file}")).await.stdout.contains("no difference"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_crossing_fires_once_and_resolves_once_although_the_leader_dies() {
     let (mut cluster, shell) = with_acme(3, "").await;
     shell.answer("quota set acme vcpus 100").await;

@@ -38,7 +38,7 @@ pub(super) async fn complete(
     rows: &Rows,
 ) -> Result<(), ClientError> {
     round_sizes(client, loaded, rows).await?;
-    let (mut existing, mut kept) = (HashSet::new(), Vec::new());
+    let (mut existing, mut kept) = (HashSet::new(), Kept::default());
     for top in tops(rows) {
         if list_scopes(client, top, &mut existing).await? {
             keep_settings(client, top, loaded, rows, &mut kept).await?;
@@ -51,7 +51,9 @@ pub(super) async fn complete(
             }
         }
     }
-    match &kept[..] {
+    add_ancestors(loaded, rows, &existing);
+    keep_assigned_settings(client, loaded, rows, &mut kept).await?;
+    match &kept.names[..] {
         [] => {}
         [one] => note(&format!("the quota {one} keeps the settings that the file does not give")),
         [first, rest @ ..] => {
@@ -61,7 +63,6 @@ pub(super) async fn complete(
             ));
         }
     }
-    add_ancestors(loaded, rows, &existing);
     // A cell that says `none` has left empty settings.
     let scopes = loaded.plan.scopes.iter_mut().filter(|scope| rows.scopes.contains(&canonical(&scope.path)));
     for policy in scopes.flat_map(|scope| &mut scope.quotas).filter_map(|quota| quota.policy.as_mut()) {
@@ -161,33 +162,51 @@ async fn list_scopes(client: &Client, top: &str, paths: &mut HashSet<String>) ->
     }
 }
 
-/// Adds to `kept` the quotas that keep a setting.
+/// The rows that were completed from another policy.
+#[derive(Default)]
+struct Kept {
+    /// The positions of their scopes and quotas in the plan.
+    rows: HashSet<(usize, usize)>,
+    /// Of those that kept a setting.
+    names: Vec<String>,
+}
+
+impl Kept {
+    /// Completes the row of a quota, if it has one.
+    fn add(
+        &mut self,
+        loaded: &mut LoadedPlan,
+        rows: &Rows,
+        [path, resource]: [&str; 2],
+        present: v1::Policy,
+    ) {
+        let LoadedPlan { plan, places, .. } = loaded;
+        let row = places.quota_index(path, resource).filter(|(.., mark)| rows.contains(*mark));
+        let Some((scope, index, mark)) = row.filter(|it| self.rows.insert((it.0, it.1))) else { return };
+        let policy = places.map.field(Some(mark), POLICY).next();
+        let given: Vec<u32> = places.map.children(policy).map(|(_, field)| field).collect();
+        let within = places.map.field(policy, AUTOSCALE).flat_map(|mark| places.map.children(Some(mark)));
+        let of_autoscale: Vec<u32> = within.map(|(_, field)| field).collect();
+        let policy = plan.scopes[scope].quotas[index].policy.get_or_insert_default();
+        if inherit_settings(policy, present, &given, &of_autoscale) {
+            self.names.push(format!("{}:{}", excerpt(path), excerpt(resource)));
+        }
+    }
+}
+
 async fn keep_settings(
     client: &Client,
     top: &str,
     loaded: &mut LoadedPlan,
     rows: &Rows,
-    kept: &mut Vec<String>,
+    kept: &mut Kept,
 ) -> Result<(), ClientError> {
-    let LoadedPlan { plan, places, .. } = loaded;
     let mut token = String::new();
     loop {
         let page = client.list_quotas(top, PAGE, &token).await?;
         for quota in page.quotas {
-            let row =
-                places.quota_index(&quota.scope, &quota.resource).filter(|(.., mark)| rows.contains(*mark));
-            let (Some((scope, index, mark)), Some(present)) = (row, quota.policy) else { continue };
-            let policy = places.map.field(Some(mark), POLICY).next();
-            let given: Vec<u32> = places.map.children(policy).map(|(_, field)| field).collect();
-            let within = places.map.field(policy, AUTOSCALE).flat_map(|mark| places.map.children(Some(mark)));
-            let of_autoscale: Vec<u32> = within.map(|(_, field)| field).collect();
-            if inherit_settings(
-                plan.scopes[scope].quotas[index].policy.get_or_insert_default(),
-                present,
-                &given,
-                &of_autoscale,
-            ) {
-                kept.push(format!("{}:{}", excerpt(&quota.scope), excerpt(&quota.resource)));
+            if let Some(present) = quota.policy {
+                kept.add(loaded, rows, [&quota.scope, &quota.resource], present);
             }
         }
         token = page.next_page_token;
@@ -195,6 +214,40 @@ async fn keep_settings(
             return Ok(());
         }
     }
+}
+
+/// A new quota keeps the settings that its tier would give it. A dry run without the quotas of the rows shows those.
+async fn keep_assigned_settings(
+    client: &Client,
+    loaded: &mut LoadedPlan,
+    rows: &Rows,
+    kept: &mut Kept,
+) -> Result<(), ClientError> {
+    let (mut probe, mut has_new_rows) = (loaded.plan.clone(), false);
+    for v1::PlannedScope { path, quotas, .. } in &mut probe.scopes {
+        quotas.retain(|quota| {
+            let row =
+                loaded.places.quota_index(path, &quota.resource).filter(|(.., mark)| rows.contains(*mark));
+            has_new_rows |= row.is_some_and(|it| !kept.rows.contains(&(it.0, it.1)));
+            row.is_none()
+        });
+    }
+    if !has_new_rows {
+        return Ok(());
+    }
+    let events = match Box::pin(client.diff_plan(&probe, false)).await {
+        // The plan itself will be refused, with the line of its mistake.
+        Err(ClientError::Rejected { rejection: Some(_), .. }) => return Ok(()),
+        response => response?.would_write,
+    };
+    for event in events.into_iter().rev() {
+        if let (Some(v1::event::Body::QuotaSet(set)), Some(quota)) = (event.body, event.touched.first())
+            && let Some(assigned) = set.policy
+        {
+            kept.add(loaded, rows, [&quota.scope, &quota.resource], assigned);
+        }
+    }
+    Ok(())
 }
 
 /// Takes from `present` the fields whose numbers are not given. Returns whether one of them was set.
