@@ -10,7 +10,7 @@ use crate::decide::quota::{exceptions, pending};
 use crate::decide::{Context, credit};
 use crate::event::{AutomationEvent, CreditChange, CreditEvent, RuleApplied, Spend};
 use crate::hold::BookingId;
-use crate::money::{ChargeLine, Credit, CreditKind};
+use crate::money::{COST, ChargeLine, Credit, CreditKind};
 use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
@@ -179,6 +179,11 @@ impl State {
     ) {
         let is_postpaid =
             self.is_customer(scope) && self.is_cost(resource) && !self.has_zero_limit((scope, resource));
+        let is_pack = !self.is_cost(resource) && self.find_scope(scope).is_some();
+        let is_prepaid = || {
+            let cost = self.tree.last_resource(COST);
+            cost.is_some_and(|cost| self.path_up(scope).any(|above| self.has_zero_limit((above.id, cost))))
+        };
         let text = match terms.kind {
             CreditKind::Allotment => {
                 "gets an allotment, which is room and no payment: its use is billed, or paid by a credit above; issue a \
@@ -186,6 +191,12 @@ impl State {
             }
             CreditKind::Payment if is_postpaid => {
                 "pays with this credit only above its limit; use within the limit is billed, which only --discount lowers"
+            }
+            CreditKind::Payment if is_pack && is_prepaid() => {
+                "is prepaid, so these units pass only while its balance of cost_usd would cover them; that balance is not drawn"
+            }
+            CreditKind::Payment if is_pack && self.has_markup(scope, event.time) => {
+                "is under a markup: a call draws these units only if all its lines have a price, and else pays its reported cost"
             }
             _ => return,
         };

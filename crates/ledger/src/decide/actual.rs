@@ -47,9 +47,10 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
         );
         return Err(refusal(reason::SCOPE_NOT_HELD, problem));
     }
-    let reported = reported::add_line(cx, &mut lines, command.cost.as_deref(), Some(id), cx.now)?;
     let held = call.tags.as_deref().cloned().unwrap_or_default();
     let tags = Arc::new(Tags { labels: held.labels.overlaid(&command.labels), ..held });
+    let reported =
+        reported::add_line(cx, &mut lines, command.cost.as_deref(), Some(&tags), Some(id), cx.now)?;
     if let Some(hold) = live.filter(|_| state.holds.unsettled.get(id).is_some()) {
         deduct_foreign_commits(cx, hold, &mut lines, Some(&tags.labels).filter(|_| reported.is_none()));
     }

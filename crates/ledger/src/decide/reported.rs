@@ -1,5 +1,7 @@
 //! Reported cost: under a markup it becomes a direct line of `cost_usd`, and the other lines have no price.
 
+use std::sync::Arc;
+
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
@@ -7,7 +9,8 @@ use super::Context;
 use super::admission::overflow::uncountable;
 use super::lines::Found;
 use crate::command::Settlement;
-use crate::money::{COST, Credit, CreditKind, Phase, Reported};
+use crate::hold::Tags;
+use crate::money::{COST, Costing, Credit, CreditKind, Phase, Reported};
 use crate::{HoldId, LogTime, Rejection, ResourceKind, State, malformed, refusal, rules};
 
 /// Adds the line of a cost, if a markup applies. That of a `hold` outlives its end, and a move of the scope.
@@ -16,6 +19,7 @@ pub(super) fn add_line(
     Context { state, now, .. }: Context<'_>,
     lines: &mut Vec<Found<'_>>,
     cost: Option<&Decimal>,
+    tags: Option<&Arc<Tags>>,
     hold: Option<HoldId>,
     time: LogTime,
 ) -> Result<Option<Box<Reported>>, Rejection> {
@@ -27,7 +31,15 @@ pub(super) fn add_line(
     let place = (lines[0].scope.id, resource);
     let held = || state.money.markups().get(&hold?).copied();
     let Some(markup) = state.money.markup_at(&state.tree, place, time).or_else(held) else { return Ok(None) };
-    if state.has(rules::PACKS_BEFORE_MARKUPS) && lines.iter().any(|line| draws_pack(state, line, now)) {
+    let has_list_price = |line: &Found<'_>| {
+        let labels = Costing::labels_of(tags);
+        state.tariff_for(&labels).price(line.scope.id, line.resource, resource, time).is_some()
+    };
+    if state.has(rules::PACKS_BEFORE_MARKUPS)
+        && lines.iter().any(|line| draws_pack(state, line, now))
+        && lines.iter().all(has_list_price)
+        && held().is_none()
+    {
         return Ok(None);
     }
     let (reported, zero) = (Reported { base, markup }, state.zero(resource));
@@ -39,7 +51,7 @@ pub(super) fn add_line(
     Ok(Some(Box::new(reported)))
 }
 
-/// A pack pays units at their price, so a reported cost beside it would be a second payment.
+/// A pack pays units at their list price. Beside a reported cost, `evolve` draws none.
 fn draws_pack(state: &State, line: &Found<'_>, now: LogTime) -> bool {
     let is_pack =
         |it: &Credit| it.terms.kind == CreditKind::Payment && it.phase != Phase::Pending && it.unspent() > 0;

@@ -30,7 +30,8 @@ pub(crate) fn reserve(
     let Reserve { commit, flags, mode, .. } = *terms;
     let asked_lines = terms.choices().nth(reservation.alternative.into()).unwrap_or(terms.lines());
     let mut lines = find_reserved(state, asked_lines)?;
-    let reported = reported::add_line(cx, &mut lines, terms.cost.as_deref(), None, cx.now)?;
+    let reported =
+        reported::add_line(cx, &mut lines, terms.cost.as_deref(), terms.tags.as_ref(), None, cx.now)?;
     let asked = NewHold::of(&lines, commit);
     let step = &mut Step {
         booking: booking.map(|id| booking::open(cx, id, &asked.lines)).transpose()?,

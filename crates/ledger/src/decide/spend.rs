@@ -23,7 +23,8 @@ use crate::{Body, Decision, HoldLine, LogTime, ResourceKind, malformed};
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let mut lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
     let priced_at = command.used_at.unwrap_or(cx.now);
-    let reported = reported::add_line(cx, &mut lines, command.cost.as_deref(), None, priced_at)?;
+    let reported =
+        reported::add_line(cx, &mut lines, command.cost.as_deref(), command.tags.as_ref(), None, priced_at)?;
     let reports_cost = reported.is_some();
     let priced = if reports_cost { &[] } else { &lines[..] };
     let changes: SmallVec<[_; 2]> = changes(&lines).collect();

@@ -27,13 +27,11 @@ impl State {
     pub(super) fn index_run_cost(&mut self, id: HoldId, is_in: bool) {
         let Some(billing) = self.billing(id) else { return };
         let Some(until) = billing.funded_until() else { return };
+        let root = self.root_of(billing.lines[0].key.scope);
         match self.job_terms(id).run.filter(|run| run.is_declared) {
-            Some(run) if until < run.ends_at => {
-                let root = self.root_of(billing.lines[0].key.scope);
-                toggle(&mut self.pool.unfunded, (root, until, id), is_in);
-            }
+            Some(run) if until < run.ends_at => toggle(&mut self.pool.unfunded, (root, until, id), is_in),
             Some(_) => {}
-            None => toggle(&mut self.pool.open_ended, id, is_in),
+            None => toggle(&mut self.pool.open_ended, (root, id), is_in),
         }
     }
 

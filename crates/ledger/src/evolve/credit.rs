@@ -42,6 +42,8 @@ pub(super) struct Burn<'a> {
     /// The payers of the part of the event's charge that a payment at another quota covers.
     pub(super) covering: Vec<(Payer, i128)>,
     pub(super) debts: Debts,
+    /// Whether the event's units at this quota are billed as a reported cost.
+    pub(super) is_reported: bool,
     unreceipted: i128,
 }
 
@@ -50,7 +52,17 @@ impl<'a> Burn<'a> {
         let (position, debts) =
             (state.position(place, at), state.money.debts().get(&place).cloned().unwrap_or_default());
         let (payments, covering) = Default::default();
-        Self { state, place, position, paid: 0, payments, covering, debts, unreceipted: i128::MAX }
+        Self {
+            state,
+            place,
+            position,
+            paid: 0,
+            payments,
+            covering,
+            debts,
+            is_reported: false,
+            unreceipted: i128::MAX,
+        }
     }
 }
 
@@ -61,6 +73,7 @@ pub(crate) struct Funded {
     used: i128,
     held: i128,
     owed: i128,
+    is_reported: bool,
 }
 
 impl State {
@@ -81,9 +94,21 @@ impl State {
         }
         let places = event.touched.iter().map(|touched| (touched.scope, touched.resource));
         let funded = places.filter(|place| is_credit || moves_debt || self.money.has_wallet(*place));
-        let before = |place| {
+        let has_reported_cost = self.has(rules::PACKS_BEFORE_MARKUPS)
+            && (event.reported.is_some()
+                || event.hold().is_some_and(|id| self.money.markups().contains_key(&id)));
+        let before = |place: Place| {
             let position = self.position(place, at);
-            Funded { place, used: position.used, held: self.held_units(place), owed: position.owed() }
+            let is_reported = has_reported_cost
+                && !self.is_cost(place.1)
+                && self.money.customer_of(&self.tree, place.0).is_some();
+            Funded {
+                place,
+                used: position.used,
+                held: self.held_units(place),
+                owed: position.owed(),
+                is_reported,
+            }
         };
         funded.map(before).collect()
     }
@@ -116,7 +141,7 @@ impl State {
     pub(crate) fn burn_credits(
         &mut self,
         event: &FlatEvent<'_>,
-        Funded { place, used, held, owed }: Funded,
+        Funded { place, used, held, owed, is_reported }: Funded,
         settled: &Settled,
         Metering { at, used_at, .. }: Metering,
         accounting: &mut Accounting,
@@ -128,7 +153,7 @@ impl State {
         let (is_funded, has_receipts) = (self.money.has_wallet(place), self.has(rules::RECEIPTS));
         let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
         let is_enforced = self.quota_at(place).is_some_and(Quota::is_enforced);
-        let mut burn = Burn::new(self, place, at);
+        let mut burn = Burn { is_reported, ..Burn::new(self, place, at) };
 
         // Moves, resets and new periods change the use too, and spend nothing.
         let spends = hold.is_some() || matches!(body, Body::Consumed(_) | Body::Refunded { .. });

@@ -106,6 +106,9 @@ impl Burn<'_> {
     }
 
     pub(super) fn covered_of(&self, line: &ChargeLine) -> Sum {
+        if self.is_reported && line.postings.iter().any(|it| it.place == self.place) {
+            return line.size.of(false);
+        }
         let posting = line.postings.iter().find(|it| it.place == self.place && it.is_billed);
         posting.map_or(Sum::ZERO, |it| self.state.tariff().covered(line, it.of_cost))
     }

@@ -55,8 +55,8 @@ pub(crate) struct Pool {
     run_ends: BTreeSet<(ScopeId, LogTime, HoldId)>,
     /// The declared runs that do not hold all their cost, by root and the time until which they do.
     pub(crate) unfunded: BTreeSet<(ScopeId, LogTime, HoldId)>,
-    /// The priced holds with a TTL and no declared run time, which hold only the cost until their next renewal.
-    pub(crate) open_ended: BTreeSet<HoldId>,
+    /// By root: the priced holds with a TTL and no declared run time, which hold only the cost until their next renewal.
+    pub(crate) open_ended: BTreeSet<(ScopeId, HoldId)>,
     claims: BTreeSet<(ScopeId, Revision, HoldId)>,
     /// By root and seniority.
     heads: BTreeSet<(ScopeId, Revision, HoldId)>,

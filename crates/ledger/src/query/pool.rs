@@ -73,7 +73,7 @@ impl State {
         let mut brief = waiter.clone();
         brief.terms.run_ms = Some(1);
         if reason == NoReclaim::FirmRoom && reclaim::claim(cx, &brief, &mut 0).err() != Some(reason) {
-            return "it is firm, and would run into a booking; a short enough --for avoids that".into();
+            return "it is firm, and would run into a booking or a scheduled cut; a short enough --for avoids that".into();
         }
         let mut own = demand.iter().flat_map(|(line, _)| self.bookings.bookings_at(line.0, line.1));
         let open = own

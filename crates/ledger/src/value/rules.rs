@@ -153,7 +153,7 @@ pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);
 pub(crate) const SCHEDULED_GUARANTEES: Since = Since(16);
 /// A firm job with a declared run time must fit each scheduled cut before its end, whatever is guaranteed.
 pub(crate) const RUNS_FIT_CUTS: Since = Since(16);
-/// A call that draws on a pack of units has its list price, also under a markup.
+/// Under a markup, a call either draws a pack of units at its list prices, or pays its reported cost.
 pub(crate) const PACKS_BEFORE_MARKUPS: Since = Since(16);
-/// A prepaid balance need not cover the cost that a pack pays, or the past use of a scope that moves in.
+/// A prepaid balance need not cover the past use of a scope that moves in.
 pub(crate) const PREPAID_ROOM: Since = Since(16);

@@ -11,7 +11,7 @@ use crate::outcome::Blocking;
 use crate::state::{CapReading, Reversal};
 use crate::tree::{Account, Clocks, Enforcement, Metering, Rule, WindowId};
 use crate::value::{CENTURY_HOURS, MAX_DEFICIT, Width, number_of};
-use crate::{Amount, HoldId, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State};
+use crate::{Amount, HoldId, LogTime, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// By how much something changes, in units of its resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -100,6 +100,19 @@ impl<'a> Charge<'a> {
         let offset = Some(self.change.offset).filter(|offset| *offset != 0 && has_period());
         let growth = self.change.growth() + offset.unwrap_or(0);
         if self.change.accrues() { growth.max(1) } else { growth }
+    }
+
+    /// Whether a scope that moves to a prepaid customer exceeds the balance only by its past use, which that never pays.
+    pub(super) fn is_past_use(&self, cx: Context<'_>, moved: ScopeId) -> bool {
+        let (state, place) = (cx.state, (self.scope.id, self.resource));
+        let position = state.position(place, cx.now);
+        let accrues = state.money.burns().get(&(moved, self.resource)).is_some_and(|it| it.hourly > 0);
+        let needed = self.change.held + state.accruing(moved, self.resource, cx.now) + i128::from(accrues);
+        state.has(rules::PREPAID_ROOM)
+            && state.is_cost(self.resource)
+            && state.is_customer(self.scope.id)
+            && state.has_zero_limit(place)
+            && needed <= (position.meter.balance - position.held).max(0)
     }
 
     /// The units of late use that credits will pay although they have expired since.

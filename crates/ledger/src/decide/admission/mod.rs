@@ -5,7 +5,6 @@ pub(super) mod charge;
 pub(super) mod explain;
 mod label_caps;
 pub(super) mod overflow;
-mod prepaid;
 pub(crate) mod run_cost;
 
 use std::num::NonZeroU64;
@@ -176,7 +175,7 @@ pub(super) fn admit<'a>(
     if has_label_caps && cost.is_none() {
         cost = label_caps::recorded_labels(step);
     }
-    run_cost::deduct_victims(cx.state, step);
+    run_cost::deduct_victims(cx, step);
 
     // Limits, caps and rates, at each account.
     let (mut touched, mut findings) = (Vec::with_capacity(step.charges.len()), Findings::default());
@@ -197,9 +196,8 @@ pub(super) fn admit<'a>(
             let counts =
                 |over: &Over| step.moved.is_none_or(|it| !run_cost::is_later_cost(cx, it, charge, over));
             if charge.needs_room(admission) && !is_vacated {
-                let is_unpaid =
-                    |_: &Over| !prepaid::is_paid_elsewhere(cx, step, cost.as_ref().map(|it| &it.0), charge);
-                findings.add(charge, over_limit().filter(counts).filter(is_unpaid));
+                let needs_balance = |_: &Over| step.moved.is_none_or(|it| !charge.is_past_use(cx, it));
+                findings.add(charge, over_limit().filter(counts).filter(needs_balance));
             }
             if !quota.cap_uses().is_empty() {
                 charge::over_caps(cx, charge, quota, admission, receipted)

@@ -220,16 +220,30 @@ fn rests(cx: Context<'_>, step: &Step<'_>, place: Place, until: LogTime) -> i128
 }
 
 /// The cost before a time of the running holds without a declared run time. A job that took it would end them at their
-/// next renewal.
-fn renewals(state: &State, step: &Step<'_>, place: Place, until: LogTime) -> i128 {
-    let ids =
-        state.pool.open_ended.iter().take(MAX_JOBS).filter(|id| step.before.is_none_or(|it| it.id != **id));
-    let costs = ids.filter_map(|&id| {
+/// next renewal. Preemptible ones yield to a firm job, and none can cost more than its own budgets allow.
+fn renewals(cx: Context<'_>, step: &Step<'_>, place: Place, until: LogTime) -> i128 {
+    let (state, root, is_firm) = (cx.state, cx.state.root_of(place.0), step.is_firm(cx.state));
+    let mut by_depth = BTreeMap::<_, i128>::new();
+    for &(_, id) in state.pool.open_ended.range((root, 0)..=(root, HoldId::MAX)).take(MAX_JOBS) {
+        let yields = step.before.is_some_and(|it| it.id == id) || is_firm && state.preemptible(id).is_some();
+        let Some(billing) = state.billing(id).filter(|_| !yields) else { continue };
         let end = state.notice_end(id).or_else(|| victim_end(step, id));
         let end = end.into_iter().chain(state.job_terms(id).run.map(|run| run.ends_at)).fold(until, Ord::min);
-        Some(unheld(state, state.billing(id)?, place, end))
-    });
-    costs.fold(0, i128::saturating_add)
+        for line in lines_below(state, billing, place) {
+            let sum = by_depth.entry((state.path_up(line.key.scope).count(), line.key.scope)).or_default();
+            *sum = sum.saturating_add((billing.accrued(line, end).0 - line.held.units()).max(0));
+        }
+    }
+    let labels = Labels::default();
+    while let Some(((depth, scope), cost)) = by_depth.pop_last() {
+        let Some(parent) = state.scope(scope).parent.filter(|_| scope != place.0) else { return cost };
+        let is_enforced = state.quota_at((scope, place.1)).is_some_and(Quota::is_enforced);
+        let lasting =
+            allowances(cx, (scope, place.1), &labels).filter(|it| is_enforced && it.window.end >= until);
+        let sum = by_depth.entry((depth - 1, parent)).or_default();
+        *sum = sum.saturating_add(lasting.map(|it| it.room().max(0)).fold(cost, Ord::min));
+    }
+    0
 }
 
 /// The steps that those jobs add to the decision of a waiter, at most.
@@ -245,13 +259,21 @@ fn victim_end(step: &Step<'_>, id: HoldId) -> Option<LogTime> {
 
 /// Lowers the charges of a probe by the cost that its victims hold for the time after their notice.
 #[inline]
-pub(super) fn deduct_victims(state: &State, step: &mut Step<'_>) {
-    for &(id, end) in step.victims {
-        let Some(billing) = state.billing(id) else { continue };
-        for charge in &mut step.charges {
-            let lines = lines_below(state, billing, (charge.scope.id, charge.resource));
-            let later = lines.map(|line| (line.held.units() - billing.accrued(line, end).0).max(0));
-            charge.change.held -= later.sum::<i128>();
+pub(super) fn deduct_victims(cx: Context<'_>, step: &mut Step<'_>) {
+    let (state, victims) = (cx.state, step.victims);
+    for charge in step.charges.iter_mut().filter(|_| !victims.is_empty()) {
+        let place = (charge.scope.id, charge.resource);
+        let billings = victims.iter().filter_map(|&(id, end)| Some((state.billing(id)?, end)));
+        let later = billings.flat_map(|(billing, end)| {
+            let lines = lines_below(state, billing, place);
+            lines.map(move |line| (line.held.units() - billing.accrued(line, end).0).max(0))
+        });
+        let returned = later.fold(0, i128::saturating_add);
+        // Admission lets a charge pass that gives back, so an overdrawn budget is checked here.
+        let net = (charge.change.growth() - returned).min(0);
+        let is_enforced = charge.quota().is_some_and(Quota::is_enforced);
+        if !is_enforced || allowances(cx, place, &Labels::default()).all(|it| net <= it.room()) {
+            charge.change.held -= returned;
         }
     }
 }
@@ -305,7 +327,7 @@ pub(super) fn overruns(
             if is_asking && growth <= allowance.room().max(0) {
                 let admitted = own.filter(|_| step.run_cost == RunCost::Admitted);
                 let renewed =
-                    || admitted.map_or(0, |(_, run_end)| renewals(state, step, place, run_end.min(end)));
+                    || admitted.map_or(0, |(_, run_end)| renewals(cx, step, place, run_end.min(end)));
                 let others =
                     if is_of_labels { 0 } else { rests(cx, step, place, end).saturating_add(renewed()) };
                 let asked = growth.saturating_add(rest);

@@ -135,8 +135,9 @@ impl<'a> Scenario<'a> {
         let mut new = old.clone();
         new.replace_policy(old.policy.changed(policy, fields.as_deref()), item.start);
         let ceiling = |quota: &Quota| quota.assured().unwrap_or(i128::MAX);
-        let is_raise = new.policy.sharing().guaranteed() > old.policy.sharing().guaranteed()
-            && ceiling(&new) >= ceiling(old);
+        // If the changes before it are cancelled, it is checked again when it is due.
+        let least = old.policy.sharing().guaranteed().min(cx.state.sharing_at(place).guaranteed());
+        let is_raise = new.policy.sharing().guaranteed() > least && ceiling(&new) >= ceiling(old);
         let after = Self { changed: vec![place], ..before.clone().replacing(place, new) };
         is_raise.then_some([before, after])
     }
