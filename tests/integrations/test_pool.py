@@ -69,8 +69,9 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
     assert re.search(r"estimated by \S+ \(in (3 h 5|4 h)", output), output
     assert holds(node) == []
     assert yaml.safe_load((tmp_path / "plan.yaml").read_text()) == yaml.safe_load(PLAN.read_text())
-    for file in (PLAN, TABLE):
-        node.run("diff", "-f", file)
+    # The section on types has moved the guarantees of the total.
+    assert "applied: 3 changes" in node.run("apply", "-f", PLAN).stdout
+    node.run("diff", "-f", TABLE)
 
 
 def test_shares_survive_an_export_and_show_in_a_diff(node: Nodes) -> None:

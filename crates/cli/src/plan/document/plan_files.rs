@@ -78,6 +78,8 @@ impl PlanFiles {
                 "there is no ResourceQuota in it with a limit to import, and no ClusterQueue with a quota";
             return Err(Position::default().problem(problem).in_file(&names.join(", ")));
         }
+        // The rows of manifests come later, and have no column for a period.
+        let of_tables = Rows { marks: loader.rows.marks.clone(), ..Rows::default() };
         if !loader.hard_limits.is_empty() {
             loader.add_hard_limits(ledger_view::resources(client).await?)?;
         }
@@ -93,7 +95,9 @@ impl PlanFiles {
         let mut loaded = LoadedPlan { plan, places, source: (!rows.is_empty()).then_some(digest) };
         if !rows.is_empty() {
             ledger_view::complete(client, &mut loaded, &rows).await?;
-            periods::note_missing(client, &loaded, &rows).await;
+        }
+        if !of_tables.is_empty() {
+            periods::note_missing(client, &loaded, &of_tables).await;
         }
         Ok(loaded)
     }
