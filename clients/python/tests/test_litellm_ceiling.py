@@ -367,9 +367,7 @@ def test_a_key_tries_its_loggers_without_budget(user: User) -> None:
 
 def test_a_call_that_can_never_fit_says_why(user: User) -> None:
     user.limit("input_tokens", "1000000", rate="100/1m")
-    assert "whole limit on input_tokens (201 > 100)" in user.ask("word" * 400, status=400)
-    # Its size suggests 123 tokens, but it may have fewer.
-    user.ask("word" * 120)
+    assert "whole limit on input_tokens (203 > 100)" in user.ask("word" * 200, status=400)
     user.ask(max_tokens=-1)
 
 

@@ -27,8 +27,6 @@ OVERDRAFT_TTL_SECONDS = 30
 LEAST_COST = Decimal("1e-9")
 # A worst case that needs more guards overdraws the whole scope.
 MOST_PARTS = 16
-# The size of a prompt suggests at most so many times its tokens.
-OVERESTIMATE = 2
 # A further hold of an overdraft: its terms, its amounts, its name and its scope.
 Guard = tuple[Order, Use, str, str]
 
@@ -114,17 +112,8 @@ class Admission:
         return None
 
     async def _overdraw(self, denial: Denied) -> Hold:
-        try:
-            return await self._overdraw_with(self.estimate.least(), denial)
-        except Denied as error:
-            if not any(map(_exceeds_limit, error.rejection.denied.blocking)):
-                raise
-        # Only a lower bound can show that a call never fits.
-        least = self.estimate.least(input_tokens=max(self.estimate.known // OVERESTIMATE, 1))
-        return await self._overdraw_with(least, denial)
-
-    async def _overdraw_with(self, least: Use, denial: Denied) -> Hold:
         """The overdraft of one label value if that suffices, or else that of the scope. Each excludes the other."""
+        least = self.estimate.least()
         with suppress(Denied):
             if hold := await self._overdraw_label(least, denial):
                 return hold
@@ -253,10 +242,6 @@ class Admission:
 def _token(use: Use) -> Use:
     """The least that a name can be held with."""
     return Use(Tokens(1), use.cost and LEAST_COST)
-
-
-def _exceeds_limit(quota: v1.Blocking) -> bool:
-    return 0 < Decimal(quota.limit or 0) < Decimal(quota.requested or 0)
 
 
 def _whole_caps(quota: v1.Blocking) -> int:

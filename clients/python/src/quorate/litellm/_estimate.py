@@ -73,10 +73,10 @@ class Estimate:
     def worst(self, output: int | None = None) -> Use:
         return self._use(self.ceiling(output), is_worst=True)
 
-    def least(self, output: int = 1, input_tokens: int = 0) -> Use:
+    def least(self, output: int = 1) -> Use:
         """The input that the request shows, read from the provider's cache if it may be there."""
         may_be_cached = self.known >= CACHEABLE_TOKENS and "claude" not in self.model.name
-        return self.charge(min(output, self.output) * self._choices, input_tokens, may_be_cached)
+        return self.charge(min(output, self.output) * self._choices, is_cached=may_be_cached)
 
     def charge(self, output_tokens: int, input_tokens: int = 0, is_cached: bool = False) -> Use:
         """For unreported use: this output, and by default the input that the request shows."""
