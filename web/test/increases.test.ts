@@ -104,7 +104,10 @@ scenario("a denial offers to ask only while a request could help", {}, async (pa
   await sees(card(page, "Recent denials"), "train-1");
 });
 
-scenario("a denial offers the cap or the guarantee that it lacks, and nothing for a rate", FIRST_VISIT, (page, node) =>
+// The dialog may preview the guarantee as asked, which does not fit, before a lower one is entered.
+const REFUSED = { expected: /status of (401|409.*\/approve)/ };
+
+scenario("a denial offers the cap or the guarantee that it lacks, and nothing for a rate", REFUSED, (page, node) =>
   Console.use(page, node, async (admin) => {
     await admin.run(`for scope in llm lab lab/a lab/b; do quorate scope create $scope; done
       quorate quota set llm cost_usd 900 --cap 50/year --cap 5/year,model=large
