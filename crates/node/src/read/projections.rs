@@ -1,5 +1,6 @@
 //! Keeps the projections up to date, and lets reads wait for them.
 
+use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -37,6 +38,13 @@ const BUSY: Duration = Duration::from_millis(1);
 
 /// The pause of upkeep when it has nothing to do.
 const UPKEEP: Duration = Duration::from_secs(2);
+
+/// While commands arrive, upkeep pauses so many times as long as its step took. Every node aggregates costs at the same
+/// quarter hour, and would otherwise take the processors from the commands.
+const UPKEEP_PAUSE_FACTOR: u32 = 5;
+
+/// Upkeep that has had work for so long stops pausing, or a backlog could grow without bound.
+const MAX_THROTTLED: Duration = Duration::from_secs(10 * 60);
 
 /// Where a node has its projections take their events from.
 pub fn journal(applied: &Arc<Replica>) -> Arc<dyn Journal> {
@@ -216,10 +224,34 @@ pub(crate) fn open(
     ))
 }
 
-/// Lets more events come together, unless somebody begins to wait for them.
-async fn gather(wanted: &mut watch::Receiver<Revision>) {
+/// When the next step of upkeep may run.
+struct Throttle {
+    due: Instant,
+    /// Since when each step has had work.
+    busy_since: Option<Instant>,
+    /// The revision after the last step.
+    head: Revision,
+}
+
+impl Throttle {
+    fn record(&mut self, step: Range<Instant>, has_more: bool, head: Revision) {
+        self.busy_since = has_more.then(|| self.busy_since.unwrap_or(step.start));
+        let is_serving = std::mem::replace(&mut self.head, head) < head;
+        let pause = match self.busy_since {
+            None => UPKEEP,
+            Some(since) if is_serving && step.end - since < MAX_THROTTLED => {
+                ((step.end - step.start) * UPKEEP_PAUSE_FACTOR).clamp(BUSY, UPKEEP)
+            }
+            Some(_) => BUSY,
+        };
+        self.due = step.end + pause;
+    }
+}
+
+/// Lets more events come together, unless somebody begins to wait for them or upkeep is due.
+async fn gather(wanted: &mut watch::Receiver<Revision>, upkeep_due: Instant) {
     tokio::select! {
-        () = sleep(GATHER) => {}
+        () = sleep_until(upkeep_due.min(Instant::now() + GATHER)) => {}
         // What it says is looked at before anything else.
         _ = wanted.changed() => wanted.mark_changed(),
     }
@@ -229,7 +261,7 @@ async fn gather(wanted: &mut watch::Receiver<Revision>) {
 pub(crate) async fn run(mut worker: Worker) {
     // When what was folded last is to be written, if it is not written yet.
     let mut due: Option<Instant> = None;
-    let (mut upkeep_due, mut has_upkeep) = (Instant::now() + UPKEEP, false);
+    let mut upkeep = Throttle { due: Instant::now() + UPKEEP, busy_since: None, head: 0 };
     loop {
         while let Ok(rebuild) = worker.rebuild.try_recv() {
             worker.take(rebuild);
@@ -241,11 +273,12 @@ pub(crate) async fn run(mut worker: Worker) {
         let wanted = *worker.wanted.borrow_and_update();
         let is_due = due.is_some_and(|due| due <= Instant::now());
         let is_long = worker.runner.has_much_to_do() || !worker.seeds.is_empty();
-        let stepped = aside_if(is_long || has_upkeep, || {
+        let is_upkeep_due = upkeep.due <= Instant::now();
+        let stepped = aside_if(is_long || is_upkeep_due && upkeep.busy_since.is_some(), || {
             worker.write_seeds()?;
-            if upkeep_due <= Instant::now() {
-                has_upkeep = worker.upkeep()?;
-                upkeep_due = Instant::now() + if has_upkeep { BUSY } else { UPKEEP };
+            if is_upkeep_due {
+                let (start, has_more) = (Instant::now(), worker.upkeep()?);
+                upkeep.record(start..Instant::now(), has_more, worker.events.borrow().revision);
             }
             worker.runner.step(wanted, is_due)
         });
@@ -264,14 +297,14 @@ pub(crate) async fn run(mut worker: Worker) {
             Next::Write | Next::Idle => {
                 let gone = tokio::select! {
                     changed = worker.events.changed() => {
-                        if !has_upkeep && *worker.wanted.borrow() <= worker.least_written() {
-                            gather(&mut worker.wanted).await;
+                        if *worker.wanted.borrow() <= worker.least_written() {
+                            gather(&mut worker.wanted, upkeep.due).await;
                         }
                         changed.is_err()
                     }
                     changed = worker.wanted.changed() => changed.is_err(),
                     rebuild = worker.rebuild.recv() => rebuild.map(|rebuild| worker.take(rebuild)).is_none(),
-                    () = sleep_until(due.map_or(upkeep_due, |due| due.min(upkeep_due))) => false,
+                    () = sleep_until(due.map_or(upkeep.due, |due| due.min(upkeep.due))) => false,
                 };
                 if gone {
                     return;
@@ -387,5 +420,25 @@ impl Projections {
 
     pub(super) fn has_failed(&self, name: &str) -> bool {
         self.progress.borrow().failed.contains(&name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn upkeep_pauses_only_beside_commands_and_not_for_ever() {
+        let (start, step) = (Instant::now(), Duration::from_millis(20));
+        let mut throttle = Throttle { due: start, busy_since: None, head: 0 };
+        let mut pause = |after: Duration, has_more, head| {
+            throttle.record(start + after..start + after + step, has_more, head);
+            throttle.due - (start + after + step)
+        };
+        assert_eq!(pause(Duration::ZERO, true, 1), step * UPKEEP_PAUSE_FACTOR);
+        assert_eq!(pause(step, true, 1), BUSY);
+        assert_eq!(pause(MAX_THROTTLED, true, 2), BUSY);
+        assert_eq!(pause(MAX_THROTTLED + step, false, 3), UPKEEP);
+        assert_eq!(pause(MAX_THROTTLED * 2, true, 4), step * UPKEEP_PAUSE_FACTOR);
     }
 }
