@@ -196,7 +196,7 @@ impl State {
                 "is prepaid, so these units pass only while its balance of cost_usd would cover them; that balance is not drawn"
             }
             CreditKind::Payment if is_pack && self.has_markup(scope, event.time) => {
-                "is under a markup: a call draws these units only if all its lines have a price, and else pays its reported cost"
+                "is under a markup: these units pay for a call only if all its lines have a price; else its reported cost is billed"
             }
             _ => return,
         };

@@ -106,7 +106,12 @@ impl Burn<'_> {
     }
 
     pub(super) fn covered_of(&self, line: &ChargeLine) -> Sum {
-        if self.is_reported && line.postings.iter().any(|it| it.place == self.place) {
+        // A pack of units without a price is only a limit, so drawing it charges nothing twice.
+        let has_price = || {
+            let (tariff, cost) = (self.state.tariff_for(&line.labels), self.state.tree.last_resource(COST));
+            cost.and_then(|cost| tariff.price(line.place().0, line.resource, cost, line.times.1)).is_some()
+        };
+        if self.is_reported && line.postings.iter().any(|it| it.place == self.place) && has_price() {
             return line.size.of(false);
         }
         let posting = line.postings.iter().find(|it| it.place == self.place && it.is_billed);

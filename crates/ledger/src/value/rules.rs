@@ -149,11 +149,12 @@ pub(crate) const PAYER_RIGHTS: Since = Since(16);
 pub(crate) const LATE_USE: Since = Since(16);
 /// The key of an atomic batch names its sole new hold.
 pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);
-/// A scheduled raise of a guarantee is checked against the schedule, and follows the other changes of its time.
+/// A scheduled raise of a guarantee is checked against the schedule, follows the other changes of its time, and yields
+/// to no firm hold.
 pub(crate) const SCHEDULED_GUARANTEES: Since = Since(16);
-/// A firm job with a declared run time must fit each scheduled cut before its end, whatever is guaranteed.
+/// A firm job with a declared run time must fit each scheduled cut and guarantee before its end.
 pub(crate) const RUNS_FIT_CUTS: Since = Since(16);
 /// Under a markup, a call either draws a pack of units at its list prices, or pays its reported cost.
 pub(crate) const PACKS_BEFORE_MARKUPS: Since = Since(16);
-/// A prepaid balance need not cover the past use of a scope that moves in.
+/// A prepaid balance or a pack need not cover the past use of a scope that moves in.
 pub(crate) const PREPAID_ROOM: Since = Since(16);

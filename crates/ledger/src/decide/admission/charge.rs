@@ -109,7 +109,7 @@ impl<'a> Charge<'a> {
         let accrues = state.money.burns().get(&(moved, self.resource)).is_some_and(|it| it.hourly > 0);
         let needed = self.change.held + state.accruing(moved, self.resource, cx.now) + i128::from(accrues);
         state.has(rules::PREPAID_ROOM)
-            && state.is_cost(self.resource)
+            && (state.is_cost(self.resource) || state.money.has_wallet(place))
             && state.is_customer(self.scope.id)
             && state.has_zero_limit(place)
             && needed <= (position.meter.balance - position.held).max(0)

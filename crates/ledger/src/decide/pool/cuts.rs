@@ -1,4 +1,5 @@
-//! A firm job cannot be reclaimed, so with a declared run time it must fit each cut that is scheduled before its end.
+//! A firm job cannot be reclaimed, so with a declared run time it must fit each cut and each guarantee that is
+//! scheduled before its end.
 
 use std::ops::Range;
 
@@ -6,14 +7,16 @@ use super::firm::{self, Cut, MAX_EXPIRIES};
 use super::shared::{self, overrun};
 use crate::decide::Context;
 use crate::decide::admission::Step;
+use crate::decide::quota::guarantee;
 use crate::event::Overrun;
-use crate::pool::{View, Waiter};
+use crate::pool::{Demand, Loads, View, Waiter};
 use crate::tree::Rule;
 use crate::{HoldId, LogTime, Place, State, rules};
 
 const JOBS_PER_STEP: usize = 8;
+const STEPS_PER_CHANGE: usize = 32;
 
-/// The places at which a new, larger or longer job would exceed a cut.
+/// The places at which a new, larger or longer job would exceed a cut, or take the room of a scheduled guarantee.
 #[inline]
 pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     let state = cx.state;
@@ -34,36 +37,80 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
         let can_fit = last.is_none_or(|it| asked <= it.units());
         Some(overrun(state, place, Rule::Guaranteed, asked, shortfall, can_fit))
     });
-    found.collect()
+    let mut found: Vec<_> = found.collect();
+    if found.is_empty() {
+        let shortfalls = beside_guarantees(cx, &demand, &(from..end), View::Firm, step.waiter);
+        found.extend(shortfalls.into_iter().map(|(place, shortfall)| {
+            overrun(state, place, Rule::Guaranteed, state.spread(&demand)[&place], shortfall, true)
+        }));
+    }
+    found
+}
+
+/// The shortfalls of a demand at the first scheduled change of guarantees that it does not fit.
+fn beside_guarantees(
+    cx: Context<'_>,
+    demand: &Demand,
+    span: &Range<LogTime>,
+    view: View,
+    waiter: Option<&Waiter>,
+) -> Vec<(Place, i128)> {
+    let state = cx.state;
+    let mut all = guarantee::changes(state, demand, span).into_iter().map(|change @ (time, top)| {
+        let others = |loads: &mut Loads<'_>| {
+            if view == View::Firm {
+                firm::ended(state, top.0, time).for_each(|id| loads.add_all(&state.demand_of(id), -1));
+                loads.add_all(demand, -i128::from(waiter.is_some_and(Waiter::is_claimant)));
+            }
+        };
+        guarantee::shortfalls(cx, demand, change, view, others)
+    });
+    all.find(|found| !found.is_empty()).unwrap_or_default()
+}
+
+/// The demand and the run of a firm waiter, if it started now.
+fn run_of(cx: Context<'_>, waiter: &Waiter) -> Option<(Demand, Range<LogTime>)> {
+    let is_job = waiter.is_firm() && waiter.booking().is_none() && cx.state.has(rules::RUNS_FIT_CUTS);
+    let run_ms = waiter.terms.run_ms.filter(|_| is_job)?;
+    Some((waiter.demand(&cx.state.tree), cx.now..cx.now.saturating_add(run_ms)))
 }
 
 /// The cuts that a waiter would reach if it started now, each with its place and the waiter's units there.
 fn of_waiter(cx: Context<'_>, waiter: &Waiter) -> Vec<(Place, i128, Cut)> {
-    let state = cx.state;
-    let is_job = waiter.is_firm() && waiter.booking().is_none() && state.has(rules::RUNS_FIT_CUTS);
-    let Some(run_ms) = waiter.terms.run_ms.filter(|_| is_job) else { return Vec::new() };
-    let cuts = state.spread(&waiter.demand(&state.tree)).into_iter().flat_map(|(place, asked)| {
-        during(state, place, cx.now..cx.now.saturating_add(run_ms)).map(move |cut| (place, asked, cut))
-    });
+    let Some((demand, run)) = run_of(cx, waiter) else { return Vec::new() };
+    let cuts =
+        cx.state.spread(&demand).into_iter().flat_map(|(place, asked)| {
+            during(cx.state, place, run.clone()).map(move |cut| (place, asked, cut))
+        });
     cuts.collect()
 }
 
-/// Whether a cut keeps a waiter from starting now.
+fn takes_guarantee(cx: Context<'_>, waiter: &Waiter, view: View) -> bool {
+    run_of(cx, waiter)
+        .is_some_and(|(demand, run)| !beside_guarantees(cx, &demand, &run, view, Some(waiter)).is_empty())
+}
+
+/// Whether a cut or a scheduled guarantee keeps a waiter from starting now.
 pub(crate) fn blocks(cx: Context<'_>, waiter: &Waiter) -> bool {
     let exceeds = |(place, asked, cut): (_, i128, Cut)| {
         firm_use(cx, place, cut.from, Some(waiter.id)) + asked > cut.ceiling
     };
-    of_waiter(cx, waiter).into_iter().any(exceeds)
+    of_waiter(cx, waiter).into_iter().any(exceeds) || takes_guarantee(cx, waiter, View::Firm)
 }
 
-/// Whether a cut would do so in an empty pool too.
+/// Whether that holds in an empty pool too.
 pub(super) fn excludes(cx: Context<'_>, waiter: &Waiter) -> bool {
     of_waiter(cx, waiter).into_iter().any(|(_, asked, cut)| asked > cut.ceiling)
+        || takes_guarantee(cx, waiter, View::Promised)
 }
 
 /// The steps that cuts add to the decision of a waiter.
 pub(crate) fn steps(cx: Context<'_>, waiter: &Waiter) -> usize {
-    of_waiter(cx, waiter).len() * cx.state.holds.jobs.len().min(MAX_EXPIRIES) / JOBS_PER_STEP
+    let changes =
+        run_of(cx, waiter).map_or(0, |(demand, run)| guarantee::changes(cx.state, &demand, &run).len());
+    changes * STEPS_PER_CHANGE
+        + (of_waiter(cx, waiter).len() + changes) * cx.state.holds.jobs.len().min(MAX_EXPIRIES)
+            / JOBS_PER_STEP
 }
 
 fn during(state: &State, place: Place, time: Range<LogTime>) -> impl Iterator<Item = Cut> {
@@ -76,11 +123,10 @@ fn during(state: &State, place: Place, time: Range<LogTime>) -> impl Iterator<It
 fn firm_use(cx: Context<'_>, place: Place, time: LogTime, waiter: Option<HoldId>) -> i128 {
     let (state, root) = (cx.state, cx.state.root_of(place.0));
     let below = |(line, units): (Place, i128)| if state.is_below(line, place) { units } else { 0 };
-    let runs = state.pool.run_ends(root, 0).take_while(|(end, _)| *end <= time).take(MAX_EXPIRIES);
-    let ended = runs.map(|(_, id)| id).filter(|id| state.preemptible(*id).is_none());
     // Victims have left the view of preemptible holds. Counted as firm, they would refuse their own claimant.
     let victims = state.pool.notices(root).take(MAX_EXPIRIES).map(|(id, _)| id);
-    let gone: i128 = ended.chain(victims).flat_map(|id| state.demand_of(id)).map(below).sum();
+    let gone: i128 =
+        firm::ended(state, root, time).chain(victims).flat_map(|id| state.demand_of(id)).map(below).sum();
     let ahead = state.pool.claimants(root).take_while(|it| Some(it.id) != waiter);
     let claims = ahead.filter(|it| it.is_firm() && it.ends(&state.tree, cx.now)[1] > time);
     let claimed: i128 = claims.flat_map(|it| it.demand(&state.tree)).map(below).sum();

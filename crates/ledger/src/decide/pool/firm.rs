@@ -15,7 +15,7 @@ use crate::hold::PlannedHold;
 use crate::pool::{Booking, Demand, Jump, Loads, Timeline, View, Waiter, during, jump};
 use crate::tree::{Planned, Rule};
 use crate::value::Window;
-use crate::{LogTime, PackedHold, Place, Quota, Rejection, Revision, State, refusal, rules};
+use crate::{HoldId, LogTime, PackedHold, Place, Quota, Rejection, Revision, ScopeId, State, refusal, rules};
 
 /// Holds beyond so many deadlines count as lasting.
 pub(crate) const MAX_EXPIRIES: usize = 16_384;
@@ -267,14 +267,17 @@ fn expiries<'a>(
         .collect()
 }
 
+/// The firm holds of a tree whose run time is over by a time.
+pub(super) fn ended(state: &State, root: ScopeId, time: LogTime) -> impl Iterator<Item = HoldId> {
+    let runs = state.pool.run_ends(root, 0).take_while(move |(end, _)| *end <= time).take(MAX_EXPIRIES);
+    runs.map(|(_, id)| id).filter(|id| state.preemptible(*id).is_none())
+}
+
 /// The highest firm load of a place from a time on. A hold without a run time may be renewed until then.
 pub(crate) fn peak(cx: Context<'_>, mut loads: Loads<'_>, place: Place, from: LogTime) -> i128 {
     let (state, top) = (cx.state, cx.state.top_of(place));
     let mut running = loads.clone();
-    let ended = state.pool.run_ends(top.0, 0).take_while(|(end, _)| *end <= from).take(MAX_EXPIRIES);
-    for (_, id) in ended.filter(|(_, id)| state.preemptible(*id).is_none()) {
-        running.add_all(&state.demand_of(id), -1);
-    }
+    ended(state, top.0, from).for_each(|id| running.add_all(&state.demand_of(id), -1));
     // A move may bring bookings from anywhere in the tree.
     let mut jumps = bookings(cx, top, LogTime::MAX);
     jumps.iter_mut().for_each(|jump| jump.time = jump.time.max(from));

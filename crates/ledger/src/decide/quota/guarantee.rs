@@ -1,7 +1,8 @@
 //! Changes of policies and moves must leave guarantees their room. After a forced one, a change passes if it makes
 //! nothing worse.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use quorate_base::reason;
 
@@ -10,11 +11,14 @@ use crate::decide::Context;
 use crate::decide::pool::firm::Cut;
 use crate::decide::pool::forecast::{self, Forecast};
 use crate::decide::pool::{booked, firm};
-use crate::pool::{Loads, View};
+use crate::pool::{Demand, Loads, View};
 use crate::tree::Planned;
 use crate::{
     Amount, Body, LogTime, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal, rules,
 };
+
+/// Bounds the work of a firm job, which builds a scenario for each scheduled change of the guarantees.
+const MAX_CHANGES: usize = 8;
 
 /// The needs of a place with their bounds, in units.
 #[derive(Clone, Copy)]
@@ -112,13 +116,9 @@ impl<'a> Scenario<'a> {
     }
 
     /// The tree of a place after the changes that are scheduled until a time.
-    fn scheduled(cx: Context<'a>, (scope, resource): Place, time: LogTime) -> Self {
-        let (state, root) = (cx.state, cx.state.root_of(scope));
-        let timed = state.deadlines.quotas().range((resource, ScopeId(0))..=(resource, ScopeId(u32::MAX)));
-        let near = timed.take(MAX_SEARCHED).map(|(_, id)| *id).filter(|id| state.is_within(*id, root));
-        near.fold(Self { from: time, ..Self::present(cx) }, |scenario, id| {
-            let Some(quota) = state.quota_at((id, resource)) else { return scenario };
-            scenario.replacing((id, resource), quota.with_changes_until(time))
+    fn scheduled(cx: Context<'a>, place: Place, time: LogTime) -> Self {
+        timed(cx.state, place).fold(Self { from: time, ..Self::present(cx) }, |scenario, (place, quota)| {
+            scenario.replacing(place, quota.with_changes_until(time))
         })
     }
 
@@ -235,6 +235,53 @@ impl<'a> Scenario<'a> {
     }
 }
 
+/// The quotas with a deadline in the tree of a place.
+fn timed(state: &State, (scope, resource): Place) -> impl Iterator<Item = (Place, &Quota)> {
+    let root = state.root_of(scope);
+    let timed = state.deadlines.quotas().range((resource, ScopeId(0))..=(resource, ScopeId(u32::MAX)));
+    let near = timed.take(MAX_SEARCHED).filter(move |(_, id)| state.is_within(*id, root));
+    near.filter_map(move |&(_, id)| Some(((id, resource), state.quota_at((id, resource))?)))
+}
+
+/// The first times within a span at which a guarantee is scheduled to change in the tree of a demand.
+pub(crate) fn changes(state: &State, demand: &Demand, span: &Range<LogTime>) -> Vec<(LogTime, Place)> {
+    let mut found = BTreeSet::new();
+    for top in demand.iter().map(|(line, _)| state.top_of(*line)) {
+        for item in timed(state, top).flat_map(|(_, quota)| quota.schedule()) {
+            if let Planned::Change { policy, .. } = &item.plan
+                && policy.sharing().guarantee.is_some()
+                && span.contains(&item.start)
+            {
+                found.insert((item.start, top));
+            }
+        }
+    }
+    found.into_iter().take(MAX_CHANGES).collect()
+}
+
+/// The places at which a firm demand would take the room of the guarantees after one of the [`changes`], each with its
+/// shortfall. `others` adjusts the loads of a view to that time.
+pub(crate) fn shortfalls(
+    cx: Context<'_>,
+    demand: &Demand,
+    (time, top): (LogTime, Place),
+    view: View,
+    others: impl Fn(&mut Loads<'_>),
+) -> Vec<(Place, i128)> {
+    let scenario = Scenario::scheduled(cx, top, time);
+    let Some(mut without) = scenario.loads.iter().find(|it| it.view == view).cloned() else {
+        return Vec::new();
+    };
+    others(&mut without);
+    let with = without.clone().with(demand, 1);
+    let places = cx.state.spread(demand).into_keys();
+    let found = places.filter(|it| it.1 == top.1 && scenario.loads[0].at(*it) > 0).filter_map(|place| {
+        let ceiling = scenario.quota(place)?.assured()?;
+        Some((place, with.at(place) - ceiling.max(without.at(place))))
+    });
+    found.filter(|(_, shortfall)| *shortfall > 0).collect()
+}
+
 /// Most decisions are of holds, and pay only for this test.
 #[inline]
 pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
@@ -272,12 +319,14 @@ pub(crate) fn hoarded(cx: Context<'_>, body: &Body) -> Option<Place> {
     hoarded.last()
 }
 
-/// Whether a guarantee that rises by schedule still fits.
+/// Whether a guarantee that rises by schedule still fits. Firm holds that took its room since only delay it.
 pub(crate) fn check_raise(state: &State, place: Place, new: &Policy) -> Result<(), Rejection> {
     let cx = Context::new(state, state.time());
     let raised = Scenario::with_policy(cx, place, new, |_| new.clone())
         .filter(|_| new.sharing().guaranteed() > state.sharing_at(place).guaranteed());
-    raised.into_iter().flat_map(Scenario::conflicts).next().map_or(Ok(()), |conflict| Err(conflict.rejection))
+    let mut conflicts = raised.into_iter().flat_map(Scenario::conflicts);
+    let refused = conflicts.find(|it| !(it.yields_to_force && state.has(rules::SCHEDULED_GUARANTEES)));
+    refused.map_or(Ok(()), |conflict| Err(conflict.rejection))
 }
 
 /// The balances before a plan, which is checked as a whole.

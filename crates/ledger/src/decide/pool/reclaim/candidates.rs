@@ -8,7 +8,7 @@ use ethnum::I256;
 use crate::decide::Context;
 use crate::decide::pool::forecast::{self, Forecast, Opening};
 use crate::pool::{VictimOrder, View};
-use crate::{HoldId, Place, Revision, ScopeId, State};
+use crate::{HoldId, LogTime, Place, Revision, ScopeId, State};
 
 /// Most victims of one search.
 pub(crate) const MAX_VICTIMS: usize = 4096;
@@ -49,6 +49,8 @@ pub(super) struct Candidates<'a> {
     /// These may borrow by their bookings alone.
     booked: BTreeSet<Place>,
     pub(super) taken: BTreeSet<HoldId>,
+    /// If set, only the runs that last until then qualify.
+    pub(super) least_end: Option<LogTime>,
     freed: BTreeMap<Place, i128>,
     heaps: BTreeMap<(Place, Filter), BinaryHeap<Borrower>>,
     cursors: BTreeMap<(Place, Filter), VictimOrder>,
@@ -64,6 +66,7 @@ impl<'a> Candidates<'a> {
             loads: Forecast::new(&state.loads(View::Projected), openings),
             booked: forecast::booked_places(state, openings),
             taken: BTreeSet::new(),
+            least_end: None,
             freed: BTreeMap::new(),
             heaps: BTreeMap::new(),
             cursors: BTreeMap::new(),
@@ -196,7 +199,12 @@ impl<'a> Candidates<'a> {
             self.cursors
                 .insert((place, filter), if is_senior { VictimOrder::new(priority, 0, 0) } else { order });
             self.work += 1;
-            if !is_senior && !self.taken.contains(&id) && accepts(self, id) {
+            let lasts = |time| self.state.job_terms(id).run.is_some_and(|run| run.ends_at >= time);
+            if !is_senior
+                && !self.taken.contains(&id)
+                && self.least_end.is_none_or(lasts)
+                && accepts(self, id)
+            {
                 return Some(id);
             }
         }

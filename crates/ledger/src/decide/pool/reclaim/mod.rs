@@ -89,22 +89,33 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
         Err(rejection) if !may_be_held_by_victims(state, &demand, &rejection) => {
             return Err(beyond_victims(&rejection));
         }
-        probed => probed.ok(),
+        probed => probed,
     };
     let notice_ms = if waiter.is_firm() { 0 } else { state.tree.notice_of(&waiter.lines) };
     let openings = forecast::openings_for(cx, state.root_of(waiter.home()), BookingId::MAX, notice_ms);
-    let mut search = Search::new(cx, waiter, &openings);
-    let victims = search.run();
-    *work += search.candidates.work;
-    let (victims, probed) = match probed {
-        Some(probed) => (victims?, probed),
-        None => {
-            *work += DECISION_STEPS;
-            let victims = victims.map_err(|_| NoReclaim::Unpaid)?;
-            let ids: Vec<_> = victims.iter().map(|it| it.id).collect();
-            (victims, queue::probe_with(cx, waiter, delay_ms, &ids).map_err(|_| NoReclaim::Unpaid)?)
+    let mut search = |least_end| {
+        let mut search = Search::new(cx, waiter, &openings);
+        search.candidates.least_end = least_end;
+        let victims = search.run();
+        *work += search.candidates.work + if probed.is_ok() { 0 } else { DECISION_STEPS };
+        victims
+    };
+    let (victims, paid) = match &probed {
+        Ok(_) => (search(None)?, None),
+        Err(rejection) => {
+            let pays = |victims: Vec<Victim>| {
+                let ids: Vec<_> = victims.iter().map(|it| it.id).collect();
+                Some((victims, Some(queue::probe_with(cx, waiter, delay_ms, &ids).ok()?)))
+            };
+            let mut found = search(None).ok().map(pays);
+            if let Some(None) = found {
+                let least_end = cx.now.saturating_add(delay_ms).saturating_add(unpaid_ms(waiter, rejection));
+                found = search(Some(least_end)).ok().map(pays);
+            }
+            found.flatten().ok_or(NoReclaim::Unpaid)?
         }
     };
+    let touched = paid.as_ref().or(probed.as_ref().ok()).map_or(&[][..], |it| &it.touched);
     if waiter.is_claimant() {
         return Ok(victims);
     }
@@ -119,7 +130,14 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
             return Err(NoReclaim::OtherVictims);
         }
     }
-    check_affordable(cx, waiter, &probed.touched, work).map(|()| victims)
+    check_affordable(cx, waiter, touched, work).map(|()| victims)
+}
+
+/// The part of a waiter's run that lacks money. A victim with so long to run holds that money for its share of the room.
+fn unpaid_ms(waiter: &Waiter, rejection: &Rejection) -> u64 {
+    let (Rejection::Denied(blocking), Some(run_ms)) = (rejection, waiter.terms.run_ms) else { return 0 };
+    let shares = blocking.iter().filter_map(|it| it.shortfall.min(it.requested).checked_div(it.requested));
+    shares.max().and_then(|share| share.checked_mul(run_ms.into())?.ceil().try_into().ok()).unwrap_or(run_ms)
 }
 
 /// Whether a waiter lacks only money, which the runs of preemptible holds may have.
