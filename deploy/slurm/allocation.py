@@ -57,21 +57,27 @@ class Estimate:
         self.gres = [count_gpus(job.fields[name]) for name in GRES_FIELDS]
         self.named = {kind for gpus in self.gres for kind in gpus} - {""}
         self.node_types = [node for node in job.node_types if node.cpus and (not gpu_type or node.gpus[gpu_type])]
-        if job.excluded:
-            self.node_types = [node for node in self.node_types if expand(node.hostlist) - expand(job.excluded)]
+        if job.excluded or job.reserved_nodes:
+            self.node_types = [node for node in self.node_types if self.hosts(node)]
         if any(self.gres) or self.tasks_per_gpu:
             self.node_types = [node for node in self.node_types if node.gpus.keys() & (self.named or node.gpus)]
         # This understands features joined by &. No node matches another expression, so all then remain.
         features = set(re.split("[&,]", job.fields["Feature"]))
         self.node_types = [node for node in self.node_types if features <= node.features] or self.node_types
         if not self.node_types:
-            raise Unsizable(f"no node in {job.fields['Partition']} has the CPUs or GPUs that it asks for")
+            place = " and ".join(filter(None, [job.fields["Partition"], job.fields["Reservation"]]))
+            raise Unsizable(f"no node in {place} has the CPUs or GPUs that it asks for")
         self.nodes = max(self.least["node"], job.expected_nodes)
         # Slurm adds other nodes only if those of --nodelist do not suffice.
         if len(hosts := expand(job.fields["ReqNodes"])) >= self.nodes:
             listed = [node for node in self.node_types if expand(node.hostlist) & hosts]
             if any(map(self.fits_on, listed)):
                 self.node_types = listed
+
+    def hosts(self, node: NodeType) -> frozenset[str]:
+        """Those of a type that the job may get."""
+        hosts = expand(node.hostlist) - expand(self.job.excluded)
+        return hosts & (self.job.reserved_nodes or hosts)
 
     def size(self) -> Size:
         size = self.least.copy()
@@ -84,8 +90,21 @@ class Estimate:
         suitable: Counter[str] = Counter()
         for node in self.node_types:
             if self.fits_on(node):
-                suitable[node.partition] += len(expand(node.hostlist) - expand(self.job.excluded) - without)
+                suitable[node.partition] += len(self.hosts(node) - without)
         return {name for name, count in suitable.items() if count >= self.nodes}
+
+    def free_nodes(self, partition: str, without: frozenset[str]) -> list[str]:
+        """Enough nodes that have room for the job now, or none."""
+        free: set[str] = set()
+        for node in self.node_types:
+            if node.partition == partition and self.fits_on(node):
+                hosts = self.hosts(node) - without
+                spare = self.capacity(node, self.nodes) - self.size_on(node, self.nodes)
+                for (cpus, memory, gres), alike in self.job.cluster.nodes_by_use.items():
+                    use = Counter(cpu=cpus, mem=memory) | gpu_size(count_gpus(gres)) | count_other_gres(gres)
+                    if not times(use, self.nodes) - spare:
+                        free |= hosts & alike
+        return sorted(free)[: self.nodes] if len(free) >= self.nodes else []
 
     def fits_on(self, node: NodeType) -> bool:
         if any(self.other_gres_on(other, 1, 1).keys() - node.other_gres.keys() for other in self.job.node_types):
@@ -141,7 +160,12 @@ class Estimate:
             cpus = max(cpus, tasks * per_task)
         if per_task % node.unit or cpus != tasks * per_task:
             # Each node rounds its share up.
+            share = ceil(max(cpus, tasks * per_task) / nodes / node.unit) * node.unit
             cpus = (cpus + nodes * (node.unit - 1)) // node.unit * node.unit
+            # No node gets more than its part, unless Slurm is free to spread the tasks, or GPUs that bring CPUs.
+            per_job, _, per_socket, _ = self.gres
+            if tasks == nodes * (number(self.fields["NTPerNode"]) or 1) and not (per_gpu and (per_job or per_socket)):
+                cpus = min(cpus, nodes * share)
         return cpus
 
     def memory_on(self, node: NodeType, nodes: int, size: Size) -> int:

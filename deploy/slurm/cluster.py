@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from decimal import Decimal
 from functools import cached_property, lru_cache
@@ -138,6 +138,15 @@ class Cluster:
     def unusable_nodes(self) -> frozenset[str]:
         rows = (line.partition(" ") for line in run("sinfo", "--all", "-h", "--format=%T %N").splitlines())
         return expand(",".join(hosts for state, _, hosts in rows if hosts and UNUSABLE.search(state)))
+
+    @cached_property
+    def nodes_by_use(self) -> dict[tuple[int, int, str], set[str]]:
+        """By their allocated CPUs, bytes of memory and GRES."""
+        nodes = defaultdict(set)
+        for line in run("sinfo", "--all", "-hN", "--Format=NodeList:0 ,CPUsState:0 ,AllocMem:0 ,GresUsed:0").splitlines():
+            host, cpus, memory, *gres = line.split()
+            nodes[number(cpus.split("/")[0]), count_bytes(memory), "".join(gres)].add(host)
+        return nodes
 
     @cached_property
     def reservations(self) -> list[dict[str, str]]:

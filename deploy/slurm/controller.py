@@ -23,7 +23,7 @@ import prolog
 import uncounted
 from allocation import Unsizable
 from cluster import RELEASES, Cluster, SlurmError
-from demand import Gang, allocated_lines, alternatives, as_borrower, is_free, is_preemptible, time_limit
+from demand import Gang, allocated_lines, alternatives, as_borrower, free_nodes, is_free, is_preemptible, time_limit
 from ledger import (
     Hold,
     LedgerError,
@@ -50,14 +50,16 @@ log = logging.getLogger("quorate")
 
 def is_valid(hold: Hold, gang: Gang) -> bool:
     """The hold still answers the request of a pending job."""
-    wanted = list(alternatives(gang).values())
+    wanted = alternatives(gang)
     if is_waiting(hold):
         is_same = offers(hold) == grant.choices(gang)
     elif any(job.is_held for job in gang):
-        is_same = held_lines(hold) in wanted
+        is_same = held_lines(hold) in wanted.values()
+    elif excluded := gang[0].excluded_for_type:
+        is_same = any(covers(hold, lines) for kind, lines in wanted.items() if gang[0].nodes_without(kind) == excluded)
     else:
         # The grant has replaced the note of an earlier, larger allocation.
-        is_same = all(covers(hold, lines) for lines in wanted)
+        is_same = all(covers(hold, lines) for lines in wanted.values())
     is_longer = time_limit(gang) > float(hold["labels"].get(grant.TIME_LIMIT, inf))
     return is_same and hold["preemptible"] == is_preemptible(gang) and not is_longer and not is_reclaimed(hold)
 
@@ -68,6 +70,30 @@ def is_held(gang: Gang) -> bool:
 
 def is_eligible(gang: Gang) -> bool:
     return all(job.is_eligible and not job.is_stuck for job in gang)
+
+
+def choose_gpu_type(gang: Gang, hold: Hold, taken: set[str]) -> str | None:
+    """The type of a grant, which moves from busy nodes to free ones. None if the job must be held for that first.
+
+    `taken` has the nodes that other jobs move to in this pass.
+    """
+    job, wanted = gang[0], alternatives(gang)
+    granted = next((kind for kind, lines in wanted.items() if lines == held_lines(hold)), "")
+    if not job.is_held:
+        # Types without a resource have the same lines.
+        granted = next((kind for kind in wanted if granted and job.nodes_without(kind) == job.excluded_for_type), "")
+    # With these reasons, Slurm has yet to try the job.
+    is_untried = not job.is_held and job.fields["Reason"] in ("None", "BeginTime")
+    if not granted or is_untried or free_nodes(job, granted, set()):
+        return granted
+    for kind, lines in wanted.items():
+        if (nodes := free_nodes(job, kind, taken)) and grant.try_swap(gang, hold, lines, "--preview"):
+            taken.update(nodes)
+            # Slurm could start a job that is not held on its old type.
+            if not job.is_held:
+                return None
+            return kind if grant.try_swap(gang, hold, lines) else granted
+    return granted
 
 
 class Controller:
@@ -240,19 +266,19 @@ class Controller:
 
     def hand_over(self, queue: dict[str, Gang], kept: dict[str, Hold]) -> None:
         """Lets Slurm schedule the jobs that have their grants, in their order."""
+        taken: set[str] = set()
         for name, hold in kept.items():
-            gang, gpu_type = queue[name], ""
+            gang = queue[name]
             with self.isolated(name):
                 if hold and is_waiting(hold):
                     for job in gang:
                         job.hold(f"waiting as hold {hold['hold_id']}")
                     continue
-                if hold:
-                    gpu_type = next((kind for kind, it in alternatives(gang).items() if it == held_lines(hold)), "")
-                if gpu_type:
-                    gang[0].set_gpu_type(gpu_type)
+                if (gpu_type := choose_gpu_type(gang, hold, taken) if hold else "") is None:
+                    gang[0].hold()
+                    continue
                 for job in gang:
-                    job.release()
+                    job.release(gpu_type)
                 uncounted.warn([job for job in gang if job.is_held], gpu_type)
 
     def enqueue(self, name: str, gang: Gang) -> Hold | None:
@@ -289,6 +315,11 @@ class Controller:
                     self.release_jobs([job for job in list_jobs(Cluster(), self.depth) if job.is_eligible])
 
     def uninstall(self) -> None:
+        for job in list_jobs(Cluster(), inf):
+            with self.isolated(job.id):
+                # This takes its GPU type away.
+                if not job.has_started and not job.is_held and job.excluded_for_type:
+                    job.hold()
         self.release_jobs(list_jobs(Cluster(), inf))
         for holds in list_holds(self.prefix).values():
             self.release(holds)

@@ -10,6 +10,7 @@ from decimal import Decimal
 from allocation import Estimate, Size, Unsizable, allocated, gpu_size, reported_size
 from cluster import OTHER_GRES, SHARES, count_gpus, count_other_gres, read_gres
 from ledger import Lines
+from obstacles import open_partitions
 from squeue import GRES_FIELDS, PLACEMENT, Job
 
 # The components of a heterogeneous job, or any other job alone.
@@ -58,8 +59,16 @@ def estimated(job: Job) -> Size:
         if name in SHARES and name not in (*GRES, *IGNORE_GRES) and (GPU_TYPES or "gpu" in RESOURCES):
             remedy = f"In slurm.env, put {name}=RESOURCE in GRES, or {name} in IGNORE_GRES"
             raise Unsizable(f"shards and MPS are not whole GPUs. {remedy}")
-    refused: Size = Counter({name: int(amount) for name, amount in re.findall(r"(\S+)=(\d+)", job.note)})
-    return Estimate(job).size() | refused
+    return Estimate(job).size() | refused(job)
+
+
+def refused(job: Job, gpu_type: str = "") -> Size:
+    """The allocation that the prolog refused. With `gpu_type`, all its GPUs are of that type."""
+    size: Size = Counter({name: int(amount) for name, amount in re.findall(r"(\S+)=(\d+)", job.note)})
+    if gpu_type:
+        typed = sum(size.pop(name) for name in list(size) if name.startswith("gpu:"))
+        size[f"gpu:{gpu_type}"] = max(size["gpu"], typed)
+    return size
 
 
 def note_refusal(job: Job, reason: str) -> None:
@@ -74,11 +83,19 @@ def gpu_choices(job: Job) -> dict[str, Size]:
     is_placed = any(job.fields[name] for name in PLACEMENT)
     kinds = {kind for node in estimate.node_types for kind in node.gpus}
     is_mixed = "" in kinds or any(len(node.gpus) != 1 for node in estimate.node_types)
-    if estimate.named or not estimate.size()["gpu"] or is_placed or is_mixed or job.note:
+    if estimate.named or not estimate.size()["gpu"] or is_placed or is_mixed:
         return {}
     typed = {kind: Estimate(job, kind) for kind in [*GPU_TYPES, *sorted(kinds)] if kind in kinds}
-    usable = [kind for kind, it in typed.items() if it.fitting_partitions(without=job.lost_nodes)]
-    return {kind: typed[kind].size() for kind in usable or typed if typed[kind].fitting_partitions()}
+    usable = [kind for kind, it in typed.items() if open_partitions(it)]
+    fitting = usable or [kind for kind, it in typed.items() if it.fitting_partitions()]
+    return {kind: typed[kind].size() | refused(job, kind) for kind in fitting}
+
+
+def free_nodes(job: Job, gpu_type: str, taken: set[str]) -> list[str]:
+    """Nodes of a type on which the job could start now, or none."""
+    estimate = Estimate(job, gpu_type)
+    found = (estimate.free_nodes(name, job.lost_nodes | taken) for name in open_partitions(estimate))
+    return next(filter(None, found), [])
 
 
 def rough_size(gang: Gang) -> Size:

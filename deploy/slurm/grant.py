@@ -80,6 +80,15 @@ def can_borrow(name: str, gang: Gang, waiter: Hold | None) -> bool:
     return False
 
 
+def try_swap(gang: Gang, hold: Hold, lines: Lines, *flags: str) -> bool:
+    """Swaps the grant of a pending job for another of its choices, if that is granted at once."""
+    with suppress(Rejection):
+        if lines in choices(gang):
+            exchange([hold], lines, run_time(gang, lines) if time_limit(gang) < inf else inf, *flags)
+            return True
+    return False
+
+
 def reserve(name: str, gang: Gang, wanted: list[Lines], *flags: str) -> Hold:
     if is_preemptible(gang):
         flags += ("--preemptible", "--confirm-release")

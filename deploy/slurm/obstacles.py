@@ -98,6 +98,13 @@ def is_startable(job: Job) -> bool:
     return bool(Estimate(job).fitting_partitions(without=job.lost_nodes)) and not is_shut_out(job)
 
 
+def open_partitions(estimate: Estimate) -> list[str]:
+    """Those that have enough usable nodes for a job, and do not refuse it."""
+    job = estimate.job
+    fitting = estimate.fitting_partitions(without=job.lost_nodes)
+    return [name for name in sorted(fitting) if not refuses(job.cluster.partitions.get(name, {}), job)]
+
+
 def refuses(partition: dict[str, str], job: Job) -> bool:
     most = min(number(partition.get(name, "")) or inf for name in ("MaxNodes", "TotalNodes"))
     is_too_long = count_seconds(partition.get("MaxTime", "")) < job.shortest_time < inf

@@ -30,6 +30,9 @@ FIELDS = [
 DETAILS = "JOB_GRES|NtasksPerTRES|MinMemoryCPU|ExcNodeList|TimeMin"
 # Slurm calls a job that is requeued by these names.
 PENDING = {"PENDING", "REQUEUED", "REQUEUE_HOLD", "SPECIAL_EXIT", "RESV_DEL_HOLD", "EXPEDITING"}
+# Encloses the controller's part of ExcNodeList. Slurm keeps the text of the list, and skips its empty names.
+FENCE = ",,,"
+FENCED = re.compile(rf"{FENCE}([^,]+(?:,[^,]+)*){FENCE}")
 
 
 @lru_cache(maxsize=2**16)
@@ -92,6 +95,17 @@ class Job:
     def awaits_reservation(self) -> bool:
         active = {it["ReservationName"] for it in self.cluster.reservations if it.get("State") == "ACTIVE"}
         return bool(self.fields["Reservation"]) and active.isdisjoint(self.fields["Reservation"].split(","))
+
+    @property
+    def reserved_nodes(self) -> frozenset[str]:
+        """Those to which its reservations confine it. Empty if it may run elsewhere."""
+        nodes: frozenset[str] = frozenset()
+        for name in filter(None, self.fields["Reservation"].split(",")):
+            found = next((it for it in self.cluster.reservations if it["ReservationName"] == name), {})
+            if "Nodes" not in found or {"FLEX", "ANY_NODES"} & set(found.get("Flags", "").split(",")):
+                return frozenset()
+            nodes |= expand(found["Nodes"])
+        return nodes
 
     @property
     def lost_nodes(self) -> frozenset[str]:
@@ -171,12 +185,13 @@ class Job:
         comment = (self.note and f"{self.note}; ") + " ".join(reason[:500].split())
         if not self.is_held or self.fields["admin_comment"] != f"quorate: {comment}":
             # The plugin reserves a begin time of exactly CENTURY for itself.
-            self.update(comment, CENTURY + max(self.begin_time % CENTURY, 1))
+            self.update(comment, CENTURY + max(self.begin_time % CENTURY, 1), *self.confine_to(""))
 
-    def release(self) -> None:
+    def release(self, gpu_type: str = "") -> None:
         if self.is_held:
+            exclusions = self.confine_to(gpu_type)
             # Slurm would otherwise count the job's age, and so its priority, from the delayed begin time.
-            self.update(f"granted {self.shape}", max(self.begin_time - CENTURY, 1), "ResetAccrueTime")
+            self.update(f"granted {self.shape}", max(self.begin_time - CENTURY, 1), "ResetAccrueTime", *exclusions)
 
     def update(self, comment: str, begin_time: int, *values: str) -> None:
         start = format_time(begin_time) if begin_time > time.time() else "now"
@@ -191,16 +206,31 @@ class Job:
         run("scontrol", "update", f"JobId={self.id}", *values)
 
     @property
-    def excluded(self) -> str:
+    def all_excluded(self) -> str:
         found = self.details("ExcNodeList")
         return found[0] if len(found) == 1 and found != ["(null)"] else ""
 
-    def set_gpu_type(self, kind: str) -> None:
-        """Excludes the other nodes, since Slurm cannot add a type to a request."""
+    @property
+    def excluded(self) -> str:
+        """The nodes that its owner excludes."""
+        return ",".join(filter(None, FENCED.sub(",", self.all_excluded).split(",")))
+
+    @property
+    def excluded_for_type(self) -> str:
+        return ",".join(FENCED.findall(self.all_excluded))
+
+    def nodes_without(self, gpu_type: str) -> str:
+        others = (node.hostlist for node in self.node_types if gpu_type and gpu_type not in node.gpus)
+        return ",".join(filter(None, others))
+
+    def confine_to(self, gpu_type: str) -> list[str]:
+        """The update that excludes the other nodes, since Slurm cannot add a type to a request. "" is any type."""
+        others = self.nodes_without(gpu_type)
+        if not others and not self.excluded_for_type:
+            return []
         # The owner may have changed the list while the job waited.
         self.generation = time.time_ns()
-        others = [node.hostlist for node in self.node_types if kind not in node.gpus]
-        self.set(f"ExcNodeList={','.join(filter(None, [self.excluded, *others]))}")
+        return [f"ExcNodeList={self.excluded}{others and FENCE + others + FENCE}"]
 
     def limit_time(self, seconds: float) -> None:
         if seconds < self.time_limit:

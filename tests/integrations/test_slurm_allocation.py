@@ -34,6 +34,7 @@ OPTIONS = {
         -n3 --ntasks-per-core=1 | -n5 --threads-per-core=1 | -n2 --hint=compute_bound | -n2 --hint=memory_bound
         -B2:2:2 | --sockets-per-node=2 | --cores-per-socket=2 | --mincpus=3 -N2 | -n20 -N1 --overcommit
         --exclusive=user | --oversubscribe | --core-spec=1 | --thread-spec=1 | -n9 --contiguous | -N2 -n6 -mcyclic
+        -N2 --ntasks-per-node=4 | -N2 --ntasks-per-node=3 | -N2 --mincpus=4
         -N2 -n6 -mplane=4 | --mem=0 | --mem=1G -N2 | --mem-per-cpu=1G | -n4 --mem-per-cpu=3G
     """,
     "partitions": """

@@ -28,13 +28,18 @@ case $* in
 *details*) cat "$0.$5" ;;
 *reservation) cat "$0.reservations" ;;
 *partition) cat "$0.partitions" ;;
-*hostnames*) echo "$3" ;;
+*hostnames*) echo "$3" | tr , ' ' ;;
 esac
 """
 SINFO = """#!/bin/sh
+case $* in
+*%T*) exec cat "$0.states" ;;
+*GresUsed*) exec cat "$0.use" ;;
+esac
 echo 'batch 2 1 2 8000 gpu:a100:2 (null) n1
 batch 2 1 2 8000 gpu:h100:2,fpga:1 (null) n2
 devices 2 1 2 8000 gpu:2,shard:8,fpga:big:2(S:0),disk:4K (null) n3
+threads 8 1 4 8000 gpu:2 (null) t1,t2
 mixed 2 1 2 8000 (null) (null) small
 mixed 8 1 8 8000 (null) (null) large
 empty 0 0 0 0 (null) (null) '
@@ -48,6 +53,8 @@ class Stubs:
         for name, script in {
             "squeue": f"#!{sys.executable} -S{SQUEUE}",
             "sinfo": SINFO,
+            "sinfo.states": "",
+            "sinfo.use": "",
             "scontrol": SCONTROL,
             "scontrol.version": "slurm-wlm 22.05.8",
             "scontrol.prologs": f"PrologSlurmctld = {PROLOG}\nEpilogSlurmctld = {PROLOG.with_name('epilog.sh')}\n",
@@ -251,8 +258,82 @@ def test_the_epilog_releases_a_hold_that_no_longer_fits(stubs: Stubs, node: Node
 
 def test_a_job_is_kept_off_the_gpu_types_that_it_was_not_granted(stubs: Stubs) -> None:
     stubs.controller.count_types(a100=0, h100=1)
-    assert "ExcNodeList=n1\n" in stubs.commands(job("1", 1) | {"tres-per-job": "gres/gpu=1"})
+    assert "ExcNodeList=,,,n1,,,\n" in stubs.commands(job("1", 1) | {"tres-per-job": "gres/gpu=1"})
     assert stubs.controller.holds("h100") == {"1": "1"}
+
+
+def untyped(excluded: str = "(null)", **fields: str) -> dict[str, str]:
+    return job("1", 1, details=f"ExcNodeList={excluded}", **fields) | {"tres-per-job": "gres/gpu=1"}
+
+
+def exclusions(commands: str) -> str:
+    (found,) = re.findall(r"ExcNodeList=(\S*)", commands)
+    return str(found)
+
+
+@pytest.mark.parametrize("cause", ["drain", "partition", "requeue"])
+def test_a_job_loses_its_gpu_type_with_its_grant_and_keeps_its_own_exclusions(stubs: Stubs, cause: str) -> None:
+    stubs.controller.count_types(a100=1, h100=1)
+    (stubs.directory / "sinfo").write_text(SINFO.replace("batch 2 1 2 8000 gpu:h100", "new 2 1 2 8000 gpu:h100"))
+    both = {"Partition": "batch,new"}
+    given = untyped(exclusions(stubs.commands(untyped("n3", **both))), EligibleTime="1", **both)
+    assert "update" not in stubs.commands(given)
+    if cause == "drain":
+        (stubs.directory / "sinfo.states").write_text("drained n1")
+    elif cause == "partition":
+        (stubs.directory / "scontrol.partitions").write_text("PartitionName=batch State=DOWN")
+    else:
+        given["EligibleTime"] = str(int(time.time()) + 120)
+    commands = stubs.commands(given)
+    assert (comment(commands), exclusions(commands)) == ("quorate: held", "n3")
+    if cause != "requeue":
+        stubs.commands(untyped("n3", **both))
+        assert (stubs.controller.holds("a100"), stubs.controller.holds("h100")) == ({}, {"1": "1"})
+
+
+def test_a_job_moves_to_a_gpu_type_with_free_nodes_only_within_its_limit_and_once_it_is_held(stubs: Stubs) -> None:
+    stubs.controller.count_types(a100=1, h100=0)
+    (stubs.directory / "sinfo.use").write_text("n1 1/1/0/2 100 gpu:a100:2(IDX:0-1)\nn2 0/2/0/2 0 gpu:h100:0,fpga:0\n")
+    given = untyped(exclusions(stubs.commands(untyped())), EligibleTime="1", Reason="Resources")
+    assert "update" not in stubs.commands(given)
+    stubs.controller.limit(h100=1)
+    assert comment(stubs.commands(given)) == "quorate: held"
+    assert stubs.controller.holds("a100") == {"1": "1"}
+    assert exclusions(stubs.commands(untyped())) == ",,,n1,,,"
+    assert (stubs.controller.holds("a100"), stubs.controller.holds("h100")) == ({}, {"1": "1"})
+
+
+def test_a_refused_allocation_is_asked_for_in_either_gpu_type(stubs: Stubs) -> None:
+    stubs.controller.count_types(a100=1, h100=2)
+    assert stubs.released(untyped(admin_comment="quorate: allocated cpu=1 gpu:a100=2; over the limit")) == ["1"]
+    assert (stubs.controller.holds("a100"), stubs.controller.holds("h100")) == ({}, {"1": "2"})
+
+
+def test_a_job_needs_only_the_gpu_types_of_its_reservation_unless_it_may_leave_it(stubs: Stubs) -> None:
+    stubs.controller.count_types(a100=9, h100=9)
+    records = "a Nodes=n1", "h Nodes=n2", "flex Nodes=n1 Flags=FLEX,SPEC_NODES", "any Nodes=n1 Flags=ANY_NODES", "bare"
+    (stubs.directory / "scontrol.reservations").write_text("".join(f"ReservationName={it}\n" for it in records))
+    names = "a", "a,h", "a,flex", "any", "bare", "gone"
+    stubs.controller.node.run("quota", "set", "acme/ml", "vcpus", "8")
+    stubs.released(*(asking(str(it), "gpu:1", Partition="batch", Reservation=name) for it, name in enumerate(names)))
+    assert (set(stubs.controller.holds("a100")), set(stubs.controller.holds("h100"))) == (set("012345"), set("12345"))
+
+
+def test_cpus_are_rounded_up_to_cores_by_the_share_of_each_node_if_it_is_known(stubs: Stubs, node: Nodes) -> None:
+    (stubs.directory / "scontrol.config").write_text("SelectTypeParameters = CR_CORE\n")
+    for scope in "acme", "acme/ml":
+        node.run("quota", "set", scope, "vcpus", "100")
+    cases = [
+        (8, {"NumTasks": "8", "NTPerNode": "4"}, "8"),
+        (6, {"NumTasks": "6", "NTPerNode": "3"}, "8"),
+        (2, {"MinCpus": "4"}, "8"),
+        (2, {"tres-per-node": "gres:gpu:1", "cpus-per-tres": "gres:gpu:4"}, "8"),
+        # Slurm may split these unevenly.
+        (8, {"NumTasks": "8"}, "10"),
+        (2, {"tres-per-job": "gres:gpu:4", "cpus-per-tres": "gres:gpu:1"}, "6"),
+    ]
+    stubs.released(*(job(str(n), it[0], Partition="threads", MaxNodes="2", **it[1]) for n, it in enumerate(cases)))
+    assert stubs.controller.holds() == {str(n): it[2] for n, it in enumerate(cases)}
 
 
 def test_newer_releases_show_whole_nodes_in_another_field_and_unknown_ones_warn(stubs: Stubs) -> None:
@@ -479,7 +560,7 @@ def test_a_warning_is_given_only_when_due(
 @pytest.mark.full
 def test_a_job_gets_a_gpu_type_whose_nodes_have_its_other_devices(stubs: Stubs) -> None:
     stubs.controller.count_types(a100=1, h100=1)
-    assert "ExcNodeList=n1\n" in stubs.commands(asking("1", "gpu:1,gres:fpga:1", Partition="batch"))
+    assert "ExcNodeList=,,,n1,,,\n" in stubs.commands(asking("1", "gpu:1,gres:fpga:1", Partition="batch"))
 
 
 @pytest.mark.full
