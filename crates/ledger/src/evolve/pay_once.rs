@@ -106,11 +106,8 @@ impl Burn<'_> {
     }
 
     pub(super) fn covered_of(&self, line: &ChargeLine) -> Sum {
-        // A pack of units without a price is only a limit, so drawing it charges nothing twice.
-        let has_price = || {
-            let (tariff, cost) = (self.state.tariff_for(&line.labels), self.state.tree.last_resource(COST));
-            cost.and_then(|cost| tariff.price(line.place().0, line.resource, cost, line.times.1)).is_some()
-        };
+        // A pack of units without any price is only a limit, so drawing it charges nothing twice.
+        let has_price = || self.state.is_ever_priced(line.place(), line.times.1);
         if self.is_reported && line.postings.iter().any(|it| it.place == self.place) && has_price() {
             return line.size.of(false);
         }

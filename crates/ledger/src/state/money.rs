@@ -104,6 +104,20 @@ impl State {
         self.has_price_list(key.priced) && price(self.tariff_for(labels)) != price(self.tariff())
     }
 
+    /// Whether a line has a price in `cost_usd` under some labels.
+    pub(crate) fn is_ever_priced(&self, (scope, resource): Place, time: LogTime) -> bool {
+        let Some(budget) = self.tree.last_resource(COST) else { return false };
+        // The entry without labels is a requirement.
+        let has_list = |scope| {
+            self.money
+                .price_entries(PriceKey { resource, scope, budget })
+                .iter()
+                .any(|it| !it.labels.is_empty())
+        };
+        self.tariff().price(scope, resource, budget, time).is_some()
+            || [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id))).any(has_list)
+    }
+
     pub(crate) fn has_markup(&self, scope: ScopeId, now: LogTime) -> bool {
         self.tree
             .last_resource(COST)

@@ -150,7 +150,7 @@ pub(crate) const LATE_USE: Since = Since(16);
 /// The key of an atomic batch names its sole new hold.
 pub(crate) const BATCH_HOLD_KEYS: Since = Since(16);
 /// A scheduled raise of a guarantee is checked against the schedule, follows the other changes of its time, and yields
-/// to no firm hold.
+/// to no firm hold or override. A booking has the guarantees of its window.
 pub(crate) const SCHEDULED_GUARANTEES: Since = Since(16);
 /// A firm job with a declared run time must fit each scheduled cut and guarantee before its end.
 pub(crate) const RUNS_FIT_CUTS: Since = Since(16);

@@ -81,8 +81,21 @@ impl<'a> Outlook<'a> {
 
     /// Whether firm holds and bookings leave its guarantee room for so many units more in some windows.
     pub(crate) fn is_guaranteed(&self, state: &State, windows: &[Window], more: i128) -> bool {
-        let room = state.sharing_at(self.place).guaranteed() - self.taken - more;
-        windows.iter().all(|it| self.timeline.firm.first_above(it.start, room).is_none_or(|at| at >= it.end))
+        let quota = state.quota_at(self.place).filter(|_| state.has(rules::SCHEDULED_GUARANTEES));
+        let scheduled = quota.into_iter().flat_map(|quota| {
+            let starts = quota.schedule().iter().map(|item| item.start);
+            starts.map(|start| (start, quota.with_changes_until(start).policy.sharing().guaranteed()))
+        });
+        let guarantees: BTreeMap<_, _> =
+            [(0, state.sharing_at(self.place).guaranteed())].into_iter().chain(scheduled).collect();
+        let ends = guarantees.keys().copied().skip(1).chain([LogTime::MAX]);
+        guarantees.iter().zip(ends).all(|((&start, guarantee), end)| {
+            overlapping(windows, start, end).iter().all(|it| {
+                let excess =
+                    self.timeline.firm.first_above(it.start.max(start), guarantee - self.taken - more);
+                excess.is_none_or(|at| at >= it.end.min(end))
+            })
+        })
     }
 
     /// The periods between the changes of the limit, beginning now.

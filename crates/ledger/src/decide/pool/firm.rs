@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 use super::shared::overrun;
 use crate::decide::admission::Step;
 use crate::decide::admission::explain::{coming_limits, returns};
+use crate::decide::quota::guarantee;
 use crate::decide::{Context, legacy};
 use crate::event::Overrun;
 use crate::hold::PlannedHold;
@@ -198,7 +199,27 @@ pub(crate) fn check_window_limit(cx: Context<'_>, demand: &Demand, windows: usiz
 pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>, blame: Blame) -> Result<(), Rejection> {
     let end = jumps.iter().map(|jump| jump.time).max().unwrap_or(0);
     let check: Check<'_> = &|cx, with, without, demand| overruns(cx, with, without, demand, end);
-    let mut found = sweep(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, check, blame);
+    let mut found = Vec::new();
+    if cx.state.has(rules::SCHEDULED_GUARANTEES) {
+        let start = jumps.iter().map(|jump| jump.time).min().unwrap_or(0);
+        let lines = BTreeMap::from_iter(jumps.iter().map(|jump| (jump.place, 0))).into_iter().collect();
+        let changes = guarantee::changes(cx.state, &lines, &(start..end)).into_iter().map(|(time, _)| time);
+        let times: Vec<_> = [start].into_iter().chain(changes).chain([end]).collect();
+        for (&from, &to) in times.iter().zip(&times[1..]) {
+            let part = jumps.iter().map(|it| Jump { time: it.time.clamp(from, to), ..*it }).collect();
+            found.extend(sweep(
+                cx,
+                &guarantee::firm_loads(cx, &lines, from),
+                part,
+                bookings,
+                None,
+                check,
+                blame,
+            ));
+        }
+    } else {
+        found = sweep(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, check, blame);
+    }
     if !cx.state.has(rules::BOOKINGS_PREEMPT) {
         found.extend(legacy::unlent(cx, jumps, None, true));
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use quorate_base::reason;
+use smallvec::SmallVec;
 
 use super::pending::MAX_SEARCHED;
 use crate::decide::Context;
@@ -17,7 +18,7 @@ use crate::{
     Amount, Body, LogTime, Place, Policy, Quota, Rejection, Revision, ScopeId, State, refusal, rules,
 };
 
-/// Bounds the work of a firm job, which builds a scenario for each scheduled change of the guarantees.
+/// Bounds the work of a decision, which builds a scenario for each scheduled change that it reaches.
 const MAX_CHANGES: usize = 8;
 
 /// The needs of a place with their bounds, in units.
@@ -98,6 +99,8 @@ struct Scenario<'a> {
     /// The time that it is of, or 0 for the present.
     from: LogTime,
     returned: Option<Revision>,
+    /// A policy outlasts an override, and its guarantee may be scheduled to fall with a cut. Neither then binds it.
+    is_of_policy: bool,
     /// Their paths are affected.
     changed: Vec<Place>,
 }
@@ -111,14 +114,20 @@ impl<'a> Scenario<'a> {
             quotas: BTreeMap::new(),
             from: 0,
             returned: None,
+            is_of_policy: false,
             changed: Vec::new(),
         }
     }
 
+    fn of_policies(cx: Context<'a>) -> Self {
+        Self { is_of_policy: cx.state.has(rules::SCHEDULED_GUARANTEES), ..Self::present(cx) }
+    }
+
     /// The tree of a place after the changes that are scheduled until a time.
-    fn scheduled(cx: Context<'a>, place: Place, time: LogTime) -> Self {
-        timed(cx.state, place).fold(Self { from: time, ..Self::present(cx) }, |scenario, (place, quota)| {
-            scenario.replacing(place, quota.with_changes_until(time))
+    fn scheduled(self, place: Place, time: LogTime) -> Self {
+        timed(self.cx.state, place).fold(Self { from: time, ..self }, |scenario, (place, quota)| {
+            let later = scenario.quotas.get(&place).unwrap_or(quota).with_changes_until(time);
+            scenario.replacing(place, later)
         })
     }
 
@@ -130,7 +139,7 @@ impl<'a> Scenario<'a> {
             return None;
         };
         policy.sharing().guarantee.filter(|_| cx.state.has(rules::SCHEDULED_GUARANTEES))?;
-        let before = Self::scheduled(cx, place, item.start);
+        let before = Self::of_policies(cx).scheduled(place, item.start);
         let old = before.quota(place)?;
         let mut new = old.clone();
         new.replace_policy(old.policy.changed(policy, fields.as_deref()), item.start);
@@ -165,7 +174,7 @@ impl<'a> Scenario<'a> {
         (new.sharing().guarantee.is_some() || cx.state.is_pooled(place)).then(|| {
             let mut quota = cx.state.quota_at(place).cloned().unwrap_or_else(Quota::inheriting);
             quota.replace_policy(change(&quota.policy), cx.now);
-            Self::with_quota(cx, place, quota)
+            Self { changed: vec![place], ..Self::of_policies(cx).replacing(place, quota) }
         })
     }
 
@@ -209,9 +218,29 @@ impl<'a> Scenario<'a> {
         })
     }
 
+    fn guaranteed(&self, place: Place) -> i128 {
+        self.loads[0].at(place).max(self.quota(place).map_or(0, |it| it.policy.sharing().guaranteed()))
+    }
+
+    fn cuts(&self, place: Place, quota: &Quota) -> SmallVec<[Cut; 1]> {
+        let (state, guaranteed) = (self.cx.state, self.guaranteed(place));
+        if !self.is_of_policy || quota.schedule().is_empty() {
+            return firm::cuts(state, place, quota, self.returned);
+        }
+        let mut lasting = quota.clone();
+        lasting.live_mut().schedule.retain(|item| matches!(item.plan, Planned::Change { .. }));
+        let is_matched = |(index, cut): &(usize, Cut)| {
+            (1..=MAX_CHANGES).contains(index)
+                && guaranteed > cut.ceiling
+                && self.clone().scheduled(place, cut.from).guaranteed(place) <= cut.ceiling
+        };
+        let cuts = firm::cuts(state, place, &lasting, self.returned).into_iter().enumerate();
+        cuts.filter(|it| !is_matched(it)).map(|(_, cut)| cut).collect()
+    }
+
     fn balance(&self, place: Place) -> Balance {
         let (state, quota) = (self.cx.state, self.quota(place));
-        let cuts = quota.map(|quota| firm::cuts(state, place, quota, self.returned)).unwrap_or_default();
+        let cuts = quota.map(|quota| self.cuts(place, quota)).unwrap_or_default();
         let guarantee = quota
             .and_then(|quota| quota.policy.sharing().guarantee)
             .map(Amount::units)
@@ -225,7 +254,7 @@ impl<'a> Scenario<'a> {
     }
 
     fn conflicts(self) -> Vec<Conflict> {
-        self.conflicts_beyond(&Self::present(self.cx))
+        self.conflicts_beyond(&Self { is_of_policy: self.is_of_policy, ..Self::present(self.cx) })
     }
 
     fn conflicts_beyond(&self, before: &Self) -> Vec<Conflict> {
@@ -259,6 +288,13 @@ pub(crate) fn changes(state: &State, demand: &Demand, span: &Range<LogTime>) -> 
     found.into_iter().take(MAX_CHANGES).collect()
 }
 
+/// The firm loads of the trees of a demand, under the guarantees of a time.
+pub(crate) fn firm_loads<'a>(cx: Context<'a>, demand: &Demand, time: LogTime) -> Loads<'a> {
+    let tops: BTreeSet<_> = demand.iter().map(|(line, _)| cx.state.top_of(*line)).collect();
+    let [_, firm, ..] = tops.into_iter().fold(Scenario::present(cx), |it, top| it.scheduled(top, time)).loads;
+    firm
+}
+
 /// The places at which a firm demand would take the room of the guarantees after one of the [`changes`], each with its
 /// shortfall. `others` adjusts the loads of a view to that time.
 pub(crate) fn shortfalls(
@@ -268,7 +304,7 @@ pub(crate) fn shortfalls(
     view: View,
     others: impl Fn(&mut Loads<'_>),
 ) -> Vec<(Place, i128)> {
-    let scenario = Scenario::scheduled(cx, top, time);
+    let scenario = Scenario::present(cx).scheduled(top, time);
     let Some(mut without) = scenario.loads.iter().find(|it| it.view == view).cloned() else {
         return Vec::new();
     };
@@ -337,18 +373,18 @@ impl Baseline {
     /// Before a part is folded.
     pub(crate) fn note(&mut self, cx: Context<'_>, body: &Body) {
         for place in Scenario::after(cx, body).iter().flat_map(Scenario::places) {
-            self.0.entry(place).or_insert_with(|| Scenario::present(cx).balance(place));
+            self.0.entry(place).or_insert_with(|| Scenario::of_policies(cx).balance(place));
         }
     }
 
     /// Exempts a place from the check, and says whether it would have failed.
     pub(crate) fn waive(&mut self, cx: Context<'_>, place: Place) -> bool {
-        let conflict = |before| Scenario::present(cx).balance(place).conflict(before, cx.state, place);
+        let conflict = |before| Scenario::of_policies(cx).balance(place).conflict(before, cx.state, place);
         self.0.remove(&place).and_then(conflict).is_some()
     }
 
     pub(crate) fn check(&self, cx: Context<'_>) -> Result<(), Rejection> {
-        let (state, present) = (cx.state, Scenario::present(cx));
+        let (state, present) = (cx.state, Scenario::of_policies(cx));
         let live = self.0.iter().filter(|(place, _)| state.find_scope(place.0).is_some());
         let conflicts =
             live.filter_map(|(place, before)| present.balance(*place).conflict(*before, state, *place));
