@@ -248,3 +248,20 @@ async fn both_tokens_of_an_overlap_work_and_the_new_one_settles_the_holds_of_the
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_overview_advises_on_the_spent_cap_of_a_model() {
+    let site =
+        Site::new(1, &["quota set org/ada cost_usd unlimited --cap 20/month --cap 5/month,model=large"])
+            .await;
+    let ada = site.key("consumer", "org/ada").await;
+    assert_has(&site.quota(&ada, "cost_usd").await, json!({"asks/0/amount": "21", "binding/1": null}));
+    site.administer("consume org/ada:cost_usd=5 --label model=large").await;
+    let quota = site.quota(&ada, "cost_usd").await;
+    let selector = "model=large";
+    assert_has(
+        &quota,
+        json!({"available": "15", "asks/0/selector": selector, "binding/0/selector": selector}),
+    );
+    assert!(text(&quota["advice"]).starts_with("With model=large: You can take no cost_usd now"), "{quota}");
+}
