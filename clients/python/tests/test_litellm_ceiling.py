@@ -204,6 +204,16 @@ def test_the_provider_gets_a_limit_only_where_the_budget_needs_one(user: User, r
     assert 4980 < user.models.requests[1][field] == int(user.headers["x-quorate-max-tokens"]) < 5000
 
 
+def test_the_provider_gets_no_limit_that_overflows_the_context_window(user: User) -> None:
+    user.markup()
+    # The first budget covers about 13,000 tokens of output, beside a prompt of 120,000 in a window of 128,000.
+    for budget, kilobytes, has_limit in [("0.25", 480, False), ("0.1", 1, True)]:
+        user.limit("cost_usd", budget)
+        content = "mode plain " + "word " * (200 * kilobytes)
+        user.ask(model="gpt-4o", max_tokens=None, messages=[{"role": "user", "content": content}])
+        assert ("max_tokens" in user.models.requests[-1]) == has_limit
+
+
 @pytest.mark.parametrize(
     ("route", "fields", "held"),
     [

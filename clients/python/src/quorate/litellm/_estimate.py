@@ -58,6 +58,10 @@ class Estimate:
     def lowered(self, covered: int) -> int | None:
         """The output limit for a budget that covers so many tokens."""
         limit = max(covered, LEAST_OUTPUT + self._thinking_budget())
+        window, most = self.model.max_input, self.model.max_output or 0
+        # A provider rejects a limit that overflows the context window, which then bounds the answer by itself.
+        if window and self._prompt.known + self._prompt.further * (most >= window) + limit > window:
+            return None
         return limit if limit < self.output and limit <= (self.model.max_output or SAFE_OUTPUT) else None
 
     def limit(self, output: int) -> dict[str, Any]:
