@@ -138,3 +138,32 @@ async fn pruning_is_atomic_repeatable_and_spares_what_an_export_cut_off() {
     assert_eq!(shell.run(&format!("events export -o {events}")).await.code, Some(0));
     assert_eq!(shell.run(&format!("verify {events}")).await.code, Some(0));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pruning_names_the_rows_rules_and_prices_that_it_keeps() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    let notes = async |name, text: &str, flags| {
+        let applied = shell.run(&format!("apply --prune -f {}{flags}", write(&shell, name, text))).await;
+        assert_eq!(applied.code, Some(0), "{applied:?}");
+        applied.stderr
+    };
+    let table = "scope,resource,limit\nann,vcpus,1\n";
+    for _ in 0..2 {
+        assert!(
+            !notes("f.csv", &format!("{table}bob,vcpus,1"), " --under staff").await.contains("--prune keeps")
+        );
+    }
+    assert!(notes("f.csv", table, " --under staff").await.contains("keeps the scope staff/bob,"));
+
+    let bare = "scopes: [{path: llm}]\n";
+    let whole = format!(
+        "{bare}rules: [{{scope: llm, name: all, template: startup}}]\n\
+         prices: [{{resource: vcpus, scope: llm, amount: 1, per_hour: true}}]"
+    );
+    for _ in 0..2 {
+        assert!(!notes("p.yaml", &whole, "").await.contains("--prune keeps"));
+    }
+    let said = notes("p.yaml", bare, "").await;
+    assert!(said.contains("the rule all at llm,") && said.contains("the price of vcpus at llm,"), "{said}");
+}

@@ -74,7 +74,8 @@ def flavors(resource: str, quotas: dict[str, Manifest]) -> Manifest:
 def test_the_example_becomes_a_pool(node: Nodes) -> None:
     assert H100 in node.run("diff", "-f", EXAMPLE, code=5).stdout
     assert not policies(node)
-    strict, types = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
+    strict, types, total = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
+    assert "--by-flavor" in total
     assert "queues.yaml:43:21: spec.queueingStrategy: StrictFIFO" in strict
     assert H100 in types
     assert "unless gpu_types" in types
@@ -215,6 +216,19 @@ def test_pods_count_under_the_sum_of_their_flavors(node: Nodes) -> None:
     assert "concurrent_gpus.old: no manifest lists them" in notes
     assert policies(node)["optics:concurrent_gpus.old"]["limit"] == "8"
     assert [fits(node, f"optics:concurrent_gpus={count}") for count in (16, 17)] == [True, False]
+
+
+def test_by_flavor_a_queue_that_borrows_one_flavor_reclaims_the_other(node: Nodes) -> None:
+    both = flavors(GPU, {"old": {"nominalQuota": 8}, "new": {"nominalQuota": 8}})
+    queues = [queue(name, both, cohortName="lab", **RECLAIMS) for name in "ab"]
+    assert "--by-flavor" in apply(node, queues)
+    assert "--by-flavor" not in apply(node, queues, "--by-flavor")
+    for scope, flavor in [("lab/a", "old"), ("lab/b", "new")]:
+        node.run("reserve", *gpu_pod(scope, flavor, 8))
+        node.run("reserve", *gpu_pod(scope, flavor, 8), "--preemptible")
+    node.run("reserve", *gpu_pod("lab/a", "new", 8), "--wait", "1h", "--no-block")
+    assert "a guarantee is reclaimed" in node.run("events", "list", "--kind", "preempted", "--scope", "lab/b").stdout
+    assert policies(node)["lab:concurrent_gpus"]["limit"] == "32"
 
 
 def test_only_the_quota_within_a_borrowers_reach_is_pooled(node: Nodes) -> None:

@@ -169,3 +169,15 @@ async fn a_condition_of_a_lost_history_fails() {
     let (revision, epoch) = (&read["revision"], &read["hold"]["epoch_id"]);
     shell.answer(&format!("release {hold} --if-unchanged {revision} --epoch-id {epoch}")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_warns_that_a_drill_would_notify_the_channels_of_production() {
+    let (mut cluster, shell, _, backup) = archiving().await;
+    let channel = "[[channels]]\nname = 'ops'\nkind = 'slack'\nurl = 'http://127.0.0.1:1/'\n";
+    for (id, sections) in [(2, ""), (3, channel)] {
+        cluster.settings.sections = sections;
+        drop(renew(&mut cluster, &[id]));
+        let restored = shell.run(&restore(&cluster.nodes[0], &backup)).await;
+        assert_eq!((restored.code, restored.stderr.contains("remove [[channels]]")), (Some(0), id == 3));
+    }
+}

@@ -16,6 +16,7 @@
 //! | `plan_files` | `-f` and `--under` of `apply` and `diff` |
 //! | `table`, `manifest`, `ledger_view` | CSV; Kubernetes manifests; what both need from the ledger |
 //! | `periods` | the note on budgets of a table that never reset |
+//! | `unpruned` | the notes on the scopes, rules and prices that `--prune` keeps |
 //! | `kueue` | Kueue's `ClusterQueue` and `Cohort` |
 //! | `quota_scopes` | the scopes of a `ResourceQuota` |
 //! | `prices` | the files of `price import` |
@@ -41,6 +42,7 @@ mod source_map;
 mod table;
 #[cfg(test)]
 pub(crate) mod tests;
+mod unpruned;
 mod words;
 mod write;
 

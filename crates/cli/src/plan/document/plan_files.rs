@@ -22,7 +22,7 @@ use super::merge::{Places, canonical};
 use super::read::{Encoder, expected};
 use super::source_map::Mark;
 use super::table::Row;
-use super::{InFile as _, folder, kueue, ledger_view, manifest, merge, periods, table};
+use super::{InFile as _, folder, kueue, ledger_view, manifest, merge, periods, table, unpruned};
 use crate::call::failure::Failure;
 use crate::render::output::descriptor;
 
@@ -41,6 +41,9 @@ pub(crate) struct PlanFiles {
     /// The scope below which the namespaces and cohorts of manifests and the scopes of a CSV lie
     #[arg(long, value_name = "SCOPE")]
     under: Option<String>,
+    /// Guarantee only each GPU flavor of Kueue, and not their sum; for pools whose requests all name their flavor
+    #[arg(long)]
+    by_flavor: bool,
     #[command(flatten)]
     columns: ColumnArgs,
 }
@@ -56,12 +59,15 @@ pub(crate) struct LoadedPlan {
 
 impl PlanFiles {
     /// Reads the files. Only for tables and manifests is the ledger asked what it has.
-    pub(crate) async fn load(&self, client: &Client) -> Result<LoadedPlan, Failure> {
+    pub(crate) async fn load(&self, client: &Client, prune: bool) -> Result<LoadedPlan, Failure> {
         let mut loader = Loader::new(self.under.as_deref())?;
         for name in
             self.columns.renamed.iter().flat_map(|(theirs, ours)| [theirs, ours]).chain(&self.columns.ignored)
         {
             loader.digest = sha256(&[&loader.digest, name.as_bytes()]);
+        }
+        if self.by_flavor {
+            loader.digest = sha256(&[&loader.digest, b"--by-flavor"]);
         }
         let extensions = [&folder::DOCUMENTS[..], &folder::TABLES].concat();
         for path in &self.file {
@@ -84,9 +90,13 @@ impl PlanFiles {
             loader.add_hard_limits(ledger_view::resources(client).await?)?;
         }
         if has_kueue {
-            loader.add_kueue(ledger_view::resources(client).await?)?;
+            loader.add_kueue(ledger_view::resources(client).await?, self.by_flavor)?;
+        } else if self.by_flavor {
+            return Err(Failure::Usage(
+                "--by-flavor is for the manifests of Kueue, so leave it out".to_owned(),
+            ));
         }
-        let Loader { encoder, rows, digest, .. } = loader;
+        let Loader { encoder, rows, digest, under, .. } = loader;
         if self.under.is_some() && rows.is_empty() {
             let problem = "--under is for a CSV or for manifests: a plan names whole paths, so leave it out";
             return Err(Failure::Usage(problem.to_owned()));
@@ -98,6 +108,9 @@ impl PlanFiles {
         }
         if !of_tables.is_empty() {
             periods::note_missing(client, &loaded, &of_tables).await;
+        }
+        if prune {
+            unpruned::note_all(client, &loaded, under.as_deref()).await;
         }
         Ok(loaded)
     }
@@ -284,7 +297,7 @@ impl Loader {
         Ok(())
     }
 
-    fn add_kueue(&mut self, known: Vec<v1::Resource>) -> Result<(), Failure> {
+    fn add_kueue(&mut self, known: Vec<v1::Resource>, by_flavor: bool) -> Result<(), Failure> {
         let hierarchy = kueue::Hierarchy::new(std::mem::take(&mut self.kueue))?;
         let known = known.into_iter().chain(self.encoder.planned_resources());
         let mut remarks = kueue::Remarks::default();
@@ -294,7 +307,7 @@ impl Loader {
                 self.encoder.map.enter_file(file);
                 self.add_resource(*at, &resource.target).map_err(|problem| problem.in_file(file))?;
             }
-            for (file, row) in hierarchy.rows(&resource, &mut remarks)? {
+            for (file, row) in hierarchy.rows(&resource, by_flavor, &mut remarks)? {
                 self.encoder.map.enter_file(file);
                 self.add_row(row).map_err(|problem| problem.in_file(file))?;
             }

@@ -92,14 +92,14 @@ pub struct ExportArgs {
 
 impl ApplyArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let loaded = Box::pin(self.files.load(&context.client)).await?;
+        let loaded = Box::pin(self.files.load(&context.client, self.prune)).await?;
         show_apply(context, loaded, self.prune).await
     }
 }
 
 impl DiffArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let loaded = Box::pin(self.files.load(&context.client)).await?;
+        let loaded = Box::pin(self.files.load(&context.client, self.prune)).await?;
         if show_diff(context, loaded, self.prune).await? { Err(Failure::Answered(DIFFERS)) } else { Ok(()) }
     }
 }

@@ -32,7 +32,7 @@ pub struct WhatIf {
 
 impl WhatIf {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let LoadedPlan { plan, places, .. } = Box::pin(self.files.load(&context.client)).await?;
+        let LoadedPlan { plan, places, .. } = Box::pin(self.files.load(&context.client, false)).await?;
         let now_ms = context.now_ms();
         let request = v1::GetWhatIfRequest {
             plan: Some(plan),

@@ -182,6 +182,13 @@ impl RestoreArgs {
                 utc(restored.reached.time)
             ));
         }
+        if !settings.channels.is_empty() {
+            warnings.push(
+                "this cluster will notify its channels, and can resolve the incidents of the original; for a drill, \
+                 remove [[channels]] from the configuration before you start it"
+                    .to_owned(),
+            );
+        }
         self.show(output, &settings, &restored, lineage, &warnings)
     }
 

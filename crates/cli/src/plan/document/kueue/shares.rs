@@ -16,6 +16,8 @@ const PODS: &str = "pods";
 const MAX_LIMIT: u64 = 1_000_000_000_000_000_000;
 const POOLED: &str =
     "only unlent quota is guaranteed, since these never reclaim and other queues need to borrow it";
+const GUARANTEED_SUM: &str = "a queue that borrows one flavor may be unable to reclaim another, since their sum is \
+                              guaranteed too; give --by-flavor once all requests name their flavor";
 const NO_FIRM_ROOM: &str = "these have no quota of their own, and only preemptible jobs can borrow";
 
 #[derive(Clone, Copy, Default)]
@@ -49,6 +51,7 @@ impl Hierarchy {
     pub(in crate::plan::document) fn rows(
         &self,
         resource: &Resource<'_>,
+        by_flavor: bool,
         remarks: &mut Remarks,
     ) -> Result<Vec<(&str, Row)>, Failure> {
         let quota_name = |path| format!("{path}:{}", resource.target.name);
@@ -59,6 +62,10 @@ impl Hierarchy {
             }
         }
         let (mut rows, with_pods) = (Vec::new(), self.roots_with(|object| object.lists(PODS)));
+        let is_gpu_sum = resource.flavors.len() > 1 && resource.name.ends_with("/gpu");
+        if is_gpu_sum && !by_flavor && self.scopes().any(|(_, object)| object.parent.is_some()) {
+            remarks.add(GUARANTEED_SUM, &resource.target.name);
+        }
         for (path, object) in self.scopes() {
             // Kueue counts pods only in the queues that list them, and admits them freely elsewhere.
             let share = Some(total[path]).filter(|_| resource.name != PODS || with_pods.contains(root(path)));
@@ -72,7 +79,8 @@ impl Hierarchy {
                 }
                 _ => {}
             }
-            rows.push((object.file.as_str(), row(path, object, resource, share)));
+            let guaranteed = share.filter(|_| !(is_gpu_sum && by_flavor));
+            rows.push((object.file.as_str(), row(path, object, resource, share, guaranteed)));
         }
         Ok(rows)
     }
@@ -166,7 +174,13 @@ fn lacks_firm_room(shares: &Shares<'_>, path: &str, object: &Object) -> bool {
 }
 
 /// Without a share it is unlimited.
-fn row(path: &str, object: &Object, resource: &Resource<'_>, share: Option<Share>) -> Row {
+fn row(
+    path: &str,
+    object: &Object,
+    resource: &Resource<'_>,
+    share: Option<Share>,
+    guaranteed: Option<Share>,
+) -> Row {
     let at =
         resource.flavors.iter().find_map(|it| object.quotas.get(*it)).map_or(object.at, |quota| quota.at);
     let cell = |amount: Option<Decimal>, absent: &str| {
@@ -179,8 +193,8 @@ fn row(path: &str, object: &Object, resource: &Resource<'_>, share: Option<Share
     // An empty cell clears what an earlier import has set.
     let policy = vec![
         ("limit", cell(limit, if object.parent.is_some() { "inherit" } else { "unlimited" })),
-        ("guarantee", cell(share.map(|it| it.guarantee), "")),
-        ("lend", cell(share.and_then(|it| Some(it.guarantee - it.kept?)), "")),
+        ("guarantee", cell(guaranteed.map(|it| it.guarantee), "")),
+        ("lend", cell(guaranteed.and_then(|it| Some(it.guarantee - it.kept?)), "")),
         ("weight", cell(object.weight, "")),
     ];
     Row { at, scope: path.to_owned(), resource: resource.target.name.clone(), policy }
