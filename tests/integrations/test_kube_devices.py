@@ -116,7 +116,7 @@ def test_the_granted_type_sets_the_node_selector(live_kube, node):
 def connect_with_nodes(kube, **limits):
     """Each type has a node, and no other node is schedulable."""
     for name, model in ("h100", "H"), ("a100", "A"):
-        kube.stack.enter_context(kube.server.kubelet.node(name, 8, {"model": model}))
+        kube.stack.enter_context(kube.server.kubelet.node(name, 8, {"model": model, "machine": name}))
     cordon(kube, NODE)
     kube.stack.callback(cordon, kube, NODE, False)
     return connect_with_types(kube, **limits)
@@ -186,6 +186,50 @@ def test_a_type_without_a_schedulable_node_is_left_out_unless_no_other_could_fit
     cordon(live_kube, "a100", False)
     waiter.runs(1)
     becomes(lambda: hosts(speech), ["a100"])
+
+
+def requiring(*terms):
+    return {
+        "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}}
+    }
+
+
+def machine(operator, *values):
+    return {"matchExpressions": [{"key": "machine", "operator": operator, "values": values}]}
+
+
+def test_a_pod_gets_no_type_whose_nodes_it_rejects(live_kube, node):
+    pool, vision = connect_with_nodes(live_kube, h100=0, a100=8)
+    node.run("quota", "set", "pool", GPUS, "16")
+    register(live_kube, "gpu-types-webhook.yaml")
+    becomes(lambda: pinned(vision, gpu_pod(1)), "A")
+    selector = {"nodeSelector": {"machine": "h100"}}
+    by_name = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["h100"]}]}
+    specs = [selector, requiring(machine("NotIn", "a100", "x")), requiring(machine("DoesNotExist"), by_name)]
+    for spec in specs:
+        assert pinned(vision, gpu_pod(1) | {"spec": pod_spec(1) | spec}) == 403
+    vision.create(deployment(1, 1, queued(), **selector))
+    waits(vision, 1, "Blocked: .*h100")
+    for spec in [*specs, {"nodeName": "h100"}]:
+        Job(vision, gang(1, 1, {"template": {"spec": pod_spec(1) | spec}})).shows("Blocked: .*h100")
+    node.run("quota", "set", "pool", "h100", "5")
+    becomes(lambda: hosts(vision), ["h100"] * 5)
+    settles(node, "pool", h100=5, a100=0)
+
+    # An autoscaler may bring a label that no node has yet.
+    Job(vision, gang(1, 1, {"template": {"spec": pod_spec(1) | requiring(machine("In", "new"))}})).shows("Admitted")
+    with live_kube.server.kubelet.node("new", 8, {"model": "A", "machine": "new"}):
+        runs(vision, 6)
+        settles(node, "pool", h100=5, a100=1)
+    assert pool.forced() == []
+
+
+@pytest.mark.full
+def test_a_pod_that_accepts_only_a_type_without_a_quota_is_pinned_to_it(live_kube, node):
+    node.run("resource", "register", "h100", "--unit", "count", "--kind", "capacity")
+    _, vision = connect_with_nodes(live_kube, a100=8)
+    vision.create(deployment(1, 1, queued(), nodeSelector={"machine": "h100"}))
+    becomes(lambda: [pod["spec"]["nodeSelector"]["model"] for pod in vision.pods("Running")], ["H"])
 
 
 @pytest.mark.full

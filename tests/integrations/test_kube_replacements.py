@@ -100,6 +100,45 @@ def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
     assert job.status().startswith("Queued")
 
 
+@pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
+@pytest.mark.parametrize("is_repeated", [False, pytest.param(True, marks=pytest.mark.full)], ids=["ended", "between"])
+def test_a_service_outlives_its_booking(live_kube, node, is_queued, is_repeated):
+    pool, vision = connect(live_kube)
+    window = ["--until", "+10s", "--repeat", "daily", "--count", "2"] if is_repeated else ["--until", "+1h"]
+    booking = str(node.json("booking", "create", f"pool/vision:{GPUS}=1", *window)["booking_id"])
+    metadata = queued(booking=booking) if is_queued else {"annotations": {"quorate.io/booking": booking}}
+    path = vision.create(deployment(1, 1, metadata))
+    runs(vision, 1)
+    if is_repeated:
+        becomes(lambda: len(node.json("booking", "list")["bookings"][0]["windows"]), 1)
+    else:
+        node.run("booking", "cancel", booking)
+    before = running(vision)
+    vision.server.call("DELETE", *before)
+    is_replaced(vision, before, 1)
+    pool.uses(1)
+
+    # The limit still applies, and neither a bare pod nor that of a Job leaves its booking.
+    bare = gpu_pod(1, **metadata) | {"spec": pod_spec(1) | {"restartPolicy": "Always"}}
+    if is_queued:
+        assert vision.pods("Running")[0]["metadata"]["annotations"]["quorate.io/status"].endswith("outside its booking")
+        vision.server.call("PATCH", path, {"spec": {"replicas": 5}})
+        waits(vision, 2 if is_repeated else 1, "Queued")
+        vision.server.call("PATCH", path, {"spec": {"replicas": 1}})
+        pool.uses(1)
+        vision.create(bare)
+        waits(vision, 1, "Blocked: .*booking")
+        Job(vision, gang(1, 1, booking=booking)).shows("Blocked: .*booking")
+    else:
+        owned = metadata | {"ownerReferences": [owner(vision, "owner")]}
+        for body in bare, gpu_pod(1, **owned):
+            assert f"booking {booking}" in refusal(vision.try_create(body))
+        large = gpu_pod(8, **owned) | {"spec": pod_spec(8) | {"restartPolicy": "Always"}}
+        assert "no room" in refusal(vision.try_create(large))
+        assert "is not open" in vision.try_create(large | {"spec": bare["spec"]}).headers["Warning"]
+    assert pool.forced() == []
+
+
 def resize(namespace, path, replicas, gpus):
     template = {"spec": {"containers": pod_spec(gpus)["containers"]}}
     namespace.server.call("PATCH", path, {"spec": {"replicas": replicas, "template": template}})

@@ -223,6 +223,7 @@ impl Kube {
             old: old.map(|old| Footprint::new(kind, old, before.amounts)),
             new: self.with_claimant(Footprint::new(kind, new, after.amounts)).await?,
             booking_id: 0,
+            is_replica: new.is_replica(),
             defer_cost: false,
             is_dry_run: request.dry_run == Some(true),
         }))

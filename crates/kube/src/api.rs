@@ -13,6 +13,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::time::{Instant, timeout};
 
+use super::eligible::Term;
 use super::object::{Kind, Object};
 use super::permissions::NODES;
 use super::transport::Transport;
@@ -131,17 +132,21 @@ impl Api {
         }
     }
 
-    /// Whether a node of a label selector is ready and not cordoned. `None` if the role may not list nodes.
-    pub(super) async fn has_schedulable_node(&self, labels: &str) -> Result<Option<bool>, Error> {
-        let uncordoned = ListParams::default().labels(labels).fields("spec.unschedulable=false");
-        let request =
-            Request::new(self.path(&Kind::of_name(NODES), None)).list(&uncordoned.limit(NODE_SAMPLE));
+    /// Whether a node matches a term, and for `is_usable` is ready and not cordoned. `None` if the role may not list
+    /// nodes, or the term is malformed.
+    pub(super) async fn has_node(&self, term: &Term, is_usable: bool) -> Result<Option<bool>, Error> {
+        let uncordoned = is_usable.then_some("spec.unschedulable=false");
+        let fields: Vec<_> = term.fields.iter().map(String::as_str).chain(uncordoned).collect();
+        let selected = ListParams::default().labels(&term.labels.join(",")).fields(&fields.join(","));
+        let sample = selected.limit(if is_usable { NODE_SAMPLE } else { 1 });
+        let request = Request::new(self.path(&Kind::of_name(NODES), None)).list(&sample);
         let page: Object = match timeout(GET_TIMEOUT, self.read(request)).await {
             Err(_) => return Err(Error::Api("no answer in time".to_owned())),
-            Ok(Err(kube::Error::Api(status))) if status.code == 403 => return Ok(None),
+            Ok(Err(kube::Error::Api(status))) if matches!(status.code, 400 | 403) => return Ok(None),
             Ok(text) => serde_json::from_str(&text?).map_err(unreadable)?,
         };
-        Ok(Some(page.items.iter().flatten().any(Object::is_ready) || !page.metadata.next_page.is_empty()))
+        let is_found = page.items.iter().flatten().any(|node| !is_usable || node.is_ready());
+        Ok(Some(is_found || is_usable && !page.metadata.next_page.is_empty()))
     }
 
     /// Visits the objects of one namespace, or of all, that now match a label selector.

@@ -1,6 +1,6 @@
 //! The choice of a GPU type for pods that leave it open.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use quorate_client::v1::rejection::Reason;
 use tokio::time::Instant;
 
 use crate::cache::Footprint;
+use crate::eligible::{Eligible, Term};
 use crate::object::{Kind, Object};
 use crate::usage::{Amounts, growth};
 use crate::workload::Workload;
@@ -16,35 +17,102 @@ use crate::{Error, Kube, gangs, holds, standby};
 
 /// Short, since replicas that disagree on the types replace each other's waiters.
 const FRESH: Duration = Duration::from_secs(2);
+/// Of a group whose pods differ in the nodes that they accept, so many are looked at.
+const MAX_ROLES: usize = 8;
 
 /// A GPU type, and the amounts that pods take with it.
 pub(super) type Choice = (Option<String>, Amounts);
 
-/// By label selector: whether a node was schedulable, and when.
+/// What the nodes of a GPU type offer some pods, from best to worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Supply {
+    Schedulable,
+    /// The nodes that the pods accept are cordoned or not ready.
+    Down,
+    Absent,
+    /// The type has nodes, and the pods accept none of them.
+    Excluded,
+}
+
+/// By term and need for a usable node: whether there was one, and when.
+type Known = BTreeMap<(Term, bool), (bool, Instant)>;
+
 #[derive(Default)]
-pub(super) struct Schedulable(Mutex<BTreeMap<String, (bool, Instant)>>);
+pub(super) struct Schedulable(Mutex<Known>);
 
 impl Schedulable {
-    fn known(&self) -> MutexGuard<'_, BTreeMap<String, (bool, Instant)>> {
+    fn known(&self) -> MutexGuard<'_, Known> {
         self.0.lock().expect("nothing panics while it holds the selectors")
     }
 }
 
-fn probe(scope: &str, amounts: &Amounts) -> v1::ReserveRequest {
+pub(super) fn probe(scope: &str, amounts: &Amounts) -> v1::ReserveRequest {
     v1::ReserveRequest { lines: holds::lines(scope, amounts), commit: true, ..Default::default() }
 }
 
+fn at_least(choices: &[Choice], supplies: &[Supply], worst: Supply) -> Vec<Choice> {
+    choices.iter().zip(supplies).filter(|(_, it)| **it <= worst).map(|(choice, _)| choice.clone()).collect()
+}
+
 impl Kube {
-    async fn is_schedulable(&self, name: Option<&String>) -> Result<bool, Error> {
-        let selector = self.gpu_types.selector(name);
-        let labels = selector.iter().map(|(key, it)| format!("{key}={it}")).collect::<Vec<_>>().join(",");
-        let known = self.schedulable.known().get(&labels).copied();
-        if let Some((found, _)) = known.filter(|(_, at)| at.elapsed() < FRESH) {
-            return Ok(found);
+    /// Whether a node of a type matches one of the terms.
+    async fn has_node(&self, name: Option<&String>, terms: &[Term], is_usable: bool) -> Result<bool, Error> {
+        for mut term in terms.iter().cloned() {
+            term.labels.extend(self.gpu_types.selector(name).iter().map(|(key, it)| format!("{key}={it}")));
+            let key = (term, is_usable);
+            let known = self.schedulable.known().get(&key).copied();
+            let found = if let Some((found, _)) = known.filter(|(_, at)| at.elapsed() < FRESH) {
+                found
+            } else {
+                let found = self.api.has_node(&key.0, is_usable).await? != Some(false);
+                let mut known = self.schedulable.known();
+                // Tenants write the terms, so old ones must go.
+                known.retain(|_, (_, at)| at.elapsed() < FRESH);
+                known.insert(key, (found, Instant::now()));
+                found
+            };
+            if found {
+                return Ok(true);
+            }
         }
-        let found = self.api.has_schedulable_node(&labels).await? != Some(false);
-        self.schedulable.known().insert(labels, (found, Instant::now()));
-        Ok(found)
+        Ok(false)
+    }
+
+    /// That of each choice, for the pod that fares worst.
+    async fn supplies(&self, choices: &[Choice], nodes: &BTreeSet<Eligible>) -> Result<Vec<Supply>, Error> {
+        let (mut supplies, any) = (Vec::new(), [Term::default()]);
+        for (name, _) in choices {
+            let (name, mut worst) = (name.as_ref(), Supply::Schedulable);
+            for Eligible(terms) in nodes.iter().take(MAX_ROLES) {
+                worst = worst.max(if self.has_node(name, terms, true).await? {
+                    Supply::Schedulable
+                } else if self.has_node(name, terms, false).await? {
+                    Supply::Down
+                } else if self.has_node(name, &any, false).await? {
+                    Supply::Excluded
+                } else {
+                    Supply::Absent
+                });
+            }
+            supplies.push(worst);
+        }
+        Ok(supplies)
+    }
+
+    /// Drops the types whose nodes the pods all reject, whatever the quotas. If they accept no node at all, they wait
+    /// for an autoscaler, which may add one of any type.
+    pub(super) async fn drop_excluded(
+        &self,
+        choices: &mut Vec<Choice>,
+        nodes: &BTreeSet<Eligible>,
+    ) -> Result<(), Error> {
+        if choices.len() > 1 {
+            let supplies = Box::pin(self.supplies(choices, nodes)).await?;
+            if supplies.iter().any(|supply| *supply <= Supply::Down) {
+                *choices = at_least(choices, &supplies, Supply::Absent);
+            }
+        }
+        Ok(())
     }
 
     /// Whether the quotas of a request's own resources allow it. No choice of type avoids another rejection.
@@ -66,18 +134,18 @@ impl Kube {
         &self,
         scope: &str,
         choices: Vec<Choice>,
+        nodes: &BTreeSet<Eligible>,
         preemptible: bool,
     ) -> Result<Vec<Choice>, Error> {
         if choices.len() < 2 {
             return Ok(choices);
         }
-        let mut kept = Vec::new();
-        for choice in &choices {
-            if self.is_schedulable(choice.0.as_ref()).await? {
-                kept.push(choice.clone());
+        let supplies = Box::pin(self.supplies(&choices, nodes)).await?;
+        for worst in [Supply::Schedulable, Supply::Absent] {
+            let kept = at_least(&choices, &supplies, worst);
+            if kept.len() == choices.len() {
+                break;
             }
-        }
-        if kept.len() < choices.len() {
             for (_, amounts) in kept.clone() {
                 let wait_ms = Some(standby::WAIT_MS);
                 let waiter = v1::ReserveRequest { preemptible, wait_ms, ..probe(scope, &amounts) };
@@ -114,7 +182,9 @@ impl Kube {
             amounts.retain(|resource, _| resource == name || !open.contains_key(resource));
             choices.push((Some(name.clone()), amounts));
         }
-        let mut choices = self.schedulable_choices(&scope, choices, false).await?;
+        let nodes = BTreeSet::from([Eligible::of(self, pod)]);
+        self.drop_excluded(&mut choices, &nodes).await?;
+        let mut choices = self.schedulable_choices(&scope, choices, &nodes, false).await?;
         let mut standbys = self.list_standbys(&Workload::of_plain(self, pod).job()).await?.holds;
         standbys.retain(standby::is_usable);
         let room = holds::total(&standbys)?;

@@ -104,6 +104,11 @@ impl Object {
         self.metadata.owner_references.iter().find(|owner| owner.controller)
     }
 
+    /// Whether it is a pod that never ends by itself, and that a controller replaces.
+    pub(super) fn is_replica(&self) -> bool {
+        self.spec.restart_policy == "Always" && self.controller().is_some()
+    }
+
     /// How much longer a deleted pod counts; zero once it is past its grace.
     ///
     /// The deletion timestamp is the end of the grace period already. Kubernetes adds the period once more.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard};
 
 use crate::api::Lookup;
+use crate::eligible::Term;
 use crate::object::Kind;
 use crate::workload::SERVICES;
 use crate::{Error, Kube};
@@ -49,7 +50,7 @@ impl Kube {
             self.note_permission(kind, !matches!(found, Lookup::Forbidden), effect);
         }
         if !self.gpu_types.names().is_empty() {
-            let is_granted = self.api.has_schedulable_node("").await?.is_some();
+            let is_granted = self.api.has_node(&Term::default(), true).await?.is_some();
             self.note_permission(NODE_LIST, is_granted, "a pod can get a GPU type that has no usable node");
         }
         self.metrics.missing_permissions.set(i64::try_from(self.missing().len()).unwrap_or(i64::MAX));

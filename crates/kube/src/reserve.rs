@@ -18,7 +18,7 @@ use super::workload::{OWNER, Workload};
 use super::{Error, Kube};
 
 /// One, and another for each rejection that can be corrected.
-const MAX_ATTEMPTS: u8 = 4;
+const MAX_ATTEMPTS: u8 = 5;
 
 /// A create or an update that takes more.
 pub(super) struct Demand<'a> {
@@ -34,6 +34,8 @@ pub(super) struct Demand<'a> {
     pub old: Option<Footprint>,
     pub new: Footprint,
     pub booking_id: u64,
+    /// A service outlives the windows of its booking, so its pods also start outside them.
+    pub is_replica: bool,
     /// Otherwise the hold prepays its TTL, which a rate on the budget may never allow.
     pub defer_cost: bool,
     pub is_dry_run: bool,
@@ -55,11 +57,11 @@ impl Kube {
     }
 
     pub(super) async fn reserve_for(&self, client: &Client, mut demand: Demand<'_>) -> Reserved {
-        let mut attempt = 0;
+        let (mut attempt, mut skipped) = (0, None);
         loop {
             let error = match Box::pin(self.try_reserve(client, &demand, attempt)).await {
                 Err(error) if attempt + 1 < MAX_ATTEMPTS => error,
-                ended => return ended,
+                ended => return Ok(ended?.map(|warnings| warnings.into_iter().chain(skipped).collect())),
             };
             match error.reason() {
                 Some(Reason::UnknownQuotas(_) | Reason::UnknownResources(_)) => {
@@ -72,6 +74,10 @@ impl Kube {
                 // A role without `force` may not defer a cost.
                 _ if error.precondition() == reason::PERMISSION_DENIED && demand.defer_cost => {
                     demand.defer_cost = false;
+                }
+                _ if error.is_outside_booking() && demand.is_replica => {
+                    let id = std::mem::take(&mut demand.booking_id);
+                    skipped = Some(format!("booking {id} is not open, so the pod takes ordinary room"));
                 }
                 _ => return Err(error),
             }

@@ -1,6 +1,6 @@
 //! A gang's request: from the sizes of its pods to a reservation with an alternative for each GPU type.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_base::reason;
@@ -9,7 +9,8 @@ use quorate_client::v1::rejection::Reason;
 
 use super::terms::{GPU_TYPES, Terms};
 use super::{Gang, member};
-use crate::choice::Choice;
+use crate::choice::{Choice, probe};
+use crate::eligible::Eligible;
 use crate::holds::{self, TERMS};
 use crate::standby::Taken;
 use crate::usage::{self, Amounts, growth};
@@ -27,6 +28,10 @@ pub(super) struct PodSet {
     pub scope: Option<String>,
     /// The number of pods of each size.
     pub sizes: BTreeMap<Amounts, usize>,
+    /// Of the pods that leave their GPU type open.
+    pub nodes: BTreeSet<Eligible>,
+    /// A service outlives the windows of its booking, so its pods also start outside them.
+    pub are_replicas: bool,
     pub terms: Terms,
 }
 
@@ -58,7 +63,7 @@ impl PodSet {
     }
 
     pub(super) async fn demand(&self, kube: &Kube) -> Result<Demand, Error> {
-        let (terms, mut choices) = (self.terms.clone(), Vec::new());
+        let (mut terms, mut choices) = (self.terms.clone(), Vec::new());
         let open: Vec<_> = self.sizes.keys().filter(|size| kube.gpu_types.is_open(size)).collect();
         let mut types =
             if terms.gpu_types.is_empty() { kube.gpu_types.names() } else { terms.gpu_types.clone() };
@@ -69,13 +74,11 @@ impl PodSet {
         if is_contradicted || types.is_empty() && !open.is_empty() {
             return Err(Error::Invalid("its nodeSelector contradicts each of its GPU types".to_owned()));
         }
-        let named: Vec<_> = if terms.gpu_types.is_empty() {
-            Vec::new()
-        } else {
-            types.iter().map(|name| (Some(name.clone()), Amounts::new())).collect()
-        };
-        let named = Box::pin(kube.schedulable_choices("", named, false)).await?;
-        let preferred = named.into_iter().next().and_then(|(name, _)| name);
+        let mut matching: Vec<_> = types.iter().map(|name| (Some(name.clone()), Amounts::new())).collect();
+        Box::pin(kube.drop_excluded(&mut matching, &self.nodes)).await?;
+        let usable = Box::pin(kube.schedulable_choices("", matching.clone(), &self.nodes, false)).await?;
+        let first = usable.into_iter().next().and_then(|(name, _)| name);
+        let preferred = first.clone().filter(|_| !terms.gpu_types.is_empty());
         let Some(scope) = self.scope.clone() else {
             return Ok(Demand { scope: String::new(), choices: vec![(preferred, Amounts::new())], terms });
         };
@@ -87,15 +90,28 @@ impl PodSet {
                 choices.push((Some(name), amounts));
             }
         }
+        // While any type has a quota, a pod without a selector could reach it uncounted.
+        let pinned = if choices.is_empty() { preferred } else { first };
+        choices.retain(|(name, _)| matching.iter().any(|(other, _)| other == name));
         if choices.is_empty() {
-            choices
-                .push((preferred, kube.governed_now(&kube.client, &scope, self.amounts(kube, None)?).await?));
+            let amounts =
+                kube.governed_now(&kube.client, &scope, self.amounts(kube, pinned.as_ref())?).await?;
+            choices.push((pinned, amounts));
+        }
+        if self.are_replicas && terms.booking_id != 0 && !choices[0].1.is_empty() {
+            let draw = v1::ReserveRequest { booking_id: terms.booking_id, ..probe(&scope, &choices[0].1) };
+            match Box::pin(kube.client.check(draw)).await.map_err(Error::from) {
+                Err(error) if error.is_transient() => return Err(error),
+                Err(error) if error.is_outside_booking() => (terms.booking_id, terms.run_ms) = (0, None),
+                _ => {}
+            }
         }
         let most = if terms.booking_id == 0 && kube.has_version_15() { MAX_ALTERNATIVES } else { 1 };
         if choices.len() > most {
             return Err(Error::Invalid(format!("name at most {most} of the GPU types in {GPU_TYPES}")));
         }
-        let choices = Box::pin(kube.schedulable_choices(&scope, choices, terms.is_preemptible)).await?;
+        let choices =
+            Box::pin(kube.schedulable_choices(&scope, choices, &self.nodes, terms.is_preemptible)).await?;
         Ok(Demand { scope, choices, terms })
     }
 }

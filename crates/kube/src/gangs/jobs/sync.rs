@@ -10,6 +10,7 @@ use super::job::Job;
 use super::record::{Grant, Record};
 use super::resize::Fit;
 use crate::Error;
+use crate::eligible::Eligible;
 use crate::gangs::api::State;
 use crate::gangs::blocked::BLOCKED_RESYNC;
 use crate::gangs::demand::{Enqueued, PodSet};
@@ -215,7 +216,9 @@ impl Gang<'_> {
             false => record.real_size.clone(),
         };
         let size = if terms.gpu_types.is_empty() { size } else { self.kube.gpu_types.deselect(size) };
-        Ok(PodSet { scope: now.scope.clone(), sizes: [(size, job.slots())].into(), terms })
+        let (sizes, nodes) =
+            ([(size, job.slots())].into(), [Eligible::of(self.kube, &job.spec.template)].into());
+        Ok(PodSet { scope: now.scope.clone(), sizes, nodes, are_replicas: false, terms })
     }
 
     async fn seek_grant(

@@ -6,8 +6,9 @@ use quorate_client::v1;
 
 use super::record::{Batch, Record};
 use crate::Error;
+use crate::eligible::Eligible;
 use crate::gangs::demand::PodSet;
-use crate::gangs::terms::Terms;
+use crate::gangs::terms::{Terms, has_open_type};
 use crate::gangs::{Gang, PREEMPTED, RUN_OVER, ledger, member};
 use crate::holds::{self, is_waiting};
 use crate::object::Object;
@@ -135,7 +136,17 @@ impl<'a> Snapshot<'a> {
         });
         let run_ms = run_ms.filter(|_| terms.booking_id != 0 && kube.has_version_15());
         let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
-        Ok(PodSet { scope: self.scope.clone(), sizes, terms: Terms { run_ms, is_lasting, ..terms } })
+        Ok(PodSet {
+            scope: self.scope.clone(),
+            sizes,
+            nodes: members
+                .iter()
+                .filter(|pod| has_open_type(kube, pod))
+                .map(|pod| Eligible::of(kube, pod))
+                .collect(),
+            are_replicas: members.iter().all(|pod| pod.is_replica()),
+            terms: Terms { run_ms, is_lasting, ..terms },
+        })
     }
 
     /// The last moment at which pods still get their grace period before their hold ends, and why it does.

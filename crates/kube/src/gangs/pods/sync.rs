@@ -232,7 +232,10 @@ impl Snapshot<'_> {
                 self.show(batch, State::Stopping, &format!("{PREEMPTED}, with notice until {end}")).await
             }
             (_, Some(hold)) => {
-                self.show(batch, State::Admitted, &format!("it draws on hold {}", hold.hold_id)).await
+                let is_booked = |pod: &&Object| terms::booking(&pod.metadata.annotations) != Ok(0);
+                let is_outside = !terms::is_draw(hold) && members.iter().any(is_booked);
+                let note = if is_outside { ", outside its booking" } else { "" };
+                self.show(batch, State::Admitted, &format!("it draws on hold {}{note}", hold.hold_id)).await
             }
             (_, None) => self.show(batch, State::Admitted, "no quota applies").await,
         }
