@@ -172,6 +172,11 @@ impl Pool {
         First { old, new }
     }
 
+    /// The first waiter of each class in a tree, by arrival.
+    pub(crate) fn firsts(&self, root: ScopeId) -> impl Iterator<Item = &Waiter> {
+        self.scanned.range((root, 0)..=(root, HoldId::MAX)).map(|(_, id)| &*self.waiters[id])
+    }
+
     /// The later waiters of a waiter's class.
     pub(crate) fn behind(&self, tree: &Tree, waiter: &Waiter) -> impl Iterator<Item = &Waiter> {
         let (class, from) = (self.classes.get(&shape(tree, waiter)), waiter.id.saturating_add(1));
@@ -239,6 +244,29 @@ impl Pool {
 
     /// The rank of a lane of a scope. One without waiters arrives last.
     pub(crate) fn rank(&self, tree: &Tree, scope: ScopeId, lane: ScopeId) -> Rank {
+        self.rank_in(tree, scope, lane, |_| true)
+    }
+
+    /// Whether one scope has a lower share of some resources than another, among the lanes of their common ancestor.
+    pub(crate) fn has_less(&self, tree: &Tree, [one, other]: [ScopeId; 2], resources: &Resources) -> bool {
+        let Some(common) = tree.path_up(one).find(|above| tree.is_within(other, above.id)) else {
+            return false;
+        };
+        let share = |home| {
+            let lane =
+                tree.path_up(home).find(|it| it.parent == Some(common.id)).map_or(common.id, |it| it.id);
+            self.rank_in(tree, common.id, lane, |resource| resources.contains(resource)).share
+        };
+        share(one) < share(other)
+    }
+
+    fn rank_in(
+        &self,
+        tree: &Tree,
+        scope: ScopeId,
+        lane: ScopeId,
+        counts: impl Fn(&ResourceId) -> bool,
+    ) -> Rank {
         let is_own = lane == scope;
         let past = self.history(lane).map(|history| if is_own { &history.own } else { &history.subtree });
         let share = |resource: ResourceId| {
@@ -266,7 +294,7 @@ impl Pool {
         resources.sort_unstable();
         resources.dedup();
         Rank {
-            share: resources.into_iter().filter_map(share).max().unwrap_or_default(),
+            share: resources.into_iter().filter(counts).filter_map(share).max().unwrap_or_default(),
             admitted: past.map_or(0, |past| past.admitted),
             arrival: arrival.unwrap_or(HoldId::MAX),
             lane,
@@ -388,8 +416,8 @@ impl Pool {
         root: ScopeId,
         goes_first: impl Fn(&Waiter) -> bool,
     ) -> Vec<HoldId> {
-        let firsts = self.scanned.range((root, 0)..=(root, HoldId::MAX)).map(|(_, id)| &*self.waiters[id]);
-        let classes: Vec<_> = firsts
+        let classes: Vec<_> = self
+            .firsts(root)
             .filter(|first| !first.is_claimant())
             .map(|first| (first, self.ranks_of(tree, first.home())))
             .collect();

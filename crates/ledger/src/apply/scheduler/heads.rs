@@ -139,8 +139,31 @@ impl Run<'_> {
         short.collect()
     }
 
+    /// The waiters of a half-life that have less of a request's resources than its scope. A team's share of another
+    /// resource could otherwise keep them behind for ever. Returns the steps of the search too.
+    fn starving(&self, home: ScopeId, demand: &Demand) -> (Vec<HoldId>, usize) {
+        let (pool, tree) = (&self.state.pool, &self.state.tree);
+        let Some(&(line, _)) = demand.first().filter(|_| self.state.has(rules::HEADS_BY_RESOURCE)) else {
+            return (Vec::new(), 0);
+        };
+        let resources: Resources = demand.iter().map(|(line, _)| line.1).collect();
+        let (half_life_ms, mut has_less) = (tree.half_life_below(line), BTreeMap::new());
+        let firsts = pool.firsts(self.state.root_of(home)).take(MAX_COMPARED);
+        let starving =
+            firsts.take_while(|it| it.queued_at.saturating_add(half_life_ms) <= self.now).filter(|it| {
+                it.choices().iter().flatten().any(|line| resources.contains(&line.resource))
+                    && *has_less
+                        .entry(it.home())
+                        .or_insert_with(|| pool.has_less(tree, [it.home(), home], &resources))
+                    && !pool.is_outranked(tree, it)
+            });
+        (starving.take(MAX_OVERTAKEN).map(|it| it.id).collect(), has_less.len())
+    }
+
     /// Appoints heads for the waiters that a request overtakes, and says whether there were any.
     pub(super) fn appoint_ahead_of(&mut self, home: ScopeId, turn: Turn, demand: &Demand) -> bool {
+        let (starving, steps) = self.starving(home, demand);
+        self.spend(steps);
         let (state, root, mut ahead) = (&*self.state, self.state.root_of(home), Vec::new());
         for (scope, rank) in state.pool.ranks_of(&state.tree, home) {
             for other in
@@ -150,6 +173,7 @@ impl Run<'_> {
             }
         }
         state.pool.leaders(&state.tree, (home, home), ahead.len() + MAX_OVERTAKEN, &mut ahead);
+        ahead.extend(starving.into_iter().filter_map(|id| state.waiter(id)));
         ahead.retain(|it| {
             let is_ahead = it.home() != home || it.turn() < turn;
             is_ahead && it.earmark.is_none() && self.aged_at(it) <= self.now

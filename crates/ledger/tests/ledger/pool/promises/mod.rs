@@ -55,6 +55,12 @@ fn the_promises_hold() {
     check_runs(100);
 }
 
+/// A promise about "eventually" has no script. In this run, a team's share of one GPU type keeps it behind in another.
+#[test]
+fn a_team_that_fills_one_resource_does_not_starve_in_another() {
+    search([270_256].into_iter());
+}
+
 #[test]
 #[ignore = "takes minutes"]
 fn the_promises_hold_in_5_000_runs() {
