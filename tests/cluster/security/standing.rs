@@ -250,18 +250,17 @@ async fn both_tokens_of_an_overlap_work_and_the_new_one_settles_the_holds_of_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_overview_advises_on_the_spent_cap_of_a_model() {
-    let site =
-        Site::new(1, &["quota set org/ada cost_usd unlimited --cap 20/month --cap 5/month,model=large"])
-            .await;
+async fn an_overview_advises_on_the_latest_denial_while_it_would_be_repeated() {
+    let caps = "quota set org/ada cost_usd unlimited --cap 20/month --cap 5/month,model=large";
+    let site = Site::new(1, &[caps, "consume org/ada:cost_usd=5 --label model=large"]).await;
     let ada = site.key("consumer", "org/ada").await;
-    assert_has(&site.quota(&ada, "cost_usd").await, json!({"asks/0/amount": "21", "binding/1": null}));
-    site.administer("consume org/ada:cost_usd=5 --label model=large").await;
-    let quota = site.quota(&ada, "cost_usd").await;
-    let selector = "model=large";
-    assert_has(
-        &quota,
-        json!({"available": "15", "asks/0/selector": selector, "binding/0/selector": selector}),
-    );
-    assert!(text(&quota["advice"]).starts_with("With model=large: You can take no cost_usd now"), "{quota}");
+    let ask =
+        |amount, selector| json!({"available": "15", "asks/0/amount": amount, "asks/0/selector": selector});
+    assert_has(&site.quota(&ada, "cost_usd").await, ask("21", ""));
+    site.fails(&ada, "consume org/ada:cost_usd=2 --label model=large", 3, &[]).await;
+    assert_has(&site.quota(&ada, "cost_usd").await, ask("7", "model=large"));
+    site.fails(&ada, "consume org/ada:cost_usd=18 --label model=small", 3, &[]).await;
+    assert_has(&site.quota(&ada, "cost_usd").await, ask("23", ""));
+    site.administer("quota set org/ada cost_usd --patch --cap 30/month").await;
+    assert!(text(&site.quota(&ada, "cost_usd").await["advice"]).starts_with("You can take up to 25"));
 }

@@ -7,9 +7,10 @@ use quorate_engine::projection::history::requesters::{self, Denial};
 use quorate_engine::projection::{costs, history};
 use quorate_ledger::hold::HoldLine;
 use quorate_ledger::money::COST;
-use quorate_ledger::{Path, Revision, ScopeId, State};
+use quorate_ledger::{LogTime, Path, Revision, ScopeId, State};
 use quorate_node::ErrorKind;
 use quorate_proto::v1;
+use quorate_proto::v1::batch_command::Command;
 use tokio::time::Instant;
 
 use super::advice::obstacle_text;
@@ -22,6 +23,9 @@ use crate::service::{Caller, Failure, Service};
 const MAX_HOLDS: usize = 20;
 const MAX_DENIALS: usize = 5;
 const MAX_LINES: usize = 16;
+
+/// An older denial no longer shapes the advice.
+const RECENT_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A projection that is being rebuilt must not hold up the figures.
 const MAX_WAIT: Duration = Duration::from_secs(2);
@@ -75,16 +79,37 @@ fn denial(event: v1::Event, sight: &Sight, path: &Path) -> Option<v1::StandingDe
     (!texts.is_empty()).then(|| v1::StandingDenial { time_ms, lines, description: texts.join(" and ") })
 }
 
+/// The question whether a scope's recent request would be denied again, by its nearest visible obstacle.
+fn question(event: v1::Event, sight: &Sight, path: &Path, now: LogTime) -> Option<v1::GetStandingRequest> {
+    let commands = event.command.iter().chain(event.batch.iter().flat_map(|batch| &batch.commands));
+    let labels = commands.filter_map(|it| it.command.as_ref()).find_map(|command| match command {
+        Command::Reserve(it) => Some(it.labels.clone()),
+        Command::Consume(it) => Some(it.labels.clone()),
+        _ => None,
+    })?;
+    let is_recent = now < event.log_time_ms.saturating_add(RECENT_MS);
+    let Denial { lines, obstacles } = Denial::of(event).filter(|_| is_recent)?;
+    let is_own = lines.iter().all(|line| line.scope == path.as_str());
+    let nearest =
+        obstacles.into_iter().rfind(|it| is_own && sight.sees(&it.scope) && !it.requested.is_empty())?;
+    Some(v1::GetStandingRequest {
+        resource: nearest.resource,
+        amount: nearest.requested,
+        labels,
+        ..Default::default()
+    })
+}
+
 impl Service {
-    /// `arrival` is the revision since which the scope has its path.
+    /// `arrival` is the revision since which the scope has its path. Returns the [`question`] of the latest denial.
     pub(super) async fn add_denials_and_spend(
         &self,
         caller: &Caller,
         path: &Path,
         arrival: Revision,
         response: &mut v1::GetStandingResponse,
-    ) -> Result<(), Failure> {
-        let now = Instant::now();
+    ) -> Result<Option<v1::GetStandingRequest>, Failure> {
+        let (now, mut asked) = (Instant::now(), None);
         let deadline = now + MAX_WAIT.min(caller.deadline.saturating_duration_since(now) / 2);
         let wanted = Wanted { revision: response.revision, deadline };
         let read = async {
@@ -93,6 +118,7 @@ impl Service {
             let first = arrival.max(self.node.compacted_at());
             revisions.retain(|revision| *revision > first);
             let events = self.node.events_at(&revisions, page::MOST_BYTES)?;
+            asked = events.first().and_then(|it| question(it.clone(), &caller.sight, path, response.time_ms));
             response.denials =
                 events.into_iter().filter_map(|event| denial(event, &caller.sight, path)).collect();
 
@@ -111,6 +137,6 @@ impl Service {
             }
             result => result?,
         }
-        Ok(())
+        Ok(asked)
     }
 }

@@ -23,7 +23,7 @@ use quorate_ledger::hold::Tags;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::query::Probe;
 use quorate_ledger::value::MAX_AMOUNT;
-use quorate_ledger::{Amount, LogTime, Malformed, Path, Rejection, Resource, Scope, State};
+use quorate_ledger::{Amount, LogTime, Malformed, Path, Rejection, Resource, ResourceKind, Scope, State};
 use quorate_proto::v1;
 use quorate_proto::v1::read::Kind;
 
@@ -62,10 +62,39 @@ impl Service {
             (response, state.arrival_of(scope.id))
         };
         if has_activity && !is_of_past(&request) {
-            self.add_denials_and_spend(caller, &path, arrival, &mut response).await?;
+            let denied = self.add_denials_and_spend(caller, &path, arrival, &mut response).await?;
+            if let Some(denied) = denied.filter(|_| request.amount.is_empty() && request.labels.is_empty()) {
+                let (state, now) = self.view_and_time(caller, request.read).await?;
+                advise_on(&denied, &state, caller, now, &mut response);
+            }
         }
         Ok(response)
     }
+}
+
+/// An overview knows neither the labels nor the cost of a call, so its advice on a budget is that of the latest denial
+/// for as long as that would be repeated.
+fn advise_on(
+    denied: &v1::GetStandingRequest,
+    state: &State,
+    caller: &Caller,
+    now: LogTime,
+    response: &mut v1::GetStandingResponse,
+) -> Option<()> {
+    page::resource(state, &denied.resource)
+        .ok()
+        .filter(|it| state.resource(*it).kind == ResourceKind::Budget)?;
+    let scope = state.scope_at(&Path::parse(&response.scope).ok()?)?;
+    let again = quotas(state, caller, scope, denied, now).ok()?.pop()?;
+    // A request that nothing helps must not hide the remedies for smaller ones.
+    let again =
+        Some(again).filter(|it| it.blocked && (!it.remedies.is_empty() || it.open_increase_id > 0))?;
+    let overview = response.quotas.iter_mut().find(|it| it.resource == again.resource)?;
+    overview.advice = format!("The latest denied request still does not fit. {}", again.advice);
+    (overview.binding, overview.lifts_at_ms) = (again.binding, again.lifts_at_ms);
+    (overview.remedies, overview.asks, overview.open_increase_id) =
+        (again.remedies, again.asks, again.open_increase_id);
+    Some(())
 }
 
 fn is_of_past(request: &v1::GetStandingRequest) -> bool {

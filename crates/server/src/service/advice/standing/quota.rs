@@ -1,11 +1,7 @@
 //! The standing for one resource.
 
-use std::sync::Arc;
-
 use quorate_codec::headroom::Headroom;
 use quorate_codec::increase::encode_raise;
-use quorate_codec::{command, number};
-use quorate_ledger::hold::Tags;
 use quorate_ledger::query::Probe;
 use quorate_ledger::{Amount, Path, Quota, Rejection, ResourceKind};
 use quorate_proto::v1::{self, ConstraintKind};
@@ -71,37 +67,7 @@ pub(super) fn standing(
         standing.advice +=
             " Your bookings count against your guarantee, so a job that ends before them may fit.";
     }
-    if asked.is_none() && probe.tags.labels.is_empty() {
-        add_label_cap(probe, asker, available, &mut standing);
-    }
     Ok(standing)
-}
-
-/// An overview has no labels, but its reader may have been denied by the cap on one model. So the advice begins with the
-/// tightest such cap that is half spent and leaves less than `available`.
-fn add_label_cap(
-    probe: Probe<'_>,
-    asker: Asker<'_>,
-    available: Option<Amount>,
-    overview: &mut v1::QuotaStanding,
-) {
-    let amount = |text: &Option<String>| number::parse("amount", text.as_deref()?).ok();
-    let caps = overview.constraints.iter().filter(|it| it.rule() == v1::Rule::LabelCap).filter_map(|it| {
-        let (remaining, used) = (amount(&it.remaining)?, amount(&it.used)?);
-        let is_tight = remaining <= used && available.is_none_or(|most| remaining < most.number());
-        is_tight.then_some((remaining, &it.selector))
-    });
-    let Some((key, value)) = caps.min().and_then(|(_, selector)| selector.split_once('=')) else { return };
-    let Ok(labels) = command::labels("labels", [(key.to_owned(), value.to_owned())].into()) else { return };
-    let Ok(tags) = Tags::new("", "", labels).map(Arc::new) else { return };
-    let Ok(mut capped) = standing(Probe { tags: &tags, ..probe }, asker, None) else { return };
-    overview.advice = format!("With {key}={value}: {} Otherwise: {}", capped.advice, overview.advice);
-    capped.binding.retain(|it| !overview.binding.contains(it));
-    overview.binding.splice(..0, capped.binding);
-    if capped.open_increase_id > 0 || !capped.asks.is_empty() {
-        (overview.asks, overview.open_increase_id) = (capped.asks, capped.open_increase_id);
-        (overview.remedies, overview.lifts_at_ms) = (capped.remedies, capped.lifts_at_ms);
-    }
 }
 
 /// The parts that need no admission.
