@@ -100,10 +100,13 @@ impl Recorder<'_> {
             None => (wanted, Source::Rule),
         };
         // A guarantee that no longer fits must not leave the scope without its limit.
-        let (policy, source) = match decide::quota::guarantee::check_raise(state, (id, resource), &policy) {
-            Ok(()) => (policy, source),
-            Err(_) => (policy.with_guarantee(state.sharing_at((id, resource)).guarantee), Source::Clamped),
-        };
+        let (policy, source) =
+            match decide::quota::guarantee::check_raise(state, (id, resource), &policy, false) {
+                Ok(()) => (policy, source),
+                Err(_) => {
+                    (policy.with_guarantee(state.sharing_at((id, resource)).guarantee), Source::Clamped)
+                }
+            };
         if exceptions.is_some() || scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
             let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
                 return Source::Blocked;

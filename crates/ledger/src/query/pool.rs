@@ -68,7 +68,7 @@ impl State {
             return "it can never fit under the present limits".into();
         }
         if cuts::blocks(cx, waiter) {
-            return "it is firm, and would run into a scheduled cut of a limit or a guarantee; a short enough --for avoids that".into();
+            return "it is firm, and would run into a scheduled cut of a limit or raise of a guarantee; a short enough --for avoids that".into();
         }
         let mut brief = waiter.clone();
         brief.terms.run_ms = Some(1);

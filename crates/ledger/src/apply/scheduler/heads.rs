@@ -57,11 +57,26 @@ impl Run<'_> {
         found
     }
 
-    /// Dismisses the heads that a higher priority or an earlier head has replaced.
+    /// Whether another alternative of an unsafe waiter could have a safe seat, and so would not starve.
+    fn has_safer_seat(&self, waiter: &Waiter) -> bool {
+        let (cx, state) = (self.context(), &*self.state);
+        state.has(rules::HEADS_BY_RESOURCE)
+            && waiter.choices().len() > 1
+            && !is_safe(cx, waiter)
+            && waiter.variants().any(|it| {
+                is_safe(cx, &it)
+                    && !state.pool.is_outranked(&state.tree, &it)
+                    && queue::lacks_only_room(cx, &it)
+            })
+    }
+
+    /// Dismisses the heads that a higher priority, an earlier head or a safe alternative has replaced.
     pub(super) fn review_heads(&mut self, root: ScopeId) {
         let mut seats = BTreeSet::new();
         let replaced = self.state.pool.heads(root).filter(|head| {
-            self.state.pool.is_outranked(&self.state.tree, head) || !seats.insert(self.seat(head))
+            self.state.pool.is_outranked(&self.state.tree, head)
+                || self.has_safer_seat(head)
+                || !seats.insert(self.seat(head))
         });
         for id in replaced.map(|head| head.id).collect::<Vec<_>>() {
             self.change(id, QueueChange::Earmarked(None));
@@ -110,7 +125,9 @@ impl Run<'_> {
             let (pool, tree) = (&self.state.pool, &self.state.tree);
             pool.contest_of(tree, it) == seat.contest && !pool.is_outranked(tree, it) && {
                 steps += self.steps_of(it);
-                self.seat(it) == *seat && queue::lacks_only_room(self.context(), it)
+                self.seat(it) == *seat
+                    && queue::lacks_only_room(self.context(), it)
+                    && !self.has_safer_seat(it)
             }
         });
         let oldest = oldest.map(std::borrow::Cow::into_owned);

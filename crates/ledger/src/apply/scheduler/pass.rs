@@ -7,6 +7,7 @@ use super::prospect::Stage;
 use super::walk::Walk;
 use super::{Blocks, ENTRY_BUDGET, Examined, Run};
 use crate::decide::admission::run_cost;
+use crate::decide::pool::heads::next_review;
 use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
 use crate::decide::pool::{cuts, firm, forecast, queue};
 use crate::event::{QueueChange, WaitEnd};
@@ -269,8 +270,12 @@ impl Run<'_> {
         let claim = variants.find_map(|it| {
             let claim = reclaim::claim(self.context(), &it, steps);
             is_monotonic &= claim.as_ref().is_err_and(|it| it.is_monotonic());
-            if let Err(NoReclaim::Budgets(refill)) = claim {
-                self.retry_by(refill);
+            match claim {
+                Err(NoReclaim::Budgets(refill)) => self.retry_by(refill),
+                Err(NoReclaim::BehindHead) => {
+                    self.retry_by(next_review(self.context(), self.state.root_of(waiter.home())));
+                }
+                _ => {}
             }
             Some((claim.ok()?, it))
         });

@@ -1,20 +1,21 @@
 //! A firm job cannot be reclaimed, so with a declared run time it must fit each cut and each guarantee that is
 //! scheduled before its end.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::firm::{self, Cut, MAX_EXPIRIES};
 use super::shared::{self, overrun};
 use crate::decide::Context;
 use crate::decide::admission::Step;
-use crate::decide::quota::guarantee;
+use crate::decide::quota::guarantee::{self, ScheduledPool};
+use crate::decide::quota::pending::MAX_SEARCHED;
 use crate::event::Overrun;
-use crate::pool::{Demand, Loads, View, Waiter};
+use crate::pool::{Demand, Jump, View, Waiter};
 use crate::tree::Rule;
 use crate::{HoldId, LogTime, Place, State, rules};
 
 const JOBS_PER_STEP: usize = 8;
-const STEPS_PER_CHANGE: usize = 32;
 
 /// The places at which a new, larger or longer job would exceed a cut, or take the room of a scheduled guarantee.
 #[inline]
@@ -39,33 +40,44 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>) -> Vec<Overrun> {
     });
     let mut found: Vec<_> = found.collect();
     if found.is_empty() {
-        let shortfalls = beside_guarantees(cx, &demand, &(from..end), View::Firm, step.waiter);
-        found.extend(shortfalls.into_iter().map(|(place, shortfall)| {
+        let excess = beside_guarantees(cx, &demand, &(from..end), View::Firm, step.waiter);
+        found.extend(excess.map(|(place, shortfall)| {
             overrun(state, place, Rule::Guaranteed, state.spread(&demand)[&place], shortfall, true)
         }));
     }
     found
 }
 
-/// The shortfalls of a demand at the first scheduled change of guarantees that it does not fit.
+/// The shortfall of a demand at the first scheduled change of guarantees that it does not fit.
 fn beside_guarantees(
     cx: Context<'_>,
     demand: &Demand,
     span: &Range<LogTime>,
     view: View,
     waiter: Option<&Waiter>,
-) -> Vec<(Place, i128)> {
+) -> Option<(Place, i128)> {
     let state = cx.state;
-    let mut all = guarantee::changes(state, demand, span).into_iter().map(|change @ (time, top)| {
-        let others = |loads: &mut Loads<'_>| {
-            if view == View::Firm {
-                firm::ended(state, top.0, time).for_each(|id| loads.add_all(&state.demand_of(id), -1));
-                loads.add_all(demand, -i128::from(waiter.is_some_and(Waiter::is_claimant)));
-            }
-        };
-        guarantee::shortfalls(cx, demand, change, view, others)
-    });
-    all.find(|found| !found.is_empty()).unwrap_or_default()
+    let (times, places) = (guarantee::changes(state, demand, span), state.spread(demand));
+    for (&time, &until) in times.iter().zip(times.iter().skip(1).chain([&span.end])) {
+        let pool = ScheduledPool::at(cx, demand, time);
+        let (mut without, mut booked) = (pool.promised(), Vec::new());
+        if view == View::Firm {
+            let tops: BTreeSet<_> = demand.iter().map(|(line, _)| state.top_of(*line)).collect();
+            without = pool.firm().with(demand, -i128::from(waiter.is_some_and(Waiter::is_claimant)));
+            let ended = tops.first().into_iter().flat_map(|top| firm::ended(state, top.0, time));
+            ended.for_each(|id| without.add_all(&state.demand_of(id), -1));
+            booked.extend(
+                tops.iter().flat_map(|top| firm::binding_bookings(Context { now: time, ..cx }, *top, until)),
+            );
+            booked.sort_unstable_by_key(|jump: &Jump| (jump.time, jump.units));
+        }
+        let ceilings: Vec<_> =
+            places.keys().filter_map(|place| Some((*place, pool.ceiling(*place)?))).collect();
+        if let Some(found) = firm::first_excess(without, demand, &ceilings, booked) {
+            return Some(found);
+        }
+    }
+    None
 }
 
 /// The demand and the run of a firm waiter, if it started now.
@@ -87,7 +99,7 @@ fn of_waiter(cx: Context<'_>, waiter: &Waiter) -> Vec<(Place, i128, Cut)> {
 
 fn takes_guarantee(cx: Context<'_>, waiter: &Waiter, view: View) -> bool {
     run_of(cx, waiter)
-        .is_some_and(|(demand, run)| !beside_guarantees(cx, &demand, &run, view, Some(waiter)).is_empty())
+        .is_some_and(|(demand, run)| beside_guarantees(cx, &demand, &run, view, Some(waiter)).is_some())
 }
 
 /// Whether a cut or a scheduled guarantee keeps a waiter from starting now.
@@ -108,7 +120,7 @@ pub(super) fn excludes(cx: Context<'_>, waiter: &Waiter) -> bool {
 pub(crate) fn steps(cx: Context<'_>, waiter: &Waiter) -> usize {
     let changes =
         run_of(cx, waiter).map_or(0, |(demand, run)| guarantee::changes(cx.state, &demand, &run).len());
-    changes * STEPS_PER_CHANGE
+    changes * cx.state.deadlines.quotas().len().min(MAX_SEARCHED)
         + (of_waiter(cx, waiter).len() + changes) * cx.state.holds.jobs.len().min(MAX_EXPIRIES)
             / JOBS_PER_STEP
 }

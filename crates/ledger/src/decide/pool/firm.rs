@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::shared::overrun;
 use crate::decide::admission::Step;
 use crate::decide::admission::explain::{coming_limits, returns};
-use crate::decide::quota::guarantee;
+use crate::decide::quota::guarantee::{self, ScheduledPool};
 use crate::decide::{Context, legacy};
 use crate::event::Overrun;
 use crate::hold::PlannedHold;
@@ -126,7 +126,7 @@ pub(crate) fn is_booked(state: &State, step: &Step<'_>) -> bool {
 /// A place at which a demand raises a load beyond its bound, were a waiter to start now; and its shortfall.
 pub(super) fn excess(
     cx: Context<'_>,
-    mut without: Loads<'_>,
+    without: Loads<'_>,
     demand: &Demand,
     places: &[Place],
     waiter: &Waiter,
@@ -141,6 +141,16 @@ pub(super) fn excess(
     let tops: BTreeSet<_> = tops.collect();
     let mut jumps: Vec<_> = tops.into_iter().flat_map(|top| binding_bookings(cx, top, until)).collect();
     jumps.sort_unstable_by_key(|jump| (jump.time, jump.units));
+    first_excess(without, demand, &bounds, jumps)
+}
+
+/// The first place at which a demand raises a load beyond its bound, now or after one of some sorted jumps.
+pub(super) fn first_excess(
+    mut without: Loads<'_>,
+    demand: &Demand,
+    bounds: &[(Place, i128)],
+    jumps: Vec<Jump>,
+) -> Option<(Place, i128)> {
     let (mut with, mut jumps) = (without.clone().with(demand, 1), jumps.into_iter());
     loop {
         let mut shortfalls = bounds.iter().map(|&(at, bound)| (at, with.at(at) - bound.max(without.at(at))));
@@ -160,7 +170,7 @@ pub(crate) fn sweep_size(state: &State, top: Place) -> usize {
 }
 
 /// As [`bookings`], without the repeats that cannot bind a request from now on.
-fn binding_bookings(cx: Context<'_>, top: Place, until: LogTime) -> Vec<Jump> {
+pub(super) fn binding_bookings(cx: Context<'_>, top: Place, until: LogTime) -> Vec<Jump> {
     let windows = cx.state.bookings.binding_windows(top).iter().take_while(|window| window.start < until);
     let jumps = windows.filter(|window| window.end > cx.now).flat_map(|&window| {
         let rest = Window { start: window.start.max(cx.now), end: window.end };
@@ -203,19 +213,21 @@ pub(crate) fn check_booking(cx: Context<'_>, jumps: Vec<Jump>, blame: Blame) -> 
     if cx.state.has(rules::SCHEDULED_GUARANTEES) {
         let start = jumps.iter().map(|jump| jump.time).min().unwrap_or(0);
         let lines = BTreeMap::from_iter(jumps.iter().map(|jump| (jump.place, 0))).into_iter().collect();
-        let changes = guarantee::changes(cx.state, &lines, &(start..end)).into_iter().map(|(time, _)| time);
+        let changes = guarantee::changes(cx.state, &lines, &(start..end));
         let times: Vec<_> = [start].into_iter().chain(changes).chain([end]).collect();
         for (&from, &to) in times.iter().zip(&times[1..]) {
             let part = jumps.iter().map(|it| Jump { time: it.time.clamp(from, to), ..*it }).collect();
-            found.extend(sweep(
-                cx,
-                &guarantee::firm_loads(cx, &lines, from),
-                part,
-                bookings,
-                None,
-                check,
-                blame,
-            ));
+            let pool = ScheduledPool::at(cx, &lines, from);
+            let promised = pool.promised();
+            let check: Check<'_> = &|cx, with, without, demand| {
+                // Guarantees that rise with their pool must not be held against its present limit.
+                let fits =
+                    |at| promised.change(at) > 0 && pool.ceiling(at).is_some_and(|it| with.at(at) <= it);
+                let mut found = check(cx, with, without, demand);
+                found.retain(|it| !fits((it.scope, it.resource)));
+                found
+            };
+            found.extend(sweep(cx, &pool.firm(), part, bookings, None, check, blame));
         }
     } else {
         found = sweep(cx, &cx.state.loads(View::Firm), jumps.clone(), bookings, None, check, blame);

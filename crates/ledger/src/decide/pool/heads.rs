@@ -9,7 +9,7 @@ use crate::decide::admission::Step;
 use crate::event::Overrun;
 use crate::pool::{Demand, Loads, View, Waiter};
 use crate::tree::Rule;
-use crate::{LogTime, Place, State};
+use crate::{LogTime, Place, ScopeId, State, rules};
 
 /// The run times that are read to tell whether a request backfills.
 const MAX_RUN_ENDS: usize = 256;
@@ -69,6 +69,20 @@ pub(crate) fn is_safe(cx: Context<'_>, waiter: &Waiter) -> bool {
     let places: SmallVec<[_; 8]> = demand.iter().flat_map(|(line, _)| cx.state.places_up(*line)).collect();
     firm::excess(cx, cx.state.loads(View::Lasting), &demand, &places, waiter).is_none()
         && !super::cuts::excludes(cx, waiter)
+}
+
+/// When a booking next comes within the reach of a head, which may end its safety without an event.
+pub(crate) fn next_review(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
+    let state = Some(cx.state).filter(|state| state.has(rules::HEADS_BY_RESOURCE))?;
+    let times = state.pool.heads(root).flat_map(|head| {
+        let reach = if head.is_firm() { head.ends(&state.tree, cx.now)[0] } else { cx.now.saturating_add(1) };
+        head.lines.iter().filter_map(move |line| {
+            let windows = state.bookings.binding_windows(state.top_of(line.place()));
+            let start = windows.iter().map(|it| it.start).find(|start| *start >= reach)?;
+            cx.now.checked_add(start - reach)?.checked_add(1)
+        })
+    });
+    times.min()
 }
 
 /// Whether firm holds that are lasting, or have later run ends, keep a head from starting before a time.

@@ -227,14 +227,12 @@ impl<'a> Scenario<'a> {
         if !self.is_of_policy || quota.schedule().is_empty() {
             return firm::cuts(state, place, quota, self.returned);
         }
-        let mut lasting = quota.clone();
-        lasting.live_mut().schedule.retain(|item| matches!(item.plan, Planned::Change { .. }));
         let is_matched = |(index, cut): &(usize, Cut)| {
             (1..=MAX_CHANGES).contains(index)
                 && guaranteed > cut.ceiling
                 && self.clone().scheduled(place, cut.from).guaranteed(place) <= cut.ceiling
         };
-        let cuts = firm::cuts(state, place, &lasting, self.returned).into_iter().enumerate();
+        let cuts = firm::cuts(state, place, &without_overrides(quota), self.returned).into_iter().enumerate();
         cuts.filter(|it| !is_matched(it)).map(|(_, cut)| cut).collect()
     }
 
@@ -273,7 +271,7 @@ fn timed(state: &State, (scope, resource): Place) -> impl Iterator<Item = (Place
 }
 
 /// The first times within a span at which a guarantee is scheduled to change in the tree of a demand.
-pub(crate) fn changes(state: &State, demand: &Demand, span: &Range<LogTime>) -> Vec<(LogTime, Place)> {
+pub(crate) fn changes(state: &State, demand: &Demand, span: &Range<LogTime>) -> Vec<LogTime> {
     let mut found = BTreeSet::new();
     for top in demand.iter().map(|(line, _)| state.top_of(*line)) {
         for item in timed(state, top).flat_map(|(_, quota)| quota.schedule()) {
@@ -281,41 +279,40 @@ pub(crate) fn changes(state: &State, demand: &Demand, span: &Range<LogTime>) -> 
                 && policy.sharing().guarantee.is_some()
                 && span.contains(&item.start)
             {
-                found.insert((item.start, top));
+                found.insert(item.start);
             }
         }
     }
     found.into_iter().take(MAX_CHANGES).collect()
 }
 
-/// The firm loads of the trees of a demand, under the guarantees of a time.
-pub(crate) fn firm_loads<'a>(cx: Context<'a>, demand: &Demand, time: LogTime) -> Loads<'a> {
-    let tops: BTreeSet<_> = demand.iter().map(|(line, _)| cx.state.top_of(*line)).collect();
-    let [_, firm, ..] = tops.into_iter().fold(Scenario::present(cx), |it, top| it.scheduled(top, time)).loads;
-    firm
+/// The pools of a demand under the guarantees and limits that are scheduled for a time.
+pub(crate) struct ScheduledPool<'a>(Scenario<'a>);
+
+impl<'a> ScheduledPool<'a> {
+    pub(crate) fn at(cx: Context<'a>, demand: &Demand, time: LogTime) -> Self {
+        let tops: BTreeSet<_> = demand.iter().map(|(line, _)| cx.state.top_of(*line)).collect();
+        Self(tops.into_iter().fold(Scenario::present(cx), |it, top| it.scheduled(top, time)))
+    }
+
+    pub(crate) fn promised(&self) -> Loads<'a> {
+        self.0.loads[0].clone()
+    }
+
+    pub(crate) fn firm(&self) -> Loads<'a> {
+        self.0.loads[1].clone()
+    }
+
+    /// That of a place with guarantees below it, without overrides.
+    pub(crate) fn ceiling(&self, place: Place) -> Option<i128> {
+        without_overrides(self.0.quota(place).filter(|_| self.0.loads[0].at(place) > 0)?).assured()
+    }
 }
 
-/// The places at which a firm demand would take the room of the guarantees after one of the [`changes`], each with its
-/// shortfall. `others` adjusts the loads of a view to that time.
-pub(crate) fn shortfalls(
-    cx: Context<'_>,
-    demand: &Demand,
-    (time, top): (LogTime, Place),
-    view: View,
-    others: impl Fn(&mut Loads<'_>),
-) -> Vec<(Place, i128)> {
-    let scenario = Scenario::present(cx).scheduled(top, time);
-    let Some(mut without) = scenario.loads.iter().find(|it| it.view == view).cloned() else {
-        return Vec::new();
-    };
-    others(&mut without);
-    let with = without.clone().with(demand, 1);
-    let places = cx.state.spread(demand).into_keys();
-    let found = places.filter(|it| it.1 == top.1 && scenario.loads[0].at(*it) > 0).filter_map(|place| {
-        let ceiling = scenario.quota(place)?.assured()?;
-        Some((place, with.at(place) - ceiling.max(without.at(place))))
-    });
-    found.filter(|(_, shortfall)| *shortfall > 0).collect()
+fn without_overrides(quota: &Quota) -> Quota {
+    let mut lasting = quota.clone();
+    lasting.live_mut().schedule.retain(|item| matches!(item.plan, Planned::Change { .. }));
+    lasting
 }
 
 /// Most decisions are of holds, and pay only for this test.
@@ -355,13 +352,14 @@ pub(crate) fn hoarded(cx: Context<'_>, body: &Body) -> Option<Place> {
     hoarded.last()
 }
 
-/// Whether a guarantee that rises by schedule still fits. Firm holds that took its room since only delay it.
-pub(crate) fn check_raise(state: &State, place: Place, new: &Policy) -> Result<(), Rejection> {
+/// Whether a guarantee that rises by a rule or a schedule fits. Firm holds that took the room of a due one only delay it.
+pub(crate) fn check_raise(state: &State, place: Place, new: &Policy, is_due: bool) -> Result<(), Rejection> {
     let cx = Context::new(state, state.time());
     let raised = Scenario::with_policy(cx, place, new, |_| new.clone())
         .filter(|_| new.sharing().guaranteed() > state.sharing_at(place).guaranteed());
     let mut conflicts = raised.into_iter().flat_map(Scenario::conflicts);
-    let refused = conflicts.find(|it| !(it.yields_to_force && state.has(rules::SCHEDULED_GUARANTEES)));
+    let refused =
+        conflicts.find(|it| !(is_due && it.yields_to_force && state.has(rules::SCHEDULED_GUARANTEES)));
     refused.map_or(Ok(()), |conflict| Err(conflict.rejection))
 }
 

@@ -12,7 +12,7 @@ use crate::value::{Window, time_text};
 use crate::{Amount, Limit, LogTime, Policy, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
 
 /// Most quotas with a deadline that are searched for conflicts, besides ancestors.
-pub(super) const MAX_SEARCHED: usize = 256;
+pub(crate) const MAX_SEARCHED: usize = 256;
 
 /// The policy that a scheduled change to `new` leads to, or the reason to drop it.
 pub(super) fn outcome(
@@ -33,7 +33,7 @@ pub(super) fn outcome(
         }
         _ => new,
     };
-    let new = match guarantee::check_raise(state, (scope.id, resource), &new) {
+    let new = match guarantee::check_raise(state, (scope.id, resource), &new, true) {
         Err(_) if is_binding => new.with_guarantee(state.sharing_at((scope.id, resource)).guarantee),
         checked => checked.map(|()| new)?,
     };

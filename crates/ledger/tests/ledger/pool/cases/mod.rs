@@ -123,3 +123,8 @@ fn a_sub_team_reclaims_while_its_parent_borrows_a_second_resource() {
 fn a_late_draw_leaves_an_open_booking_its_room() {
     under_promises(include_str!("late_draw.txt"));
 }
+
+#[test]
+fn a_booking_that_makes_a_head_unsafe_wakes_the_waiters_behind_it() {
+    under_laws(NEWEST, include_str!("unsafe_head.txt"));
+}

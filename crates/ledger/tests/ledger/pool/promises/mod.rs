@@ -62,6 +62,11 @@ fn a_team_that_fills_one_resource_does_not_starve_in_another() {
 }
 
 #[test]
+fn a_head_does_not_starve_in_an_unsafe_alternative() {
+    search([270_266].into_iter());
+}
+
+#[test]
 #[ignore = "takes minutes"]
 fn the_promises_hold_in_5_000_runs() {
     check_runs(5_000);
