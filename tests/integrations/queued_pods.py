@@ -15,6 +15,11 @@ def queued(group: int = 0, **terms: object) -> Object:
     return {"labels": {QUEUE: "true"} | grouped, "annotations": annotations}
 
 
+def booked(booking: str, is_queued: bool) -> Object:
+    """The metadata of a pod with a booking."""
+    return queued(booking=booking) if is_queued else {"annotations": {"quorate.io/booking": booking}}
+
+
 def deployment(replicas: int, gpus: int, metadata: Object, **spec: object) -> Object:
     app = {"app": "serve"}
     metadata = metadata | {"labels": metadata.get("labels", {}) | app}

@@ -4,7 +4,7 @@ import pytest
 from kube_setup import refusal, settles
 from kubelet import NODE
 from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec, register
-from queued_pods import deployment, queued, running, runs, waits
+from queued_pods import booked, deployment, queued, running, runs, waits
 
 DRA = "resource.k8s.io/v1"
 CLASS = "gpu.example.com"
@@ -157,6 +157,42 @@ def test_a_plain_pod_is_pinned_to_a_type_with_room_and_its_replacement_to_that_o
     settles(node, "pool", h100=2, a100=2)
     assert waiter.status().startswith("Queued")
     assert pool.peak() == 4
+
+
+@pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
+def test_a_service_with_a_booking_gets_a_type_with_room(live_kube, node, is_queued):
+    pool, vision = connect_with_nodes(live_kube, h100=2, a100=2)
+    register(live_kube, "gpu-types-webhook.yaml")
+    Job(live_kube.namespace("pool/speech"), gang(1, 2, **{"gpu-types": "a100"})).runs(1)
+    becomes(lambda: pinned(vision, gpu_pod(2)), "H")
+    booking = str(node.json("booking", "create", f"pool/vision:{GPUS}=2", "--until", "+1h")["booking_id"])
+    vision.create(deployment(1, 2, booked(booking, is_queued)))
+    becomes(lambda: hosts(vision), ["h100"])
+    assert len(node.json("booking", "get", booking)["booking"]["hold_ids"]) == 1
+
+    node.run("booking", "cancel", booking)
+    (evicted,) = running(vision)
+    vision.server.call("DELETE", evicted)
+    becomes(lambda: (evicted in running(vision), hosts(vision)), (False, ["h100"]))
+    settles(node, "pool", h100=2, a100=2)
+    assert pool.peak() == 4
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
+def test_a_replica_takes_the_standby_that_is_in_the_way_of_its_draw(live_kube, node, is_queued):
+    _, vision = connect_with_nodes(live_kube, h100=2, a100=0)
+    service = deployment(1, 2, queued() if is_queued else {}, nodeSelector={"model": "H"})
+    service["spec"]["strategy"] = {"type": "Recreate"}
+    path = vision.create(service)
+    runs(vision, 1)
+    waiter = Job(vision, gang(1, 2, **{"gpu-types": "h100"}))
+    waiter.shows("Queued")
+    booking = str(node.json("booking", "create", f"pool/vision:{GPUS}=2", "--until", "+1h")["booking_id"])
+    (old,) = running(vision)
+    vision.server.call("PATCH", path, {"spec": {"template": {"metadata": booked(booking, is_queued)}}})
+    becomes(lambda: (old in running(vision), hosts(vision)), (False, ["h100"]))
+    assert waiter.status().startswith("Queued")
 
 
 @pytest.mark.full

@@ -10,7 +10,7 @@ from kube_promises import STANDBY
 from kube_setup import MANIFESTS, events, prepare_kube, refusal
 from nodes import Nodes, start_nodes
 from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
-from queued_pods import deployment, plain_job, queued, running, runs, waits
+from queued_pods import booked, deployment, plain_job, queued, running, runs, waits
 
 RECREATE = {"type": "Recreate"}
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
@@ -55,7 +55,12 @@ def create_members(namespace, reference, count):
 
 
 def is_replaced(vision, before, count=4):
-    becomes(lambda: (len(running(vision)), running(vision) & before), (count, set()))
+    def read():
+        # With two reads, the old pods could be counted just before they go.
+        now = running(vision)
+        return len(now), now & before
+
+    becomes(read, (count, set()))
 
 
 @pytest.mark.full
@@ -100,13 +105,56 @@ def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
     assert job.status().startswith("Queued")
 
 
+def book(node, gpus, *window):
+    return str(node.json("booking", "create", f"pool/vision:{GPUS}={gpus}", *window)["booking_id"])
+
+
+def draws(node, booking):
+    return len(node.json("booking", "get", booking)["booking"]["hold_ids"])
+
+
+@pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
+@pytest.mark.parametrize("is_over", [True, pytest.param(False, marks=pytest.mark.full)], ids=["over", "used up"])
+def test_a_rollout_keeps_the_room_that_its_booking_does_not_give(live_kube, node, is_queued, is_over):
+    pool, vision = connect(live_kube)
+    gpus = 4 if is_over else 2
+    booking = book(node, gpus, "--until", "+1h")
+    path, job = serve_beside_a_waiter(vision, booked(booking, is_queued), RECREATE)
+    assert draws(node, booking) == gpus
+    if is_over:
+        node.run("booking", "cancel", booking)
+    before = running(vision)
+    vision.server.call("PATCH", path, {"spec": {"template": {"metadata": {"labels": {"revision": "2"}}}}})
+    is_replaced(vision, before)
+    pool.uses(4)
+    assert job.status().startswith("Queued")
+    assert is_over or draws(node, booking) == gpus
+    assert pool.peak() == 4
+
+
+@pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
+def test_a_new_service_waits_for_its_booking_to_open(live_kube, node, is_queued):
+    pool, vision = connect(live_kube)
+    booking = book(node, 2, "--from", "+1d", "--until", "+2d")
+    vision.create(deployment(1, 2, booked(booking, is_queued)))
+    refused = f"booking {booking} opens at"
+    if is_queued:
+        waits(vision, 1, f"Blocked: .*{refused}")
+    else:
+        path = f"/api/v1/namespaces/{vision.name}/events?fieldSelector=reason=FailedCreate"
+        becomes(lambda: refused in vision.server.call("GET", path).text, True)
+    assert pool.holds() == []
+    node.run("booking", "cancel", booking)
+    runs(vision, 1)
+
+
 @pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
 @pytest.mark.parametrize("is_repeated", [False, pytest.param(True, marks=pytest.mark.full)], ids=["ended", "between"])
 def test_a_service_outlives_its_booking(live_kube, node, is_queued, is_repeated):
     pool, vision = connect(live_kube)
     window = ["--until", "+10s", "--repeat", "daily", "--count", "2"] if is_repeated else ["--until", "+1h"]
-    booking = str(node.json("booking", "create", f"pool/vision:{GPUS}=1", *window)["booking_id"])
-    metadata = queued(booking=booking) if is_queued else {"annotations": {"quorate.io/booking": booking}}
+    booking = book(node, 1, *window)
+    metadata = booked(booking, is_queued)
     path = vision.create(deployment(1, 1, metadata))
     runs(vision, 1)
     if is_repeated:

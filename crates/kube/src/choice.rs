@@ -162,8 +162,9 @@ impl Kube {
         let (namespace, footprint) = (&pod.metadata.namespace, Footprint::of(&Kind::Pod, pod));
         let opts_in = gangs::opts_in(pod).ok().flatten().unwrap_or_else(|| self.cache.is_queued(namespace));
         let is_plain = self.pods.is_none() || !opts_in;
-        let is_draw = gangs::booking(&pod.metadata.annotations) != Ok(0);
-        if !is_plain || is_draw || !footprint.is_unscheduled || !self.has_version_15() {
+        let Ok(booking_id) = gangs::booking(&pod.metadata.annotations) else { return Ok(None) };
+        let must_draw = booking_id != 0 && !pod.is_replica();
+        if !is_plain || must_draw || !footprint.is_unscheduled || !self.has_version_15() {
             return Ok(None);
         }
         let open = self.open_types(&footprint).await?;
@@ -173,7 +174,10 @@ impl Kube {
         let Some(scope) = self.scope_of(namespace).await? else { return Ok(None) };
         let all = self.governed(&self.client, &scope, self.convert_placed(&footprint).await?).await?;
         let lasting = |amounts: &Amounts| v1::ReserveRequest { lasting: true, ..probe(&scope, amounts) };
-        if self.has_room(lasting(&all)).await? {
+        let fits_all = self.has_room(lasting(&all)).await?;
+        if booking_id == 0 && fits_all
+            || booking_id != 0 && self.draw_refusal(booking_id, &scope, &all).await?.is_none()
+        {
             return Ok(None);
         }
         let mut choices = Vec::new();
@@ -185,6 +189,14 @@ impl Kube {
         let nodes = BTreeSet::from([Eligible::of(self, pod)]);
         self.drop_excluded(&mut choices, &nodes).await?;
         let mut choices = self.schedulable_choices(&scope, choices, &nodes, false).await?;
+        for (name, amounts) in &choices {
+            if booking_id != 0 && self.draw_refusal(booking_id, &scope, amounts).await?.is_none() {
+                return Ok(name.clone());
+            }
+        }
+        if fits_all {
+            return Ok(None);
+        }
         let mut standbys = self.list_standbys(&Workload::of_plain(self, pod).job()).await?.holds;
         standbys.retain(standby::is_usable);
         let room = holds::total(&standbys)?;

@@ -56,11 +56,6 @@ impl Error {
         ) || matches!(self.precondition(), reason::HOLD_CHANGED | reason::KEY_REUSED)
     }
 
-    /// Whether a draw was refused because its booking is gone, or has no open window.
-    pub(super) fn is_outside_booking(&self) -> bool {
-        matches!(self.precondition(), reason::UNKNOWN_BOOKING | reason::BOOKING_NOT_OPEN)
-    }
-
     /// The name of the precondition that failed, or "".
     pub(super) fn precondition(&self) -> &str {
         match self.reason() {

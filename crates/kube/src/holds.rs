@@ -13,6 +13,8 @@ pub(super) const CLUSTER_UID: &str = "cluster-uid";
 pub(super) const BASE: &str = "base";
 /// The label of a queued pod's hold or standby: its priority, borrowing and booking.
 pub(super) const TERMS: &str = "terms";
+/// The label of a plain replica's hold: the booking that it was granted from.
+pub(super) const BOOKING: &str = "booking";
 /// The most holds that one condition names.
 pub(super) const MAX_CONDITIONS: usize = 64;
 

@@ -40,7 +40,6 @@ impl Kube {
         if *kind == Kind::Pod
             && (is_deleted || object.is_terminating() || object.has_finished())
             && let Some(workload) = Workload::of(object).filter(Workload::is_service)
-            && crate::gangs::booking(&object.metadata.annotations) == Ok(0)
         {
             self.leaving.insert(&object.metadata.uid, workload);
         }

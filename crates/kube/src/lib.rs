@@ -36,6 +36,7 @@ mod claims;
 mod cleanup;
 mod confirm;
 mod controller;
+mod draw;
 mod eligible;
 mod error;
 mod gangs;

@@ -9,7 +9,7 @@ use quorate_client::{Client, v1};
 use tokio::time::Instant;
 
 use super::cache::Footprint;
-use super::holds::{self, BASE};
+use super::holds::{self, BASE, BOOKING};
 use super::object::{Owner, Reference};
 use super::pending::Grant;
 use super::plan::{self, Desired};
@@ -75,14 +75,27 @@ impl Kube {
                 _ if error.precondition() == reason::PERMISSION_DENIED && demand.defer_cost => {
                     demand.defer_cost = false;
                 }
-                _ if error.is_outside_booking() && demand.is_replica => {
+                _ if Box::pin(self.takes_ordinary_room(&demand, &error)).await => {
                     let id = std::mem::take(&mut demand.booking_id);
-                    skipped = Some(format!("booking {id} is not open, so the pod takes ordinary room"));
+                    skipped = Some(format!(
+                        "booking {id} is not open or has no room, so the pod takes ordinary room"
+                    ));
                 }
                 _ => return Err(error),
             }
             attempt += 1;
         }
+    }
+
+    async fn takes_ordinary_room(&self, demand: &Demand<'_>, refusal: &Error) -> bool {
+        let Some(workload) = demand.workload.as_ref().filter(|_| demand.is_replica && demand.booking_id != 0)
+        else {
+            return false;
+        };
+        // A failed read must not fail open, and ordinary room is within every limit.
+        let leaves =
+            tokio::time::timeout_at(demand.waits_until, self.leaves_booking(workload, refusal)).await;
+        !matches!(leaves, Ok(Ok(false)))
     }
 
     async fn try_reserve(&self, client: &Client, demand: &Demand<'_>, attempt: u8) -> Reserved {
@@ -110,10 +123,11 @@ impl Kube {
         if demand.old.is_some() || attempt > 0 {
             request.key = format!("{}#{}.{attempt}", request.key, demand.review_uid);
         }
-        if let Some(workload) =
-            demand.workload.as_ref().filter(|it| it.is_service() && demand.booking_id == 0)
-        {
+        if let Some(workload) = demand.workload.as_ref().filter(|it| it.is_service()) {
             request.labels.insert(OWNER.to_owned(), workload.owner.clone());
+            if demand.booking_id != 0 {
+                request.labels.insert(BOOKING.to_owned(), demand.booking_id.to_string());
+            }
         }
         if demand.is_dry_run {
             return check_as_committed(client, request).await.map(|grant| Some(warnings(&grant)));

@@ -104,7 +104,7 @@ impl Kube {
         let Some((first, line)) = old.first().and_then(|hold| Some((hold, hold.lines.first()?))) else {
             return Ok(false);
         };
-        if usage::ended(&freed) == freed || !old.iter().all(is_usable) {
+        if usage::ended(&freed) == freed || !old.iter().all(is_usable) || self.still_draws(first).await? {
             return Ok(false);
         }
         let terms = first.labels.get_key_value(TERMS);

@@ -38,6 +38,8 @@ pub(super) struct Need {
     pub lacking: Option<usize>,
     /// The terminating pods, whose room will come free.
     pub leaving: usize,
+    /// False if it is known to have no admitted pod.
+    pub may_run: bool,
     /// The gangs of its gated pods.
     pub waiting: BTreeSet<Reference>,
     /// The amounts of a service's next pod.
@@ -166,7 +168,14 @@ impl Kube {
     pub(super) async fn need(&self, workload: &Workload) -> Result<Need, Error> {
         let Wanted { pods: mut wanted, selector, pod_size, is_active_job } = self.wanted_by(workload).await?;
         let selector = workload.group.as_ref().map(|gang| format!("{}={gang}", gangs::GANG)).or(selector);
-        let mut need = Need { lacking: None, leaving: 0, waiting: BTreeSet::new(), pod_size, too_few: None };
+        let mut need = Need {
+            lacking: None,
+            leaving: 0,
+            may_run: selector.is_none(),
+            waiting: BTreeSet::new(),
+            pod_size,
+            too_few: None,
+        };
         let (mut live, mut gated, mut size) = (0, 0, gangs::GroupSize::default());
         let (mut others, mut active, mut succeeded) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         let count = |pod: &Object| {
@@ -195,6 +204,7 @@ impl Kube {
         if let Some(selector) = &selector {
             self.api.list(&Kind::Pod, Some(&workload.namespace), selector, count).await?;
         }
+        need.may_run |= live + need.leaving > 0;
         for other in &others {
             wanted =
                 wanted.zip(self.wanted_by(other).await?.pods).map(|(sum, more)| sum.saturating_add(more));

@@ -7,13 +7,14 @@ use quorate_base::reason;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 
-use super::terms::{GPU_TYPES, Terms};
+use super::terms::{GPU_TYPES, Terms, is_draw};
 use super::{Gang, member};
-use crate::choice::{Choice, probe};
+use crate::choice::Choice;
 use crate::eligible::Eligible;
 use crate::holds::{self, TERMS};
 use crate::standby::Taken;
 use crate::usage::{self, Amounts, growth};
+use crate::workload::Workload;
 use crate::{Error, Kube, standby};
 
 /// A gang that has waited this long queues anew.
@@ -30,8 +31,8 @@ pub(super) struct PodSet {
     pub sizes: BTreeMap<Amounts, usize>,
     /// Of the pods that leave their GPU type open.
     pub nodes: BTreeSet<Eligible>,
-    /// A service outlives the windows of its booking, so its pods also start outside them.
-    pub are_replicas: bool,
+    /// Of replicas that have a booking. They also start outside it.
+    pub service: Option<Workload>,
     pub terms: Terms,
 }
 
@@ -63,7 +64,34 @@ impl PodSet {
     }
 
     pub(super) async fn demand(&self, kube: &Kube) -> Result<Demand, Error> {
-        let (mut terms, mut choices) = (self.terms.clone(), Vec::new());
+        let demand = Box::pin(self.stated_demand(kube)).await?;
+        let Some(service) = self.service.as_ref().filter(|_| !demand.is_empty()) else { return Ok(demand) };
+        // A draw has no alternatives: it takes a type that fits, or else waits for one.
+        let mut chosen = None;
+        for choice in &demand.choices {
+            let Some(refusal) = kube.draw_refusal(demand.terms.booking_id, &demand.scope, &choice.1).await?
+            else {
+                chosen = Some(choice.clone());
+                break;
+            };
+            if chosen.is_none() && !Box::pin(kube.leaves_booking(service, &refusal)).await? {
+                chosen = Some(choice.clone());
+            }
+        }
+        Ok(match chosen {
+            Some(choice) => Demand { choices: vec![choice], ..demand },
+            None => demand.without_booking(),
+        })
+    }
+
+    /// The demand behind a hold of replicas. Asking the booking again would count their own grant against them.
+    pub(super) async fn granted_demand(&self, kube: &Kube, hold: &v1::Hold) -> Result<Demand, Error> {
+        let demand = Box::pin(self.stated_demand(kube)).await?;
+        Ok(if is_draw(hold) { demand } else { demand.without_booking() })
+    }
+
+    async fn stated_demand(&self, kube: &Kube) -> Result<Demand, Error> {
+        let (terms, mut choices) = (self.terms.clone(), Vec::new());
         let open: Vec<_> = self.sizes.keys().filter(|size| kube.gpu_types.is_open(size)).collect();
         let mut types =
             if terms.gpu_types.is_empty() { kube.gpu_types.names() } else { terms.gpu_types.clone() };
@@ -98,15 +126,8 @@ impl PodSet {
                 kube.governed_now(&kube.client, &scope, self.amounts(kube, pinned.as_ref())?).await?;
             choices.push((pinned, amounts));
         }
-        if self.are_replicas && terms.booking_id != 0 && !choices[0].1.is_empty() {
-            let draw = v1::ReserveRequest { booking_id: terms.booking_id, ..probe(&scope, &choices[0].1) };
-            match Box::pin(kube.client.check(draw)).await.map_err(Error::from) {
-                Err(error) if error.is_transient() => return Err(error),
-                Err(error) if error.is_outside_booking() => (terms.booking_id, terms.run_ms) = (0, None),
-                _ => {}
-            }
-        }
-        let most = if terms.booking_id == 0 && kube.has_version_15() { MAX_ALTERNATIVES } else { 1 };
+        let may_choose = terms.booking_id == 0 || self.service.is_some();
+        let most = if may_choose && kube.has_version_15() { MAX_ALTERNATIVES } else { 1 };
         if choices.len() > most {
             return Err(Error::Invalid(format!("name at most {most} of the GPU types in {GPU_TYPES}")));
         }
@@ -117,6 +138,10 @@ impl PodSet {
 }
 
 impl Demand {
+    fn without_booking(self) -> Self {
+        Self { terms: Terms { booking_id: 0, run_ms: None, ..self.terms }, ..self }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.choices[0].1.is_empty()
     }

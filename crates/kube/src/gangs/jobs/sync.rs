@@ -218,7 +218,7 @@ impl Gang<'_> {
         let size = if terms.gpu_types.is_empty() { size } else { self.kube.gpu_types.deselect(size) };
         let (sizes, nodes) =
             ([(size, job.slots())].into(), [Eligible::of(self.kube, &job.spec.template)].into());
-        Ok(PodSet { scope: now.scope.clone(), sizes, nodes, are_replicas: false, terms })
+        Ok(PodSet { scope: now.scope.clone(), sizes, nodes, service: None, terms })
     }
 
     async fn seek_grant(

@@ -214,7 +214,15 @@ impl Snapshot<'_> {
             let demand = self.gang.or_blocked(pod_set, Box::pin(pod_set.demand(self.gang.kube)).await)?;
             demands.insert(pod_set.clone(), demand);
         }
-        let demand = pod_set.and_then(|pod_set| demands[&pod_set].as_ref().ok());
+        let mut granted = None;
+        if let Some((pod_set, hold)) = pod_set.as_ref().zip(hold)
+            && pod_set.service.is_some()
+            && !is_waiting(hold)
+        {
+            let demand = Box::pin(pod_set.granted_demand(self.gang.kube, hold)).await;
+            granted = self.gang.or_blocked(pod_set, demand)?.ok();
+        }
+        let demand = granted.as_ref().or(pod_set.and_then(|pod_set| demands[&pod_set].as_ref().ok()));
         let record = &mut **record;
         let batch = &mut record.batches[position];
         if let Some(hold) = hold

@@ -13,6 +13,7 @@ use crate::gangs::{Gang, PREEMPTED, RUN_OVER, ledger, member};
 use crate::holds::{self, is_waiting};
 use crate::object::Object;
 use crate::usage::{self, Amounts};
+use crate::workload::Workload;
 
 /// A pod's own deadline starts only on its node.
 const SCHEDULING_MS: u64 = 600_000;
@@ -136,6 +137,7 @@ impl<'a> Snapshot<'a> {
         });
         let run_ms = run_ms.filter(|_| terms.booking_id != 0 && kube.has_version_15());
         let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
+        let may_leave = terms.booking_id != 0 && members.iter().all(|pod| pod.is_replica());
         Ok(PodSet {
             scope: self.scope.clone(),
             sizes,
@@ -144,7 +146,7 @@ impl<'a> Snapshot<'a> {
                 .filter(|pod| has_open_type(kube, pod))
                 .map(|pod| Eligible::of(kube, pod))
                 .collect(),
-            are_replicas: members.iter().all(|pod| pod.is_replica()),
+            service: members.first().filter(|_| may_leave).map(|pod| Workload::of_plain(kube, pod)),
             terms: Terms { run_ms, is_lasting, ..terms },
         })
     }

@@ -133,8 +133,9 @@ impl Snapshot<'_> {
     /// Keeps the room of departed pods for their replacements, unless it returns to a booking.
     async fn shrink(&self, record: &Record, batch: &Batch, hold: &v1::Hold) -> Result<(), Error> {
         let needed = self.needed(batch, hold)?;
-        if let Some(workload) =
-            record.workload.as_ref().filter(|_| batch.has_vacancy && !terms::is_draw(hold))
+        // Only a replica can start outside its booking.
+        let is_of_use = hold.lasting || !terms::is_draw(hold);
+        if let Some(workload) = record.workload.as_ref().filter(|_| batch.has_vacancy && is_of_use)
             && Box::pin(self.gang.kube.keep_room(workload, std::slice::from_ref(hold), &needed)).await?
         {
             return Ok(());
