@@ -59,13 +59,19 @@ impl Trial {
     pub fn check_twin(&self) -> Checked {
         let mut twin = Self::new(false);
         twin.run(&Vec::from_iter(self.steps.iter().map(|step| with_air(step))))?;
-        let (trace, other) = (&self.judge.trace, &twin.judge.trace);
+        let (trace, other) = (&self.named_trace(), &twin.named_trace());
         ensure!(
             trace == other,
             "2. a resource that is never contended changes nothing",
             trace.iter().zip(other).find(|it| it.0 != it.1)
         );
         Ok(())
+    }
+
+    /// Ids are revisions, which any event about the queue's next pass shifts.
+    fn named_trace(&self) -> Vec<(LogTime, &String, bool)> {
+        let names: BTreeMap<_, _> = self.named.iter().map(|(name, id)| (id, name)).collect();
+        self.judge.trace.iter().map(|(time, id, is_grant)| (*time, names[id], *is_grant)).collect()
     }
 
     /// The revision of a grant.
