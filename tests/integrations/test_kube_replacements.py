@@ -496,6 +496,8 @@ def test_a_denied_bare_pod_reclaims_for_a_retry_of_its_size(live_kube):
 def test_a_replacement_passes_a_later_cut_within_its_run_but_no_limit(live_kube, node):
     pool, vision = connect(live_kube)
     node.run("quota", "set", "pool", GPUS, "8", "--max-run", "1h")
+    # Beside free room, the replacement could start a run of its own before its predecessor has gone.
+    node.run("quota", "set", "pool/vision", GPUS, "2")
     vision.create(deployment(1, 2, queued()))
     runs(vision, 1)
     (before,), evicted = pool.holds(), running(vision)

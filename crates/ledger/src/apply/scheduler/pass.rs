@@ -139,6 +139,8 @@ impl Run<'_> {
             let is_complete = self.admit_waiters(root);
             if self.state.revision() == revision && !self.earmark_free_room(root) {
                 self.retry_by(forecast::next_due(self.context(), root));
+                // The walk skips the firm waiters that a head blocks.
+                self.retry_by(next_review(self.context(), root));
                 return Some(is_complete);
             }
         }

@@ -78,7 +78,7 @@ pub(crate) fn next_review(cx: Context<'_>, root: ScopeId) -> Option<LogTime> {
         let reach = if head.is_firm() { head.ends(&state.tree, cx.now)[0] } else { cx.now.saturating_add(1) };
         head.lines.iter().filter_map(move |line| {
             let windows = state.bookings.binding_windows(state.top_of(line.place()));
-            let start = windows.iter().map(|it| it.start).find(|start| *start >= reach)?;
+            let start = windows.get(windows.partition_point(|it| it.start < reach))?.start;
             cx.now.checked_add(start - reach)?.checked_add(1)
         })
     });

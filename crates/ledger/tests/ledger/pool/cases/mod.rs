@@ -127,4 +127,5 @@ fn a_late_draw_leaves_an_open_booking_its_room() {
 #[test]
 fn a_booking_that_makes_a_head_unsafe_wakes_the_waiters_behind_it() {
     under_laws(NEWEST, include_str!("unsafe_head.txt"));
+    under_laws(NEWEST, include_str!("skipped_behind_head.txt"));
 }
