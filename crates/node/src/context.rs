@@ -112,6 +112,13 @@ impl Context {
         metrics.state.is_leader().then_some(metrics.vote.leader_id.term)
     }
 
+    /// Whether this node leads and has committed an entry of its term. Until then, openraft refuses a membership
+    /// change and logs an error.
+    pub(super) fn can_change_membership(&self) -> bool {
+        let committed = self.raft.metrics().borrow_watched().cluster_committed;
+        committed.is_some_and(|committed| Some(committed.leader_id.term) == self.leading_term())
+    }
+
     /// A stall that the other voters do not share.
     pub(super) fn local_stall(&self) -> Option<Stall> {
         self.peers.stalls().current().filter(|stall| stall.is_local)

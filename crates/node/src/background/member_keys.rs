@@ -68,7 +68,7 @@ impl MemberKeys {
             (!verifier_key.is_empty()).then(|| (*id, Member { verifier_key, ..member.clone() }))
         });
         let found: BTreeMap<_, _> = join_all(asked).await.into_iter().flatten().collect();
-        if found.is_empty() {
+        if found.is_empty() || !self.context.can_change_membership() {
             return;
         }
         let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: *membership.log_id() };

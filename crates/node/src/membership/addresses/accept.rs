@@ -201,7 +201,7 @@ impl Addresses {
         let is_joint = seen.membership().get_joint_config().len() > 1;
         let is_news = seen.get_node(&id).is_some_and(|recorded| *recorded != member);
         let is_settled = self.committed_membership().log_id() == seen.log_id();
-        if is_joint || !is_news || !is_settled || !self.context.raft.is_leader() {
+        if is_joint || !is_news || !is_settled || !self.context.can_change_membership() {
             return;
         }
         let Ok(_recording) = self.recording.try_lock() else { return };
