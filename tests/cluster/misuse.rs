@@ -62,6 +62,15 @@ async fn a_configuration_that_will_not_do_is_named() {
         refused(&finished, words);
         refused(&finished, &[&path]);
     }
+    fs::write(&node.config, good.replace("\nlisten", "\n# listen")).expect("write a configuration");
+    for verb in ["start", "recover"] {
+        let finished = run(&directory, &[verb, "--config", &path]).await;
+        assert_eq!(
+            finished.stderr.lines().filter(|line| line.contains("is missing")).count(),
+            2,
+            "{finished:?}"
+        );
+    }
     assert!(!node.data_dir.exists(), "nothing was touched");
 }
 

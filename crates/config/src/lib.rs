@@ -282,8 +282,9 @@ impl fmt::Display for Problem {
     }
 }
 
+/// Indented, because the command line escapes any other line break in an error.
 fn lines(problems: &[Problem]) -> String {
-    problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n")
+    problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n  ")
 }
 
 /// Reads the file, lays the overrides on it, and checks the result: all problems are reported,
