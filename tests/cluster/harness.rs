@@ -244,11 +244,12 @@ impl Process {
 
     /// The most that ever was resident, however short a time.
     pub fn peak_kb(&self) -> u64 {
-        self.peak_kb_if_alive().expect("a live process")
+        self.memory_kb("VmHWM:").expect("a live process")
     }
 
-    pub fn peak_kb_if_alive(&self) -> Option<u64> {
-        self.memory_kb("VmHWM:")
+    /// The peak without the mapped program, whose size depends on the build profile.
+    pub fn anonymous_peak_kb_if_alive(&self) -> Option<u64> {
+        Some(self.memory_kb("VmHWM:")?.saturating_sub(self.memory_kb("RssFile:")?))
     }
 
     fn memory_kb(&self, what: &str) -> Option<u64> {

@@ -62,7 +62,7 @@ async fn a_million_holds_are_backed_up_while_grants_go_on_and_restored_in_bounde
     let restore = [text(node.program()), "backup", "restore", &backup, "--config", text(&node.config)];
     let (mut restoring, mut restore_kb) = (Process::start(&restore, &said, &said), 0);
     let ended = eventually("it is restored", async || {
-        restore_kb = restoring.peak_kb_if_alive().unwrap_or(restore_kb);
+        restore_kb = restoring.anonymous_peak_kb_if_alive().unwrap_or(restore_kb);
         restoring.ended()
     });
     assert!(ended.await.success());
