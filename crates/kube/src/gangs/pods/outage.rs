@@ -37,7 +37,7 @@ impl Gang<'_> {
         }
         let mut replacements = replacements.into_iter();
         let (mut record, mut placed) = (before.clone(), BTreeSet::new());
-        for batch in record.batches.iter_mut().filter(|batch| batch.phase == Phase::Granted) {
+        for batch in record.batches.iter_mut().filter(|batch| batch.is_open()) {
             let departed = batch.pods.difference(&listed).filter(|uid| !self.gangs.ended.has_succeeded(uid));
             for (old, new) in departed.cloned().collect::<Vec<_>>().into_iter().zip(replacements.by_ref()) {
                 batch.pods.remove(&old);
