@@ -1,5 +1,6 @@
 """A workload keeps its room while its pods are replaced, and returns the room that it does not want."""
 
+import json
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,9 +10,10 @@ import yaml
 from kube_promises import STANDBY
 from kube_setup import MANIFESTS, events, prepare_kube, refusal
 from nodes import Nodes, start_nodes
-from queued_jobs import GPUS, Job, Pool, becomes, gang, gpu_pod, pod_spec
+from queued_jobs import GPUS, LEASES, Job, Pool, becomes, gang, gpu_pod, pod_spec, records
 from queued_pods import booked, deployment, plain_job, queued, running, runs, waits
 
+RECORD = "quorate.io/record"
 RECREATE = {"type": "Recreate"}
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
 
@@ -275,6 +277,42 @@ def test_a_service_that_is_not_rolling_reclaims_for_no_surge(live_kube):
     assert len(standbys(pool)) == 1
 
 
+def is_denied_again(kube):
+    """Several times, so that one whole admission lies after this call."""
+    before = kube.metric('admissions_total{outcome="denied"}')
+    becomes(lambda: kube.metric('admissions_total{outcome="denied"}') > before + 2, True)
+
+
+def test_a_replacement_reclaims_nothing_while_its_predecessor_has_a_hold(live_kube, node):
+    pool, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    path = vision.create(deployment(1, 1, {}))
+    runs(vision, 1)
+    # The hold of a pod that was deleted during an outage, before the controller has tried again.
+    (hold,) = pool.holds()
+    labels = [f"--label={key}={value}" for key, value in (hold["labels"] | {"name": "gone", "uid": "gone"}).items()]
+    node.run("reserve", f"pool/vision:{GPUS}=1", "--commit", f"--consumer={hold['consumer']}", *labels)
+    for _ in range(3):
+        Job(speech, gang(1, 2, preemptible=True)).runs(1)
+    vision.server.call("PATCH", path, {"spec": {"replicas": 2}})
+    is_denied_again(live_kube)
+    assert standbys(pool) == []
+    vision.server.call("PATCH", path, {"spec": {"replicas": 3}})
+    becomes(lambda: len(standbys(pool)), 1)
+
+
+def test_a_replacement_reclaims_beside_a_pod_that_has_left_its_workload(live_kube):
+    _, vision = connect(live_kube)
+    speech = live_kube.namespace("pool/speech")
+    vision.create(deployment(1, 2, {}))
+    runs(vision, 1)
+    for _ in range(3):
+        Job(speech, gang(1, 2, preemptible=True)).runs(1)
+    vision.server.call("PATCH", running(vision).pop(), {"metadata": {"labels": {"app": "quarantined"}}})
+    runs(vision, 2)
+    assert len(running(speech)) == 2
+
+
 def test_a_group_keeps_the_room_of_failed_pods_and_stops_once_it_has_lost_it(live_kube, node):
     pool, vision = connect(live_kube, "--ready-timeout=5s")
     trainer = owner(vision, "trainer")
@@ -374,6 +412,11 @@ def test_failing_open_spends_standbys_but_ungates_no_larger_pod(live_kube, node)
     vision.server.kubelet.finish(members[0], "Failed")
     becomes(lambda: len(standbys(pool)), 1)
     node.kill()
+    # The outage may come before the step that finds the hold shrunk.
+    lease = f"{LEASES}/{records(vision)[0]}"
+    record = json.loads(vision.server.call("GET", lease).json()["metadata"]["annotations"][RECORD])
+    record["batches"][0]["phase"] = "Shrinking"
+    vision.server.call("PATCH", lease, {"metadata": {"annotations": {RECORD: json.dumps(record)}}})
     larger = vision.create(gpu_pod(2, ownerReferences=[trainer], **queued(4)))
     (equal,) = create_members(vision, trainer, 1)
     becomes(lambda: running(vision), {equal, *members[1:]})

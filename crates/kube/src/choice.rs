@@ -13,7 +13,7 @@ use crate::eligible::{Eligible, Term};
 use crate::object::{Kind, Object};
 use crate::usage::{Amounts, growth};
 use crate::workload::Workload;
-use crate::{Error, Kube, gangs, holds, standby};
+use crate::{Error, Kube, gangs, holds, reclaim, standby};
 
 /// Short, since replicas that disagree on the types replace each other's waiters.
 const FRESH: Duration = Duration::from_secs(2);
@@ -147,7 +147,7 @@ impl Kube {
                 break;
             }
             for (_, amounts) in kept.clone() {
-                let wait_ms = Some(standby::WAIT_MS);
+                let wait_ms = Some(reclaim::WAIT_MS);
                 let waiter = v1::ReserveRequest { preemptible, wait_ms, ..probe(scope, &amounts) };
                 if self.has_room(waiter).await? {
                     return Ok(kept);
@@ -212,7 +212,7 @@ impl Kube {
         }
         // The pod will be denied, and then reclaims for its type.
         for (name, lacking) in &choices {
-            if self.would_preempt(&mut standby::claimant(lasting(lacking))).await? {
+            if self.would_preempt(&mut reclaim::claimant(lasting(lacking))).await? {
                 return Ok(name.clone());
             }
         }

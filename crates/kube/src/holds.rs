@@ -38,16 +38,18 @@ pub(super) async fn reserve(
 
 /// The holds and waiters of a job, or of all for "", with the revision of the first page.
 pub(super) async fn list(client: &Client, consumer: &str, job: &str) -> Result<v1::ListHoldsResponse, Error> {
-    let page = |page_token| {
-        Box::pin(client.list_holds(v1::ListHoldsRequest {
-            job: job.to_owned(),
-            consumer: consumer.to_owned(),
-            include_waiters: true,
-            page_size: 1_000,
-            page_token,
-            ..Default::default()
-        }))
-    };
+    let (consumer, job) = (consumer.to_owned(), job.to_owned());
+    list_matching(client, v1::ListHoldsRequest { job, consumer, ..Default::default() }).await
+}
+
+/// The same for any filter.
+pub(super) async fn list_matching(
+    client: &Client,
+    filter: v1::ListHoldsRequest,
+) -> Result<v1::ListHoldsResponse, Error> {
+    let filter = v1::ListHoldsRequest { include_waiters: true, page_size: 1_000, ..filter };
+    let page =
+        |page_token| Box::pin(client.list_holds(v1::ListHoldsRequest { page_token, ..filter.clone() }));
     let mut all = page(String::new()).await?;
     while !all.next_page_token.is_empty() {
         let mut next = page(all.next_page_token).await?;

@@ -55,6 +55,7 @@ mod plan;
 mod queue;
 mod raw;
 mod recent;
+mod reclaim;
 mod reconcile;
 mod renewal;
 mod reserve;

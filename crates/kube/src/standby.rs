@@ -21,11 +21,6 @@ use crate::{Error, Kube};
 pub(super) const FAMILY: &str = "kube-standby";
 /// Above the longest backoff of Kubernetes' controllers, 1,000 s.
 const TTL_MS: u64 = 20 * 60_000;
-/// Above the default, or a preemptible Job of the pod's own team could keep its guarantee.
-const PRIORITY: i32 = 1;
-pub(super) const WAIT_MS: u64 = 24 * 3_600_000;
-/// The most waiters that one denial leaves. The next denial goes on.
-const MAX_RECLAIMS: usize = 16;
 const POLL: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -59,13 +54,8 @@ pub(super) fn is_usable(hold: &v1::Hold) -> bool {
     !is_waiting(hold) && hold.notice_ends_at_ms == 0
 }
 
-/// The waiter that reclaims for a denied request.
-pub(super) fn claimant(request: v1::ReserveRequest) -> v1::ReserveRequest {
-    v1::ReserveRequest { priority: PRIORITY, wait_ms: Some(WAIT_MS), ..request }
-}
-
 impl Kube {
-    fn standby_jobs(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
+    pub(super) fn standby_jobs(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
         self.standbys.jobs.lock().expect("nothing panics while it holds the standbys")
     }
 
@@ -81,7 +71,7 @@ impl Kube {
         Ok(listed)
     }
 
-    fn standby(&self, workload: &Workload, request: v1::ReserveRequest) -> v1::ReserveRequest {
+    pub(super) fn standby(&self, workload: &Workload, request: v1::ReserveRequest) -> v1::ReserveRequest {
         v1::ReserveRequest {
             key: String::new(),
             consumer: self.consumer(FAMILY),
@@ -244,9 +234,9 @@ impl Kube {
     ) -> Result<Option<v1::ReserveResponse>, Error> {
         loop {
             let listed = self.list_standbys(&workload.job()).await?;
-            let (usable, waiters): (Vec<_>, Vec<_>) = listed.holds.into_iter().partition(is_usable);
+            let usable: Vec<_> = listed.holds.into_iter().filter(is_usable).collect();
             if usable.is_empty() {
-                return self.reclaim(workload, request, waiters.len(), listed.revision).await.map(|()| None);
+                return Box::pin(self.reclaim(workload, request)).await.map(|()| None);
             }
             usable.iter().for_each(|standby| self.renewals.note(standby));
             let key = format!("{}#s{}", request.key, listed.revision);
@@ -257,47 +247,6 @@ impl Kube {
                 Ok(Taken::Released) => {}
                 Ok(Taken::Short(_)) => return Ok(None),
                 Ok(Taken::Swapped(grant)) => return Ok(Some(grant)),
-            }
-        }
-    }
-
-    /// Queues a standby for each further pod that the workload lacks, as long as each would preempt something.
-    async fn reclaim(
-        &self,
-        workload: &Workload,
-        request: v1::ReserveRequest,
-        queued: usize,
-        revision: u64,
-    ) -> Result<(), Error> {
-        let mut request = self.standby(workload, claimant(request));
-        if !self.has_version_15() || !self.would_preempt(&mut request).await? {
-            return Ok(());
-        }
-        let need = self.need(workload).await?;
-        let wanted = need.lacking.map_or(1, |lacking| lacking.saturating_sub(need.leaving));
-        for number in (queued..wanted).take(MAX_RECLAIMS) {
-            if number > queued && !self.would_preempt(&mut request).await? {
-                break;
-            }
-            // Pods that are denied at one revision leave the same standbys.
-            let job = crc32c::crc32c(request.job.as_bytes());
-            let key = format!("{}/{job:08x}#{revision}.{number}", request.consumer);
-            holds::reserve(&self.client, v1::ReserveRequest { key, ..request.clone() }).await?;
-            self.standby_jobs().entry(request.job.clone()).or_default();
-        }
-        Ok(())
-    }
-
-    /// Also shortens the TTL to a quota's maximum.
-    pub(super) async fn would_preempt(&self, request: &mut v1::ReserveRequest) -> Result<bool, Error> {
-        loop {
-            match Box::pin(self.client.check(request.clone())).await.map_err(Error::from) {
-                Ok(preview) => return Ok(!preview.displaced.is_empty() || preview.displaced_omitted > 0),
-                Err(error) => match error.reason() {
-                    Some(Reason::TtlTooLong(limit)) => request.ttl_ms = Some(limit.maximum_ms),
-                    Some(Reason::Denied(_)) => return Ok(false),
-                    _ => return Err(error),
-                },
             }
         }
     }

@@ -16,7 +16,7 @@ use crate::{Error, Kube, gangs};
 /// The label of a hold that has [`Workload::owner`].
 pub(super) const OWNER: &str = "workload";
 const GROUP: &str = "group";
-const NAMESPACE: &str = "namespace";
+pub(super) const NAMESPACE: &str = "namespace";
 
 pub(super) const DEPLOYMENTS: &str = "deployments.apps";
 /// The kinds that state their number of pods.
@@ -38,6 +38,8 @@ pub(super) struct Need {
     pub lacking: Option<usize>,
     /// The terminating pods, whose room will come free.
     pub leaving: usize,
+    /// The uids of the admitted and the terminating pods.
+    pub placed: BTreeSet<String>,
     /// False if it is known to have no admitted pod.
     pub may_run: bool,
     /// The gangs of its gated pods.
@@ -171,6 +173,7 @@ impl Kube {
         let mut need = Need {
             lacking: None,
             leaving: 0,
+            placed: BTreeSet::new(),
             may_run: selector.is_none(),
             waiting: BTreeSet::new(),
             pod_size,
@@ -187,14 +190,20 @@ impl Kube {
             if pod.has_finished() {
                 succeeded.extend(pod.has_succeeded().then_some(controller));
             } else if pod.is_terminating() {
-                need.leaving += usize::from(pod.grace_left().is_some_and(|left| !left.is_zero()));
+                if pod.grace_left().is_some_and(|left| !left.is_zero()) {
+                    need.leaving += 1;
+                    need.placed.insert(pod.metadata.uid.clone());
+                }
             } else {
                 match gangs::waiting_gang(pod) {
                     Some(gang) => {
                         gated += 1;
                         need.waiting.insert(gang);
                     }
-                    None => live += 1,
+                    None => {
+                        live += 1;
+                        need.placed.insert(pod.metadata.uid.clone());
+                    }
                 }
                 size.note(pod);
                 active.insert(controller);
