@@ -301,14 +301,24 @@ def test_a_replacement_reclaims_nothing_while_its_predecessor_has_a_hold(live_ku
     becomes(lambda: len(standbys(pool)), 1)
 
 
-def test_a_replacement_reclaims_beside_a_pod_that_has_left_its_workload(live_kube):
-    _, vision = connect(live_kube)
-    speech = live_kube.namespace("pool/speech")
-    vision.create(deployment(1, 2, {}))
+@pytest.mark.parametrize("has_failed", [False, True], ids=["relabelled", "failed"])
+def test_a_service_reclaims_beside_an_old_pod_that_keeps_its_hold(live_kube, node, has_failed):
+    pool = Pool(node)
+    node.run("resource", "register", "count/pods", "--unit", "count", "--kind", "capacity")
+    node.run("quota", "set", "pool/vision", "count/pods", "10")
+    pool.connect_pods(live_kube)
+    vision, speech = live_kube.namespace("pool/vision"), live_kube.namespace("pool/speech")
+    path = vision.create(deployment(1, 2, {}))
     runs(vision, 1)
     for _ in range(3):
         Job(speech, gang(1, 2, preemptible=True)).runs(1)
-    vision.server.call("PATCH", running(vision).pop(), {"metadata": {"labels": {"app": "quarantined"}}})
+    (old,) = running(vision)
+    if has_failed:
+        vision.server.kubelet.finish(old, "Failed")
+        is_replaced(vision, {old}, 1)
+        vision.server.call("PATCH", path, {"spec": {"replicas": 2}})
+    else:
+        vision.server.call("PATCH", old, {"metadata": {"labels": {"app": "quarantined"}}})
     runs(vision, 2)
     assert len(running(speech)) == 2
 

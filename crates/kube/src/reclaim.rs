@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 
+use crate::usage::{self, growth};
 use crate::workload::{NAMESPACE, Need, Workload};
-use crate::{Error, Kube, holds, standby, usage};
+use crate::{Error, Kube, holds};
 
 /// Above the default, or a preemptible Job of the pod's own team could keep its guarantee.
 const PRIORITY: i32 = 1;
@@ -25,55 +26,60 @@ impl Kube {
         &self,
         workload: &Workload,
         request: v1::ReserveRequest,
+        standbys: &v1::ListHoldsResponse,
     ) -> Result<(), Error> {
         let mut request = self.standby(workload, claimant(request));
         if !self.has_version_15() || !self.would_preempt(&mut request).await? {
             return Ok(());
         }
-        // One list for pods and standbys, since room moves between them.
-        let mut labels = self.owner_labels();
-        labels.insert(NAMESPACE.to_owned(), workload.namespace.clone());
-        let filter = v1::ListHoldsRequest { labels: labels.into_iter().collect(), ..Default::default() };
-        let listed = holds::list_matching(&self.client, filter).await?;
-        let need = self.need(workload).await?;
-        let covered = need.leaving + self.absent_pods_with_room(workload, &need, &listed.holds).await?;
-        let wanted = need.lacking.map_or(1, |lacking| lacking.saturating_sub(covered));
-        let consumer = self.consumer(standby::FAMILY);
-        let queued =
-            listed.holds.iter().filter(|it| it.consumer == consumer && it.job == request.job).count();
+        let (need, queued) = (self.need(workload).await?, standbys.holds.len());
+        let mut wanted = need.lacking.map_or(1, |lacking| lacking.saturating_sub(need.leaving));
+        if need.lacking.is_some() && wanted > queued {
+            wanted -= self.absent_pods_with_room(workload, &need, wanted - queued).await?;
+            // The hold of such a pod may have become a standby meanwhile. The next denial goes on.
+            if self.list_standbys(&request.job).await?.holds != standbys.holds {
+                return Ok(());
+            }
+        }
         for number in (queued..wanted).take(MAX_RECLAIMS) {
             if number > queued && !self.would_preempt(&mut request).await? {
                 break;
             }
             // Pods that are denied at one revision leave the same standbys.
             let job = crc32c::crc32c(request.job.as_bytes());
-            let key = format!("{consumer}/{job:08x}#{}.{number}", listed.revision);
+            let key = format!("{}/{job:08x}#{}.{number}", request.consumer, standbys.revision);
             holds::reserve(&self.client, v1::ReserveRequest { key, ..request.clone() }).await?;
             self.standby_jobs().entry(request.job.clone()).or_default();
         }
         Ok(())
     }
 
-    /// Counts the pods that have ended before their hold became a standby, and those admitted but not yet stored.
+    /// Counts up to `most` pods that have ended before their hold became a standby, or are admitted but not yet stored.
     async fn absent_pods_with_room(
         &self,
         workload: &Workload,
         need: &Need,
-        listed: &[v1::Hold],
+        most: usize,
     ) -> Result<usize, Error> {
+        let filter = v1::ListHoldsRequest {
+            consumer: self.settings.consumer.clone(),
+            labels: [(NAMESPACE.to_owned(), workload.namespace.clone())].into(),
+            ..Default::default()
+        };
         let mut uids = BTreeSet::new();
-        for hold in listed.iter().filter(|hold| hold.consumer == self.settings.consumer) {
-            let Some(pod) = self.owner(hold).filter(|pod| !need.placed.contains(&pod.uid)) else { continue };
-            let own = self.leaving.get(&pod.uid).or_else(|| Workload::of_hold(hold));
-            // A finished pod may still count under `count/pods`.
-            let amounts = holds::amounts(hold)?;
-            if own.is_none_or(|own| own.owner != workload.owner) || usage::ended(&amounts) == amounts {
+        for hold in holds::list_matching(&self.client, filter).await?.holds {
+            let Some(pod) = self.owner(&hold).filter(|pod| !need.placed.contains(&pod.uid)) else { continue };
+            let own = self.leaving.get(&pod.uid).or_else(|| Workload::of_hold(&hold));
+            if uids.len() == most || own.is_none_or(|own| own.owner != workload.owner) {
                 continue;
             }
-            // A pod that was relabelled out of its workload keeps its room.
-            let stored = self.api.get(&pod.kind, &pod.namespace, &pod.name).await?;
-            if stored.is_none_or(|it| it.metadata.uid != pod.uid || it.has_finished() || it.is_terminating())
-            {
+            // A relabelled pod keeps its whole hold, and a finished one its `count/pods`.
+            let kept = match self.cache.footprint(&pod) {
+                // Failed pods can pile up, and must not cost a read each.
+                Some(cached) if usage::ended(&cached.amounts) == cached.amounts => self.convert(&cached)?,
+                _ => Box::pin(self.current(&pod)).await?.amounts,
+            };
+            if !growth(&kept, &holds::amounts(&hold)?).is_empty() {
                 uids.insert(pod.uid);
             }
         }

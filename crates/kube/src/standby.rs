@@ -234,9 +234,9 @@ impl Kube {
     ) -> Result<Option<v1::ReserveResponse>, Error> {
         loop {
             let listed = self.list_standbys(&workload.job()).await?;
-            let usable: Vec<_> = listed.holds.into_iter().filter(is_usable).collect();
+            let usable: Vec<_> = listed.holds.iter().filter(|hold| is_usable(hold)).cloned().collect();
             if usable.is_empty() {
-                return Box::pin(self.reclaim(workload, request)).await.map(|()| None);
+                return Box::pin(self.reclaim(workload, request, &listed)).await.map(|()| None);
             }
             usable.iter().for_each(|standby| self.renewals.note(standby));
             let key = format!("{}#s{}", request.key, listed.revision);
