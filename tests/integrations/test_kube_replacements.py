@@ -277,6 +277,22 @@ def test_a_service_that_is_not_rolling_reclaims_for_no_surge(live_kube):
     assert len(standbys(pool)) == 1
 
 
+def test_a_deployment_reclaims_for_a_surge_only_once_its_status_shows_the_rollout(kube, node):
+    """This API server has no controllers, so the status stays behind the generation."""
+    pool = Pool(node)
+    kube.enforce(f"--token={pool.token}")
+    vision = kube.namespace("pool/vision")
+    for _ in range(4):
+        node.run("reserve", f"pool/speech:{GPUS}=2", "--commit", "--preemptible")
+    path = vision.create(deployment(1, 2, {}))
+    reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "serve", "uid": "serve", "controller": True}
+    refusal(vision.try_create(gpu_pod(2, ownerReferences=[reference])))
+    assert len(standbys(pool)) == 1
+    vision.server.call("PATCH", f"{path}/status", {"status": {"replicas": 1, "updatedReplicas": 0}})
+    refusal(vision.try_create(gpu_pod(2, ownerReferences=[reference])))
+    assert len(standbys(pool)) == 2
+
+
 def is_denied_again(kube):
     """Several times, so that one whole admission lies after this call."""
     before = kube.metric('admissions_total{outcome="denied"}')

@@ -33,7 +33,9 @@ impl Kube {
             return Ok(());
         }
         let (need, queued) = (self.need(workload).await?, standbys.holds.len());
-        let mut wanted = need.lacking.map_or(1, |lacking| lacking.saturating_sub(need.leaving));
+        let mut wanted = need
+            .lacking
+            .map_or(1, |lacking| lacking.saturating_sub(need.presumed).saturating_sub(need.leaving));
         if need.lacking.is_some() && wanted > queued {
             wanted -= self.absent_pods_with_room(workload, &need, wanted - queued).await?;
             // The hold of such a pod may have become a standby meanwhile. The next denial goes on.

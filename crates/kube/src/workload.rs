@@ -36,6 +36,8 @@ pub(super) struct Workload {
 pub(super) struct Need {
     /// `None` if no owner tells.
     pub lacking: Option<usize>,
+    /// The part of `lacking` that is the surge of a rollout which may not exist.
+    pub presumed: usize,
     /// The terminating pods, whose room will come free.
     pub leaving: usize,
     /// The uids of the admitted and the terminating pods.
@@ -54,6 +56,7 @@ pub(super) struct Need {
 #[derive(Default)]
 struct Wanted {
     pods: Option<usize>,
+    presumed: usize,
     /// Of a service's pods.
     selector: Option<String>,
     pod_size: Amounts,
@@ -114,13 +117,17 @@ impl Workload {
     }
 }
 
-/// The further pods that a Deployment may have during a rollout.
+fn shows_rollout(deployment: &Value) -> bool {
+    deployment["status"]["updatedReplicas"].as_u64() < deployment["status"]["replicas"].as_u64()
+}
+
+/// The further pods that a Deployment may have during a rollout. A stale status may hide one.
 fn surge(deployment: &Value, replicas: u64) -> u64 {
-    let (spec, status) = (&deployment["spec"], &deployment["status"]);
-    let is_rolling = status["updatedReplicas"].as_u64() < status["replicas"].as_u64()
-        || status["observedGeneration"] != deployment["metadata"]["generation"];
+    let spec = &deployment["spec"];
+    let may_roll = shows_rollout(deployment)
+        || deployment["status"]["observedGeneration"] != deployment["metadata"]["generation"];
     match &spec["strategy"]["rollingUpdate"]["maxSurge"] {
-        _ if !is_rolling || replicas == 0 || spec["paused"] == true => 0,
+        _ if !may_roll || replicas == 0 || spec["paused"] == true => 0,
         Value::String(percent) => {
             replicas.saturating_mul(percent.trim_end_matches('%').parse().unwrap_or(0)).div_ceil(100)
         }
@@ -155,11 +162,13 @@ impl Kube {
         let replicas = owner["spec"]["replicas"].as_u64().unwrap_or(1);
         let labels = Texts::deserialize(&owner["spec"]["selector"]["matchLabels"]).unwrap_or_default();
         let selector: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let pods = usize::try_from(replicas.saturating_add(surge(&owner, replicas))).unwrap_or(usize::MAX);
+        let [replicas, surge] =
+            [replicas, surge(&owner, replicas)].map(|it| usize::try_from(it).unwrap_or(usize::MAX));
         let template = Object::deserialize(&owner["spec"]["template"]).ok();
         let pod_size = template.and_then(|it| self.catalog.convert(&Usage::of(&Kind::Pod, &it).amounts).ok());
         Ok(Wanted {
-            pods: Some(pods),
+            pods: Some(replicas.saturating_add(surge)),
+            presumed: if shows_rollout(&owner) { 0 } else { surge },
             selector: Some(selector.join(",")),
             pod_size: pod_size.unwrap_or_default(),
             is_active_job: false,
@@ -168,10 +177,12 @@ impl Kube {
 
     /// From fresh reads: a cache that lags would show a pod whose room is a standby already.
     pub(super) async fn need(&self, workload: &Workload) -> Result<Need, Error> {
-        let Wanted { pods: mut wanted, selector, pod_size, is_active_job } = self.wanted_by(workload).await?;
+        let Wanted { pods: mut wanted, presumed, selector, pod_size, is_active_job } =
+            self.wanted_by(workload).await?;
         let selector = workload.group.as_ref().map(|gang| format!("{}={gang}", gangs::GANG)).or(selector);
         let mut need = Need {
             lacking: None,
+            presumed,
             leaving: 0,
             placed: BTreeSet::new(),
             may_run: selector.is_none(),
