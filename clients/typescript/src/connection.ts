@@ -1,9 +1,12 @@
 // The gRPC channel to one node, and single attempts on it.
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import { type DescMessage, type DescMethod, fromBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { Coalescer } from "./coalesce.js";
 import { FaultError } from "./errors.js";
 import { classify, Failure } from "./failure.js";
+import type { ClientOptions } from "./options.js";
 
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   "grpc.enable_retries": 0,
@@ -26,17 +29,31 @@ const TLS_FAILURE = /certificate|SSL routines/;
 const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes);
 const pathOf = (method: DescMethod) => `/${method.parent.typeName}/${method.name}`;
 
+const pem = (contents?: string | Uint8Array) => (contents === undefined ? null : Buffer.from(contents));
+
+function clientOf(address: string, tls: ClientOptions["tls"]): grpc.Client {
+  const target = `dns:${address}`;
+  if (!tls) return new grpc.Client(target, grpc.credentials.createInsecure(), CHANNEL_OPTIONS);
+  const host = address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+  const credentials = grpc.credentials.createSsl(pem(tls.ca), pem(tls.key), pem(tls.cert), {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  });
+  // grpc-js always sends a server name, and Node.js refuses an IP address as one. The certificate must still name `host`.
+  const serverName = isIP(host) ? { "grpc.ssl_target_name_override": "quorate.invalid" } : {};
+  return new grpc.Client(target, credentials, { ...CHANNEL_OPTIONS, ...serverName });
+}
+
 export class Connection {
   readonly #client: grpc.Client;
   readonly #coalescer?: Coalescer;
 
   constructor(
     readonly address: string,
-    credentials: grpc.ChannelCredentials,
+    tls: ClientOptions["tls"],
     private readonly metadata: () => grpc.Metadata,
     coalesce: boolean,
   ) {
-    this.#client = new grpc.Client(`dns:${address}`, credentials, CHANNEL_OPTIONS);
+    this.#client = clientOf(address, tls);
     if (!coalesce) return;
     this.#coalescer = new Coalescer(
       (method, ...rest) => this.#send(pathOf(method), ...rest),

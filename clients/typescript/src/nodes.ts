@@ -1,6 +1,6 @@
 // The connections of a client, and which of them is asked next.
 import { setMaxListeners } from "node:events";
-import { credentials, Metadata } from "@grpc/grpc-js";
+import { Metadata } from "@grpc/grpc-js";
 import { Connection } from "./connection.js";
 import { FaultError } from "./errors.js";
 import { type ClientOptions, positiveInteger } from "./options.js";
@@ -23,14 +23,11 @@ export class Nodes {
     if (endpoints.length === 0) throw new TypeError("endpoints is empty");
     const authorization = authorizationOf(options);
     this.tokenMayChange = typeof token === "function" || options.tokenFile !== undefined;
-    const pem = (contents?: string | Uint8Array) => (contents === undefined ? null : Buffer.from(contents));
     const secure = tls !== undefined || endpoints.some((endpoint) => /^\s*https:\/\//i.test(endpoint));
-    const channel = secure
-      ? credentials.createSsl(pem(tls?.ca), pem(tls?.key), pem(tls?.cert))
-      : credentials.createInsecure();
+    const channelTls = secure ? (tls ?? {}) : undefined;
     this.#connections = endpoints
       .map(addressOf)
-      .map((address) => new Connection(address, channel, () => metadataOf(options, authorization()), coalesce));
+      .map((address) => new Connection(address, channelTls, () => metadataOf(options, authorization()), coalesce));
     // Every hold and watch listens.
     setMaxListeners(0, this.closed);
   }

@@ -27,8 +27,11 @@ export function failure(code, reason, { rejection = false } = {}) {
   return Object.assign(new Error(code), { code: status[code], metadata });
 }
 
-/** `script` maps a method to its answers, or to functions of the call that give them. The last one repeats. */
-export async function fakeNode(t, script, options = {}) {
+/**
+ * `script` maps a method to its answers, or to functions of the call that give them. The last one repeats.
+ * With `keyPair` the node serves TLS. The other options are the client's.
+ */
+export async function fakeNode(t, script, { keyPair, host = "127.0.0.1", ...options } = {}) {
   const server = new Server();
   const requests = {};
   const services = [Auth, Automation, Cluster, Events, Ledger, Query, Quotas];
@@ -49,8 +52,9 @@ export async function fakeNode(t, script, options = {}) {
       method.methodKind === "unary" ? "unary" : "serverStream",
     );
   }
-  const port = await promisify(server.bindAsync).call(server, "127.0.0.1:0", ServerCredentials.createInsecure());
-  const client = new Client({ endpoints: [`127.0.0.1:${port}`], ...options });
+  const credentials = keyPair ? ServerCredentials.createSsl(null, [keyPair]) : ServerCredentials.createInsecure();
+  const port = await promisify(server.bindAsync).call(server, `${host}:0`, credentials);
+  const client = new Client({ endpoints: [`${host}:${port}`], ...options });
   t.after(async () => {
     await client[Symbol.asyncDispose]().catch(() => {});
     server.forceShutdown();
