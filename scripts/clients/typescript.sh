@@ -44,16 +44,16 @@ test_package() { # DIRECTORY
     for api in "$QUORATE_ROOT"/tests/compat/format-*/api.ts; do
         cp "$api" "examples/released-$(basename "${api%/*}").ts"
     done
-    tsc --pretty --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable examples/*.ts
+    tsc --pretty --noEmit --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable \
+        examples/*.ts
     # In one process: loading the package takes longer than most tests.
-    printf 'import "./%s";\n' test/*.test.js >tests.js
-    node --test --test-reporter=spec --test-timeout=180000 tests.js
+    node --test --test-isolation=none --test-reporter=spec --test-timeout=180000 test/*.test.js
 }
 
 [[ $# == 1 && $1 != -* ]] || die "usage: scripts/clients/typescript.sh PROGRAM"
 QUORATE_BIN=$(type -P "$1") || die "$1 is not a program"
 [[ $QUORATE_BIN == /* ]] || QUORATE_BIN=$PWD/$QUORATE_BIN
-command -v npm >/dev/null || die "the TypeScript client needs Node.js 20.19 or later, with npm"
+command -v npm >/dev/null || die "the TypeScript client needs Node.js 26 or later, with npm"
 
 # Outside the checkout, so that no import can resolve to its node_modules.
 project=$(mktemp -d)

@@ -22,10 +22,13 @@ const CHARACTERS_PER_TOKEN = 4;
 const labelsOf = (model: string) => ({ model, model_group: model });
 
 export class Gateway {
-  constructor(
-    private readonly client: Client,
-    private readonly provider: Provider,
-  ) {}
+  private readonly client: Client;
+  private readonly provider: Provider;
+
+  constructor(client: Client, provider: Provider) {
+    this.client = client;
+    this.provider = provider;
+  }
 
   /** Completes a prompt at the expense of `scope`. If the model fails, the estimate is released. */
   async complete(scope: string, model: string, prompt: string, maxTokens: number): Promise<Reply> {

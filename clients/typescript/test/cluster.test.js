@@ -6,7 +6,7 @@ import { execPath } from "node:process";
 import { after, before, describe, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { inspect, promisify } from "node:util";
-import { Gateway } from "../examples/llm-gateway.js";
+import { Gateway } from "../examples/llm-gateway.ts";
 import { Cluster, CONFORMANCE } from "./cluster.js";
 import { jobTests } from "./jobs.js";
 import { runScenario } from "./scenario.js";
@@ -30,7 +30,7 @@ describe("three real nodes", () => {
     test(`the ${page} prints what its comments say`, async () => {
       await cluster.command(`quota ${scope} cost_usd 10`);
       const env = { QUORATE_ENDPOINTS: cluster.grpc.join(), QUORATE_TOKEN: cluster.token, QUORATE_CA_CERT: cluster.ca };
-      const { stdout } = await promisify(execFile)(execPath, [`examples/${page}.js`], { env, timeout: 60_000 });
+      const { stdout } = await promisify(execFile)(execPath, [`examples/${page}.ts`], { env, timeout: 60_000 });
       assert.deepEqual(
         stdout.trim().split("\n"),
         readFileSync(`examples/${page}.ts`, "utf8").match(/(?<=\); \/\/ ).*/g),

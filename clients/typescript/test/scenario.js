@@ -25,8 +25,8 @@ const STEPS = {
   usage: async ({ client, scope }, { resource }) => (await client.query.getQuota({ scope, resource })).quota.counters,
   hold(run, step, signal) {
     const { wait_ms: waitMs, priority, preemptible, confirm_release: confirmRelease } = step;
-    let onNotice;
-    run.notices[step.as] = new Promise((resolve) => (onNotice = resolve));
+    const { promise, resolve: onNotice } = Promise.withResolvers();
+    run.notices[step.as] = promise;
     return run.client.hold({ ...request(run, step), waitMs, priority, preemptible, confirmRelease, onNotice, signal });
   },
   async enqueue(run, step) {
