@@ -16,7 +16,7 @@ usage: scripts/web.sh COMMAND
   types PROGRAM           rewrite web/src/api/schema.ts from the OpenAPI document of this quorate
   screenshots PROGRAM     every page of the demo into web/build/screenshots, and docs/images/dashboard.png
 
-Needs Node.js 20.19 or later. Installs the npm packages, and Debian's chromium-headless-shell if no
+Needs Node.js 26 or later. Installs the npm packages, and Debian's chromium-headless-shell if no
 Chromium is on the PATH.
 
   CHROMIUM=PATH           the browser to use
@@ -26,7 +26,7 @@ HELP
 }
 
 install_packages() {
-    command -v npm >/dev/null || die "the dashboard's tools need Node.js 20.19 or later, with npm"
+    command -v npm >/dev/null || die "the dashboard's tools need Node.js 26 or later, with npm"
     cd "$WEB"
     PATH=$WEB/node_modules/.bin:$PATH
     if ! cmp -s package-lock.json node_modules/installed; then
@@ -58,23 +58,8 @@ use_program() { # PROGRAM
     install_packages
 }
 
-# Node.js 20 does not run TypeScript.
-bundle() { esbuild --bundle --platform=node --format=esm --packages=external --sourcemap=inline --log-level=warning "$@"; }
-
-run_tests() {
-    # As one suite, so that they share one browser. Most of a test is waiting, so several run at a time.
-    {
-        echo 'import { describe } from "node:test";'
-        echo 'describe("dashboard", { concurrency: 4 }, async () => {'
-        printf 'await import("./%s");\n' test/*.test.ts
-        echo '});'
-    } | bundle --outfile=build/tests.js
-    node --enable-source-maps --test --test-reporter=spec --test-name-pattern="${QUORATE_WEB_ONLY:-.}" build/tests.js
-}
-
 take_screenshots() {
-    bundle test/screenshots.ts --outfile=build/screenshots.js
-    node --enable-source-maps build/screenshots.js build/screenshots
+    node test/screenshots.ts build/screenshots
     mkdir -p "$QUORATE_ROOT/docs/images"
     cp build/screenshots/readme.png "$QUORATE_ROOT/docs/images/dashboard.png"
     echo "The screenshots are in web/build/screenshots"
@@ -90,7 +75,7 @@ check)
     install_packages
     node build.js --check
     prettier --log-level=warn --check src test ./*.js || die "run scripts/web.sh build to format the sources"
-    tsc &
+    tsc --project . && tsc --project test &
     types=$!
     status=0
     eslint --max-warnings=0 . || status=$?
@@ -103,13 +88,12 @@ test)
         shift
     fi
     use_program "$@"
-    run_tests
+    node --test --test-reporter=spec --test-name-pattern="${QUORATE_WEB_ONLY:-.}" test/suite.ts
     ;;
 types)
     shift
     use_program "$@"
-    bundle test/write-schema.ts --outfile=build/write-schema.js
-    node build/write-schema.js
+    node test/write-schema.ts
     ;;
 screenshots)
     shift

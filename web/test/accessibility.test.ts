@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { initAuth, menu, signIn } from "./support/auth";
-import { violations } from "./support/axe";
-import { button, card, field, link, sees } from "./support/browser";
-import { quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { initAuth, menu, signIn } from "./support/auth.ts";
+import { violations } from "./support/axe.ts";
+import { button, card, field, link, sees } from "./support/browser.ts";
+import { quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 /** The rules whose findings depend on the theme or the width. */
 const VISUAL = ["color-contrast", "link-in-text-block", "scrollable-region-focusable"];

@@ -3,10 +3,10 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { AlertStatus } from "../src/api/types";
-import { button, card, confirm, field, link, sees } from "./support/browser";
-import { acme, allocate, quotaPage, quotaPath, readQuota, smallTemplate } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import type { AlertStatus } from "../src/api/types.ts";
+import { button, card, confirm, field, link, sees } from "./support/browser.ts";
+import { acme, allocate, quotaPage, quotaPath, readQuota, smallTemplate } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario(
   "a rule is previewed, saved, explained with its drift, edited and deleted",

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { GetStatementResponse, ListStatementsResponse, Statement } from "../src/api/types";
-import { csvCell, csvRow } from "../src/lib/csv";
-import { createKey, initAuth, signIn } from "./support/auth";
-import { violations } from "./support/axe";
-import { button, card, confirm, counts, field, gone, link, meter, saved, sees } from "./support/browser";
-import { Console, fill } from "./support/console";
-import { quotaPage } from "./support/ledger";
-import type { Node } from "./support/node";
-import { scenario } from "./support/scenario";
+import type { GetStatementResponse, ListStatementsResponse, Statement } from "../src/api/types.ts";
+import { csvCell, csvRow } from "../src/lib/csv.ts";
+import { createKey, initAuth, signIn } from "./support/auth.ts";
+import { violations } from "./support/axe.ts";
+import { button, card, confirm, counts, field, gone, link, meter, saved, sees } from "./support/browser.ts";
+import { Console, fill } from "./support/console.ts";
+import { quotaPage } from "./support/ledger.ts";
+import type { Node } from "./support/node.ts";
+import { scenario } from "./support/scenario.ts";
 
 /** The previous month: day 0 is its last day. */
 const MONTH = new Date(new Date().setUTCDate(0)).toISOString().slice(0, 7);

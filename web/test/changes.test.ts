@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import type { ApiKey, ListEventsResponse, Scope } from "../src/api/types";
-import { createKey, initAuth, signIn } from "./support/auth";
-import { button, card, confirm, field, gone, meter, sees } from "./support/browser";
-import { fill } from "./support/console";
-import { acme, allocate, deny, quotaPage, quotaPath, readQuota, smallTemplate } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import type { ApiKey, ListEventsResponse, Scope } from "../src/api/types.ts";
+import { createKey, initAuth, signIn } from "./support/auth.ts";
+import { button, card, confirm, field, gone, meter, sees } from "./support/browser.ts";
+import { fill } from "./support/console.ts";
+import { acme, allocate, deny, quotaPage, quotaPath, readQuota, smallTemplate } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("a limit is previewed before it is changed", { expected: /status of 4(00|09|22)/ }, async (page, node) => {
   await acme(node);

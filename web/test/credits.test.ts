@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { AlertStatus, Quota } from "../src/api/types";
-import { button, card, field, sees } from "./support/browser";
-import { acme, quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import type { AlertStatus, Quota } from "../src/api/types.ts";
+import { button, card, field, sees } from "./support/browser.ts";
+import { acme, quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("caps, credits and actual use show, and a new limit keeps the caps", {}, async (page, node) => {
   await acme(node);

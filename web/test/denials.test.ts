@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { button, card, counts, field, link, sees } from "./support/browser";
-import { acme, allocate, deny, noise, quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, counts, field, link, sees } from "./support/browser.ts";
+import { acme, allocate, deny, noise, quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("a denied job leads to the quota in its way and to who holds that", {}, async (page, node) => {
   await acme(node);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { StatusResponse } from "../src/api/types";
-import { button, card, counts, field, gone, link, sees } from "./support/browser";
-import { acme, allocate, deny, noise } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import type { StatusResponse } from "../src/api/types.ts";
+import { button, card, counts, field, gone, link, sees } from "./support/browser.ts";
+import { acme, allocate, deny, noise } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("the feed is newest first and without gaps, and keeps its filters in the link", {}, async (page, node) => {
   await acme(node);

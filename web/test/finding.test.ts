@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { button, card, counts, field, link, sees } from "./support/browser";
-import { acme, allocate, noise } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, counts, field, link, sees } from "./support/browser.ts";
+import { acme, allocate, noise } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("a heading sorts the whole list by value, and the link keeps the order", {}, async (page, node) => {
   const teams = Array.from({ length: 120 }, (_, index) => ({

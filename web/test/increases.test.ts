@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { createKey, initAuth, signIn } from "./support/auth";
-import { violations } from "./support/axe";
-import { button, card, confirm, field, gone, link, sees } from "./support/browser";
-import { Console, type Entries, fill } from "./support/console";
-import { acme, allocate, deny, quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { createKey, initAuth, signIn } from "./support/auth.ts";
+import { violations } from "./support/axe.ts";
+import { button, card, confirm, field, gone, link, sees } from "./support/browser.ts";
+import { Console, type Entries, fill } from "./support/console.ts";
+import { acme, allocate, deny, quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 const FIRST_VISIT = { expected: /status of 401/ };
 

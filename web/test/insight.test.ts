@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { button, card, confirm, field, link, sees } from "./support/browser";
-import { withLongHistory } from "./support/history";
-import { acme, allocate, deny, quotaPage, quotaPath, readQuota } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, confirm, field, link, sees } from "./support/browser.ts";
+import { withLongHistory } from "./support/history.ts";
+import { acme, allocate, deny, quotaPage, quotaPath, readQuota } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("a young quota has no forecast, but a what-if and a recommendation that applies", {}, async (page, node) => {
   await acme(node);

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
-import { button, card, counts, field, gone, link, sees } from "./support/browser";
-import { Console, type Entries, fill } from "./support/console";
-import { quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, counts, field, gone, link, sees } from "./support/browser.ts";
+import { Console, type Entries, fill } from "./support/console.ts";
+import { quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 // The 401 is that of the first visit. A form that is half filled in may get a preview, which is refused.
 const OPTIONS = { expected: /status of 4(00|01|04|09|22)/ };

@@ -1,7 +1,7 @@
-import { button, card, gone, sees } from "./support/browser";
-import { Console } from "./support/console";
-import { quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, gone, sees } from "./support/browser.ts";
+import { Console } from "./support/console.ts";
+import { quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("label caps and a markup are shown and edited", { expected: /status of 401/ }, (page, node) =>
   Console.use(page, node, async (admin) => {

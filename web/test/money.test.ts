@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { estimatedFigure } from "../src/lib/money";
-import { button, card, field, link, sees } from "./support/browser";
-import { quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { estimatedFigure } from "../src/lib/money.ts";
+import { button, card, field, link, sees } from "./support/browser.ts";
+import { quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("a custom budget in USD reads as money", {}, async (page, node) => {
   const [scope, resource] = ["acme", "travel"];

@@ -1,5 +1,5 @@
-import { card, sees } from "./support/browser";
-import { scenario } from "./support/scenario";
+import { card, sees } from "./support/browser.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario("the overview has alerts and waiters, and the tree counts held amounts", {}, async (page, node) => {
   await node.shell(`quorate scope create lab

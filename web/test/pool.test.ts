@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { createKey, initAuth, signIn } from "./support/auth";
-import { button, card, confirm, field, gone, link, sees } from "./support/browser";
-import { quotaPage, readQuota } from "./support/ledger";
-import type { Node } from "./support/node";
-import { scenario } from "./support/scenario";
+import { createKey, initAuth, signIn } from "./support/auth.ts";
+import { button, card, confirm, field, gone, link, sees } from "./support/browser.ts";
+import { quotaPage, readQuota } from "./support/ledger.ts";
+import type { Node } from "./support/node.ts";
+import { scenario } from "./support/scenario.ts";
 
 /** A waiter may leave between the read of the queue and that of its obstacle. */
 const expected = /status of 4.*\/queue\/\d+/;

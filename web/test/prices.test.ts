@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { violations } from "./support/axe";
-import { button, card, confirm, counts, field, sees } from "./support/browser";
-import { fill } from "./support/console";
-import { scenario } from "./support/scenario";
+import { violations } from "./support/axe.ts";
+import { button, card, confirm, counts, field, sees } from "./support/browser.ts";
+import { fill } from "./support/console.ts";
+import { scenario } from "./support/scenario.ts";
 
 const choose = (page: Page, name: string, buffer: Buffer) =>
   field(page, "File").setInputFiles({ name, mimeType: "application/octet-stream", buffer });

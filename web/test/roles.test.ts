@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { createKey, grant, initAuth, menu, signIn } from "./support/auth";
-import { button, card, field, gone, link, sees } from "./support/browser";
-import { acme, allocate, deny, quotaPage, readQuota, smallTemplate } from "./support/ledger";
-import type { Node } from "./support/node";
-import { scenario } from "./support/scenario";
+import { createKey, grant, initAuth, menu, signIn } from "./support/auth.ts";
+import { button, card, field, gone, link, sees } from "./support/browser.ts";
+import { acme, allocate, deny, quotaPage, readQuota, smallTemplate } from "./support/ledger.ts";
+import type { Node } from "./support/node.ts";
+import { scenario } from "./support/scenario.ts";
 
 // The 401 is that of the first visit. A 403 or 404 means that the dashboard asked for what the person may not have.
 const FIRST_VISIT = { expected: /status of 401/ };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { button, card, field, gone, link, meter, sees } from "./support/browser";
-import { acme, allocate, quotaPage, readQuota } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, field, gone, link, meter, sees } from "./support/browser.ts";
+import { acme, allocate, quotaPage, readQuota } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario(
   "an empty ledger says how to begin, and dead links say so",

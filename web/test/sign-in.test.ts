@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import type { Page } from "playwright-core";
-import type { StatusResponse } from "../src/api/types";
-import { createKey, grant, initAuth, signIn } from "./support/auth";
-import { button, card, field, gone, link, meter, sees } from "./support/browser";
-import { acme, allocate, quotaPage } from "./support/ledger";
-import type { Node } from "./support/node";
-import { startProvider } from "./support/provider";
-import { scenario } from "./support/scenario";
+import type { StatusResponse } from "../src/api/types.ts";
+import { createKey, grant, initAuth, signIn } from "./support/auth.ts";
+import { button, card, field, gone, link, meter, sees } from "./support/browser.ts";
+import { acme, allocate, quotaPage } from "./support/ledger.ts";
+import type { Node } from "./support/node.ts";
+import { startProvider } from "./support/provider.ts";
+import { scenario } from "./support/scenario.ts";
 
 const REFUSED = { expected: /status of 401/ };
 
@@ -112,68 +112,58 @@ scenario("anonymous is let in with its grants, and can sign in", REFUSED, async 
 });
 
 scenario("single sign-on goes through the provider and back to the page", REFUSED, async (page, node) => {
-  const provider = await startProvider(node.origin);
-  try {
-    await acme(node);
-    await useProvider(node, provider.issuer);
-    await initAuth(node);
-    await grant(node, "group:ml", "viewer", "acme/ml");
-    await page.route(`${provider.issuer}/**`, (route) => route.continue());
-    const begin = async () => {
-      await button(page, "Sign in with single sign-on").click();
-      await field(page, "User").waitFor();
-    };
+  await using provider = await startProvider(node.origin);
+  await acme(node);
+  await useProvider(node, provider.issuer);
+  await initAuth(node);
+  await grant(node, "group:ml", "viewer", "acme/ml");
+  await page.route(`${provider.issuer}/**`, (route) => route.continue());
+  const begin = async () => {
+    await button(page, "Sign in with single sign-on").click();
+    await field(page, "User").waitFor();
+  };
 
-    await page.goto("/");
-    await begin();
-    await page.goto("/?code=other&state=other");
-    await sees(page.getByRole("alert"), "not started in this tab");
+  await page.goto("/");
+  await begin();
+  await page.goto("/?code=other&state=other");
+  await sees(page.getByRole("alert"), "not started in this tab");
 
-    await page.goto(quotaPage("acme/ml"));
-    await begin();
-    await button(page, "Deny").click();
-    await sees(page.getByRole("alert"), "declined");
+  await page.goto(quotaPage("acme/ml"));
+  await begin();
+  await button(page, "Deny").click();
+  await sees(page.getByRole("alert"), "declined");
 
-    await begin();
-    await field(page, "User").fill("alice");
-    await button(page, "Allow").click();
-    await sees(card(page, "Account"), "oidc:alice", "viewer at acme/ml");
-    await card(page, "Policy").waitFor();
-    await sees(page.locator(".connection"), "Live");
-    assert.equal(page.url(), node.origin + quotaPage("acme/ml"));
-  } finally {
-    await provider.stop();
-  }
+  await begin();
+  await field(page, "User").fill("alice");
+  await button(page, "Allow").click();
+  await sees(card(page, "Account"), "oidc:alice", "viewer at acme/ml");
+  await card(page, "Policy").waitFor();
+  await sees(page.locator(".connection"), "Live");
+  assert.equal(page.url(), node.origin + quotaPage("acme/ml"));
 });
 
 scenario("a group overage is shown after single sign-on", REFUSED, async (page, node) => {
-  const provider = await startProvider(node.origin);
-  try {
-    await acme(node);
-    await useProvider(node, provider.issuer);
-    await initAuth(node);
-    await grant(node, "oidc:busy", "viewer", "acme/ml");
-    await page.route(`${provider.issuer}/**`, (route) => route.continue());
-    await page.goto("/");
-    await button(page, "Sign in with single sign-on").click();
-    await field(page, "User").fill("busy");
-    await button(page, "Allow").click();
-    await sees(card(page, "Sign-in warnings"), "group overage");
-  } finally {
-    await provider.stop();
-  }
+  await using provider = await startProvider(node.origin);
+  await acme(node);
+  await useProvider(node, provider.issuer);
+  await initAuth(node);
+  await grant(node, "oidc:busy", "viewer", "acme/ml");
+  await page.route(`${provider.issuer}/**`, (route) => route.continue());
+  await page.goto("/");
+  await button(page, "Sign in with single sign-on").click();
+  await field(page, "User").fill("busy");
+  await button(page, "Allow").click();
+  await sees(card(page, "Sign-in warnings"), "group overage");
 });
 
 scenario("security warnings are on every page, and certificates on that of the cluster", {}, async (page, node) => {
   // The one warning that a node on loopback can have.
-  const provider = await startProvider(node.origin);
-  try {
+  {
+    await using provider = await startProvider(node.origin);
     provider.down = true;
     await useProvider(node, provider.issuer);
     await page.goto("/#/templates");
     await sees(card(page, "Security warnings"), "Node 1: the keys of the OIDC provider cannot be fetched");
-  } finally {
-    await provider.stop();
   }
 
   const status = await node.call<StatusResponse>("GET", "/cluster");

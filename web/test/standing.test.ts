@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { createKey, initAuth, signIn } from "./support/auth";
-import { violations } from "./support/axe";
-import { button, card, sees } from "./support/browser";
-import { scenario } from "./support/scenario";
+import { createKey, initAuth, signIn } from "./support/auth.ts";
+import { violations } from "./support/axe.ts";
+import { button, card, sees } from "./support/browser.ts";
+import { scenario } from "./support/scenario.ts";
 
 const PHONE = { browser: { viewport: { width: 360, height: 740 } }, expected: /status of 401/ };
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { button, card, field, link, sees } from "./support/browser";
-import { allocate, deny, quotaPage } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, field, link, sees } from "./support/browser.ts";
+import { allocate, deny, quotaPage } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 const HOSTILE = `<img src=x onerror=alert(1)> "&?#%20+é`;
 

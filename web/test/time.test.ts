@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { Quota } from "../src/api/types";
-import { button, card, field, sees } from "./support/browser";
-import { acme } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import type { Quota } from "../src/api/types.ts";
+import { button, card, field, sees } from "./support/browser.ts";
+import { acme } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 scenario(
   "a period, a rate, their cost and a booking show, and a new limit keeps the policy",

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { button, card, field, gone, link, meter, sees } from "./support/browser";
-import { acme, allocate, noise } from "./support/ledger";
-import { scenario } from "./support/scenario";
+import { button, card, field, gone, link, meter, sees } from "./support/browser.ts";
+import { acme, allocate, noise } from "./support/ledger.ts";
+import { scenario } from "./support/scenario.ts";
 
 async function followOnlyTheSocket(page: Page) {
   const following = page

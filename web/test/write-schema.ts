@@ -1,4 +1,4 @@
 import { writeFileSync } from "node:fs";
-import { generateSchema, SCHEMA_FILE } from "./support/schema";
+import { generateSchema, SCHEMA_FILE } from "./support/schema.ts";
 
 writeFileSync(SCHEMA_FILE, await generateSchema());

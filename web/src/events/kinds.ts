@@ -1,10 +1,10 @@
-import type { DenialCount, Event, HoldLine, Rejection } from "../api/types";
-import type { Tone } from "../components/Layout";
-import { SEVERITY_TONES } from "../lib/automation";
-import { quotaId } from "../lib/encoding";
-import { sum, words } from "../lib/format";
-import { STATE_TONES } from "../lib/increase";
-import { quantity } from "../lib/money";
+import type { DenialCount, Event, HoldLine, Rejection } from "../api/types.ts";
+import type { Tone } from "../components/Layout.tsx";
+import { SEVERITY_TONES } from "../lib/automation.ts";
+import { quotaId } from "../lib/encoding.ts";
+import { sum, words } from "../lib/format.ts";
+import { STATE_TONES } from "../lib/increase.ts";
+import { quantity } from "../lib/money.ts";
 
 /** The fields of an event beside its body. Whatever else is there names its kind, also one that is newer than this list. */
 const ENVELOPE = new Set([

@@ -1,7 +1,7 @@
-import type { Alert, AssignmentRule, QuotaSource, Severity } from "../api/types";
-import type { Tone } from "../components/Layout";
-import { count, duration, plural } from "./format";
-import { figure, unitOf } from "./money";
+import type { Alert, AssignmentRule, QuotaSource, Severity } from "../api/types.ts";
+import type { Tone } from "../components/Layout.tsx";
+import { count, duration, plural } from "./format.ts";
+import { figure, unitOf } from "./money.ts";
 
 export const SEVERITY_TONES: Record<Severity, Tone> = { info: "info", warning: "warning", critical: "danger" };
 

@@ -1,7 +1,7 @@
-import type { Amount, Increase, Raise } from "../api/types";
-import type { Tone } from "../components/Layout";
-import { dateTime } from "./format";
-import { exactFigure } from "./money";
+import type { Amount, Increase, Raise } from "../api/types.ts";
+import type { Tone } from "../components/Layout.tsx";
+import { dateTime } from "./format.ts";
+import { exactFigure } from "./money.ts";
 
 export const STATE_TONES: Record<NonNullable<Increase["state"]>, Tone> = {
   open: "info",

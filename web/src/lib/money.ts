@@ -1,5 +1,5 @@
 // Intl takes a decimal as text, so no figure here passes through a float.
-import { amount, estimate } from "./format";
+import { amount, estimate } from "./format.ts";
 
 const currency = { style: "currency", currency: "USD" } as const;
 const CENTS = new Intl.NumberFormat("en-US", { ...currency, signDisplay: "negative" });

@@ -1,6 +1,6 @@
 import type { Page } from "playwright-core";
-import { button, field } from "./browser";
-import type { Node } from "./node";
+import { button, field } from "./browser.ts";
+import type { Node } from "./node.ts";
 
 /** Turns authentication on. The test's own calls are the administrator's from then on. */
 export async function initAuth(node: Node): Promise<string> {

@@ -1,6 +1,6 @@
 import axe from "axe-core";
 import type { Page } from "playwright-core";
-import { gone } from "./browser";
+import { gone } from "./browser.ts";
 
 /** The serious and critical findings of axe on the loaded page, by all of its rules or only these. */
 export async function violations(page: Page, runOnly?: string[]): Promise<string[]> {

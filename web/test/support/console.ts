@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import type { Locator, Page } from "playwright-core";
-import type { ListEventsResponse } from "../../src/api/types";
-import { kindOf } from "../../src/events/kinds";
-import { initAuth, signIn } from "./auth";
-import { button, field, gone, link, sees } from "./browser";
-import { Node } from "./node";
+import type { ListEventsResponse } from "../../src/api/types.ts";
+import { kindOf } from "../../src/events/kinds.ts";
+import { initAuth, signIn } from "./auth.ts";
+import { button, field, gone, link, sees } from "./browser.ts";
+import { Node } from "./node.ts";
 
 /** Texts by the labels of their fields. true ticks a box, or opens the section of that name. */
 export type Entries = Record<string, string | true>;
@@ -21,27 +21,25 @@ export async function fill(within: Locator, entries: Entries): Promise<void> {
 /** An administrator in the browser. The equivalent command of each change runs on a twin of the node. */
 export class Console {
   readonly dialog: Locator;
+  private readonly page: Page;
+  private readonly node: Node;
+  private readonly twin: Node;
 
-  private constructor(
-    private readonly page: Page,
-    private readonly node: Node,
-    private readonly twin: Node,
-  ) {
+  private constructor(page: Page, node: Node, twin: Node) {
+    this.page = page;
+    this.node = node;
+    this.twin = twin;
     this.dialog = page.getByRole("dialog");
   }
 
   static async use(page: Page, node: Node, work: (console: Console) => Promise<void>): Promise<void> {
-    const twin = new Node();
-    try {
-      await twin.start();
-      await Promise.all([node, twin].map(initAuth));
-      await page.goto("/");
-      await signIn(page, node.token);
-      await work(new Console(page, node, twin));
-      assert.deepEqual(await history(twin), await history(node));
-    } finally {
-      await twin.stop();
-    }
+    await using twin = new Node();
+    await twin.start();
+    await Promise.all([node, twin].map(initAuth));
+    await page.goto("/");
+    await signIn(page, node.token);
+    await work(new Console(page, node, twin));
+    assert.deepEqual(await history(twin), await history(node));
   }
 
   async go(name: string): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Page } from "playwright-core";
-import type { GetAnomaliesResponse, GetForecastResponse, QuotaForecast } from "../../src/api/types";
+import type { GetAnomaliesResponse, GetForecastResponse, QuotaForecast } from "../../src/api/types.ts";
 
 const PAST_HOURS = 336;
 const RUN_OUT_HOUR = 388;

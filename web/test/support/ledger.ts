@@ -1,5 +1,5 @@
-import type { Quota } from "../../src/api/types";
-import type { Node } from "./node";
+import type { Quota } from "../../src/api/types.ts";
+import type { Node } from "./node.ts";
 
 const idOf = (scope: string, resource: string) => Buffer.from(`${scope}:${resource}`).toString("base64url");
 

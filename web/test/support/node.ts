@@ -15,6 +15,8 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
 /** A `quorate dev` on free ports, with a data directory of its own. */
 export class Node {
   private readonly directory = mkdtempSync(join(tmpdir(), "quorate-web-"));
+  private readonly flags: string[];
+  private date?: string;
   private child?: ChildProcess;
   private log = "";
   private clientAddress = "127.0.0.1:0";
@@ -24,10 +26,10 @@ export class Node {
   token = "";
 
   /** With a `date`, its clock starts there. */
-  constructor(
-    private readonly flags: string[] = [],
-    private date?: string,
-  ) {}
+  constructor(flags: string[] = [], date?: string) {
+    this.flags = flags;
+    this.date = date;
+  }
 
   get origin(): string {
     return `http://${this.httpAddress}`;
@@ -89,7 +91,7 @@ export class Node {
     if (this.child?.kill("SIGKILL")) await once(this.child, "exit");
   }
 
-  async stop(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.kill();
     this.abandon();
   }

@@ -43,7 +43,7 @@ export async function startProvider(dashboard: string) {
   }
 
   const serve = provider.callback();
-  const state = { issuer, down: false, stop };
+  const state = { issuer, down: false, [Symbol.asyncDispose]: stop };
   server.on("request", (request, response) => {
     if (state.down) response.writeHead(503).end();
     else void (request.url?.startsWith("/interaction/") ? interact : serve)(request, response);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { launch, watchedPage } from "./browser";
-import { Node } from "./node";
+import { launch, watchedPage } from "./browser.ts";
+import { Node } from "./node.ts";
 
 let browser: Promise<Browser> | undefined;
 after(async () => (await browser)?.close());
@@ -21,7 +21,7 @@ interface Options {
 export function scenario(name: string, options: Options, body: (page: Page, node: Node) => Promise<void>): void {
   test(name, { skip: options.skip, timeout: 600_000 }, async (context) => {
     const node = new Node(options.flags, options.date);
-    context.after(() => node.stop());
+    context.after(() => node[Symbol.asyncDispose]());
     const [started] = await Promise.all([(browser ??= launch()), node.start()]);
     const { page, problems } = await watchedPage(started, node.origin, options.browser);
     try {
