@@ -15,6 +15,7 @@ from queued_pods import booked, deployment, plain_job, queued, running, runs, wa
 
 RECORD = "quorate.io/record"
 RECREATE = {"type": "Recreate"}
+SERVICE = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "serve", "uid": "serve", "controller": True}
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
 
 
@@ -32,6 +33,11 @@ def connect(kube, *flags):
 
 def standbys(pool):
     return [hold for hold in pool.holds() if hold["consumer"] == STANDBY]
+
+
+def borrow(node, gpus):
+    for _ in range(gpus):
+        node.run("reserve", f"pool/speech:{GPUS}=1", "--commit", "--preemptible")
 
 
 def serve_beside_a_waiter(vision, metadata, strategy):
@@ -277,20 +283,50 @@ def test_a_service_that_is_not_rolling_reclaims_for_no_surge(live_kube):
     assert len(standbys(pool)) == 1
 
 
-def test_a_deployment_reclaims_for_a_surge_only_once_its_status_shows_the_rollout(kube, node):
+def test_a_deployment_reclaims_for_a_surge_only_beside_the_old_pods_of_its_status(kube, node):
     """This API server has no controllers, so the status stays behind the generation."""
     pool = Pool(node)
     kube.enforce(f"--token={pool.token}")
     vision = kube.namespace("pool/vision")
-    for _ in range(4):
-        node.run("reserve", f"pool/speech:{GPUS}=2", "--commit", "--preemptible")
-    path = vision.create(deployment(1, 2, {}))
-    reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "serve", "uid": "serve", "controller": True}
-    refusal(vision.try_create(gpu_pod(2, ownerReferences=[reference])))
+    borrow(node, 8)
+    service = deployment(1, 1, {})
+    service["spec"]["strategy"] = {"rollingUpdate": {"maxSurge": 3}}
+    path = vision.create(service)
+    refusal(vision.try_create(gpu_pod(1, ownerReferences=[SERVICE])))
     assert len(standbys(pool)) == 1
     vision.server.call("PATCH", f"{path}/status", {"status": {"replicas": 1, "updatedReplicas": 0}})
-    refusal(vision.try_create(gpu_pod(2, ownerReferences=[reference])))
+    refusal(vision.try_create(gpu_pod(1, ownerReferences=[SERVICE])))
     assert len(standbys(pool)) == 2
+
+
+def test_a_deployment_reclaims_nothing_for_a_pod_that_is_stored_after_its_list(kube, node):
+    """The pod lacks the selector's label, so the list misses it."""
+    pool = Pool(node)
+    kube.enforce(f"--token={pool.token}")
+    vision = kube.namespace("pool/vision")
+    vision.create(deployment(2, 1, {}))
+    vision.create(gpu_pod(1, ownerReferences=[SERVICE]))
+    borrow(node, 7)
+    refusal(vision.try_create(gpu_pod(1, ownerReferences=[SERVICE])))
+    assert len(standbys(pool)) == 1
+
+
+def test_a_queued_replacement_preempts_nothing_after_a_failed_swap(live_kube, node):
+    """The step after the outage starts the cost of the failed pod, which outdates the hold that it swaps."""
+    _, vision = connect(live_kube)
+    zone, kubelet = {"zone": "late"}, vision.server.kubelet
+    vision.create(deployment(1, 2, queued(), nodeSelector=zone))
+    becomes(lambda: [pod["spec"].get("schedulingGates") for pod in vision.pods()], [None])
+    borrow(node, 6)
+    node.kill()
+    with kubelet.node("late", 4, zone):
+        runs(vision, 1)
+        (old,) = running(vision)
+        kubelet.finish(old, "Failed")
+        becomes(lambda: len(vision.pods()), 2)
+        node.start()
+        is_replaced(vision, {old}, 1)
+    assert events(node, "--kind", "preempted") == []
 
 
 def is_denied_again(kube):
@@ -317,12 +353,32 @@ def test_a_replacement_reclaims_nothing_while_its_predecessor_has_a_hold(live_ku
     becomes(lambda: len(standbys(pool)), 1)
 
 
+def connect_counting_pods(kube, node):
+    pool, config = Pool(node), node.directory / "kube.toml"
+    config.write_text('[resources]\n"count/pods" = "pod_objects"')
+    node.run("resource", "register", "pod_objects", "--unit", "count", "--kind", "capacity")
+    node.run("quota", "set", "pool/vision", "pod_objects", "10")
+    pool.connect_pods(kube, f"--config={config}")
+    return pool
+
+
+def test_the_count_of_a_deleted_pod_becomes_no_standby(live_kube, node):
+    pool, vision = connect_counting_pods(live_kube, node), live_kube.namespace("pool/vision")
+    vision.create(deployment(1, 1, {}))
+    runs(vision, 1)
+    (old,) = running(vision)
+    vision.server.kubelet.finish(old, "Failed")
+    is_replaced(vision, {old}, 1)
+    becomes(lambda: standbys(pool), [])
+    before = live_kube.metric('changes_total{action="standby"}')
+    vision.server.call("DELETE", old)
+    becomes(lambda: len(pool.holds()), 1)
+    assert live_kube.metric('changes_total{action="standby"}') == before
+
+
 @pytest.mark.parametrize("has_failed", [False, True], ids=["relabelled", "failed"])
 def test_a_service_reclaims_beside_an_old_pod_that_keeps_its_hold(live_kube, node, has_failed):
-    pool = Pool(node)
-    node.run("resource", "register", "count/pods", "--unit", "count", "--kind", "capacity")
-    node.run("quota", "set", "pool/vision", "count/pods", "10")
-    pool.connect_pods(live_kube)
+    connect_counting_pods(live_kube, node)
     vision, speech = live_kube.namespace("pool/vision"), live_kube.namespace("pool/speech")
     path = vision.create(deployment(1, 2, {}))
     runs(vision, 1)

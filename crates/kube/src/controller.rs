@@ -203,7 +203,7 @@ impl Kube {
         }
     }
 
-    pub(super) async fn current(&self, object: &Reference) -> Result<Desired, Error> {
+    async fn current(&self, object: &Reference) -> Result<Desired, Error> {
         if !self.kinds.contains(&object.kind) {
             return Ok(Desired::default());
         }

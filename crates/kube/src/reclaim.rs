@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 
-use crate::usage::{self, growth};
+use crate::cache::Footprint;
+use crate::usage::{self, Amounts, growth};
 use crate::workload::{NAMESPACE, Need, Workload};
 use crate::{Error, Kube, holds};
 
@@ -56,7 +57,7 @@ impl Kube {
         Ok(())
     }
 
-    /// Counts up to `most` pods that have ended before their hold became a standby, or are admitted but not yet stored.
+    /// Counts up to `most` pods that have ended before their hold became a standby, or were stored too late for `need`.
     async fn absent_pods_with_room(
         &self,
         workload: &Workload,
@@ -75,11 +76,23 @@ impl Kube {
             if uids.len() == most || own.is_none_or(|own| own.owner != workload.owner) {
                 continue;
             }
-            // A relabelled pod keeps its whole hold, and a finished one its `count/pods`.
+            // A finished pod keeps its `count/pods`.
             let kept = match self.cache.footprint(&pod) {
                 // Failed pods can pile up, and must not cost a read each.
                 Some(cached) if usage::ended(&cached.amounts) == cached.amounts => self.convert(&cached)?,
-                _ => Box::pin(self.current(&pod)).await?.amounts,
+                _ => match self
+                    .api
+                    .get(&pod.kind, &pod.namespace, &pod.name)
+                    .await?
+                    .filter(|it| it.metadata.uid == pod.uid)
+                {
+                    // A relabelled pod keeps its whole hold.
+                    Some(it) if Workload::of(&it).is_none_or(|own| own.owner != workload.owner) => continue,
+                    Some(it) if it.has_finished() || it.is_terminating() => {
+                        self.convert(&Footprint::of(&pod.kind, &it))?
+                    }
+                    _ => Amounts::new(),
+                },
             };
             if !growth(&kept, &holds::amounts(&hold)?).is_empty() {
                 uids.insert(pod.uid);

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use crate::holds::{self, TERMS, is_waiting};
 use crate::reserve::Demand;
-use crate::usage::{self, Amounts, growth};
+use crate::usage::{Amounts, growth};
 use crate::workload::Workload;
 use crate::{Error, Kube};
 
@@ -94,7 +94,9 @@ impl Kube {
         let Some((first, line)) = old.first().and_then(|hold| Some((hold, hold.lines.first()?))) else {
             return Ok(false);
         };
-        if usage::ended(&freed) == freed || !old.iter().all(is_usable) || self.still_draws(first).await? {
+        let count = self.catalog.resource_for("count/pods");
+        let is_count = |name: &String| name.starts_with("count/") || count.as_ref() == Some(name);
+        if freed.keys().all(is_count) || !old.iter().all(is_usable) || self.still_draws(first).await? {
             return Ok(false);
         }
         let terms = first.labels.get_key_value(TERMS);

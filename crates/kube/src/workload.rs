@@ -36,7 +36,7 @@ pub(super) struct Workload {
 pub(super) struct Need {
     /// `None` if no owner tells.
     pub lacking: Option<usize>,
-    /// The part of `lacking` that is the surge of a rollout which may not exist.
+    /// The part of `lacking` that may never exist: a surge is at most the old pods that the status shows.
     pub presumed: usize,
     /// The terminating pods, whose room will come free.
     pub leaving: usize,
@@ -117,14 +117,15 @@ impl Workload {
     }
 }
 
-fn shows_rollout(deployment: &Value) -> bool {
-    deployment["status"]["updatedReplicas"].as_u64() < deployment["status"]["replicas"].as_u64()
+fn old_pods(deployment: &Value) -> u64 {
+    let count = |field| deployment["status"][field].as_u64().unwrap_or(0);
+    count("replicas").saturating_sub(count("updatedReplicas"))
 }
 
 /// The further pods that a Deployment may have during a rollout. A stale status may hide one.
 fn surge(deployment: &Value, replicas: u64) -> u64 {
     let spec = &deployment["spec"];
-    let may_roll = shows_rollout(deployment)
+    let may_roll = old_pods(deployment) > 0
         || deployment["status"]["observedGeneration"] != deployment["metadata"]["generation"];
     match &spec["strategy"]["rollingUpdate"]["maxSurge"] {
         _ if !may_roll || replicas == 0 || spec["paused"] == true => 0,
@@ -162,13 +163,13 @@ impl Kube {
         let replicas = owner["spec"]["replicas"].as_u64().unwrap_or(1);
         let labels = Texts::deserialize(&owner["spec"]["selector"]["matchLabels"]).unwrap_or_default();
         let selector: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let [replicas, surge] =
-            [replicas, surge(&owner, replicas)].map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let [replicas, surge, old_pods] = [replicas, surge(&owner, replicas), old_pods(&owner)]
+            .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
         let template = Object::deserialize(&owner["spec"]["template"]).ok();
         let pod_size = template.and_then(|it| self.catalog.convert(&Usage::of(&Kind::Pod, &it).amounts).ok());
         Ok(Wanted {
             pods: Some(replicas.saturating_add(surge)),
-            presumed: if shows_rollout(&owner) { 0 } else { surge },
+            presumed: surge.saturating_sub(old_pods),
             selector: Some(selector.join(",")),
             pod_size: pod_size.unwrap_or_default(),
             is_active_job: false,

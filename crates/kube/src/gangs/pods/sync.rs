@@ -37,7 +37,7 @@ impl Gang<'_> {
             return Box::pin(self.ungate_replacements()).await;
         }
         let Some((now, before)) = Box::pin(Snapshot::read(self)).await? else { return Ok(AGAIN) };
-        // No refusal may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
+        // No failure may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
         let (mut outcome, mut record) = (Box::pin(now.bill(&before)).await, before.clone());
         let demands = Box::pin(now.plan(&mut record)).await?;
         if *record != *before && !self.store(&mut record).await? {
@@ -47,17 +47,17 @@ impl Gang<'_> {
             Ok(true) => return Ok(AGAIN),
             restored => outcome = outcome.and(restored.map(drop)),
         }
-        match Box::pin(now.settle(&record)).await {
-            // A replacement that queued without its predecessor's standby would preempt needlessly.
-            Err(error @ Error::Ledger(_)) if error.is_transient() => return Err(error),
-            settled => outcome = outcome.and(settled),
-        }
+        let settled = Box::pin(now.settle(&record)).await;
+        let may_lack_standby =
+            matches!(&settled, Err(error @ (Error::Ledger(_) | Error::Later(_))) if error.is_transient());
+        outcome = outcome.and(settled);
         for batch in &record.batches {
             outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
         }
         outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
         let delay = match Box::pin(now.take_standbys(&mut record, &demands)).await {
-            Ok(None) => Box::pin(now.queue(&mut record, demands)).await,
+            // A replacement that queued without its predecessor's standby would preempt needlessly.
+            Ok(None) if !may_lack_standby => Box::pin(now.queue(&mut record, demands)).await,
             taken => taken,
         };
         let next = Box::pin(now.follow_owners(&mut record)).await;
