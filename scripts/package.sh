@@ -53,7 +53,7 @@ check_tools() {
     ! wants deb || command -v dpkg-shlibdeps >/dev/null ||
         die "dpkg-shlibdeps is missing; as root run: apt-get install dpkg-dev"
     ! wants wheel || python3 -c 'import ensurepip' || die "the wheel needs Python 3.11 with venv (Debian: python3-venv)"
-    ! wants npm || command -v npm >/dev/null || die "the npm package needs Node.js 20.19 or later, with npm"
+    ! wants npm || command -v npm >/dev/null || die "the npm package needs Node.js 26 or later, with npm"
     PATH=$PATH:$QUORATE_TOOLS
     ! wants chart || command -v helm >/dev/null || scripts/tools.sh
 }

@@ -14,6 +14,8 @@ command -v micromamba >/dev/null || exit 1
 bundled_version() { rocksdb_versions | sed -n "/\"$1\"/{n;s/.*+\([0-9.]*\).*/\1/p;}"; }
 
 rocksdb=$(bundled_version librocksdb-sys) jemalloc=$(bundled_version tikv-jemalloc-sys)
+# conda-forge can lag behind the crate, and jemalloc keeps its ABI within a major version.
+jemalloc=${jemalloc%%.*}
 echo "Installing RocksDB $rocksdb and jemalloc $jemalloc from conda-forge."
 rm -rf "$FOLDER"
 micromamba create --yes --quiet --prefix "$PREFIX" --override-channels --channel conda-forge \

@@ -7,7 +7,7 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
-readonly RUST_MAJOR=1 RUST_MINOR=95
+readonly RUST_MAJOR=1 RUST_MINOR=100
 
 check_rust() {
     local version major minor

@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # An init reaps the orphans of killed processes. The tests of full disks need mount namespaces.
       options: --init --privileged
     steps:

@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 240
     container:
       # The packages need at least this image's glibc.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v6

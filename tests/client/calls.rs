@@ -1,5 +1,6 @@
 //! Calls of the client: which node is asked again, when, and what is known when none answers.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -69,7 +70,7 @@ async fn a_node_that_says_to_come_again_when_it_is_too_late_is_not_asked_again()
     let node = Node::start(vec![Act::Refuse(later)]).await;
     let client = client(&[&node], ClientOptions { timeout: Duration::from_secs(2), ..Default::default() });
     let error = client.reserve(new_request_id(), asked()).await.expect_err("it cannot wait so long");
-    assert!(matches!(&error, ClientError::Unavailable { last } if last.contains("come later")), "{error}");
+    assert_matches!(&error, ClientError::Unavailable { last } if last.contains("come later"));
 }
 
 #[tokio::test]
@@ -120,7 +121,7 @@ async fn an_overloaded_node_is_sent_no_more_until_it_has_answered_what_it_has_ta
     let (client, taken) = with_a_call_under_way(&[&one, &two]).await;
     for why in ["too much at once", "it was not sent"] {
         let error = client.reserve(new_request_id(), asked()).await.expect_err("there is no place for it");
-        assert!(matches!(&error, ClientError::Unavailable { last } if last.contains(why)), "{error}");
+        assert_matches!(&error, ClientError::Unavailable { last } if last.contains(why));
     }
     assert_eq!((one.seen().len(), two.seen().len()), (1, 0));
 
@@ -134,7 +135,7 @@ async fn a_command_that_may_have_been_tried_stays_unknown_when_it_finds_no_place
     let node = Node::start(vec![Act::Silence, no_leader(), overloaded()]).await;
     let (client, _taken) = with_a_call_under_way(&[&node]).await;
     let error = client.reserve(new_request_id(), asked()).await.expect_err("there is no place for it");
-    assert!(matches!(error, ClientError::Unknown { .. }), "{error}");
+    assert_matches!(error, ClientError::Unknown { .. });
 }
 
 #[tokio::test]
@@ -163,10 +164,8 @@ async fn a_command_without_an_answer_until_the_deadline_is_of_unknown_outcome() 
     let options = ClientOptions { timeout: Duration::from_millis(200), ..Default::default() };
     let request_id = new_request_id();
     let error = client(&[&node], options).reserve(request_id, asked()).await.expect_err("nobody answers");
-    assert!(
-        matches!(&error, ClientError::Unknown { request_id: Some(id), .. } if *id == request_id),
-        "{error:?}"
-    );
+    assert_matches!(&error, ClientError::Unknown { request_id: Some(id), .. } if *id == request_id,
+        "{error:?}");
 }
 
 #[tokio::test]
@@ -174,7 +173,7 @@ async fn a_node_without_a_leader_is_asked_again_until_the_deadline() {
     let node = Node::start((0..1_000).map(|_| no_leader()).collect()).await;
     let options = ClientOptions { timeout: Duration::from_secs(2), ..Default::default() };
     let error = client(&[&node], options).reserve(new_request_id(), asked()).await.expect_err("no leader");
-    assert!(matches!(&error, ClientError::Unknown { last, .. } if last.contains("no leader")), "{error:?}");
+    assert_matches!(&error, ClientError::Unknown { last, .. } if last.contains("no leader"));
     assert!(node.seen().len() > 1);
 }
 
@@ -183,7 +182,7 @@ async fn that_time_ran_out_does_not_hide_what_was_said_before() {
     let node = Node::start(vec![no_leader(), Act::Silence]).await;
     let options = ClientOptions { timeout: Duration::from_secs(2), ..Default::default() };
     let error = client(&[&node], options).reserve(new_request_id(), asked()).await.expect_err("no leader");
-    assert!(matches!(&error, ClientError::Unknown { last, .. } if last.contains("no leader")), "{error:?}");
+    assert_matches!(&error, ClientError::Unknown { last, .. } if last.contains("no leader"));
 }
 
 #[tokio::test]
@@ -194,7 +193,7 @@ async fn a_command_that_reached_no_node_did_not_happen() {
     let options = ClientOptions { timeout: Duration::from_millis(100), ..Default::default() };
     let client = Client::new(&[nobody], options).expect("well formed");
     let error = client.reserve(new_request_id(), asked()).await.expect_err("nobody there");
-    assert!(matches!(error, ClientError::Unavailable { .. }), "{error:?}");
+    assert_matches!(error, ClientError::Unavailable { .. });
 }
 
 #[tokio::test]
@@ -211,7 +210,7 @@ async fn a_command_whose_time_was_up_before_there_was_a_connection_did_not_happe
     let options = ClientOptions { timeout: Duration::from_millis(200), ..Default::default() };
     let client = Client::new(&[address.to_string()], options).expect("well formed");
     let error = client.reserve(new_request_id(), asked()).await.expect_err("nobody accepts");
-    assert!(matches!(error, ClientError::Unavailable { .. }), "{error:?}");
+    assert_matches!(error, ClientError::Unavailable { .. });
 }
 
 #[tokio::test]
@@ -236,7 +235,7 @@ async fn a_refusal_of_one_node_is_no_answer_when_another_may_have_carried_out_th
         .reserve(new_request_id(), asked())
         .await
         .expect_err("no answer");
-    assert!(matches!(error, ClientError::Unknown { request_id: Some(_), .. }), "{error:?}");
+    assert_matches!(error, ClientError::Unknown { request_id: Some(_), .. });
 }
 
 #[tokio::test]
@@ -297,12 +296,12 @@ async fn a_stream_that_breaks_leaves_the_rest_unknown() {
     let mut results = client.submit(futures_util::stream::iter([release(), release()])).await.expect("open");
     assert_eq!(results.next().await.expect("one result").expect("of the first").tag, 5);
     let error = results.next().await.expect_err("cut");
-    assert!(matches!(&error, ClientError::Unknown { request_id: None, .. }), "{error:?}");
+    assert_matches!(&error, ClientError::Unknown { request_id: None, .. });
 }
 
 #[tokio::test]
 async fn a_check_is_a_read_and_its_denial_is_an_answer() {
     let node = Node::start(vec![]).await;
     let error = client(&[&node], ClientOptions::default()).check(asked()).await.expect_err("no room");
-    assert!(matches!(error, ClientError::Rejected { rejection: Some(_), .. }), "{error:?}");
+    assert_matches!(error, ClientError::Rejected { rejection: Some(_), .. });
 }

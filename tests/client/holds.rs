@@ -1,5 +1,6 @@
 //! Scoped holds: what a caller cannot finish is finished in the background.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -61,7 +62,7 @@ async fn a_reservation_whose_future_is_dropped_is_released() {
 async fn an_unknown_reservation_is_repeated_and_its_grant_released() {
     let (node, client) = start(vec![proxy(), proxy(), Act::Grant, proxy()]).await;
     let unknown = client.hold(asked("")).await;
-    assert!(matches!(unknown, Err(ClientError::Unknown { request_id: None, .. })), "{unknown:?}");
+    assert_matches!(unknown, Err(ClientError::Unknown { request_id: None, .. }));
     let expected = [("reserve", 0), ("reserve", 0), ("reserve", 0), ("release", 3), ("release", 4)];
     assert_eq!(commands(&node, &client).await, expected);
 
@@ -105,7 +106,7 @@ async fn a_commit_whose_future_is_dropped_goes_on() {
 #[tokio::test]
 async fn a_key_is_left_for_the_retry_of_its_caller() {
     let (node, client) = start(vec![proxy()]).await;
-    assert!(matches!(client.hold(asked("mine")).await, Err(ClientError::Unknown { .. })));
+    assert_matches!(client.hold(asked("mine")).await, Err(ClientError::Unknown { .. }));
     drop(client.hold(asked("mine")).await.unwrap());
     assert_eq!(commands(&node, &client).await, [("reserve", 0), ("reserve", 1)]);
 }
@@ -119,7 +120,7 @@ async fn a_request_that_a_release_could_not_undo_is_refused() {
         ReserveRequest { lease: true, ..asked("") },
         ReserveRequest { request_id: "mine".to_owned(), ..asked("") },
     ] {
-        assert!(matches!(client.hold(request).await, Err(ClientError::Invalid { .. })));
+        assert_matches!(client.hold(request).await, Err(ClientError::Invalid { .. }));
     }
 }
 
@@ -130,7 +131,7 @@ async fn a_hold_that_failed_open_is_released_although_the_circuit_is_open() {
     let client = client(&[&node], ClientOptions { timeout: Duration::from_secs(2), ..Default::default() });
     let breaker =
         CircuitBreaker::new(&client, FailureMode::Open).with_limits(1, Duration::from_secs(3_600)).unwrap();
-    assert!(matches!(breaker.hold(asked("")).await, Ok(HoldAdmission::NotGranted { .. })));
+    assert_matches!(breaker.hold(asked("")).await, Ok(HoldAdmission::NotGranted { .. }));
     node.recover();
     assert_eq!(commands(&node, &client).await.last().map(|(method, _)| *method), Some("release"));
     assert_eq!(breaker.state(), CircuitState::Open);

@@ -1,5 +1,6 @@
 //! The circuit breaker of the Rust client, through a failover and a loss of quorum.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use quorate::client::{
@@ -33,10 +34,10 @@ async fn a_loss_of_quorum_opens_the_circuit_and_a_denial_or_a_failover_does_not(
 
     let patient = breaker(&client, FailureMode::Open, HOUR);
     let denied = reserve(&patient, "1000").await;
-    assert!(matches!(denied, Err(ClientError::Rejected { rejection: Some(_), .. })), "{denied:?}");
+    assert_matches!(denied, Err(ClientError::Rejected { rejection: Some(_), .. }));
     cluster.nodes[first].kill();
     let granted = reserve(&patient, "1").await;
-    assert!(matches!(granted, Ok(Admission::Granted(_))), "{granted:?}");
+    assert_matches!(granted, Ok(Admission::Granted(_)));
     assert_eq!(patient.state(), CircuitState::Closed);
 
     let second = cluster.leader().await;
@@ -47,13 +48,14 @@ async fn a_loss_of_quorum_opens_the_circuit_and_a_denial_or_a_failover_does_not(
     let strict = breaker(&hasty, FailureMode::Closed, HOUR);
     let lenient = breaker(&hasty, FailureMode::Open, Duration::from_millis(100));
     let refused = reserve(&strict, "1").await;
-    assert!(
-        matches!(refused, Err(ClientError::Unavailable { .. } | ClientError::Unknown { .. })),
+    assert_matches!(
+        refused,
+        Err(ClientError::Unavailable { .. } | ClientError::Unknown { .. }),
         "{refused:?}"
     );
     assert_eq!(strict.state(), CircuitState::Open);
     let waived = reserve(&lenient, "1").await;
-    assert!(matches!(waived, Ok(Admission::NotGranted { .. })), "{waived:?}");
+    assert_matches!(waived, Ok(Admission::NotGranted { .. }));
     assert_ne!(lenient.state(), CircuitState::Closed);
 
     cluster.start_node(first);

@@ -1,5 +1,7 @@
 //! Nodes and clients whose clocks are wrong: real processes under Debian's `datefudge`.
 
+use std::assert_matches;
+
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::{Client, ClientError, new_request_id, request_time_ms, v1};
@@ -236,8 +238,6 @@ async fn with_tools_the_client_replaces_a_refused_id_once_and_never_one_of_unkno
         create(&client, id, "fourth")
     };
     let result = client.with_new_id(send).await;
-    assert!(
-        matches!(result, Err(ClientError::Unknown { request_id: Some(id), .. }) if ids == [id]),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(ClientError::Unknown { request_id: Some(id), .. }) if ids == [id],
+        "{result:?}");
 }

@@ -1,5 +1,6 @@
 //! Concurrent calls of one client share `Multiplex` calls, and end as they would alone.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -118,7 +119,7 @@ async fn each_call_takes_effect_once_when_the_leader_dies() {
     }));
     let (holds, ()) = tokio::join!(work, under_way.notified().map(|()| cluster.nodes[leader].kill()));
     assert_eq!(BTreeSet::from_iter(holds.concat()).len(), CALLS * 5);
-    assert!(matches!(reserve(&client).await, Err(ClientError::Rejected { .. })));
+    assert_matches!(reserve(&client).await, Err(ClientError::Rejected { .. }));
 }
 
 #[tokio::test]

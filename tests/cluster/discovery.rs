@@ -1,5 +1,6 @@
 //! Clients that learn the members.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use quorate::client::v1::MoveNodeRequest;
@@ -46,7 +47,7 @@ async fn a_client_follows_the_members_and_returns_to_its_endpoint_unless_discove
     assert_eq!(client.endpoint(), moved.address);
     cluster.start_node(2);
     cluster.leader().await;
-    assert!(matches!(confined.list_resources(0, "").await, Err(ClientError::Unavailable { .. })));
+    assert_matches!(confined.list_resources(0, "").await, Err(ClientError::Unavailable { .. }));
     assert!(client.take_snapshot().await.is_err(), "what is meant for one node goes to no other");
 
     balancer.repoint(&cluster.nodes[1].client_address());
@@ -69,7 +70,7 @@ async fn an_advertised_address_that_leads_to_another_cluster_is_not_used() {
     reaches(&client, &[cluster.nodes[0].client_address()]).await;
     eventually("the address is checked twice", async || (advertised.closed() >= 2).then_some(())).await;
     cluster.nodes[0].kill();
-    assert!(matches!(client.list_resources(0, "").await, Err(ClientError::Unavailable { .. })));
+    assert_matches!(client.list_resources(0, "").await, Err(ClientError::Unavailable { .. }));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,7 @@
 //! One damaged disk while a third node lags: the damaged node and the lagging one are a quorum, and must not grant again
 //! what was acknowledged.
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 
 use quorate::client::{ClientError, new_request_id, v1};
@@ -69,7 +70,7 @@ impl Scene {
         self.cluster.leader().await;
         let client = self.cluster.client(at);
         let again = client.reserve(new_request_id(), sixteen()).await;
-        assert!(matches!(again, Err(ClientError::Rejected { rejection: Some(_), .. })), "{case}: {again:?}");
+        assert_matches!(again, Err(ClientError::Rejected { rejection: Some(_), .. }), "{case}");
         client.get_hold(self.hold_id).await.expect("it was acknowledged");
         self.cluster.converge().await;
         self.cluster.nodes[at].kill();

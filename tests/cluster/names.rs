@@ -1,5 +1,6 @@
 //! Names as people bring them, through every door.
 
+use std::assert_matches;
 use std::fs;
 
 use quorate::client::v1::batch_command::Command;
@@ -116,7 +117,7 @@ async fn a_name_that_differs_only_in_letter_case_warns() {
         let commands = batch(atomic, [creation(&format!("{path}2")), creation(path)]);
         let results = cluster.client(0).batch(new_request_id(), commands).await.expect("results").results;
         let Some(v1::batch_result::Result::Scope(made)) = &results[1].result else { panic!("{results:?}") };
-        assert!(matches!(&made.name_warnings[..], [one] if one.starts_with(&format!("{path} "))), "{made:?}");
+        assert_matches!(&made.name_warnings[..], [one] if one.starts_with(&format!("{path} ")), "{made:?}");
     }
 }
 

@@ -1,5 +1,7 @@
 //! The scoped hold of the Rust client leaves nothing held or waiting.
 
+use std::assert_matches;
+
 use futures_util::FutureExt as _;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::{Client, v1};
@@ -35,7 +37,7 @@ async fn only_the_holds_of_callers_that_stayed_are_left() {
 
     let all = load::TREE[0].1.to_string();
     let late = client.hold(asked(&all, Some(1))).await.unwrap_err();
-    assert!(matches!(late.reason(), Some(Reason::HoldClosed(_))), "{late:?}");
+    assert_matches!(late.reason(), Some(Reason::HoldClosed(_)), "{late:?}");
 
     // The first waiter would be granted before the second, if it were left in the queue.
     let mut gone = Box::pin(client.hold(asked(&all, Some(3_600_000))));

@@ -1,5 +1,6 @@
 //! A shared pool through the server: durability, tenancy, HTTP and metrics.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use quorate::client::{Lease, LeaseEvent, v1};
@@ -489,7 +490,7 @@ async fn a_lease_returns_to_its_preferred_ttl_after_a_denial() {
 
     assert_eq!(shell.run("quota set lab cost_usd 0 --force").await.code, Some(0));
     lease.prefer_ttl(TTL_MS + 1000);
-    assert!(matches!(lease.next().await, LeaseEvent::RenewalDenied(_)));
+    assert_matches!(lease.next().await, LeaseEvent::RenewalDenied(_));
     shell.answer("quota set lab cost_usd 100").await;
 
     let is_long = eventually("the preferred TTL", async || {

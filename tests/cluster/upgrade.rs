@@ -1,5 +1,6 @@
 //! The cluster version on real processes: raising it, what waits for it, and a rolling upgrade from a release.
 
+use std::assert_matches;
 use std::fs;
 use std::path::PathBuf;
 
@@ -126,7 +127,7 @@ async fn calls_that_arrive_before_a_cluster_is_formed_meet_its_version_on_every_
     }
     tokio::join!(futures_util::future::join_all(early), cluster.nodes[0].form());
     let first = all_events(&cluster.client(0)).await.remove(0);
-    assert!(matches!(first.body, Some(v1::event::Body::ClusterUpgraded(_))), "{first:?}");
+    assert_matches!(first.body, Some(v1::event::Body::ClusterUpgraded(_)), "{first:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

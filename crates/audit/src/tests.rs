@@ -6,6 +6,8 @@ mod compliance;
 mod queue;
 mod receipts;
 
+use std::assert_matches;
+
 use prost::Message as _;
 use quorate_codec::command::Message;
 use quorate_codec::digest::StateDigest;
@@ -296,7 +298,7 @@ fn a_decision_that_the_rules_do_not_lead_to_is_named_even_under_its_own_hash() {
     let mut records = ledger.records(1, ledger.size());
     let granted = event_of(&mut records, 5).body.clone();
     let event = event_of(&mut records, 6);
-    assert!(matches!(event.body, Some(v1::event::Body::Rejected(_))));
+    assert_matches!(event.body, Some(v1::event::Body::Rejected(_)));
     event.body = granted;
     let event = event.clone();
     records[6] = exported(event);

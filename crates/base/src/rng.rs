@@ -13,7 +13,7 @@ pub trait Rng: Send + Sync + 'static {
     /// 32 random bytes.
     fn secret(&self) -> [u8; 32] {
         let mut secret = [0; 32];
-        secret.chunks_exact_mut(8).for_each(|part| part.copy_from_slice(&self.next_u64().to_be_bytes()));
+        secret.as_chunks_mut().0.fill_with(|| self.next_u64().to_be_bytes());
         secret
     }
 

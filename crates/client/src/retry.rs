@@ -67,7 +67,7 @@ pub(super) enum Repeat {
 }
 
 /// What one try without an answer says about the call.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 enum Failure {
     /// The node was not reached, so the request was not sent.
     NotSent,
@@ -408,6 +408,7 @@ impl Jitter {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::HashMap;
 
     use quorate_proto::v1::ERROR_DOMAIN;
@@ -445,10 +446,10 @@ mod tests {
         let said = |reason| put_off(reason, Duration::from_millis(100));
         let failure = |status| Failure::of(&status, &Details::of(&status));
         for reason in ["OVERLOADED", "NOT_TRIED"] {
-            assert!(matches!(failure(said(reason)), Failure::NotSent), "{reason}");
+            assert_matches!(failure(said(reason)), Failure::NotSent, "{reason}");
             assert_eq!(Details::of(&said(reason)).pause_of_untried(), Some(Duration::from_millis(100)));
         }
-        assert!(matches!(failure(said("")), Failure::Ambiguous));
+        assert_matches!(failure(said("")), Failure::Ambiguous);
     }
 
     #[tokio::test(start_paused = true)]
@@ -476,11 +477,11 @@ mod tests {
     #[test]
     fn a_command_that_no_node_can_have_received_is_not_of_unknown_outcome() {
         let command = Repeat::Command(new_request_id());
-        assert!(matches!(gave_up(command, false, String::new()), ClientError::Unavailable { .. }));
-        assert!(matches!(
+        assert_matches!(gave_up(command, false, String::new()), ClientError::Unavailable { .. });
+        assert_matches!(
             gave_up(command, true, String::new()),
             ClientError::Unknown { request_id: Some(_), .. }
-        ));
-        assert!(matches!(gave_up(Repeat::Read, true, String::new()), ClientError::Unavailable { .. }));
+        );
+        assert_matches!(gave_up(Repeat::Read, true, String::new()), ClientError::Unavailable { .. });
     }
 }

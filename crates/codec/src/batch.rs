@@ -301,7 +301,7 @@ impl<'a> Reader<'a> {
         commands.clear();
         let Some(next) = self.requests[self.read..].chunks(TOGETHER).next() else { return Ok(false) };
         self.read += next.len();
-        let mut unread = SmallVec::<[_; TOGETHER]>::new();
+        let mut unread = SmallVec::<_, TOGETHER>::new();
         for request in next {
             unread.push(Unread::new(request)?);
         }

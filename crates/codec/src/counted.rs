@@ -46,7 +46,7 @@ pub struct Counted(IndexMap<(ScopeId, ResourceId), Newest, FxBuildHasher>);
 #[derive(Debug, Default)]
 struct Newest {
     sequence: u64,
-    fields: SmallVec<[u8; 24]>,
+    fields: SmallVec<u8, 24>,
 }
 
 impl Counted {
@@ -60,7 +60,7 @@ impl Counted {
             }
             let newest = self.0.entry(key).or_default();
             if newest.sequence < sequence {
-                *newest = Newest { sequence, fields: SmallVec::from_slice(counted) };
+                *newest = Newest { sequence, fields: counted.into() };
             }
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! Scheduled backups, in a folder and on a real S3 server.
 
+use std::assert_matches;
 use std::fs;
 use std::sync::{Arc, Mutex};
 
@@ -39,7 +40,7 @@ async fn fails_to_back_up(node: &Node) {
 
 /// The node may have stopped between storing one and deleting the oldest.
 fn assert_pruned(names: &[String]) {
-    assert!(matches!(names.len(), 2 | 3), "{names:?}");
+    assert_matches!(names.len(), 2 | 3, "{names:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@
 
 #[path = "../../../src/allocator.rs"]
 mod allocator;
+#[expect(unsafe_code, reason = "it calls files.cc")]
 mod files;
 
 use std::future::pending;

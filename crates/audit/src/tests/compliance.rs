@@ -1,5 +1,7 @@
 //! Compliance reports of ledgers whose times are exact. Times are in seconds after `NOW`, which is a midnight.
 
+use std::assert_matches;
+
 use quorate_proto::v1;
 use serde_json::{Value, json};
 
@@ -199,6 +201,6 @@ fn an_event_that_could_not_be_folded_is_refused_first() {
         event.touched[0].scope_id = 99;
         records[revision] = exported(event);
         let result = compute(written(Form::Json, &records).as_slice(), &[], &window(0, 10));
-        assert!(matches!(result, Err(ReportError::Audit(_))), "{result:?}");
+        assert_matches!(result, Err(ReportError::Audit(_)));
     }
 }

@@ -1,5 +1,6 @@
 //! The breaker over the real retry loop, with scripted answers and paused time.
 
+use std::assert_matches;
 use std::collections::HashMap;
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -112,7 +113,7 @@ async fn an_open_circuit_grants_nothing_and_only_a_reservation_fails_open() {
         match (mode, breaker.reserve(new_request_id(), v1::ReserveRequest::default()).await) {
             (FailureMode::Closed, Err(outage))
             | (FailureMode::Open, Ok(Admission::NotGranted { outage })) => {
-                assert!(matches!(outage, ClientError::Unavailable { last } if last == OPEN));
+                assert_matches!(outage, ClientError::Unavailable { last } if last == OPEN);
             }
             other => panic!("{other:?}"),
         }

@@ -72,7 +72,7 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
     let (mut first, mut more) = (None, Vec::new());
     let (mut mode, mut commit, mut ttl_ms) = (Mode::Strict, false, None);
     let (mut job, mut consumer, mut key) = ("", "", "");
-    let mut labels = SmallVec::<[_; 4]>::new();
+    let mut labels = SmallVec::<_, 4>::new();
     let mut fields = Fields::new(WHAT, message);
     while let Some(field) = fields.next().ok()? {
         match field {

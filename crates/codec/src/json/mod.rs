@@ -50,7 +50,7 @@ pub fn any_record(line: &[u8]) -> Result<v1::ExportRecord, serde_json::Error> {
 }
 
 /// A field as it was written: its place among those of its message, and where it begins.
-type Parts = SmallVec<[(u32, usize); 16]>;
+type Parts = SmallVec<(u32, usize), 16>;
 
 fn message(schema: &Schema, number: usize, scan: &mut Scan<'_>, to: &mut Writer<'_>) -> Option<()> {
     let fields = &schema.messages[number];
@@ -86,7 +86,7 @@ fn message(schema: &Schema, number: usize, scan: &mut Scan<'_>, to: &mut Writer<
 fn put_in_order(parts: &Parts, begin: usize, bytes: &mut Vec<u8>) {
     let written = bytes.split_off(begin);
     let ends = parts.iter().skip(1).map(|(_, begin)| *begin).chain([begin + written.len()]);
-    let mut pieces: SmallVec<[_; 16]> =
+    let mut pieces: SmallVec<_, 16> =
         parts.iter().zip(ends).map(|(&(place, from), to)| (place, from - begin..to - begin)).collect();
     pieces.sort_by_key(|(place, _)| *place);
     for (_, piece) in pieces {

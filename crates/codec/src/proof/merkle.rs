@@ -44,7 +44,7 @@ pub fn leaves(events: &[&[u8]]) -> Vec<Hash> {
 pub fn above(mut nodes: Vec<Hash>) -> Hash {
     assert!(nodes.len().is_power_of_two(), "there is one node above them");
     while nodes.len() > 1 {
-        nodes = nodes.chunks_exact(2).map(|pair| parent(&pair[0], &pair[1])).collect();
+        nodes = nodes.as_chunks().0.iter().map(|[left, right]| parent(left, right)).collect();
     }
     nodes[0]
 }

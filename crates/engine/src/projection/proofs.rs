@@ -117,8 +117,7 @@ impl Proofs {
 
 /// The nodes in a tile, or in a part of it.
 fn nodes(hashes: &[u8]) -> Vec<Hash> {
-    let hash = |bytes: &[u8]| Hash(bytes.try_into().expect("a hash has 32 bytes"));
-    hashes.chunks_exact(HASH).map(hash).collect()
+    hashes.as_chunks::<HASH>().0.iter().copied().map(Hash).collect()
 }
 
 impl Projection for Proofs {

@@ -1,6 +1,7 @@
 //! After a failed write what is in memory and what is stored have parted: nothing more is written. And who writes
 //! does not wait for others who do.
 
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -179,6 +180,6 @@ async fn views_are_written_while_an_entry_is_applied() {
     *flaky.meanwhile.lock().expect("nobody panics") = Some(Box::new(meanwhile));
     apply(&applied, history(1)).await;
     let written = written.lock().expect("nobody panics").take().expect("something was written meanwhile");
-    assert!(matches!(written, Ok(Written::Done)), "{written:?}");
+    assert_matches!(written, Ok(Written::Done));
     assert_eq!(keys_of(&*flaky.store, Space::Views), [[0xFF]]);
 }

@@ -1,5 +1,6 @@
 //! The past: what is put together of rows, keyframes and events is what there was then.
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -276,7 +277,7 @@ async fn what_was_removed_is_refused_with_what_can_be_had(subject: Subject) {
             Err(error) => panic!("{error}"),
         }
     }
-    assert!(matches!(reopened.revision_at(0).await, Err(PastError::Compacted { .. })));
+    assert_matches!(reopened.revision_at(0).await, Err(PastError::Compacted { .. }));
     // Of keyframes without the events after them one is left.
     reopened.drop_keyframes().await.unwrap();
     let left: Vec<u64> = frames

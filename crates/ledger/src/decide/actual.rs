@@ -52,7 +52,7 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
     let reported =
         reported::add_line(cx, &mut lines, command.cost.as_deref(), Some(&tags), Some(id), cx.now)?;
     if let Some(hold) = live.filter(|_| state.holds.unsettled.get(id).is_some()) {
-        deduct_foreign_commits(cx, hold, &mut lines, Some(&tags.labels).filter(|_| reported.is_none()));
+        deduct_foreign_commits(cx, hold, &mut lines, reported.is_none().then_some(&tags.labels));
     }
     lines.retain(|line| !line.amount.is_zero());
 

@@ -174,8 +174,8 @@ pub(super) fn held_lines(state: &State, asked: &[Line]) -> Result<Option<Vec<Hol
 /// The lines of a reservation as its hold would have them, and as changes.
 #[derive(Default)]
 struct NewHold {
-    lines: SmallVec<[HoldLine; 1]>,
-    changes: SmallVec<[LineChange; 1]>,
+    lines: SmallVec<HoldLine, 1>,
+    changes: SmallVec<LineChange, 1>,
 }
 
 impl NewHold {

@@ -422,7 +422,7 @@ fn check_growth(
     let is_countable =
         |(line, part): &(&HoldLine, &Part)| line.held.of_units(part.held + part.used).is_some();
     let lines = || hold.lines.iter().zip(parts);
-    let after: SmallVec<[HoldLine; 2]> = lines()
+    let after: SmallVec<HoldLine, 2> = lines()
         .filter(|line| !matches!(spent, Spent::Closed) && is_countable(line))
         .map(line_after)
         .filter(|line| !line.is_empty())

@@ -27,7 +27,7 @@ pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
         reported::add_line(cx, &mut lines, command.cost.as_deref(), command.tags.as_ref(), None, priced_at)?;
     let reports_cost = reported.is_some();
     let priced = if reports_cost { &[] } else { &lines[..] };
-    let changes: SmallVec<[_; 2]> = changes(&lines).collect();
+    let changes: SmallVec<_, 2> = changes(&lines).collect();
     let used_at = command.used_at.map(|time| check_late(cx, command, priced, time)).transpose()?;
     let step =
         &mut Step { tags: command.tags.as_ref(), used_at, reports_cost, ..Step::new(cx.state, &changes) };

@@ -116,7 +116,7 @@ impl State {
         principal.grants.retain(|(scope, _)| scope.is_none_or(|id| self.path_of(id).is_some()));
         self.mark(RowKey::Principal(principal.id));
         let is_empty = principal.key.is_none() && principal.grants.is_empty();
-        self.directory.set(principal.id, Some(principal).filter(|_| !is_empty));
+        self.directory.set(principal.id, (!is_empty).then_some(principal));
     }
 
     /// Hands the keys of a scope that is being deleted to its parent, whose administrators had them already.

@@ -40,7 +40,7 @@ impl State {
     pub(super) fn observe(&mut self, (scope, resource): Place) {
         let watching =
             self.alerts_over(scope).map(|monitor| ConditionKey { scope, resource, alert: monitor.id });
-        let mut keys: SmallVec<[_; 8]> =
+        let mut keys: SmallVec<_, 8> =
             watching.chain(self.automation.conditions_at(scope, resource, resource)).collect();
         keys.sort_unstable();
         keys.dedup();

@@ -410,7 +410,7 @@ pub(super) fn combined(parts: Vec<Grant>) -> Grant {
 #[derive(Default)]
 struct Indexed {
     deadline: Option<LogTime>,
-    increases: SmallVec<[IncreaseId; 4]>,
+    increases: SmallVec<IncreaseId, 4>,
 }
 
 impl Indexed {

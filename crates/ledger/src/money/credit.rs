@@ -227,7 +227,7 @@ impl Money {
     }
 
     /// The numbers of the unspent credits in some phases, in the order of spending.
-    pub(crate) fn open_numbers(&self, place: Place, wanted: impl Fn(Phase) -> bool) -> SmallVec<[u32; 8]> {
+    pub(crate) fn open_numbers(&self, place: Place, wanted: impl Fn(Phase) -> bool) -> SmallVec<u32, 8> {
         let wallet = &self.wallets[&place];
         wallet.open.iter().copied().filter(|number| wanted(wallet.credits[*number as usize].phase)).collect()
     }

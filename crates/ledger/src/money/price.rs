@@ -104,7 +104,7 @@ impl Tariff<'_> {
     }
 
     /// The prices of a resource that bear on a scope: the nearest first, then those with the most labels.
-    fn prices_on(&self, scope: ScopeId, resource: ResourceId) -> SmallVec<[(ResourceId, &[PriceStep]); 4]> {
+    fn prices_on(&self, scope: ScopeId, resource: ResourceId) -> SmallVec<(ResourceId, &[PriceStep]), 4> {
         let mut found = SmallVec::new();
         for scope in self.path_up(scope).map(Some).chain([None]) {
             let is_here = |key: &PriceKey| (key.resource, key.scope) == (resource, scope);
@@ -176,7 +176,7 @@ impl Tariff<'_> {
     /// The first time from one on at which [`Tariff::flows`] may change.
     pub(crate) fn next_change(&self, scope: ScopeId, resource: ResourceId, from: LogTime) -> Option<LogTime> {
         let mut prices = self.prices_on(scope, resource);
-        let mut budgets: SmallVec<[_; 4]> = prices.iter().map(|(budget, _)| *budget).collect();
+        let mut budgets: SmallVec<_, 4> = prices.iter().map(|(budget, _)| *budget).collect();
         budgets.dedup();
         budgets.into_iter().for_each(|budget| prices.extend(self.prices_on(scope, budget)));
         let next = |(_, steps): &(_, &[PriceStep])| {

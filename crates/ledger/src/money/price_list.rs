@@ -63,10 +63,10 @@ impl Shape {
         }
     }
 
-    fn values(&self, labels: &Labels) -> Option<SmallVec<[u8; 128]>> {
+    fn values(&self, labels: &Labels) -> Option<SmallVec<u8, 128>> {
         let mut packed = SmallVec::new();
         for key in &self.keys {
-            packed.extend_from_slice(labels.get(key)?.as_bytes());
+            packed.extend_from_slice_copy(labels.get(key)?.as_bytes());
             packed.push(0);
         }
         Some(packed)
@@ -207,7 +207,7 @@ impl Money {
         };
         let scopes = tree.path_up(scope).map(|above| Some(above.id)).chain([None]);
         let lists = scopes.filter_map(|scope| self.price_list(PriceKey { resource, scope, budget }));
-        let mut keys = SmallVec::<[&str; 4]>::new();
+        let mut keys = SmallVec::<&str, 4>::new();
         lists.flat_map(|list| &list.shapes).flat_map(|shape| &shape.keys).for_each(|key| keys.push(key));
         keys.sort_unstable();
         keys.dedup();

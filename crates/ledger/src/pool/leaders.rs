@@ -12,7 +12,7 @@ use crate::{ResourceId, ScopeId, Tree, rules};
 const MAX_KINDS: usize = 64;
 
 /// Sorted.
-pub(crate) type Resources = SmallVec<[ResourceId; 4]>;
+pub(crate) type Resources = SmallVec<ResourceId, 4>;
 
 pub(super) fn resources_of(demand: &Demand) -> Resources {
     let mut resources: Resources = demand.iter().map(|(line, _)| line.1).collect();

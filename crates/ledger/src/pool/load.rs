@@ -109,7 +109,7 @@ pub(crate) struct Loads<'a> {
     tree: &'a Tree,
     pub(crate) view: View,
     /// Sorted by place.
-    changes: SmallVec<[(Place, i128); 8]>,
+    changes: SmallVec<(Place, i128), 8>,
     /// The last of a place counts.
     new_floors: Vec<(Place, i128)>,
 }

@@ -17,7 +17,7 @@ pub(crate) struct Need {
     /// The time for which a firm request is planned, unless its quotas shorten that.
     pub(crate) span_ms: u64,
     /// Of capacities, sorted.
-    pub(crate) units: SmallVec<[(ResourceId, i128); 3]>,
+    pub(crate) units: SmallVec<(ResourceId, i128), 3>,
 }
 
 impl Need {
@@ -43,7 +43,7 @@ impl Need {
     }
 }
 
-type Kind = (bool, SmallVec<[ResourceId; 2]>);
+type Kind = (bool, SmallVec<ResourceId, 2>);
 
 /// A multiset of needs: for each kind, the counts of its spans and amounts.
 #[derive(Debug, Clone, Default)]

@@ -29,7 +29,7 @@ const HISTORY_WEIGHT: i128 = 10;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Shape {
     /// With the number of their alternative.
-    lines: SmallVec<[(usize, Place, i128); 3]>,
+    lines: SmallVec<(usize, Place, i128), 3>,
     priority: i32,
     preemptible: bool,
     flags: HoldFlags,
@@ -218,7 +218,7 @@ impl Pool {
 
     /// The branch of a scope under the topmost contended limit, or else under the root.
     pub(crate) fn team_of(&self, tree: &Tree, scope: ScopeId) -> ScopeId {
-        let path: SmallVec<[ScopeId; 8]> = tree.path_up(scope).map(|above| above.id).collect();
+        let path: SmallVec<ScopeId, 8> = tree.path_up(scope).map(|above| above.id).collect();
         let is_contended = |above: &ScopeId| {
             self.order_at(*above).is_some_and(|node| node.basis.iter().any(|it| it.contended_limit.is_some()))
         };
@@ -288,7 +288,7 @@ impl Pool {
             false => node.ranks.first().map(|rank| rank.arrival),
         });
         let is_alone = is_own && past.is_none_or(|past| past.borrowing.is_empty());
-        let mut resources: SmallVec<[ResourceId; 8]> = capacities(tree, lane).filter(|_| !is_alone).collect();
+        let mut resources: SmallVec<ResourceId, 8> = capacities(tree, lane).filter(|_| !is_alone).collect();
         // A re-created scope has a past, and no account yet.
         resources.extend(past.iter().flat_map(|past| past.borrowing.keys().copied()));
         resources.sort_unstable();

@@ -43,7 +43,7 @@ impl State {
     /// `None` if it waits for a hold without a run time, or for something other than room.
     #[doc(hidden)]
     pub fn estimated_start(&self, waiter: &Waiter, now: LogTime) -> Option<LogTime> {
-        let cx = Some(Context::new(self, now)).filter(|_| self.has(rules::FAIR_SHARING))?;
+        let cx = self.has(rules::FAIR_SHARING).then(|| Context::new(self, now))?;
         let resources: Vec<_> = waiter.choices().iter().flatten().map(|line| line.resource).collect();
         let ahead = self.queue(waiter.home()).into_iter().take_while(|id| *id != waiter.id);
         let competes =

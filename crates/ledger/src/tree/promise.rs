@@ -3,7 +3,7 @@
 //! On every way down from a scope only the first limit counts that is an amount. Limits are those of policies and
 //! raises, never of overrides.
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::{Account, Policy, ResourceId, ScopeId, Tree};
 use crate::value::{Amount, Every};
@@ -12,7 +12,7 @@ use crate::value::{Amount, Every};
 pub(crate) type PeriodLength = u64;
 
 /// Units by period.
-pub(crate) type Promise = SmallVec<[(PeriodLength, i128); 1]>;
+pub(crate) type Promise = SmallVec<(PeriodLength, i128), 1>;
 
 impl Policy {
     pub(crate) fn period_length(&self) -> PeriodLength {
@@ -20,7 +20,7 @@ impl Policy {
     }
 
     pub(crate) fn promise(&self, limit: Amount) -> Promise {
-        smallvec![(self.period_length(), limit.units())]
+        SmallVec::from([(self.period_length(), limit.units())])
     }
 }
 

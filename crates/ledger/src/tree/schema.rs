@@ -96,6 +96,8 @@ pub struct TreeRules {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -108,7 +110,7 @@ mod tests {
     #[test]
     fn a_schema_says_which_kind_is_allowed_at_which_depth() {
         let schema = Schema::parse("organization/team").expect("a schema");
-        assert!(matches!(schema.level(1), Level::Kind(kind) if kind.as_str() == "team"));
+        assert_matches!(schema.level(1), Level::Kind(kind) if kind.as_str() == "team");
         assert_eq!(schema.level(2), Level::TooDeep);
         assert_eq!(Schema::default().level(15), Level::Any);
     }

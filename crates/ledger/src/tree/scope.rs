@@ -33,7 +33,7 @@ pub struct Scope {
     pub template: Option<Box<Applied>>,
     /// Use by resource, ascending. Most scopes count few resources, and the first lies in the scope
     /// itself: in a large ledger every place more that a decision looks at costs its time.
-    pub(crate) accounts: SmallVec<[Account; 1]>,
+    pub(crate) accounts: SmallVec<Account, 1>,
 }
 
 impl Scope {

@@ -1,5 +1,7 @@
 //! The bounds on counters, on prices, on the draws of a booking and on what an outage leads to: too much for a script.
 
+use std::assert_matches;
+
 use quorate_ledger::*;
 use rust_decimal::Decimal;
 
@@ -15,7 +17,7 @@ fn minutes(time: LogTime) -> u64 {
 impl Ledger {
     fn overflow(&mut self, line: &str) {
         let rejection = *self.ask(line).verdict.expect_err(line);
-        assert!(matches!(rejection, Rejection::Uncountable(_)), "{line}: {rejection:?}");
+        assert_matches!(rejection, Rejection::Uncountable(_), "{line}");
     }
 
     /// The reason and the violations of a failed precondition.
@@ -205,9 +207,7 @@ fn a_commit_whose_cost_rose_cannot_run_up_a_debt_of_tokens_that_is_uncountable()
         [format!("price api_calls {HUGE}"), format!("commit {hold}")].map(|line| ledger.command(&line));
     let batch = Command::Batch(command::Batch::new(parts.into()).unwrap());
     let refusal = *ledger.decide(vec![batch]).remove(0).verdict.unwrap_err();
-    assert!(
-        matches!(refusal, Rejection::PartFailed { index: 1, rejection, .. } if matches!(*rejection, Rejection::Uncountable(_)))
-    );
+    assert_matches!(refusal, Rejection::PartFailed { index: 1, rejection, .. } if matches!(*rejection, Rejection::Uncountable(_)));
     ledger.grant(&format!("release {hold}"));
 }
 
@@ -279,7 +279,7 @@ fn a_refunded_hold_keeps_its_scope_wherever_it_moves() {
         let hold = refund_and_move(&mut ledger, indexed);
         ledger.grant("move_scope acme/new acme/other/new");
         let rejection = *ledger.ask("delete_scope acme/other recursive").verdict.expect_err("it has a hold");
-        assert!(matches!(rejection, Rejection::InUse(_)), "{rejection:?}");
+        assert_matches!(rejection, Rejection::InUse(_));
         ledger.grant(&format!("release {hold}"));
         ledger.grant("delete_scope acme/other recursive");
     }

@@ -5,6 +5,7 @@
 //! - Refunding everything leaves no use, no spent credit and no debt.
 //! - A statement has the cost of its month, and all together ask for the cost that no credit paid.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use quorate_ledger::money::CreditKind;
@@ -424,9 +425,7 @@ fn a_refund_is_not_dated_before_its_spend() {
         ledger.command("refund acme@cost_usd=5 spent=30d_ago"),
     );
     let events = quorate_ledger::preview(&mut ledger.state, ledger.now, &refund).events;
-    assert!(
-        matches!(events[0].body.plain(), quorate_ledger::Body::Refunded { spent_at: date, .. } if *date == spent_at)
-    );
+    assert_matches!(events[0].body.plain(), quorate_ledger::Body::Refunded { spent_at: date, .. } if *date == spent_at);
 }
 
 #[test]

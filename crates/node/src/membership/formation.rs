@@ -27,7 +27,8 @@ impl Formation {
 
     /// Calls wait until the guard is dropped. A cluster that has members gives none: forming it again must not stall it.
     pub async fn begin(&self) -> Option<RwLockWriteGuard<'_, ()>> {
-        Some(self.barrier.write().await).filter(|_| self.context.voters().is_empty())
+        let barrier = self.barrier.write().await;
+        self.context.voters().is_empty().then_some(barrier)
     }
 
     pub fn is_complete(&self) -> bool {

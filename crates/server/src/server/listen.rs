@@ -123,7 +123,7 @@ fn accepted(
 
 #[cfg(test)]
 mod tests {
-    use futures_util::{FutureExt as _, StreamExt as _};
+    use futures_util::FutureExt as _;
     use quorate_base::net::{Net as _, TcpNet};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 

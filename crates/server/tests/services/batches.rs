@@ -1,5 +1,7 @@
 //! Many commands at once: a batch, of which each is on its own or all are one, and a stream.
 
+use std::assert_matches;
+
 use quorate_store::Space;
 
 use super::*;
@@ -28,7 +30,7 @@ async fn of_an_independent_batch_each_command_has_its_own_result() {
     assert_eq!(field(&results[1]), "commands[1].reserve.lines[0].amount");
     assert_eq!(field(&results[2]), "commands[2]");
     assert_eq!(results[3].code, i32::from(Code::ResourceExhausted));
-    assert!(matches!(&results[4].result, Some(v1::batch_result::Result::Reserve(done)) if done.hold_id > 0));
+    assert_matches!(&results[4].result, Some(v1::batch_result::Result::Reserve(done)) if done.hold_id > 0);
 }
 
 #[tokio::test]
@@ -63,9 +65,7 @@ async fn an_atomic_batch_is_done_as_a_whole_or_not_at_all() {
     let holds: Vec<_> = done.results.iter().map(|result| result.revision).collect();
     assert_eq!(holds, [done.revision - 1, done.revision]);
     for (result, hold) in done.results.iter().zip(holds) {
-        assert!(
-            matches!(&result.result, Some(v1::batch_result::Result::Reserve(done)) if done.hold_id == hold)
-        );
+        assert_matches!(&result.result, Some(v1::batch_result::Result::Reserve(done)) if done.hold_id == hold);
     }
     let again = bench.ledger.batch(whole).await.expect("results").into_inner();
     assert!(again.replayed && again.results.iter().all(|result| result.replayed));
@@ -87,7 +87,7 @@ async fn an_atomic_batch_can_be_asked_about_as_a_whole() {
     assert_eq!((fits.revision, fits.would_write.len()), (before.0, 2));
     for result in &fits.results {
         assert_eq!((result.tag, result.code, result.revision), (4, 0, before.0));
-        assert!(matches!(&result.result, Some(v1::batch_result::Result::Reserve(done)) if done.hold_id == 0));
+        assert_matches!(&result.result, Some(v1::batch_result::Result::Reserve(done)) if done.hold_id == 0);
     }
     let denied =
         bench.ledger.batch(ask(true, vec![part("6"), part("6")])).await.expect("results").into_inner();

@@ -1,5 +1,7 @@
 //! Watching one node, and finding events on it.
 
+use std::assert_matches;
+
 use quorate_proto::v1::watch_request::Start;
 use quorate_proto::v1::watch_response::Item;
 use tokio::task::JoinSet;
@@ -162,7 +164,7 @@ async fn a_watch_that_cannot_begin_there_says_why() {
     assert_eq!(info.error_info().expect("an ErrorInfo").metadata["newest"], newest.to_string());
     // The next one is the first to come.
     let mut watch = bench.watch(from(newest + 1)).await;
-    assert!(matches!(watch.next().await.item, Some(Item::CaughtUp(_))));
+    assert_matches!(watch.next().await.item, Some(Item::CaughtUp(_)));
 
     let field = |status: &Status| match rejection(status).reason {
         Some(v1::rejection::Reason::Malformed(malformed)) => malformed.field,

@@ -19,7 +19,7 @@ use etcd_client::Txn;
 use etcd_client::TxnOp;
 use etcd_client::TxnOpResponse;
 use hdrhistogram::Histogram;
-use rand::Rng;
+use rand::RngExt;
 
 type Failure = Box<dyn Error + Send + Sync>;
 

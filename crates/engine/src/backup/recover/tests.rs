@@ -1,5 +1,6 @@
 //! A panic is planted in `apply`, and a node's directory is taken past it.
 
+use std::assert_matches;
 use std::fs;
 
 use openraft::EntryPayload;
@@ -191,7 +192,7 @@ async fn a_recovery_keeps_all_before_the_entry_and_its_event_records_the_rest() 
     assert_eq!((plan.left_out.len(), plan.warnings.len()), (2, 0));
     assert_eq!(directory.scopes(), [true, false, false]);
     let event = directory.audit();
-    assert!(matches!(event.body, Some(v1::event::Body::EpochStarted(_))), "{event:?}");
+    assert_matches!(event.body, Some(v1::event::Body::EpochStarted(_)), "{event:?}");
     assert_says(&event.reason, &["left out log entries 2 to 3 (commands: 2)", &request_id(3).to_string()]);
 }
 

@@ -135,9 +135,9 @@ impl Run {
 
     /// The prefix comes in parts, so that a usual key takes no allocation.
     fn write_under(&self, prefix: &[&[u8]], batch: &mut ViewBatch<'_>) {
-        let mut key = SmallVec::<[u8; 128]>::from_slice(&stretch(self.first).to_be_bytes());
-        prefix.iter().for_each(|part| key.extend_from_slice(part));
-        key.extend_from_slice(&self.first.to_be_bytes());
+        let mut key = SmallVec::<u8, 128>::from(stretch(self.first).to_be_bytes());
+        prefix.iter().for_each(|part| key.extend_from_slice_copy(part));
+        key.extend_from_slice_copy(&self.first.to_be_bytes());
         batch.put_fields(&key, |fields| fields.bytes(1, &self.steps));
     }
 
@@ -153,7 +153,7 @@ impl Run {
 
 /// The events of a quota, by stretch.
 #[derive(Debug, Default)]
-struct Runs(SmallVec<[Run; 1]>);
+struct Runs(SmallVec<Run, 1>);
 
 impl Runs {
     fn revisions(&self) -> Vec<Revision> {

@@ -9,6 +9,7 @@ mod queue;
 mod source;
 mod upkeep;
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -421,8 +422,8 @@ fn a_scope_with_the_path_of_one_that_was_deleted_goes_on_with_its_holders() {
         ("", reserve("3")),
     ]);
     let made = source.events();
-    assert!(matches!(made[made.len() - 3].body, Some(Body::ScopeDeleted(_))), "{made:?}");
-    assert!(matches!(made[made.len() - 1].body, Some(Body::Reserved(_))), "{made:?}");
+    assert_matches!(made[made.len() - 3].body, Some(Body::ScopeDeleted(_)), "{made:?}");
+    assert_matches!(made[made.len() - 1].body, Some(Body::Reserved(_)), "{made:?}");
     run(&mut runner(&source));
     check(&source);
 }

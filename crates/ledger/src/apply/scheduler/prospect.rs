@@ -50,7 +50,7 @@ pub(super) struct Room<'a> {
     tree: &'a Prospects<'a>,
     scope: ScopeId,
     is_subtree: bool,
-    bounds: SmallVec<[Bounds; 6]>,
+    bounds: SmallVec<Bounds, 6>,
     /// The priority for which `Bounds::outranked` is summed.
     priority: Option<i32>,
 }
@@ -67,7 +67,7 @@ struct Bounds {
     /// Under the best guarantee of the path.
     covered: i128,
     /// Under the guarantee of each side, from the scope up; `None` where no side has one.
-    sides: SmallVec<[Option<i128>; 4]>,
+    sides: SmallVec<Option<i128>, 4>,
     is_contended: bool,
     is_booked: bool,
     /// Holds and claims exceed a limit above it, even if an unlent guarantee has room for the line.
@@ -106,7 +106,7 @@ impl<'a> Prospects<'a> {
         let Context { state, now, .. } = self.cx;
         let ceiling = |place| state.enforced_ceiling(place, now);
         let left = state.places_up(line).filter_map(|it| Some(ceiling(it)? - state.taken_at(it)));
-        let covers: SmallVec<[_; 4]> =
+        let covers: SmallVec<_, 4> =
             state.places_up(line).map(|it| state.pool.cover(&state.tree, it)).collect();
         let sides = state.places_up(line).skip(1).zip(&covers);
         Bounds {
@@ -135,7 +135,7 @@ impl Bounds {
     }
 }
 
-type Lines<'a> = SmallVec<[(&'a Bounds, i128); 4]>;
+type Lines<'a> = SmallVec<(&'a Bounds, i128), 4>;
 
 impl Room<'_> {
     fn lines(&mut self, need: &Need) -> Lines<'_> {

@@ -222,7 +222,7 @@ pub(crate) fn charges(
     let single = lines.len() == 1;
     let mut charges: Vec<Charge<'_>> = Vec::with_capacity(8);
     for (scope, resource, change) in lines.filter(|line| !line.2.is_zero()) {
-        let path: SmallVec<[&Scope; 8]> = state.path_up(scope).collect();
+        let path: SmallVec<&Scope, 8> = state.path_up(scope).collect();
         let from_root = path.iter().rev().enumerate();
         charges.extend(from_root.map(|(depth, scope)| Charge::new(scope, resource, change, depth)));
     }

@@ -108,7 +108,7 @@ impl<'a> Outlook<'a> {
     fn limited(&self, window: Window) -> impl Iterator<Item = (Window, i128)> {
         self.periods().filter_map(move |(Window { start, end }, limit)| {
             let part = Window { start: start.max(window.start), end: end.min(window.end) };
-            Some((part, limit?)).filter(|_| part.start < part.end)
+            (part.start < part.end).then_some((part, limit?))
         })
     }
 
@@ -178,7 +178,7 @@ impl<'a> Outlook<'a> {
         let Excess { limit, booked, holds, .. } = self.first_excess(window, more, true)?;
         let (scope, resource) = self.place;
         let used = cx.state.account(scope, resource).map_or(0, |account| account.used.units()).min(holds);
-        let mut start = Some(cx.now).filter(|_| window.start == cx.now);
+        let mut start = (window.start == cx.now).then_some(cx.now);
         let mut fits_at = None;
         for _ in 0..ROUNDS {
             let Some(from) = start else { break };

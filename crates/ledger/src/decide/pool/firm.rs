@@ -49,8 +49,9 @@ pub(crate) fn cuts(
     place: Place,
     quota: &Quota,
     returned: Option<Revision>,
-) -> SmallVec<[Cut; 1]> {
-    let mut cuts: SmallVec<_> = quota.assured().map(|ceiling| Cut { from: 0, ceiling }).into_iter().collect();
+) -> SmallVec<Cut, 1> {
+    let mut cuts: SmallVec<_, 1> =
+        quota.assured().map(|ceiling| Cut { from: 0, ceiling }).into_iter().collect();
     let loans = returns(state, place.0, place.1).filter(|(id, back)| Some(*id) != returned && back.1 < 0);
     let mut loans = loans.map(|(_, back)| back).peekable();
     if quota.schedule().is_empty() && loans.peek().is_none() {
@@ -135,7 +136,7 @@ pub(super) fn excess(
     let [planned_end, run_end] = waiter.ends(&state.tree, cx.now);
     // A booking preempts a borrower, so only an open one is in its way.
     let until = if waiter.is_firm() { planned_end } else { cx.now.saturating_add(1) };
-    let bounds: SmallVec<[_; 8]> =
+    let bounds: SmallVec<_, 8> =
         places.iter().filter_map(|place| Some((*place, bound(state, *place, run_end)?))).collect();
     let tops = places.iter().filter(|_| !state.bookings.is_empty()).map(|place| state.top_of(*place));
     let tops: BTreeSet<_> = tops.collect();

@@ -258,7 +258,7 @@ fn subtract_leaving(state: &State, pool: Place, booked: &Demand, Opening { at, c
 
 /// The loads of one view at each opening.
 #[derive(Clone)]
-pub(crate) struct Forecast<'a>(SmallVec<[(Loads<'a>, Limits); 1]>);
+pub(crate) struct Forecast<'a>(SmallVec<(Loads<'a>, Limits), 1>);
 
 impl<'a> Forecast<'a> {
     pub(crate) fn new(loads: &Loads<'a>, openings: &[Opening]) -> Self {

@@ -66,7 +66,7 @@ pub(crate) fn in_the_way<'a>(
 /// Whether a waiter passes the firm formula and the scheduled cuts beside lasting holds and bookings alone.
 pub(crate) fn is_safe(cx: Context<'_>, waiter: &Waiter) -> bool {
     let demand = waiter.demand(&cx.state.tree);
-    let places: SmallVec<[_; 8]> = demand.iter().flat_map(|(line, _)| cx.state.places_up(*line)).collect();
+    let places: SmallVec<_, 8> = demand.iter().flat_map(|(line, _)| cx.state.places_up(*line)).collect();
     firm::excess(cx, cx.state.loads(View::Lasting), &demand, &places, waiter).is_none()
         && !super::cuts::excludes(cx, waiter)
 }

@@ -222,7 +222,7 @@ impl<'a> Scenario<'a> {
         self.loads[0].at(place).max(self.quota(place).map_or(0, |it| it.policy.sharing().guaranteed()))
     }
 
-    fn cuts(&self, place: Place, quota: &Quota) -> SmallVec<[Cut; 1]> {
+    fn cuts(&self, place: Place, quota: &Quota) -> SmallVec<Cut, 1> {
         let (state, guaranteed) = (self.cx.state, self.guaranteed(place));
         if !self.is_of_policy || quota.schedule().is_empty() {
             return firm::cuts(state, place, quota, self.returned);

@@ -21,7 +21,7 @@ pub(crate) enum Item {
 /// By share, then by turn.
 pub(super) type Ranking = BTreeSet<(I256, Turn, Item)>;
 
-type Units = SmallVec<[(ResourceId, i128); 2]>;
+type Units = SmallVec<(ResourceId, i128), 2>;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct QueueNode {

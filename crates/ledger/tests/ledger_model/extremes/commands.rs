@@ -205,7 +205,7 @@ kinds! { d;
         let inner = if d.chance(50) { Command::Reserve(d.reserve()?) } else { d.command()? };
         // Only the leader sends these, and never under a key.
         let is_the_leaders = matches!(inner, Command::CountDenials(_) | Command::RecordOperation(_) | Command::Automation(_));
-        payload!(Keyed, idempotency::keyed(&d.key(), Some(inner).filter(|_| !is_the_leaders)?))
+        payload!(Keyed, idempotency::keyed(&d.key(), (!is_the_leaders).then_some(inner)?))
     };
     Batch, 5 => command::Batch::new(d.some(Draw::command)).ok()?;
 }

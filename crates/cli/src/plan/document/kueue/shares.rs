@@ -68,7 +68,7 @@ impl Hierarchy {
         }
         for (path, object) in self.scopes() {
             // Kueue counts pods only in the queues that list them, and admits them freely elsewhere.
-            let share = Some(total[path]).filter(|_| resource.name != PODS || with_pods.contains(root(path)));
+            let share = (resource.name != PODS || with_pods.contains(root(path))).then_some(total[path]);
             match share.filter(|_| object.kind != COHORT) {
                 Some(_) if resource.name == PODS && !object.lists(PODS) => {
                     remarks.add("these queues list no pods, but their pods count in their cohort", path);

@@ -144,7 +144,7 @@ impl<'a> Candidates<'a> {
                 found =
                     if lane == place.0 { self.at(place, query) } else { self.below((lane, place.1), query) };
             }
-            heap.extend(Some(current).filter(|_| found.is_some() || current < listed));
+            heap.extend((found.is_some() || current < listed).then_some(current));
         }
         self.heaps.insert(key, heap);
         found
