@@ -267,7 +267,7 @@ step_path() { cargo_install "$work/path" --path "$QUORATE_ROOT"; }
 # steps check the release profile and its memory.
 step_git() {
     # Cargo would take an earlier commit's build for fresh: its fingerprint has neither the files nor the revision.
-    rm -rf "${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}"/unoptimised/.fingerprint/quorate-*
+    rm -rf "${CARGO_BUILD_BUILD_DIR:-$CARGO_TARGET_DIR}"/unoptimised/build/quorate{,-*}
     cargo_install "$work/git" --git "file://$QUORATE_ROOT" --profile unoptimised
 }
 

@@ -34,7 +34,8 @@ async fn a_node_whose_disk_fails_stops_and_then_has_all_that_it_acknowledged() {
     let directory = Directory::new();
     // Cargo does not say where it builds examples.
     let test = std::env::current_exe().expect("the path of this test");
-    let program = test.ancestors().nth(2).expect("the profile's folder").join("examples/quorate-power");
+    let program = test.ancestors().map(|it| it.join("examples/quorate-power")).find(|it| it.exists());
+    let program = program.expect("the example is built");
     let seat = Seat { program, ..Seat::here(directory.path()) };
     let settings = Settings { nodes: 1, ..Settings::default() };
     let mut cluster = Cluster::start_on(settings, vec![seat], Some(directory)).await.formed().await;
