@@ -24,7 +24,7 @@ class Mail:
         eventually(listening, smtp, self.stack.enter_context(running(command, log)), log)
         config = (
             f"[[channels]]\nname = 'mail'\nkind = 'email'\nserver = '{smtp}'\ntls = 'off'\nretry_ms = 10\n"
-            f"from = 'quorate@example.com'\nto = {[f'{name}@example.com' for name in names]}\n{keys}"
+            f"from = 'quorate@mail_relay'\nto = {[f'{name}@example.com' for name in names]}\n{keys}"
         )
         self.node = self.stack.enter_context(start_nodes(self.directory / "node", config=config))
         self.node.run("scope", "create", "acme")
