@@ -299,8 +299,7 @@ def test_a_deployment_reclaims_for_a_surge_only_beside_the_old_pods_of_its_statu
     assert len(standbys(pool)) == 2
 
 
-def test_a_deployment_reclaims_nothing_for_a_pod_that_is_stored_after_its_list(kube, node):
-    """The pod lacks the selector's label, so the list misses it."""
+def test_a_deployment_reclaims_beside_an_orphan_that_its_selector_misses(kube, node):
     pool = Pool(node)
     kube.enforce(f"--token={pool.token}")
     vision = kube.namespace("pool/vision")
@@ -308,7 +307,7 @@ def test_a_deployment_reclaims_nothing_for_a_pod_that_is_stored_after_its_list(k
     vision.create(gpu_pod(1, ownerReferences=[SERVICE]))
     borrow(node, 7)
     refusal(vision.try_create(gpu_pod(1, ownerReferences=[SERVICE])))
-    assert len(standbys(pool)) == 1
+    assert len(standbys(pool)) == 2
 
 
 def test_a_queued_replacement_preempts_nothing_after_a_failed_swap(live_kube, node):

@@ -110,6 +110,10 @@ impl Catalog {
         self.known().resources.resource_for(name)
     }
 
+    pub(super) fn is_object_count(&self, resource: &str) -> bool {
+        self.known().resources.is_object_count(resource)
+    }
+
     pub(super) fn is_capacity(&self, resource: &str) -> bool {
         self.known().resources.capacities.contains_key(resource)
     }

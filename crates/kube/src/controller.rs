@@ -10,7 +10,7 @@ use quorate_client::v1::rejection::Reason;
 use tokio::task::JoinSet;
 
 use super::cache::Footprint;
-use super::object::{Kind, Reference};
+use super::object::{Kind, Object, Reference};
 use super::plan::{Desired, Step};
 use super::queue::Batch;
 use super::usage::{self, Amounts};
@@ -203,14 +203,16 @@ impl Kube {
         }
     }
 
+    pub(super) async fn stored(&self, object: &Reference) -> Result<Option<Object>, Error> {
+        let stored = self.api.get(&object.kind, &object.namespace, &object.name).await?;
+        Ok(stored.filter(|stored| stored.metadata.uid == object.uid))
+    }
+
     async fn current(&self, object: &Reference) -> Result<Desired, Error> {
         if !self.kinds.contains(&object.kind) {
             return Ok(Desired::default());
         }
-        let stored = self.api.get(&object.kind, &object.namespace, &object.name).await?;
-        let Some(stored) = stored.filter(|stored| stored.metadata.uid == object.uid) else {
-            return Ok(Desired::default());
-        };
+        let Some(stored) = self.stored(object).await? else { return Ok(Desired::default()) };
         let namespace = self.api.get(&Kind::Namespace, "", &object.namespace).await?;
         let Some(scope) = namespace.and_then(|namespace| namespace.scope()) else {
             return Ok(Desired::default());

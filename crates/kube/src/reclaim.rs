@@ -80,17 +80,14 @@ impl Kube {
             let kept = match self.cache.footprint(&pod) {
                 // Failed pods can pile up, and must not cost a read each.
                 Some(cached) if usage::ended(&cached.amounts) == cached.amounts => self.convert(&cached)?,
-                _ => match self
-                    .api
-                    .get(&pod.kind, &pod.namespace, &pod.name)
-                    .await?
-                    .filter(|it| it.metadata.uid == pod.uid)
-                {
+                _ => match self.stored(&pod).await? {
                     // A relabelled pod keeps its whole hold.
                     Some(it) if Workload::of(&it).is_none_or(|own| own.owner != workload.owner) => continue,
                     Some(it) if it.has_finished() || it.is_terminating() => {
                         self.convert(&Footprint::of(&pod.kind, &it))?
                     }
+                    // An earlier Deployment of this name may have left a pod that the selector misses.
+                    Some(it) if !need.selects(&it) => continue,
                     _ => Amounts::new(),
                 },
             };

@@ -52,6 +52,11 @@ impl Resources {
         Some(resource.map_or(name, String::as_str).to_owned()).filter(|resource| !resource.is_empty())
     }
 
+    pub(super) fn is_object_count(&self, resource: &str) -> bool {
+        let mapped = self.overrides.iter().filter(|(_, it)| *it == resource).map(|(name, _)| name.as_str());
+        mapped.chain([resource]).any(|name| name.starts_with("count/"))
+    }
+
     /// The usage of one object, in the names and units of the ledger.
     pub(super) fn convert(&self, usage: &Amounts) -> Result<Amounts, String> {
         let scoped = self.scoped.iter().filter_map(|(name, (plain, requirements))| {

@@ -94,9 +94,8 @@ impl Kube {
         let Some((first, line)) = old.first().and_then(|hold| Some((hold, hold.lines.first()?))) else {
             return Ok(false);
         };
-        let count = self.catalog.resource_for("count/pods");
-        let is_count = |name: &String| name.starts_with("count/") || count.as_ref() == Some(name);
-        if freed.keys().all(is_count) || !old.iter().all(is_usable) || self.still_draws(first).await? {
+        let is_only_counted = freed.keys().all(|resource| self.catalog.is_object_count(resource));
+        if is_only_counted || !old.iter().all(is_usable) || self.still_draws(first).await? {
             return Ok(false);
         }
         let terms = first.labels.get_key_value(TERMS);

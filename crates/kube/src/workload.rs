@@ -42,6 +42,8 @@ pub(super) struct Need {
     pub leaving: usize,
     /// The uids of the admitted and the terminating pods.
     pub placed: BTreeSet<String>,
+    /// The label selector by which its pods were listed.
+    selector: Option<String>,
     /// False if it is known to have no admitted pod.
     pub may_run: bool,
     /// The gangs of its gated pods.
@@ -50,6 +52,14 @@ pub(super) struct Need {
     pub pod_size: Amounts,
     /// The replicas of a group that cannot start, because they are fewer than its size.
     pub too_few: Option<usize>,
+}
+
+impl Need {
+    pub(super) fn selects(&self, pod: &Object) -> bool {
+        let mut labels =
+            self.selector.iter().flat_map(|it| it.split(',')).filter_map(|it| it.split_once('='));
+        labels.all(|(key, value)| pod.metadata.labels.get(key).is_some_and(|it| it == value))
+    }
 }
 
 /// The wishes of an owner, as far as it tells them.
@@ -186,6 +196,7 @@ impl Kube {
             presumed,
             leaving: 0,
             placed: BTreeSet::new(),
+            selector: selector.clone(),
             may_run: selector.is_none(),
             waiting: BTreeSet::new(),
             pod_size,

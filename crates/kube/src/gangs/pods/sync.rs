@@ -55,9 +55,14 @@ impl Gang<'_> {
             outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
         }
         outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
-        let delay = match Box::pin(now.take_standbys(&mut record, &demands)).await {
-            // A replacement that queued without its predecessor's standby would preempt needlessly.
-            Ok(None) if !may_lack_standby => Box::pin(now.queue(&mut record, demands)).await,
+        // A replacement that queued without its predecessor's standby would preempt needlessly.
+        let taken = if may_lack_standby {
+            Ok(AGAIN)
+        } else {
+            Box::pin(now.take_standbys(&mut record, &demands)).await
+        };
+        let delay = match taken {
+            Ok(None) => Box::pin(now.queue(&mut record, demands)).await,
             taken => taken,
         };
         let next = Box::pin(now.follow_owners(&mut record)).await;
