@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs conda-forge's builds of the RocksDB and jemalloc versions in Cargo.lock, for scripts/rocksdb.sh. Exits with 1
-# if they cannot be had. They are shared libraries in the target directory, so only the quick profile uses them.
+# Installs conda-forge's builds of the RocksDB version in Cargo.lock and of jemalloc, for scripts/rocksdb.sh. Exits
+# with 1 if they cannot be had. They are shared libraries in the target directory, so only the quick profile uses them.
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"

@@ -164,8 +164,7 @@ async fn a_command_without_an_answer_until_the_deadline_is_of_unknown_outcome() 
     let options = ClientOptions { timeout: Duration::from_millis(200), ..Default::default() };
     let request_id = new_request_id();
     let error = client(&[&node], options).reserve(request_id, asked()).await.expect_err("nobody answers");
-    assert_matches!(&error, ClientError::Unknown { request_id: Some(id), .. } if *id == request_id,
-        "{error:?}");
+    assert_matches!(&error, ClientError::Unknown { request_id: Some(id), .. } if *id == request_id);
 }
 
 #[tokio::test]

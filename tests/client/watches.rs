@@ -90,8 +90,7 @@ async fn a_watch_without_a_node_says_so_in_time_and_can_be_gone_on_with() {
     let start = Some(watch_request::Start::FromRevision(4));
     let mut watcher = client(&[&node], options).watch(WatchRequest { start, ..Default::default() });
     let error = watcher.next().await.expect_err("it has nothing to say");
-    assert_matches!(&error, ClientError::Unavailable { last } if last.contains("nothing left"),
-        "{error:?}");
+    assert_matches!(&error, ClientError::Unavailable { last } if last.contains("nothing left"));
     node.will_say(vec![watched(4..=4)], End::Silence);
     assert_eq!(revisions_of(&mut watcher, 1).await, [4]);
 }

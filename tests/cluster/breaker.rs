@@ -48,11 +48,7 @@ async fn a_loss_of_quorum_opens_the_circuit_and_a_denial_or_a_failover_does_not(
     let strict = breaker(&hasty, FailureMode::Closed, HOUR);
     let lenient = breaker(&hasty, FailureMode::Open, Duration::from_millis(100));
     let refused = reserve(&strict, "1").await;
-    assert_matches!(
-        refused,
-        Err(ClientError::Unavailable { .. } | ClientError::Unknown { .. }),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Err(ClientError::Unavailable { .. } | ClientError::Unknown { .. }));
     assert_eq!(strict.state(), CircuitState::Open);
     let waived = reserve(&lenient, "1").await;
     assert_matches!(waived, Ok(Admission::NotGranted { .. }));

@@ -238,6 +238,5 @@ async fn with_tools_the_client_replaces_a_refused_id_once_and_never_one_of_unkno
         create(&client, id, "fourth")
     };
     let result = client.with_new_id(send).await;
-    assert_matches!(result, Err(ClientError::Unknown { request_id: Some(id), .. }) if ids == [id],
-        "{result:?}");
+    assert_matches!(result, Err(ClientError::Unknown { request_id: Some(id), .. }) if ids == [id]);
 }
