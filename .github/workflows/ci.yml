@@ -22,11 +22,11 @@ jobs:
       # An init reaps the orphans of killed processes. The tests of full disks need mount namespaces.
       options: --init --privileged
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           key: quick-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'scripts/rocksdb*.sh') }}
           path: |

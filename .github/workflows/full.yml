@@ -17,7 +17,7 @@ jobs:
       # Fault injection and Slurm need network namespaces and loop mounts.
       options: --init --privileged
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # The rolling upgrades build earlier releases.
