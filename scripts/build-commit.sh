@@ -44,6 +44,10 @@ if [[ ! -x $program ]]; then
     # Cargo would take one checkout's artefacts for the other's if both had the same name and version.
     sed -i "0,/^version = /s/^\(version = \"[^\"]*\)\"/\1+${commit:0:7}\"/" Cargo.toml
     cargo update --workspace --quiet
+    # RocksDB and jemalloc have to match the commit's Cargo.lock, which env.sh finds beside its own folder.
+    cp -r "$QUORATE_ROOT/scripts" .
+    source scripts/env.sh
+    "$set_up" >&2
     echo "Building ${commit:0:7}." >&2
     CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target \
         cargo build --profile "$name" --locked --quiet "${targets[@]}" >&2
