@@ -32,6 +32,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hdrhistogram::Histogram;
 use quorate_client::{ClientOptions, Credentials, Read};
 
@@ -315,9 +316,19 @@ pub async fn measure_with(
     options: &Options,
     observer: Arc<dyn Observer>,
 ) -> Result<Report, BenchError> {
-    let mut report = run(plan, options, observer).await?;
+    let mut report = run_boxed(plan, options, observer).await?;
     report.facts.extend(options.facts(&plan.work));
     Ok(report)
+}
+
+/// The box keeps the load generator in this crate: the command line, which polls it, is optimised for size.
+#[inline(never)]
+fn run_boxed<'a>(
+    plan: &'a Plan,
+    options: &'a Options,
+    observer: Arc<dyn Observer>,
+) -> BoxFuture<'a, Result<Report, BenchError>> {
+    Box::pin(run(plan, options, observer))
 }
 
 async fn run(plan: &Plan, options: &Options, observer: Arc<dyn Observer>) -> Result<Report, BenchError> {

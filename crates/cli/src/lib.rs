@@ -23,6 +23,7 @@ mod verbs;
 use std::io::Write;
 use std::process::ExitCode;
 
+use futures_util::future::LocalBoxFuture;
 use quorate_describe::escape;
 
 pub use self::args::global::Global;
@@ -45,6 +46,16 @@ pub fn print_error(message: &str) {
 
 /// Carries out a client verb, writes its answer, and says how it went.
 pub async fn run(global: Global, command: Command) -> ExitCode {
+    run_boxed(global, command).await
+}
+
+/// A future is compiled in the crate that polls it. The box keeps the verbs in this one, which is optimised for size.
+#[inline(never)]
+fn run_boxed(global: Global, command: Command) -> LocalBoxFuture<'static, ExitCode> {
+    Box::pin(run_verb(global, command))
+}
+
+async fn run_verb(global: Global, command: Command) -> ExitCode {
     let mut output = Output::new(global.output, Box::new(std::io::stdout()));
     let (mut hint, mut is_outage) = (None, false);
     let is_run = dispatch::is_run(&command);
