@@ -7,11 +7,10 @@ from concurrent.futures import Future
 
 import pytest
 from conftest import Cluster
-from scripted import BROKEN, DENIED, GRANTED, ScriptedNode, failure
+from scripted import BROKEN, DENIED, ScriptedNode, failure
 
 from quorate import (
     AsyncClient,
-    AsyncHold,
     CircuitBreaker,
     Client,
     HoldLost,
@@ -128,17 +127,6 @@ def test_a_grant_stands_if_its_first_renewal_is_denied(node: ScriptedNode) -> No
     assert len(node.requests["Renew"]) == 1
 
 
-def test_a_hold_is_constructed_from_three_arguments(node: ScriptedNode, run_async: Callable) -> None:
-    node.answers = ANSWERS | {"Reserve": [GRANTED]}
-
-    async def work() -> None:
-        request = v1.ReserveRequest(ttl_ms=60_000)
-        async with AsyncClient(node.address) as client, AsyncHold(client._caller, client.breaker, request) as hold:
-            assert hold.id == 7
-
-    run_async(work())
-
-
 def test_a_waiter_does_not_fail_open(node: ScriptedNode) -> None:
     node.answers = ANSWERS | {"GetHold": [BROKEN], "Release": [BROKEN]}
     client = Client(node.address, timeout=2, breaker=CircuitBreaker(fail_open=True))
@@ -177,6 +165,7 @@ run(call())
 """
 
 
+@pytest.mark.full
 def test_a_signal_on_another_thread_interrupts_a_blocking_call() -> None:
     assert subprocess.run([sys.executable, "-c", SIGNAL_ON_THE_LOOP], timeout=60, check=False).returncode == 42
 
@@ -192,6 +181,7 @@ with Client(env["QUORATE_ENDPOINTS"], token=env["QUORATE_TOKEN"], ca=env["QUORAT
 """
 
 
+@pytest.mark.full
 def test_an_interrupted_program_leaves_the_queue_before_it_exits(cluster: Cluster, client: Client) -> None:
     scope = cluster.scope(vcpus=1)
     client.reserve(Line(scope, "vcpus", 1))

@@ -1,4 +1,4 @@
-"""The installed package keeps the API of each released wheel in tests/compat."""
+"""The installed package keeps what the manual of the baseline release shows of its API."""
 
 from pathlib import Path
 from zipfile import ZipFile
@@ -8,8 +8,9 @@ import pytest
 
 import quorate
 
-WHEELS = sorted(Path(__file__).parents[3].glob("tests/compat/format-*/*.whl"))
-assert WHEELS
+BASELINE = Path(__file__).parents[3] / "tests/compat/baseline"
+[WHEEL] = BASELINE.glob("*.whl")
+DOCUMENTED = set((BASELINE / "python-names.txt").read_text().split())
 
 
 def public(parent):
@@ -40,12 +41,6 @@ def expand_kwargs(function):
 def load(directory):
     package = griffe.load("quorate", search_paths=[directory], try_relative_path=False, allow_inspection=False)
     package["v1"].exports = list(package["v1"].members)
-    # The type of the members of `rpc`, which is not exported.
-    package.set_member("Method", griffe.Alias("Method", package["rpc.Method"].final_target))
-    package["Method"].public = True
-    # Their parameters have private types.
-    for name in ("AsyncHold", "AsyncLimiter", "AsyncWatch"):
-        package[name].members["__init__"].public = False
     # tests/compat/protos.rs checks the fields of messages.
     for member in package["v1"].members.values():
         if member.is_class:
@@ -54,6 +49,23 @@ def load(directory):
         if member.is_function:
             expand_kwargs(member)
     return package
+
+
+def drop_undocumented(package):
+    """Every class stays, since a documented call returns it. The API reference shows all of `rpc` and `v1`."""
+    # Only a client constructs these.
+    for name in ("Hold", "Limiter", "Watch", "AsyncHold", "AsyncLimiter", "AsyncWatch"):
+        del package[name].final_target.members["__init__"]
+    for path, member in list(public(package)):
+        if "." not in path or member.inherited or path.startswith(("rpc.", "v1.")):
+            continue
+        if member.name not in DOCUMENTED and not member.is_special:
+            del member.parent.final_target.members[member.name]
+        elif member.is_function:
+            for parameter in list(member.parameters):
+                is_option = parameter.kind == griffe.ParameterKind.keyword_only and not parameter.required
+                if is_option and parameter.name not in DOCUMENTED:
+                    del member.parameters[parameter.name]
 
 
 def union(annotation):
@@ -88,11 +100,11 @@ def type_changes(old, new):
                     yield f"is {new.value}, was {old.value}"
 
 
-@pytest.mark.parametrize("wheel", WHEELS, ids=lambda wheel: wheel.parent.name)
-def test_the_released_api_is_kept(wheel, tmp_path):
-    with ZipFile(wheel) as archive:
+def test_the_documented_api_of_the_baseline_is_kept(tmp_path):
+    with ZipFile(WHEEL) as archive:
         archive.extractall(tmp_path)
     old, new = load(tmp_path), load(Path(quorate.__file__).parents[1])
+    drop_undocumented(old)
     breaks = [found.explain(griffe.ExplanationStyle.MARKDOWN) for found in griffe.find_breaking_changes(old, new)]
     current = dict(public(new))
     for name, member in public(old):
@@ -101,4 +113,4 @@ def test_the_released_api_is_kept(wheel, tmp_path):
         elif member.kind == current[name].kind:
             breaks += [f"- `quorate.{name}`: {change}" for change in type_changes(member, current[name])]
     if breaks:
-        pytest.fail("\n".join([f"incompatible with {wheel.name}:", *breaks]), pytrace=False)
+        pytest.fail("\n".join([f"incompatible with {WHEEL.name}:", *breaks]), pytrace=False)

@@ -30,10 +30,10 @@ class AsyncHold:
         caller: Caller,
         breaker: CircuitBreaker,
         request: v1.ReserveRequest,
-        tracker: Tracker | None = None,
-        on_notice: OnNotice | None = None,
-        choices: Sequence[Sequence[Line]] = ((),),
-        resolver: Resolver | None = None,
+        tracker: Tracker,
+        on_notice: OnNotice | None,
+        choices: Sequence[Sequence[Line]],
+        resolver: Resolver,
     ) -> None:
         self.id: int | None = None
         self.outage: QuorateError | None = None
@@ -43,8 +43,8 @@ class AsyncHold:
         self._choices = [tuple(lines) for lines in choices]
         self._extended = asyncio.Event()
         self._caller = caller
-        self._tracker = tracker or Tracker(caller._transport, caller)
-        self._resolver = resolver or Resolver(caller)
+        self._tracker = tracker
+        self._resolver = resolver
         self._on_notice = on_notice
         self._breaker = breaker
         self._request = request
