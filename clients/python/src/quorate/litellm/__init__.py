@@ -8,9 +8,9 @@ try:
     from ._callback import QuorateCallback
     from ._settings import Settings
 
-    _internals.check()
-except ImportError as error:
-    raise _internals.unsupported(error) from error
+    _internals.find(_internals.NEEDED)
+except (ImportError, FileNotFoundError) as error:
+    raise ImportError(f"no call can be metered: {error}; {_internals.versions()}") from error
 
 callback = QuorateCallback(Settings(os.environ))
 

@@ -17,6 +17,7 @@ from ._batch import estimate_batch
 from ._call_types import BY_TOKEN, INTERACTION
 from ._deployments import deployment_id, model_group, without_slot
 from ._estimate import Estimate
+from ._internals import BACKGROUND, BATCH, GEMINI, MESSAGES
 from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
 from ._meter import Hold, Meter, Order, Use
 from ._model import Model
@@ -27,6 +28,8 @@ from ._tokens import Tokens, answered, get, read, reported, wrote_cache
 
 # Where LiteLLM notes the usage of a stream that broke, or that a guardrail blocked.
 BROKEN_USAGE = "combined_usage_object"
+# These read the provider's answer. By then it is too late to refuse the call, so admission loads them.
+ANSWER_HELPERS = {"agenerate_content": GEMINI, "anthropic_messages": MESSAGES}
 
 
 @dataclass
@@ -121,11 +124,14 @@ async def admit(
     meter: Meter, settings: Settings, request: Request, call: dict[str, Any], call_type: str, wait: float
 ) -> Attempt:
     """Raises `Refusal`. Adds an output limit to `call` if the quotas cannot cover the model's maximum."""
-    model = Model(call)
-    request.labels["model"], request.budget = model.label, ""
+    request.budget = ""
     request.headers.clear()
     try:
+        model = Model(call)
+        request.labels["model"] = model.label
         check_request(call)
+        if helpers := ANSWER_HELPERS.get(call_type):
+            helpers.load()
         estimate = Estimate(call, call_type, model, settings.output_tokens)
         deployment = _job_deployment(call, call_type)
         request.labels.pop("model_group", None)
@@ -157,4 +163,8 @@ def _job_deployment(call: dict[str, Any], call_type: str) -> Deployment | None:
     is_background = call_type in BY_TOKEN and (call.get("background") or get(call, "extra_body", "background"))
     if is_background and call_type != "aresponses":
         raise ValueError("background calls can be metered only on /v1/responses")
-    return find_deployment(call) if is_background or call_type == "acreate_batch" else None
+    if not is_background and call_type != "acreate_batch":
+        return None
+    # A job that could not be polled must not start.
+    (BACKGROUND if is_background else BATCH).load()
+    return find_deployment(call)

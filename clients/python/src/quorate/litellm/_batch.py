@@ -5,12 +5,10 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-import litellm
-from litellm.batches import batch_utils
-from litellm.cost_calculator import batch_cost_calculator
-from litellm.litellm_core_utils.litellm_logging import deployment_pricing_model_info
+from litellm.types.utils import Usage
 
 from ._estimate import Estimate
+from ._internals import BATCH
 from ._meter import Use
 from ._model import Model
 from ._tokens import Tokens, get, reported
@@ -30,16 +28,16 @@ async def estimate_batch(
     if not (call_type := ENDPOINTS.get(str(request.get("endpoint")).removeprefix("/v1").lstrip("/"))):
         raise ValueError(f"a batch can be metered only for {', '.join(ENDPOINTS)}")
     model, prices = Model(deployment), _prices(deployment)
-    content = await batch_utils.fetch_batch_managed_file_content(request["input_file_id"], model.provider, deployment)
+    content = await BATCH.fetch_batch_managed_file_content(request["input_file_id"], model.provider, deployment)
 
     def priced(calls: list[Tokens]) -> Use:
-        name, usages = model.base or model.name, (litellm.Usage(it.input_tokens, it.output_tokens) for it in calls)
-        cost = sum(sum(batch_cost_calculator(usage, name, model.provider, model_info=prices)) for usage in usages)
+        name, usages = model.base or model.name, (Usage(it.input_tokens, it.output_tokens) for it in calls)
+        cost = sum(sum(BATCH.batch_cost_calculator(usage, name, model.provider, model_info=prices)) for usage in usages)
         return Use(Tokens(*map(sum, zip(*calls, strict=True))), model.known(cost), estimated=True)
 
     def add_up() -> tuple[Use, Use]:
         worst, shown = [], []
-        for line in map(json.loads, batch_utils.iter_batch_input_lines(content)):
+        for line in map(json.loads, BATCH.iter_batch_input_lines(content)):
             # LiteLLM has translated the file for the provider.
             body = get(line, "body") or get(line, "params") or get(line, "modelInput") or get(line, "request")
             if not isinstance(body, dict) or body.get("model") not in (None, model.name, deployment["model"]):
@@ -59,14 +57,12 @@ async def batch_use(batch_id: str, deployment: dict[str, Any]) -> Use | None:
     model = Model(deployment)
     # Otherwise LiteLLM would download the output once more, for its own log.
     quiet = {"batch_ignore_default_logging": True}
-    batch = await litellm.aretrieve_batch(batch_id=batch_id, litellm_metadata=quiet, **deployment)
-    if not batch_utils.batch_cost_is_final(batch):
+    batch = await BATCH.aretrieve_batch(batch_id=batch_id, litellm_metadata=quiet, **deployment)
+    if not BATCH.batch_cost_is_final(batch):
         return None
-    result = await batch_utils.handle_completed_batch(
-        batch, model.provider, model.name, deployment, _prices(deployment)
-    )
+    result = await BATCH.handle_completed_batch(batch, model.provider, model.name, deployment, _prices(deployment))
     return Use(reported(result) or Tokens(), model.known(result.cost)) if result.successful_requests else Use()
 
 
 def _prices(deployment: dict[str, Any]) -> object:
-    return deployment_pricing_model_info(deployment["model_info"]["id"], deployment["model"])
+    return BATCH.deployment_pricing_model_info(deployment["model_info"]["id"], deployment["model"])

@@ -14,6 +14,7 @@ from litellm.proxy.proxy_server import app
 from ._attempt import Attempt, admit
 from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
 from ._caps import CapCheck
+from ._internals import GEMINI, MESSAGES
 from ._jobs import RUNNING, Jobs
 from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Meter, Use, spawn
 from ._prompt import remember
@@ -103,9 +104,10 @@ class QuorateCallback(CustomLogger):
         if call_type == "aresponses":
             remember(response)
         if not self._follow(attempt, response):
-            response = attempt.log._generate_content_result_as_model_response(response) or response
-            if attempt.call_type == "anthropic_messages" and isinstance(response, dict):
-                response = attempt.log._handle_anthropic_messages_response_logging(response)
+            if attempt.call_type == "agenerate_content":
+                response = GEMINI._generate_content_result_as_model_response(attempt.log, response) or response
+            elif attempt.call_type == "anthropic_messages" and isinstance(response, dict):
+                response = MESSAGES._handle_anthropic_messages_response_logging(attempt.log, response)
             cost = attempt.log.response_cost_calculator(response, litellm_model_name=request_data.get("model"))
             await self._settle(attempt, attempt.use(response, cost))
 

@@ -22,7 +22,8 @@ def _labels(entry: Mapping[str, Any]) -> tuple[str, str]:
 
 def deployments() -> list[tuple[str, str]]:
     """The `model_group` and `model` of each. The latter may have wildcards."""
-    return [_labels(entry) for entry in get(proxy_server.llm_router, "model_list") or ()]
+    router = proxy_server.llm_router
+    return [_labels(entry) for entry in router.model_list] if router else []
 
 
 def deployment_id(call: Mapping[str, Any]) -> str | None:
@@ -34,14 +35,15 @@ def deployment_id(call: Mapping[str, Any]) -> str | None:
 @contextmanager
 def without_slot(deployment: str | None) -> Iterator[None]:
     """The router has counted the call against `max_parallel_requests`, where one user's waiters would shut all out."""
-    router = proxy_server.llm_router
-    slots = router and router.cache.get_cache(f"{deployment}_max_parallel_requests_client", local_only=True)
-    if slots:
+    cache = get(proxy_server.llm_router, "cache")
+    slots = cache and cache.get_cache(f"{deployment}_max_parallel_requests_client", local_only=True)
+    # Metering does not need the counter: without it, a waiter keeps its slot.
+    if is_counted := hasattr(slots, "in_flight"):
         slots.in_flight -= 1
     try:
         yield
     finally:
-        if slots:
+        if is_counted:
             slots.in_flight += 1
 
 

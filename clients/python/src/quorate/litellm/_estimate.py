@@ -4,14 +4,10 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from litellm import AnthropicConfig
-from litellm.litellm_core_utils.audio_utils.utils import calculate_request_duration, process_audio_file
-from litellm.llms.base_llm.ocr.transformation import OCRResponse
-from litellm.types.rerank import RerankResponse
-from litellm.types.utils import ImageResponse, ModelResponse, TranscriptionResponse, Usage
-from litellm.types.videos.main import VideoObject
+from litellm.types.utils import ModelResponse, Usage
 
 from ._call_types import GENERATIVE, IMAGES, VIDEOS
+from ._internals import IMAGE, OCR, REASONING, RERANK, TRANSCRIPTION, VIDEO
 from ._meter import Use
 from ._model import Model
 from ._prompt import OUTPUT_LIMITS, Prompt, largest
@@ -96,7 +92,7 @@ class Estimate:
         effort = request.get("reasoning_effort") or request.get("reasoning")
         effort = effort.get("effort") if isinstance(effort, dict) else effort
         if effort and not thinking and "claude" in model.name:
-            thinking = AnthropicConfig.map_reasoning_effort(effort, model.name, model.provider)
+            thinking = REASONING.map_reasoning_effort(effort, model.name, model.provider)
         return max(int(get(thinking, "budget_tokens") or 0), 0)
 
     def _use(self, tokens: Tokens, is_worst: bool) -> Use:
@@ -145,28 +141,29 @@ class Estimate:
                 details = {"text_tokens": self.known, "image_tokens": images}
                 usage = {**tokens, "total_tokens": sum(tokens.values()), "input_tokens_details": details}
                 data = [{"url": "image"}] * self._choices
-                response = ImageResponse(data=data, usage=usage)
-                return response if self.model.cost(response, call_type=name) else ImageResponse(data=data)
+                response = IMAGE.ImageResponse(data=data, usage=usage)
+                return response if self.model.cost(response, call_type=name) else IMAGE.ImageResponse(data=data)
             case name if name in VIDEOS:
                 seconds = largest(request, "seconds") or VIDEO_SECONDS
                 usage = {"duration_seconds": seconds, "video_resolution": request.get("resolution")}
-                return VideoObject(id="", object="video", status="", usage=usage)
+                return VIDEO.VideoObject(id="", object="video", status="", usage=usage)
             case "atranscription":
                 return self._transcript(is_worst)
             case "arerank":
                 units = math.ceil(len(request.get("documents") or "") / DOCUMENTS_PER_SEARCH_UNIT)
-                return RerankResponse(meta={"billed_units": {"search_units": units, "total_tokens": self.known}})
+                billed = {"search_units": units, "total_tokens": self.known}
+                return RERANK.RerankResponse(meta={"billed_units": billed})
             case "aocr":
                 pages = self._pages() if is_worst else 1
-                return OCRResponse(pages=[], model=self.model.name, usage_info={"pages_processed": pages})
+                return OCR.OCRResponse(pages=[], model=self.model.name, usage_info={"pages_processed": pages})
             case "aspeech" | "asearch":
                 return None
         return ModelResponse(model=self.model.name, usage=usage)
 
     def _transcript(self, is_worst: bool) -> object:
-        file, response = self._request["file"], TranscriptionResponse(text="")
-        most = len(process_audio_file(file).file_content) / AUDIO_BYTES_PER_SECOND
-        seconds = calculate_request_duration(file) or (most if is_worst else min(most, 1))
+        file, response = self._request["file"], TRANSCRIPTION.TranscriptionResponse(text="")
+        most = len(TRANSCRIPTION.process_audio_file(file).file_content) / AUDIO_BYTES_PER_SECOND
+        seconds = TRANSCRIPTION.calculate_request_duration(file) or (most if is_worst else min(most, 1))
         response.duration = seconds
         if self.model.cost(response, call_type="atranscription") is None:
             tokens = math.ceil(seconds * AUDIO_TOKENS_PER_SECOND)

@@ -7,10 +7,10 @@ from contextvars import Context
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
-import litellm
 from litellm.proxy import proxy_server
 
 from ._batch import batch_use
+from ._internals import BACKGROUND
 from ._meter import Hold, Meter, Use, spawn
 from ._model import Model
 from ._spool import Spool, logger
@@ -64,7 +64,7 @@ def parameters(deployment: Deployment) -> dict[str, Any]:
 
 
 async def _response_use(response_id: str, deployment: dict[str, Any]) -> Use | None:
-    response = await litellm.aget_responses(response_id=response_id, **deployment)
+    response = await BACKGROUND.aget_responses(response_id=response_id, **deployment)
     if response.status in RUNNING:
         return None
     if tokens := reported(response):

@@ -9,9 +9,10 @@ from decimal import Decimal
 from importlib.resources import files
 from typing import Any
 
-import litellm
-from litellm.litellm_core_utils.litellm_logging import resolve_vertex_location_for_cost, use_custom_pricing_for_model
-from litellm.llms.openai.data_residency import infer_openai_data_residency
+from litellm import completion_cost, get_llm_provider, get_model_info
+from litellm.litellm_core_utils.litellm_logging import use_custom_pricing_for_model
+
+from ._internals import OPENAI, VERTEX
 
 
 def _is_free(entry: Mapping[str, Any]) -> bool:
@@ -49,8 +50,8 @@ class Model:
         self.base = base = request.get("base_model") or configured.get("base_model")
         # LiteLLM raises a plain Exception for what it does not know.
         with suppress(Exception):
-            self.name, self.provider, *_ = litellm.get_llm_provider(name, self.provider)
-            listed = litellm.get_model_info(base) if base else litellm.get_model_info(self.name, self.provider)
+            self.name, self.provider, *_ = get_llm_provider(name, self.provider)
+            listed = get_model_info(base) if base else get_model_info(self.name, self.provider)
         self.max_input: int | None = configured.get("max_input_tokens") or listed.get("max_input_tokens")
         self.max_output: int | None = configured.get("max_output_tokens") or listed.get("max_output_tokens")
         is_custom = use_custom_pricing_for_model({**request, "metadata": {"model_info": configured}})
@@ -61,13 +62,17 @@ class Model:
             "base_model": base,
             "custom_pricing": is_custom,
             "router_model_id": configured.get("id"),
-            "data_residency": infer_openai_data_residency(self.provider, request.get("api_base")),
-            "vertex_location": resolve_vertex_location_for_cost(self.provider, request, None, self.name),
         }
+        # These providers charge more in some regions.
+        if self.provider == "openai":
+            self._pricing["data_residency"] = OPENAI.infer_openai_data_residency(self.provider, request.get("api_base"))
+        elif str(self.provider).startswith("vertex_ai"):
+            location = VERTEX.resolve_vertex_location_for_cost(self.provider, request, None, self.name)
+            self._pricing["vertex_location"] = location
 
     def cost(self, response: object, **arguments: Any) -> Decimal | None:
         with suppress(Exception):
-            return self.known(litellm.completion_cost(response, **self._pricing, **arguments))
+            return self.known(completion_cost(response, **self._pricing, **arguments))
         return self.known(0)
 
     def known(self, cost: float | None) -> Decimal | None:

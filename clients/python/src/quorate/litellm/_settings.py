@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 from fastapi import HTTPException
-from litellm.constants import LITELLM_PROXY_ADMIN_NAME
 
 from .. import AsyncClient
 from ._spool import Spool, logger
@@ -20,6 +19,8 @@ from ._tokens import get
 IDENTITIES = ("user_id", "team_id", "org_id")
 LABELS = ("key", "customer", "session")
 LABEL_BYTES = 255
+# LiteLLM's `user_id` for the master key.
+ADMIN_USER = "default_user_id"
 
 
 @cache
@@ -110,7 +111,7 @@ class Settings:
                     _warn_once(f"callers without a {field} are refused, since their scope is {self._scope}")
                 raise HTTPException(403, f"this key has no {field} that can name a quota scope")
         scope = self._scope.format_map(names)
-        if names.get("user_id") == LITELLM_PROXY_ADMIN_NAME:
+        if names.get("user_id") == ADMIN_USER:
             _warn_once(f"all callers with the master key, or a key of LiteLLM's administrator, share the scope {scope}")
         return scope
 

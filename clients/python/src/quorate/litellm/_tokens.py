@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-import litellm
+from litellm import token_counter
 from litellm.cost_calculator import get_usage_object
 
 OUTPUT_FIELDS = ("delta", "content", "text", "thinking", "reasoning_content", "arguments", "partial_json", "transcript")
@@ -72,7 +72,7 @@ def answered(response: Any) -> int:
 
 def _count(parts: Iterable[str]) -> int:
     text = "".join(parts)
-    return int(litellm.token_counter(text=text, count_response_tokens=True)) if text else 0
+    return int(token_counter(text=text, count_response_tokens=True)) if text else 0
 
 
 def _output(value: object, field: str = "") -> Iterator[str]:
