@@ -15,12 +15,14 @@ esac
 
 # shellcheck source=scripts/clients/python-env.sh
 source "$QUORATE_ROOT/scripts/clients/python-env.sh"
-python=$LITELLM_VENV/bin/python
+litellm=$(environment litellm requirements-litellm.txt)
+python=$litellm/bin/python
 
 new_key() { "$python" -c 'import secrets; print("sk-" + secrets.token_hex(24), end="")'; }
 
 start_gateway() {
-    install_client "$work/client" "$python" --no-deps --target packages
+    build_client client
+    "$python" -m pip install --no-index --no-deps --no-compile --target packages client/dist/*.whl
     serve provider "$python" provider.py
     wait_for "the provider" grep -q '^http' provider.log
     # With the LITELLM_LOCAL settings, LiteLLM reads its bundled files and downloads nothing.
@@ -29,7 +31,7 @@ start_gateway() {
         serve gateway env -u DATABASE_URL -u DATABASE_HOST LITELLM_MODE=PRODUCTION LITELLM_TELEMETRY_DISABLED=true \
         LITELLM_LOCAL_{MODEL_COST_MAP,ANTHROPIC_BETA_HEADERS,AUTOROUTER_PRESETS,BLOG_POSTS,POLICY_TEMPLATES}=True \
         HF_HUB_OFFLINE=1 AWS_EC2_METADATA_DISABLED=true \
-        "$LITELLM_VENV/bin/litellm" --config config.yaml --host 127.0.0.1 --port 0
+        "$litellm/bin/litellm" --config config.yaml --host 127.0.0.1 --port 0
     wait_for "the gateway" grep -q 'running on http' gateway.log
     OPENAI_BASE_URL=$(sed -n 's/.*running on \(http[^ ]*\).*/\1/p' gateway.log)/v1
     export OPENAI_BASE_URL

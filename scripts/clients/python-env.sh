@@ -1,40 +1,33 @@
 # shellcheck shell=bash
-# Sourced after env.sh. Changes into clients/python, and installs its pinned tools and the LiteLLM proxy, once.
+# Sourced after env.sh. Changes into clients/python, and keeps its pinned environments in the target directory.
 # The package `quorate` is never cached, since it changes with the checkout.
 
 cd "$QUORATE_ROOT/clients/python" || exit
-read -ra lowest < <(grep '^dependencies' pyproject.toml | grep -o '[a-z-]*>=[0-9.]*' | tr '>' = | xargs)
-# Another checkout may have other requirements.
-cache=$CARGO_TARGET_DIR/clients/python-$({ python3 -V && echo "${lowest[@]}" && cat requirements.txt; } | sha256sum | cut -c 1-16)
-tools=$cache/tools/bin
-export LITELLM_VENV
-LITELLM_VENV=$cache/litellm-$(sha256sum <requirements-litellm.txt | cut -c 1-16)
-offline=(--no-index --find-links "$cache/wheels")
 export PIP_QUIET=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+# The first import of a module caches its bytecode. Compiling all of LiteLLM beforehand would take longer.
+unset PYTHONDONTWRITEBYTECODE
 
-mkdir -p "$cache"
-(
-    if command -v flock >/dev/null; then flock 9; fi
-    if [[ ! -f $cache/installed ]]; then
-        echo "Installing the tools of the Python client"
-        python3 -m venv --clear "$cache/tools" || die "this needs Python 3.11 with venv (Debian: python3-venv)"
-        "$tools/pip" download --only-binary :all: --dest "$cache/wheels" --requirement requirements.txt
-        "$tools/pip" download --only-binary :all: --dest "$cache/wheels" "${lowest[@]}"
-        "$tools/pip" install "${offline[@]}" --requirement requirements.txt
-        touch "$cache/installed"
-    fi
-    if [[ ! -f $LITELLM_VENV/installed ]]; then
-        echo "Installing the LiteLLM proxy in $LITELLM_VENV"
-        python3 -m venv --clear --without-pip "$LITELLM_VENV"
-        "$tools/pip" --python "$LITELLM_VENV/bin/python" install --only-binary :all: --no-compile \
-            --constraint requirements.txt --requirement requirements-litellm.txt
-        touch "$LITELLM_VENV/installed"
-    fi
-) 9>"$cache/lock"
+# Prints the folder of an environment with exactly these packages, and installs it if it is new.
+environment() { # NAME REQUIREMENTS_FILE [REQUIREMENT…]
+    local folder
+    folder=$CARGO_TARGET_DIR/clients/python/$1-$({ python3 -V && cat "$2" && echo "${@:3}"; } | sha256sum | cut -c 1-16)
+    mkdir -p "${folder%/*}"
+    (
+        if command -v flock >/dev/null; then flock 9; fi
+        [[ ! -f $folder/installed ]] || exit 0
+        echo "Installing $folder"
+        python3 -m venv --clear "$folder" || die "this needs Python 3.11 with venv (Debian: python3-venv)"
+        "$folder/bin/pip" install --only-binary :all: --no-compile --requirement "${@:2}" && touch "$folder/installed"
+    ) 9>"$folder.lock" >&2 && echo "$folder"
+}
 
-# Builds from a copy of the sources, as a user without the checkout would. A build writes beside its sources.
-install_client() { # NEW_DIRECTORY PYTHON PIP_ARGUMENT…
+tools=$(environment tools requirements.txt)/bin
+
+# Builds DIRECTORY/dist/*.whl from a copy of the sources, as a user without the checkout would.
+build_client() { # DIRECTORY
+    local output
     mkdir "$1"
-    tar -c -C "$QUORATE_ROOT/clients/python" --exclude=./{dist,src/quorate/v1,src/quorate/rpc.py} . | tar -x -C "$1"
-    "$tools/pip" --python "$2" install "${offline[@]}" --no-compile "$1" "${@:3}"
+    tar -c -C "$QUORATE_ROOT/clients/python" --exclude={__pycache__,src/quorate/v1,src/quorate/rpc.py} \
+        LICENSE README.md pyproject.toml generate.py examples proto src | tar -x -C "$1"
+    output=$(cd "$1" && "$tools/hatchling" build --target wheel 2>&1) || die "$output"
 }

@@ -1,43 +1,59 @@
 #!/usr/bin/env bash
-# Builds, lints and type-checks the Python client, and tests its wheel in an empty environment.
+# Lints the Python client, or tests its wheel on the lowest supported versions of its dependencies.
 #
-#   scripts/clients/python.sh [--full] PROGRAM [PYTEST_ARGUMENT…]
+#   scripts/clients/python.sh --lint                                ruff and mypy
+#   scripts/clients/python.sh PROGRAM [PYTEST_ARGUMENT…]            the short tests, with the gateway example
+#   scripts/clients/python.sh --full PROGRAM [PYTEST_ARGUMENT…]     every test
+#   scripts/clients/python.sh --oldest PROGRAM [PYTEST_ARGUMENT…]   the LiteLLM tests on its oldest supported release
 #
-# --full adds the long tests on the LiteLLM proxy, and repeats its short ones on the newest LiteLLM that installs.
+# All but --oldest use the newest supported LiteLLM. The argument -n0 runs the tests one at a time.
 set -euo pipefail
-markers="not full"
-if [[ ${1:-} == --full ]]; then
-    markers=""
-    shift
-fi
+mode=short
+case ${1:-} in --lint | --full | --oldest) mode=${1#--} && shift ;; esac
 QUORATE_BIN=${1:-}
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../env.sh"
-[[ $# -ge 1 && -x $QUORATE_BIN ]] || die "usage: python.sh [--full] PROGRAM, the path of a quorate binary"
-shift
+if [[ $mode == lint ]]; then (($# == 0)); else [[ $# -ge 1 && -f $QUORATE_BIN && -x $QUORATE_BIN ]]; fi ||
+    die "usage: python.sh --lint, or python.sh [--full | --oldest] PROGRAM, the path of a quorate binary"
 
 # shellcheck source=scripts/clients/python-env.sh
 source "$QUORATE_ROOT/scripts/clients/python-env.sh"
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+build_client "$work/client"
+
+if [[ $mode == lint ]]; then
+    others=("$QUORATE_ROOT/clients/conformance" "$QUORATE_ROOT/examples/llm-gateway")
+    "$tools/ruff" check --no-cache . "${others[@]}"
+    "$tools/ruff" format --no-cache --check --quiet . "${others[@]}"
+    # Only the copy has the generated modules.
+    cd "$work/client"
+    "$tools/mypy" --strict --cache-dir "$tools/../mypy-cache" src examples generate.py "${others[@]}"
+    exit
+fi
 
 "$QUORATE_ROOT/scripts/clients/vendor.sh" --check
-example=$QUORATE_ROOT/examples/llm-gateway
-rm -rf dist
-"$tools/hatchling" build --target wheel
-"$tools/pip" --python "$LITELLM_VENV/bin/python" install --dry-run --no-index dist/*.whl 'litellm[proxy,proxy-runtime]'
-"$tools/ruff" check --no-cache . ../conformance "$example"
-"$tools/ruff" format --no-cache --check --quiet . ../conformance "$example"
-"$tools/mypy" --strict --cache-dir "$cache/mypy" src examples generate.py ../conformance "$example"
+requirements="requirements-litellm.txt"
+case $mode in
+short) selection=(-m "not full") ;;
+full)
+    selection=()
+    # The extra must also resolve beside the packages of LiteLLM's container image.
+    "$tools/pip" install --dry-run --ignore-installed "$work/client[litellm]" 'litellm[proxy-runtime]'
+    ;;
+# The story of the example always runs on the newest LiteLLM.
+oldest) selection=(-k "litellm and not story") requirements="requirements-litellm-oldest.txt" ;;
+esac
+LITELLM_VENV=$(environment litellm "$requirements")
+export LITELLM_VENV
 
-empty=$(mktemp -d)
-trap 'rm -rf "$empty"' EXIT
-python3 -m venv --without-pip "$empty"
-install_client "$empty/source" "$empty/bin/python" "${lowest[@]}" pytest griffelib
-"$empty/bin/python" -m pytest --quiet -p no:cacheprovider -m "$markers" "$@"
+read -ra lowest < <(grep '^dependencies' pyproject.toml | grep -o '[a-z-]*>=[0-9.]*' | tr '>' = | xargs)
+tests=$(environment tests requirements-test.txt "${lowest[@]}")
+# The wheel gets an environment of its own, which borrows the cached packages.
+python3 -m venv --without-pip "$work/venv"
+site=$(echo "$work"/venv/lib/*/site-packages)
+echo "$tests"/lib/*/site-packages >"$site/tests.pth"
+"$work/venv/bin/python" -m pip install --no-index --no-compile "$work"/client/dist/*.whl
 
-if [[ -z $markers ]]; then
-    python3 -m venv --without-pip "$empty/newest"
-    "$tools/pip" --python "$empty/newest/bin/python" install --only-binary :all: --no-compile \
-        dist/*.whl 'litellm[proxy,proxy-runtime]'
-    PIP_QUIET=0 "$tools/pip" --python "$empty/newest/bin/python" freeze | grep '^litellm=='
-    LITELLM_VENV=$empty/newest "$empty/bin/python" -m pytest --quiet -p no:cacheprovider -m "not full" -k litellm
-fi
+# The tests mostly wait. Each worker starts one cluster and one proxy, if its files need them.
+"$work/venv/bin/python" -m pytest --quiet -p no:cacheprovider -n 3 --dist loadfile "${selection[@]}" "${@:2}"

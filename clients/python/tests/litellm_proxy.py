@@ -30,6 +30,7 @@ ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {
 }
 # Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME.
 # `/costs/NAME` lists the costs that LiteLLM has logged for that user.
+# `/helpers` imports the helpers of every kind of call, and lists their names.
 # The logger hangs for the users whose names begin with `hung`, and a guardrail blocks the words `forbidden` and `leak`.
 AUTH = """
 import asyncio
@@ -70,11 +71,26 @@ class Guard(CustomGuardrail):
 litellm.logging_callback_manager.add_litellm_async_success_callback(Oracle())
 app.get("/costs/{user}")(lambda user: costs.get(user, []))
 
+@app.get("/helpers")
+def helpers():
+    from quorate.litellm import _internals
+    return [name for it in vars(_internals).values() if isinstance(it, _internals.Helpers) for name in it.load()]
+
 async def authenticate(request, api_key):
     name = api_key.removeprefix("sk-") or None
     role = "proxy_admin" if name == "admin" else None
     logs = {"logging": [{"callback_name": "none", "callback_vars": {}}]} if request.url.path == "/key/health" else {}
     return UserAPIKeyAuth(api_key=api_key, user_id=name, key_alias=name, user_role=role, metadata=logs)
+"""
+# Runs the proxy as if its release lacked these parts.
+WITHOUT = """
+import pkgutil
+from litellm.proxy import proxy_cli, proxy_server
+
+for path in %r:
+    owner, _, name = path.rpartition(".")
+    delattr(pkgutil.resolve_name(owner), name)
+proxy_cli.run_server()
 """
 AUTH_SETTINGS = f"general_settings: {{custom_auth: keys.authenticate, master_key: sk-{os.urandom(24).hex()}}}"
 MODELS = {
@@ -152,10 +168,12 @@ def start_proxy(
     environment: Mapping[str, str],
     auth: str = AUTH_SETTINGS,
     more: Sequence[object] = (),
+    without: Sequence[str] = (),
 ) -> AbstractContextManager[int]:
     (directory / "keys.py").write_text(AUTH)
     (directory / "config.yaml").write_text(configuration(provider, more) + auth)
-    command = ["litellm", "--config", str(directory / "config.yaml"), "--host", "127.0.0.1", "--port", "0"]
+    command = ["python", "-c", WITHOUT % list(without)] if without else ["litellm"]
+    command += ["--config", str(directory / "config.yaml"), "--host", "127.0.0.1", "--port", "0"]
     return run_proxy(command, directory, provider, environment)
 
 

@@ -8,6 +8,7 @@ from scripted import GRANTED, ScriptedNode
 from quorate import Client, Line, Rejected, Usage, rpc, v1
 
 
+@pytest.mark.full
 def test_actual_use_is_charged_once_after_the_hold_has_expired(cluster: Cluster) -> None:
     scope = cluster.scope(cost_usd=1)
     options = cluster.options | {"token": cluster.execute(f"gateway {scope}")["token"]}

@@ -107,6 +107,7 @@ def test_real_nodes_answer_as_they_do_single_calls(cluster, run_async):
     assert run_async(send()) == run_async(send(coalesce=False))
 
 
+@pytest.mark.full
 def test_each_call_takes_effect_once_when_the_leader_dies(cluster, run_async):
     line = Line(cluster.scope(vcpus=1_000_000), "vcpus", 1)
     leader = cluster.execute("leader")["leader"] - 1

@@ -1,4 +1,4 @@
-"""Runs the shared scenarios with both clients."""
+"""Runs the shared scenarios with both clients. The short tests run only the first scenario."""
 
 import asyncio
 import inspect
@@ -174,8 +174,8 @@ class Runner:
 
 # A thread cannot be cancelled; test_queue.py interrupts the blocking client with a signal.
 CASES = [
-    pytest.param(kind, scenario, id=f"{scenario['name']}-{kind.__name__}")
-    for scenario in SCENARIOS
+    pytest.param(kind, scenario, id=f"{scenario['name']}-{kind.__name__}", marks=pytest.mark.full if number else ())
+    for number, scenario in enumerate(SCENARIOS)
     for kind in (Client, AsyncClient)
     if kind is AsyncClient or all(step["do"] != "give_up" for step in scenario["steps"])
 ]

@@ -20,6 +20,7 @@ def test_the_guide_prints_what_it_says(cluster, page):
     assert output.splitlines() == re.findall(r"print\(.*\)  # (.*)", code) != []
 
 
+@pytest.mark.full
 def test_the_scheduler_waits_for_gpus_and_refuses_what_never_fits(cluster, client):
     scope = cluster.scope(concurrent_gpus=4)
     other = client.reserve(Line(scope, "concurrent_gpus", 4))

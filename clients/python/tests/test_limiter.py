@@ -172,6 +172,7 @@ def test_a_lock_bites_and_forfeits_nothing(cluster, client):
         assert counters(client, scope) == (admitted, 0)
 
 
+@pytest.mark.full
 def test_a_forked_child_neither_spends_nor_closes_the_lease(cluster, client):
     scope = cluster.scope(api_calls=BUDGET)
     # gRPC's own fork handlers can end the child before it runs, if a report is in flight.
@@ -183,6 +184,7 @@ def test_a_forked_child_neither_spends_nor_closes_the_lease(cluster, client):
     assert counters(client, scope) == (int(admitted), 0)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "program",
     [

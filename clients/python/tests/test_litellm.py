@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import runpy
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -48,6 +47,10 @@ def test_a_call_without_room_or_price_never_reaches_the_model(user: User) -> Non
     assert "has no price" in user.ask("plain", "images/generations", status=403)
     assert user.models.calls == 0
     user.assert_charged()
+
+
+def test_this_litellm_has_the_helpers_of_every_kind_of_call(user: User) -> None:
+    assert "OCRResponse" in user.request("GET", "/helpers")
 
 
 def test_a_caller_chooses_neither_the_scope_nor_the_hold(user: User) -> None:
@@ -108,6 +111,7 @@ def test_a_hang_up_pays_for_the_streamed_tokens(user: User, route: str, model: s
     user.assert_charged()
 
 
+@full
 def test_a_hang_up_of_translated_messages_pays_for_what_was_streamed(user: User) -> None:
     def charged_input() -> int:
         used = user.admin.usage(user.scope, "input_tokens").used
@@ -120,6 +124,7 @@ def test_a_hang_up_of_translated_messages_pays_for_what_was_streamed(user: User)
     user.assert_charged({("large", "input_tokens"): eventually(charged_input), ("large", "output_tokens"): 3})
 
 
+@full
 def test_an_unreported_hang_up_pays_for_what_was_streamed(user: User, spool: Path) -> None:
     def is_spooled() -> None:
         assert [3, 3, 0] in [json.loads(path.read_text())[1][0] for path in spool.glob("*.charge")]
@@ -253,6 +258,7 @@ def test_a_consumer_key_admits_nothing_and_a_long_call_keeps_its_hold(user: User
         user.ask(status=403)
 
 
+@full
 def test_a_charge_outlasts_an_outage_and_a_killed_proxy(user: User, tmp_path: Path) -> None:
     with start_proxy(tmp_path, user.models.url, user.cluster.environment) as user.port, user.send("wait") as connection:
         user.await_calls(1)
@@ -327,17 +333,3 @@ def test_a_bad_setting_is_named_at_the_start(cluster: Cluster, name: str, value:
     env = ENVIRONMENT | cluster.environment | {f"QUORATE_{name}": value}
     result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=START_PATIENCE, check=False)
     assert f"ValueError: QUORATE_{name} is " in result.stderr
-
-
-@pytest.mark.parametrize(
-    ("owner", "name"),
-    [
-        ("litellm.integrations.custom_logger:CustomLogger", "async_pre_call_deployment_hook"),
-        pytest.param("litellm.cost_calculator", "batch_cost_calculator", marks=full),
-    ],
-)
-def test_a_missing_internal_of_litellm_is_named_at_the_start(cluster: Cluster, owner: str, name: str) -> None:
-    script = f"import pkgutil, litellm.proxy.proxy_server; del pkgutil.resolve_name('{owner}').{name}; import quorate.litellm"
-    command, env = [VENV / "bin/python", "-c", script], ENVIRONMENT | cluster.environment
-    result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=START_PATIENCE, check=False)
-    assert re.match(f"ImportError: quorate.litellm supports LiteLLM .*{name}", result.stderr.splitlines()[-1])

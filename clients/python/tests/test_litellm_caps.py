@@ -9,10 +9,11 @@ from litellm_user import CHAT, full
 
 from quorate import rpc, v1
 
+pytestmark = full
 CLAIM = {"model_group": "small", "deployment_model_name": "small", "model_info": {"id": "id-small"}}
 
 
-@pytest.mark.parametrize("route", [CHAT, *(pytest.param(route, marks=full) for route in ("responses", "messages"))])
+@pytest.mark.parametrize("route", [CHAT, "responses", "messages"])
 @pytest.mark.parametrize(
     ("fields", "group"),
     [
@@ -75,7 +76,6 @@ def test_a_shared_or_missing_user_is_logged_once(user, proxy_directory):
     assert len(logged(proxy_directory, "(share the scope llm/default_user_id|without a user_id).*custom_auth")) == 2
 
 
-@full
 def test_a_fixed_scope_and_a_cap_on_an_absent_label_are_logged(user, tmp_path):
     selectors = "customer=acme", "model-group=large", "model_group=*", "region=eu", "session=*"
     user.limit("cost_usd", "1", label_caps=[f"1/day,{it}" for it in selectors])

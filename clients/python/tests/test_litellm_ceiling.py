@@ -17,6 +17,7 @@ from model_server import Json
 
 from quorate import Line, rpc, v1
 
+pytestmark = full
 CLAUDE, OPUS = "claude-sonnet-4-5", "claude-opus-4-7"
 SEARCH = [{"type": "web_search_20250305", "name": "web_search"}]
 TOOL_USE = {"type": "tool_use", "id": "t", "name": "read", "input": {"file_id": "f", "type": "url"}}
@@ -92,7 +93,7 @@ def test_a_wallet_that_is_too_low_for_the_input_awaits_credit(user: User) -> Non
     assert user.ask(status=429) == "quota exceeded: cost_usd"
 
 
-@pytest.mark.parametrize("own", ["1", pytest.param("10", marks=full)])
+@pytest.mark.parametrize("own", ["1", "10"])
 def test_the_users_of_a_team_overdraw_its_budget_by_one_call_at_most(user: User, own: str, tmp_path: Path) -> None:
     user.limit("cost_usd", "10")
     user.models.usage = {"output_tokens": 120_000}
@@ -182,7 +183,6 @@ def test_a_waiter_takes_no_slot_and_finds_the_room_of_another_worker_unless_it_h
     assert (user.models.calls, denials()) == (2, 2)
 
 
-@full
 def test_a_call_is_refused_for_running_calls_after_the_set_time(user: User, tmp_path: Path) -> None:
     environment = user.cluster.environment | {"QUORATE_LITELLM_WAIT_SECONDS": "0"}
     with start_proxy(tmp_path, user.models.url, environment) as user.port, user.send("wait", max_tokens=200_000):
@@ -270,7 +270,6 @@ def test_a_stream_that_the_callers_timeout_ends_before_its_first_token_pays_its_
     assert Decimal("0.000009") <= user.spent() <= Decimal("0.000042")
 
 
-@full
 def test_a_primary_that_takes_no_connection_costs_nothing(user: User, tmp_path: Path) -> None:
     user.markup()
     with ExitStack() as stack:
@@ -290,8 +289,8 @@ def test_a_primary_that_takes_no_connection_costs_nothing(user: User, tmp_path: 
         assert (user.spent(), len(user.charges())) == (2 * Decimal("0.00000315"), 2)
 
 
-@pytest.mark.parametrize("model", ["large", pytest.param("anthropic", marks=full)])
-@pytest.mark.parametrize("route", [CHAT, "responses", pytest.param("messages", marks=full)])
+@pytest.mark.parametrize("model", ["large", "anthropic"])
+@pytest.mark.parametrize("route", [CHAT, "responses", "messages"])
 def test_a_failed_stream_costs_nothing_before_its_first_token(user: User, route: str, model: str) -> None:
     for mode, output in (("abort", 0), ("break", 3)):
         with user.send(mode, route, model=model, stream=True) as connection:
@@ -300,7 +299,6 @@ def test_a_failed_stream_costs_nothing_before_its_first_token(user: User, route:
         assert user.admin.usage(user.scope, "output_tokens").used == output
 
 
-@full
 @pytest.mark.parametrize("model", ["large", "anthropic"])
 @pytest.mark.parametrize("route", [CHAT, "responses", "messages"])
 def test_only_the_fallback_of_a_failed_stream_is_charged(user: User, route: str, model: str) -> None:
@@ -321,7 +319,6 @@ def test_a_granted_limit_suits_each_provider(user: User) -> None:
     assert gemini["generationConfig"]["topK"] < gemini["generationConfig"]["maxOutputTokens"] < 10_000
 
 
-@full
 @pytest.mark.parametrize("mode", ["stall", "break"])
 @pytest.mark.parametrize(("route", "model"), [(CHAT, "gpt-4o"), ("messages", CLAUDE)])
 def test_half_a_stream_has_a_reported_cost(user: User, route: str, model: str, mode: str) -> None:
@@ -338,10 +335,10 @@ def test_half_a_stream_has_a_reported_cost(user: User, route: str, model: str, m
         (CHAT, "gpt-4o", True),
         (CHAT, "gpt-4o", False),
         ("messages", "gpt-4o", True),
-        *(pytest.param(route, CLAUDE, True, marks=full) for route in (CHAT, "messages")),
+        *((route, CLAUDE, True) for route in (CHAT, "messages")),
     ],
 )
-@pytest.mark.parametrize("mode", ["stall", "plain", pytest.param("break", marks=full)])
+@pytest.mark.parametrize("mode", ["stall", "plain", "break"])
 def test_only_a_cut_stream_pays_an_estimate(user: User, route: str, model: str, is_cached: bool, mode: str) -> None:
     user.markup()
     text = {"type": "text", "text": f"mode {mode}" + " word" * 2000}
@@ -382,7 +379,7 @@ def test_a_call_that_can_never_fit_says_why(user: User) -> None:
 
 
 @pytest.mark.parametrize("stream", [False, True])
-@pytest.mark.parametrize("route", [CHAT, *(pytest.param(route, marks=full) for route in ("responses", "messages"))])
+@pytest.mark.parametrize("route", [CHAT, "responses", "messages"])
 def test_a_cap_on_a_model_falls_back_to_a_cheaper_one(user: User, route: str, stream: bool) -> None:
     user.markup()
     user.limit("cost_usd", "1", label_caps=["0.00001/month,model=gpt-4o"])

@@ -15,6 +15,7 @@ from model_server import Json, chat, responses
 
 from quorate import rpc, v1
 
+pytestmark = full
 CLAUDE, GEMINI = "claude-sonnet-4-5", "gemini-2.5-pro"
 HOUR = {"cache_creation_input_tokens": 5000, "cache_creation": {"ephemeral_1h_input_tokens": 5000}}
 # The model, its usage, and fields of both the request and the answer.
@@ -86,7 +87,7 @@ def assert_costs_as_logged(user: User) -> None:
 @pytest.mark.parametrize(
     ("shape", "route", "stream"),
     [
-        pytest.param(shape, route, stream, marks=() if route == CHAT and not stream else full)
+        (shape, route, stream)
         for shape in SHAPES
         for route in (CHAT, "responses", "messages")
         for stream in (False, True)
@@ -174,7 +175,7 @@ def test_a_video_is_fetched_without_budget(user: User) -> None:
     assert user.spent() == Decimal("0.8")
 
 
-@pytest.mark.parametrize("stream", [False, pytest.param(True, marks=full)])
+@pytest.mark.parametrize("stream", [False, True])
 def test_a_background_response_is_charged_once_when_it_ends(user: User, stream: bool) -> None:
     user.models.fields = {"status": "queued", "background": True, "usage": None}
     answer = user.ask("plain", "responses", model="gpt-4o", background=True, stream=stream)
@@ -233,7 +234,6 @@ def test_a_batch_runs_on_a_wildcard_deployment(user: User) -> None:
     assert user.spent() == Decimal("0.00001625")
 
 
-@full
 def test_any_worker_charges_a_job_before_it_deletes_a_result(user: User, spool: Path, tmp_path: Path) -> None:
     environment = user.cluster.environment | {"QUORATE_LITELLM_SPOOL": str(spool)}
     with start_proxy(tmp_path, user.models.url, environment) as port:
@@ -244,7 +244,6 @@ def test_any_worker_charges_a_job_before_it_deletes_a_result(user: User, spool: 
     assert user.spent() == Decimal("0.00001625")
 
 
-@full
 def test_a_batch_outlasts_the_proxy(user: User, tmp_path: Path) -> None:
     with start_proxy(tmp_path, user.models.url, user.cluster.environment) as port:
         start_batch(replace(user, port=port))

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from litellm_proxy import AUTH, AUTH_SETTINGS, ROOT, eventually, run_proxy
-from litellm_user import CHAT, User
+from litellm_user import CHAT, User, full
 
 from quorate import Client, rpc, v1
 
@@ -86,6 +86,7 @@ def assert_billed(user, unreported=0):
     eventually(check)
 
 
+@full
 def test_a_working_day(gateway, models):
     ada, bob, cluster = replace(gateway, name="ada"), replace(gateway, name="bob"), gateway.cluster
     models.reset()

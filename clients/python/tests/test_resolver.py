@@ -43,6 +43,7 @@ def cancelling(task: asyncio.Task) -> Callable:
     return answer
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("coalesce", [True, False])
 def test_tasks_that_are_cancelled_at_any_point_leave_only_the_holds_of_the_others(
     cluster: Cluster, client: Client, run_async: Callable, coalesce: bool
@@ -69,6 +70,7 @@ def test_tasks_that_are_cancelled_at_any_point_leave_only_the_holds_of_the_other
     assert (usage.held, usage.used) == (0, 20)
 
 
+@pytest.mark.full
 def test_reservations_that_met_a_stalled_cluster_are_released_when_it_resumes(cluster: Cluster, client: Client) -> None:
     scope = cluster.scope(vcpus=5)
     with Client(cluster.urls, timeout=1, **cluster.options) as hasty:
@@ -250,6 +252,7 @@ with Client(sys.argv[1]).hold(Line("acme", "vcpus", 1)):
 """
 
 
+@pytest.mark.full
 def test_a_program_that_never_closes_its_blocking_client_releases_before_it_exits(node: ScriptedNode) -> None:
     node.answers = {"Reserve": [PROXY, BROKEN, BROKEN, BROKEN, GRANTED], "Release": [RELEASED]}
     program = subprocess.run([sys.executable, "-c", EXITS, node.address], capture_output=True, timeout=60, check=False)
@@ -283,6 +286,7 @@ os.wait()
 """
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", ["async", "blocking"])
 @pytest.mark.parametrize(("state", "said"), [("closed", "7\n"), ("open", "fork before the first call, or spawn\n")])
 def test_after_a_fork_a_new_client_works_or_says_what_to_do(
