@@ -165,7 +165,11 @@ def test_a_hang_up_before_the_answer_is_charged(user: User, stream: bool) -> Non
     with user.send("wait", stream=stream):
         user.await_calls(1)
     user.models.proceed.set()
-    user.assert_charged()
+    user.spent()
+    # Newer releases of LiteLLM cancel a stream that has not begun, which then pays for its input.
+    [charge] = user.charges()
+    is_cancelled = stream and charge.receipt.basis == v1.BASIS_ESTIMATED
+    user.assert_charged({("large", "input_tokens"): ESTIMATED_INPUT} if is_cancelled else None)
 
 
 @full

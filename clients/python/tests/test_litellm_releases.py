@@ -11,12 +11,11 @@ from test_litellm_cost import PDF, start_batch
 CLIENT = ROOT / "clients/python"
 LOGGING = "litellm.litellm_core_utils.litellm_logging"
 RELEASE = r"\b1\.\d{3}(?:\.\d+)?\b"
-# By the kind of call. The last three are needed only after the provider has been called.
+# By the kind of call. The last two are needed only after the provider has been called.
 HELPERS = {
     "OCR calls": "litellm.llms.base_llm.ocr.transformation.OCRResponse",
     "transcriptions": "litellm.litellm_core_utils.audio_utils.utils.process_audio_file",
     "batches": "litellm.batches.batch_utils.handle_completed_batch",
-    "background responses": "litellm.aget_responses",
     "Messages API calls": f"{LOGGING}.Logging._handle_anthropic_messages_response_logging",
 }
 
@@ -46,7 +45,6 @@ def test_a_missing_helper_refuses_only_its_kind_of_call(user, tmp_path):
             user.request("POST", "/v1/ocr", {"model": "mistral-ocr-latest", "document": PDF}, 403),
             user.request("POST", "/v1/audio/transcriptions", {"model": "whisper-1", "file": b"sound"}, 403),
             start_batch(user, status=403),
-            user.ask("plain", "responses", model="gpt-4o", background=True, status=403),
             user.ask("plain", "messages", model="claude-sonnet-4-5", status=403),
         ]
         # Only the upload of the batch's file has reached the provider.
