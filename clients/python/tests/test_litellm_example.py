@@ -4,10 +4,12 @@ import os
 import re
 import shutil
 import subprocess
+from contextlib import closing
 from dataclasses import replace
+from http.client import HTTPConnection
 
 import pytest
-from litellm_proxy import ROOT, START_PATIENCE, run_proxy, start_proxy
+from litellm_proxy import PATIENCE, ROOT, START_PATIENCE, run_proxy, start_proxy
 from litellm_user import full
 
 EXAMPLE = ROOT / "examples/llm-gateway"
@@ -69,8 +71,10 @@ def test_the_commands_of_the_page_give_separate_users(user, tmp_path):
         key = (tmp_path / "ada.key").read_text()
         assert "small" in user.request("GET", "/v1/models", authorization=f"Bearer {key}")
         user.request("POST", "/v1/messages", HELLO, authorization=f"Bearer {key}")
-        # Without its database driver, LiteLLM fails while it reports the refusal.
-        user.request("GET", "/get/config/callbacks", status=500, authorization=f"Bearer {key}")
+        with closing(HTTPConnection("127.0.0.1", user.port, timeout=PATIENCE)) as connection:
+            connection.request("GET", "/get/config/callbacks", headers={"authorization": f"Bearer {key}"})
+            # Without its database driver, an older LiteLLM fails while it reports the refusal.
+            assert connection.getresponse().status in (401, 500)
         assert "Only proxy admin" in (tmp_path / "proxy.log").read_text()
 
 
