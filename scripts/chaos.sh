@@ -25,7 +25,7 @@ Faults go on until each kind has happened, for at least 60 seconds, and until th
   --power          the end of a process is a loss of power: what RocksDB had written and not synced
                    is gone. The nodes are those of tests/power, which has files for it
   --other REVISION another version of the program, built from that revision of git: nodes go back and
-                   forth between the two, one at a time, at cluster version 12
+                   forth between the two, one at a time, at the cluster version before the newest
   --loopback       no namespaces, no mounts: without the faults that need them
   --keep           leave logs and data behind; after a failure they stay in any case
 

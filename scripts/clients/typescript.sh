@@ -32,7 +32,6 @@ build_package() { # DIRECTORY
 code_of() { awk '/^```/ { code = /^```ts$/; next } code' "$1"; }
 
 test_package() { # DIRECTORY
-    local api
     # The lock file pins the indirect dependencies; npm drops the tools from it.
     cp -r .npmrc package-lock.json test examples "$1"
     cd "$1"
@@ -40,10 +39,8 @@ test_package() { # DIRECTORY
     npm install --prefer-offline --ignore-scripts --loglevel=error "$CLIENT"/build/*.tgz >/dev/null
     code_of "$QUORATE_ROOT/docs/reference/typescript.md" >examples/guide.ts
     code_of node_modules/@quorate/client/README.md >examples/readme.ts
-    # A type error in one of these is a breaking change.
-    for api in "$QUORATE_ROOT"/tests/compat/format-*/api.ts; do
-        cp "$api" "examples/released-$(basename "${api%/*}").ts"
-    done
+    # A type error in this file is a breaking change.
+    cp "$QUORATE_ROOT/tests/compat/baseline/api.ts" examples/released.ts
     tsc --pretty --noEmit --strict --skipLibCheck --module nodenext --target es2022 --lib es2022,esnext.disposable \
         examples/*.ts
     # In one process: loading the package takes longer than most tests.

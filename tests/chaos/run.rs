@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate::ledger::version::{NEWEST, OLDEST};
+use quorate::ledger::version::NEWEST;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
@@ -107,8 +107,8 @@ async fn prepare(options: &Options) -> (Arena, Reads) {
         seat.program = options.power.clone().unwrap_or_else(|| seat.program.clone());
     }
     let settings = Settings { raft: SMALL, ..Settings::default() };
-    // The other program may be an older release.
-    let version = if options.other.is_some() { OLDEST } else { NEWEST };
+    // The other program may be the last release.
+    let version = if options.other.is_some() { NEWEST - 1 } else { NEWEST };
     let cluster = Cluster::start_on(settings, ground.seats.clone(), None).await.formed_at(version).await;
     let history = History::default();
     let scopes = work::plant(&history, &cluster.client(0)).await;

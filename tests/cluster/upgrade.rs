@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use quorate::client::{new_request_id, v1};
 use quorate::codec::command::encode;
-use quorate::ledger::version::{NEWEST, OLDEST, UpgradeCluster};
+use quorate::ledger::version::{NEWEST, UpgradeCluster};
 use quorate::ledger::{Command, Name};
 
 use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};
@@ -233,7 +233,7 @@ async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/test.sh --full"]
+#[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
 async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost() {
     let released = PathBuf::from(std::env::var_os("QUORATE_RELEASED_BIN").expect("QUORATE_RELEASED_BIN"));
     let directory = Directory::new();
@@ -242,8 +242,7 @@ async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing
     // A node that was away gets a snapshot, from either program.
     let settings = Settings { raft: SMALL_LOG, ..Settings::default() };
     let cluster = Cluster::start_on(settings, seats, Some(directory)).await;
-    // The version 12 release reports no version.
-    let previous = cluster.nodes[0].told().await.max_cluster_version.max(OLDEST);
+    let previous = cluster.nodes[0].told().await.max_cluster_version;
     let mut cluster = cluster.formed_at(previous).await;
     let history = History::default();
     let client = cluster.client(0);
@@ -253,19 +252,12 @@ async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing
 
     for at in 0..3 {
         let refused = cluster.nodes[0].client().upgrade_cluster(NEWEST).await.expect_err("a node is too old");
-        let why = match (at, previous) {
-            (0, OLDEST) => "UNIMPLEMENTED".to_owned(),
-            (0, _) => format!("this node supports 12 to {previous}"),
+        let why = match at {
+            0 => format!("this node supports 12 to {previous}"),
             _ => format!("node 3 supports up to {previous}"),
         };
         assert!(refused.to_string().contains(&why), "{refused}");
         replace(&mut cluster, &load, at, ours.program.clone()).await;
-        if previous == OLDEST {
-            // The released nodes would stop on it, had it reached the log.
-            let message = v1::DeleteResourceRequest { resource: "backups".into(), ..Default::default() };
-            let refused = cluster.nodes[at].client().delete_resource(new_request_id(), message).await;
-            assert!(refused.is_err_and(|error| error.to_string().contains("quorate cluster upgrade")));
-        }
     }
     replace(&mut cluster, &load, 1, released.clone()).await;
     replace(&mut cluster, &load, 1, ours.program.clone()).await;
@@ -292,6 +284,6 @@ async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing
     old.start();
     old.told().await;
     let refused = cluster.nodes[cluster.leader().await].client().add_node(old.member()).await;
-    let why = format!("{} {NEWEST}", if previous == OLDEST { "number" } else { "cluster version" });
+    let why = format!("cluster version {NEWEST}");
     assert!(refused.as_ref().is_err_and(|error| error.to_string().contains(&why)), "{refused:?}");
 }

@@ -8,13 +8,13 @@ use tokio::process::Command;
 use tokio::runtime::Runtime;
 
 use crate::nodes::{Nodes, quorate, text, unpack, with_nodes};
-use crate::{FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15, RELEASES, Release};
+use crate::{FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15, FORMAT_16, RELEASES, Release};
 
 /// 40 days: holds accrue meanwhile, and a monthly period turns.
 const OUTAGE_MS: u64 = 40 * 24 * 3_600_000;
 
 /// Every node gives the recorded answers, and its export extends the released checkpoint.
-async fn check(nodes: &Nodes, release: &Release) {
+pub async fn check(nodes: &Nodes, release: &Release) {
     let answers = fs::read_to_string(release.file("answers.jsonl")).expect("the answers");
     let checkpoint = release.file("checkpoint.txt");
     let status = nodes.ask(0, &["cluster", "status", "--no-digest"]).await.remove(0);
@@ -41,7 +41,7 @@ async fn check(nodes: &Nodes, release: &Release) {
 
 /// Equal, but for fields that were added.
 #[track_caller]
-fn assert_extends(now: &Value, then: &Value, at: &str) {
+pub fn assert_extends(now: &Value, then: &Value, at: &str) {
     match (now, then) {
         (Value::Object(now), Value::Object(then)) => {
             for (name, then) in then {
@@ -62,6 +62,12 @@ fn assert_extends(now: &Value, then: &Value, at: &str) {
 fn state_digest(release: &Release) -> String {
     let checkpoint = fs::read_to_string(release.file("checkpoint.txt")).expect("the checkpoint");
     checkpoint.lines().find_map(|line| line.strip_prefix("state ")).expect("a digest").to_owned()
+}
+
+/// Also that of the backup.
+fn checkpoint_revision(release: &Release) -> u64 {
+    let checkpoint = fs::read_to_string(release.file("checkpoint.txt")).expect("the checkpoint");
+    checkpoint.lines().nth(1).and_then(|line| line.parse().ok()).expect("a revision")
 }
 
 fn gives_the_recorded_answers(release: &Release, revision: u64, digest: &str) {
@@ -110,9 +116,16 @@ fn data_of_format_15_gives_the_recorded_answers_before_and_after_the_upgrade() {
     gives_the_recorded_answers(&FORMAT_15, 1_489, digest);
 }
 
+#[test]
+fn data_of_format_16_gives_the_recorded_answers_before_and_after_the_upgrade() {
+    // Its backup and its archive left events after the checkpoint. The release reports this digest for that revision.
+    let digest = "c9019389675edae5cb99233a58b3c0fac54d1701f32a6467f26c730a0545e59e";
+    gives_the_recorded_answers(&FORMAT_16, 1_450, digest);
+}
+
 #[tokio::test]
 async fn the_released_archives_verify() {
-    for (release, last) in [(FORMAT_14, "1380"), (FORMAT_15, "1489")] {
+    for (release, last) in [(FORMAT_14, "1380"), (FORMAT_15, "1489"), (FORMAT_16, "1450")] {
         let folder = unpack(&release.file("cluster.tar.gz"));
         let (archive, checkpoint) = (folder.path().join("archive"), release.file("checkpoint.txt"));
         let report = quorate(&["verify", text(&archive), "--checkpoint", text(&checkpoint)]).await;
@@ -124,6 +137,7 @@ async fn the_released_archives_verify() {
 fn a_released_archive_goes_on_and_rolls_the_released_backup_forward() {
     archive_goes_on(&FORMAT_14);
     archive_goes_on(&FORMAT_15);
+    archive_goes_on(&FORMAT_16);
 }
 
 fn archive_goes_on(release: &Release) {
@@ -158,6 +172,7 @@ fn a_released_api_key_and_idempotency_key_work_before_and_after_the_upgrade() {
     keys_work(&FORMAT_13, 1348);
     keys_work(&FORMAT_14, 1327);
     keys_work(&FORMAT_15, 1405);
+    keys_work(&FORMAT_16, 1358);
 }
 
 fn keys_work(release: &Release, hold_id: u64) {
@@ -183,6 +198,7 @@ fn a_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
     backup_restores(&FORMAT_13, 1350);
     backup_restores(&FORMAT_14, 1329);
     backup_restores(&FORMAT_15, 1408);
+    backup_restores(&FORMAT_16, 1360);
 }
 
 fn backup_restores(release: &Release, accruing_hold: u64) {
@@ -198,9 +214,8 @@ fn backup_restores(release: &Release, accruing_hold: u64) {
     Runtime::new().expect("a runtime").block_on(async {
         let report = quorate(&["backup", "verify", text(&backup), "--output", "json"]).await;
         let report: Value = serde_json::from_str(&report).expect("JSON");
-        let digest = state_digest(release);
-        let stored =
-            json!({"revision": release.revision, "cluster_version": release.format, "state_digest": digest});
+        let (revision, digest) = (checkpoint_revision(release), state_digest(release));
+        let stored = json!({"revision": revision, "cluster_version": release.format, "state_digest": digest});
         assert_extends(&report, &stored, "the backup");
         quorate(&["backup", "restore", text(&backup), "--config", text(&config)]).await;
     });
@@ -222,7 +237,11 @@ async fn the_released_exports_verify() {
         let events = Command::new("gzip").arg("-dc").arg(release.file("events.jsonl.gz")).output().await;
         fs::write(&export, events.expect("gzip").stdout).expect("a file");
         let checkpoint = release.file("checkpoint.txt");
-        let report = quorate(&["verify", text(&export), "--checkpoint", text(&checkpoint)]).await;
+        let mut words = vec!["verify", text(&export), "--key", release.verifier_key];
+        if checkpoint_revision(&release) <= release.revision {
+            words.extend(["--checkpoint", text(&checkpoint)]);
+        }
+        let report = quorate(&words).await;
         assert!(report.contains(&release.revision.to_string()), "{report}");
     }
 }

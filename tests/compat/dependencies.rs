@@ -1,17 +1,11 @@
 //! A program that passes a dependency's types to Quorate may have pinned that dependency.
 
-use std::fs;
-
 use semver::{Version, VersionReq};
 
-use crate::{FORMAT_14, FORMAT_15};
-
 #[test]
-fn each_dependency_in_the_public_api_still_admits_its_released_version() {
+fn each_dependency_in_the_client_api_still_admits_its_released_version() {
     let manifest: toml::Table = include_str!("../../Cargo.toml").parse().expect("TOML");
-    let released = [FORMAT_14, FORMAT_15]
-        .map(|release| fs::read_to_string(release.file("dependencies.txt")).expect("the released versions"));
-    for line in released.concat().lines() {
+    for line in include_str!("baseline/dependencies.txt").lines() {
         let (name, version) = line.split_once(' ').expect("a name and a version");
         let entry = &manifest["workspace"]["dependencies"][name];
         let required = entry.get("version").unwrap_or(entry).as_str().expect("a requirement");

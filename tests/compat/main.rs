@@ -1,17 +1,11 @@
-//! Everything that the released commits 57ea054 (format 12), f3a006c (13), fb89f828 (14) and dcd926d6 (15) stored and
-//! promised still holds. `client/` is a program written against the first, each `api_…` uses the whole Rust API of its
-//! commit, and `tests/cluster/upgrade.rs` runs their nodes beside ours.
+//! Data that a release stored opens whole (`format-N/`, `killed-16/`), and the documented interfaces of the last release still work
+//! (`baseline/`, `client/`). `tests/cluster/upgrade.rs` runs that release's nodes beside ours.
 
-#[rustfmt::skip]
-mod api_dcd926d6;
-#[rustfmt::skip]
-mod api_f3a006c;
-#[rustfmt::skip]
-mod api_fb89f828;
 mod data;
 mod dependencies;
 #[path = "../cluster/free_port.rs"]
 mod free_port;
+mod killed;
 mod nodes;
 mod protos;
 mod since;
@@ -19,18 +13,18 @@ mod stuck;
 
 use std::path::{Path, PathBuf};
 
-/// Commit 57ea054 derived these.
-const _: fn(quorate::client::v1::NodeStatus) -> bool =
-    |status| std::collections::HashSet::new().insert(status);
-
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(name)
 }
 
-/// The ledger that a release left in `format-N/`.
+/// The public protos of the baseline release.
+const BASELINE_PROTOS: &[u8] = include_bytes!("baseline/descriptors.binpb");
+
+/// A ledger that a release left.
 struct Release {
+    folder: &'static str,
     format: u32,
-    /// The revision of its checkpoint and its backup.
+    /// The revision of its answers and its export.
     revision: u64,
     /// Shortly after its last event. No timer is due within four minutes of it.
     stopped_ms: u64,
@@ -39,6 +33,7 @@ struct Release {
 }
 
 const FORMAT_12: Release = Release {
+    folder: "format-12",
     format: 12,
     revision: 1_247,
     stopped_ms: 1_798_267_453_000,
@@ -46,6 +41,7 @@ const FORMAT_12: Release = Release {
 };
 
 const FORMAT_13: Release = Release {
+    folder: "format-13",
     format: 13,
     revision: 1_362,
     stopped_ms: 1_798_460_845_000,
@@ -53,6 +49,7 @@ const FORMAT_13: Release = Release {
 };
 
 const FORMAT_14: Release = Release {
+    folder: "format-14",
     format: 14,
     revision: 1_379,
     stopped_ms: 1_798_729_910_000,
@@ -60,20 +57,25 @@ const FORMAT_14: Release = Release {
 };
 
 const FORMAT_15: Release = Release {
+    folder: "format-15",
     format: 15,
     revision: 1_487,
     stopped_ms: 1_798_990_180_000,
     verifier_key: "quorate/released/1+83035249+AQtyFlyYnZZ+UdAAo8Lp/FcsmGSb0rPmpa3rqT7qJL8v",
 };
 
-const RELEASES: [Release; 4] = [FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15];
+const FORMAT_16: Release = Release {
+    folder: "format-16",
+    format: 16,
+    revision: 1_447,
+    stopped_ms: 1_799_413_400_000,
+    verifier_key: "quorate/released/1+0b17afda+AZ8MISJtCv5nwbQx8Rjegu/fJXs+YtK5p32XDc0ShlbR",
+};
+
+const RELEASES: [Release; 5] = [FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15, FORMAT_16];
 
 impl Release {
-    fn descriptors(&self) -> Vec<u8> {
-        std::fs::read(self.file("descriptors.binpb")).expect("the released descriptors")
-    }
-
     fn file(&self, name: &str) -> PathBuf {
-        fixture(&format!("format-{}/{name}", self.format))
+        fixture(self.folder).join(name)
     }
 }

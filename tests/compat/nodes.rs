@@ -109,7 +109,7 @@ impl Nodes {
         self.endpoints.len()
     }
 
-    async fn call(&self, node: usize, words: &[&str]) -> Output {
+    pub async fn call(&self, node: usize, words: &[&str]) -> Output {
         attempt(&[&["--endpoints", &self.endpoints[node], "--output", "json"], words].concat()).await
     }
 

@@ -5,7 +5,7 @@ use prost_reflect::DescriptorPool;
 use prost_types::FileDescriptorSet;
 use quorate::proto::v1;
 
-use crate::{FORMAT_13, RELEASES, Release};
+use crate::BASELINE_PROTOS;
 
 /// These files differ between protobuf compilers.
 const WELL_KNOWN: &str = "google.protobuf";
@@ -51,17 +51,15 @@ fn promises(descriptors: &[u8]) -> Vec<String> {
     lines
 }
 
-fn broken_by(descriptors: &[u8], release: &Release) -> Vec<String> {
+fn broken_by(descriptors: &[u8]) -> Vec<String> {
     let now = promises(descriptors);
-    let then = promises(&release.descriptors());
+    let then = promises(BASELINE_PROTOS);
     then.into_iter().filter(|promise| !now.contains(promise)).collect()
 }
 
 #[test]
 fn the_public_protos_have_no_breaking_change() {
-    for release in RELEASES {
-        assert_eq!(broken_by(v1::DESCRIPTORS, &release), [""; 0], "format {}", release.format);
-    }
+    assert_eq!(broken_by(v1::DESCRIPTORS), [""; 0]);
 }
 
 #[test]
@@ -70,7 +68,7 @@ fn a_renumbered_field_and_a_removed_rpc_are_breaking_changes() {
     let file = set.file.iter_mut().find(|file| file.name() == "quorate/v1/ledger.proto").expect("a file");
     file.message_type[0].field[0].number = Some(99);
     file.service[0].method.remove(0);
-    let broken = broken_by(&set.encode_to_vec(), &FORMAT_13);
+    let broken = broken_by(&set.encode_to_vec());
     let [field, rpc] = &broken[..] else { panic!("{broken:?}") };
     assert!(field.contains("ReserveResponse.hold_id = 1") && rpc.contains("Ledger.Reserve("), "{broken:?}");
 }

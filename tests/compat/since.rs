@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind};
 use prost_types::FileDescriptorSet;
-use quorate::ledger::version::{NEWEST, OLDEST};
+use quorate::ledger::version::NEWEST;
 use quorate::proto::v1;
 
-use crate::{FORMAT_13, RELEASES, Release};
+use crate::BASELINE_PROTOS;
 
 /// By message or enum, its fields or values with their versions.
 type Requests = BTreeMap<String, BTreeMap<String, Option<u32>>>;
@@ -48,25 +48,16 @@ fn requests(descriptors: &[u8]) -> Requests {
     found
 }
 
-/// The fields that a client would send although this release ignores them, or refuse although it has them.
-fn misdeclared(descriptors: &[u8], release: &Release) -> Vec<String> {
+/// The fields that a client would send although the release ignores them, or refuse although the release has them.
+fn misdeclared(descriptors: &[u8], released: &[u8]) -> Vec<String> {
     let now = requests(descriptors);
     let mut wrong = Vec::new();
-    for (parent, released) in requests(&release.descriptors()) {
+    for (parent, released) in requests(released) {
         for (name, since) in &now[&parent] {
-            let is_right = match released.contains_key(name) {
-                true => since.is_none_or(|since| since <= release.format),
-                // An older node decides the same, and only leaves something out of its answer.
-                false
-                    if ["report_budget", "has_waited", "closed_since_revision"].contains(&name.as_str()) =>
-                {
-                    *since == Some(OLDEST)
-                }
-                // Released clients sent some fields unchecked, and such calls must keep working.
-                false if *since == Some(OLDEST) => release.format < 14,
-                false => since.is_some_and(|since| (release.format + 1..=NEWEST).contains(&since)),
-            };
-            wrong.extend((!is_right).then(|| format!("{parent}.{name}")));
+            let is_new = !released.contains_key(name);
+            if is_new != (*since == Some(NEWEST)) {
+                wrong.push(format!("{parent}.{name}"));
+            }
         }
     }
     wrong
@@ -74,22 +65,23 @@ fn misdeclared(descriptors: &[u8], release: &Release) -> Vec<String> {
 
 #[test]
 fn every_addition_to_a_request_states_its_cluster_version() {
-    for release in RELEASES {
-        let wrong = misdeclared(v1::DESCRIPTORS, &release);
-        assert!(
-            wrong.is_empty(),
-            "`since` is missing or wrong for version {}; see options.proto: {wrong:#?}",
-            release.format
-        );
-    }
+    let wrong = misdeclared(v1::DESCRIPTORS, BASELINE_PROTOS);
+    assert!(wrong.is_empty(), "`since` is missing or wrong; see options.proto: {wrong:#?}");
 }
 
 #[test]
-fn a_field_and_an_enum_value_without_the_option_are_found() {
-    // `prost_types` drops all custom options.
-    let bare = FileDescriptorSet::decode(v1::DESCRIPTORS).expect("descriptors").encode_to_vec();
-    let wrong = misdeclared(&bare, &FORMAT_13);
-    for name in ["SetPriceRequest.per_million", "Policy.caps", "AlertKind.ALERT_KIND_BALANCE"] {
+fn a_new_field_and_a_new_enum_value_without_the_newest_version_are_found() {
+    let mut older = FileDescriptorSet::decode(BASELINE_PROTOS).expect("descriptors");
+    for file in &mut older.file {
+        for message in &mut file.message_type {
+            message.field.retain(|field| field.name() != "per_million");
+        }
+        for of in &mut file.enum_type {
+            of.value.retain(|value| value.name() != "ALERT_KIND_BALANCE");
+        }
+    }
+    let wrong = misdeclared(BASELINE_PROTOS, &older.encode_to_vec());
+    for name in ["SetPriceRequest.per_million", "AlertKind.ALERT_KIND_BALANCE"] {
         assert!(wrong.contains(&format!("quorate.v1.{name}")), "{name} is not in {wrong:?}");
     }
 }

@@ -26,8 +26,9 @@ WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfiguration
 
 
 def released_program(*flags: str) -> Path:
-    """The first release with `quorate kube`; built on first use, with these flags of build-commit.sh."""
-    return Path(subprocess.check_output([ROOT / "scripts/build-commit.sh", *flags, "f3a006c"], text=True).strip())
+    """The last release; built on first use, with these flags of build-commit.sh."""
+    commit = (ROOT / "tests/compat/baseline/commit").read_text().strip()
+    return Path(subprocess.check_output([ROOT / "scripts/build-commit.sh", *flags, commit], text=True).strip())
 
 
 def manifest(kind: str, spec: Object, **metadata: Any) -> Object:

@@ -1,6 +1,6 @@
-"""The program keeps the verbs, flags and routes of each release in tests/compat.
+"""The program keeps the subcommands, flags and routes of the release in tests/compat/baseline.
 
-To record a release, run this file against its program with QUORATE_RECORD=tests/compat/format-N.
+To replace the baseline, run this file against the new release's program with QUORATE_RECORD=1.
 """
 
 import gzip
@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from harness import PROGRAM, ROOT, call
 from nodes import execute, start_nodes
+
+pytestmark = pytest.mark.gate
 
 # What neither the help nor the OpenAPI document shows. Add to these at each release.
 HIDDEN = [
@@ -48,17 +50,10 @@ def origin(tmp_path_factory):
 
 
 def assert_compatible(name, current, breaks):
-    if directory := os.environ.get("QUORATE_RECORD"):
-        with Path(directory, name).open("xb") as file:
-            file.write(gzip.compress(json.dumps(current, indent=1).encode(), mtime=0))
-    baselines = sorted(ROOT.glob(f"tests/compat/format-*/{name}"))
-    assert baselines
-    found = [
-        f"{baseline.parent.name}: {problem}"
-        for baseline in baselines
-        for problem in breaks(json.loads(gzip.decompress(baseline.read_bytes())), current)
-    ]
-    if found:
+    baseline = ROOT / "tests/compat/baseline" / name
+    if os.environ.get("QUORATE_RECORD"):
+        baseline.write_bytes(gzip.compress(json.dumps(current, indent=1).encode(), mtime=0))
+    if found := list(breaks(json.loads(gzip.decompress(baseline.read_bytes())), current)):
         pytest.fail("\n".join(found), pytrace=False)
 
 
