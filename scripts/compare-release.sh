@@ -1,31 +1,33 @@
 #!/usr/bin/env bash
-# Checks that this checkout decides as dcd926d6 does at cluster versions 12 to 15, and as fb89f828 does up to 14. The
-# ledger's tests generate a million commands for each version, and the ledgers must give them the same event bytes,
-# outcomes and state digests.
+# Checks that this checkout decides as the last release does, at each cluster version of that release. The ledger's
+# tests generate a million commands for a version, and both ledgers must give them the same event bytes, outcomes and
+# state digests.
 #
-#   scripts/compare-release.sh              shows the first difference, if there is one
-#   scripts/compare-release.sh --record     also rewrites the short recording that the gate replays
+#   scripts/compare-release.sh [VERSION…]   shows the first difference, if there is one; by default at every version
+#   scripts/compare-release.sh --record     rewrites the short recording that the gate replays
 #   scripts/compare-release.sh --recorded   compares that recording alone
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 cd "$QUORATE_ROOT"
 
-readonly RELEASE=dcd926d6 COMMANDS=1000000 KEPT=crates/ledger/tests/recording
-[[ $* =~ ^(--record|--recorded|)$ ]] || die "usage: scripts/compare-release.sh [--record | --recorded]"
+RELEASE=$(<tests/compat/baseline/commit)
+readonly RELEASE VERSIONS=(16 15 14 13 12) COMMANDS=1000000 KEPT=crates/ledger/tests/recording
+[[ $* =~ ^(--record|--recorded|(1[2-6] ?)*)$ ]] ||
+    die "usage: scripts/compare-release.sh [VERSION… | --record | --recorded], with versions from 12 to 16"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 set_up_quick
 cargo build --locked --quiet --workspace --example replay
 current=$CARGO_TARGET_DIR/debug/examples/replay
+released=$(scripts/build-commit.sh --replay "$RELEASE")
 
 # Empty fields are left out, because those that the release lacks would bury the difference.
 details() { "$@" <"$work/entries" | grep -Ev ': (None|\[\]|\{\}|false|""),$'; }
 
-compare() { # COMMIT
-    local line released
-    released=$(scripts/build-commit.sh --replay "$1")
+compare() {
+    local line
     "$released" <"$work/entries" >"$work/released" &
     "$current" <"$work/entries" >"$work/current"
     wait $!
@@ -33,44 +35,51 @@ compare() { # COMMIT
     [[ -n $line ]] || return 0
     diff -U 40 <(details "$released" "$line") <(details "$current" "$line") | head -n 200 || true
     trap - EXIT
-    die "ledger $line of $work/entries differs from $1; if no event is shown above, in its rows or their encoding"
+    die "ledger $line of $work/entries differs from $RELEASE; if no event is shown above, in its rows or their encoding"
 }
 
-generate() { # VERSION
-    local -x QUORATE_RECORD=$work/$1 QUORATE_RECORD_VERSION=$1 QUORATE_EXTREME_COMMANDS=$((COMMANDS * 11 / 10))
+generate() { # VERSION EXTREME_COMMANDS
+    local -x QUORATE_RECORD_VERSION=$1 QUORATE_EXTREME_COMMANDS=$2
     local test=(cargo test --locked --quiet --workspace)
-    mkdir "$QUORATE_RECORD"
+    mkdir -p "$work/$1"/{scripts,generated}
+    # The golden scripts are in no module.
+    QUORATE_RECORD=$work/$1/scripts "${test[@]}" --test ledger -- --skip ::
+    local -x QUORATE_RECORD=$work/$1/generated
     if (($1 >= 14)); then
         # The tests of scale count allocations, and their states take too long to digest.
-        "${test[@]}" --test ledger --test ledger_model -- --skip=ten_times \
-            --skip={released,bounds,packed,pool::scale,pool::work,pool::backlog}::
+        "${test[@]}" --test ledger -- :: --skip=ten_times \
+            --skip={released,coverage,bounds,packed,pool::scale,pool::work,pool::backlog}::
+        "${test[@]}" --test ledger_model
     else
-        # The golden scripts, which are in no module. The other generators aim at newer commands.
-        "${test[@]}" --test ledger -- --skip ::
+        # The other generators aim at newer commands.
         "${test[@]}" --test ledger_model -- extremes::
     fi
 }
 
 joined() { find "$@" -type f -print0 | LC_ALL=C sort -z | xargs -0 cat; }
 
-if [[ $* == --recorded ]]; then
+case $* in
+--recorded)
     gzip -dc "$KEPT/entries.gz" >"$work/entries"
-    compare "$RELEASE"
-    exit
-fi
-for version in 15 14 13 12; do
-    generate "$version"
-    joined "$work/$version" >"$work/entries"
-    if ((version <= 14)); then compare fb89f828; fi
-    compare "$RELEASE"
-    count=$(awk -v version="$version" '$1 == version { sum += $2 } END { print sum + 0 }' "$work/released")
-    ((count >= COMMANDS)) || die "only $count commands were decided at version $version"
-    echo "version $version: $count commands as in $RELEASE"
-done
-if [[ $* == --record ]]; then
-    # The first ledgers of each test, and more of those that draw on every command or on a pool.
-    joined "$work"/1? -size -128k \( -name '*-[01]' -o -name 'extremes*-?' -o -name 'pool::*-?' \) >"$work/entries"
-    compare "$RELEASE"
+    compare
+    ;;
+--record)
+    for version in "${VERSIONS[@]}"; do generate "$version" 20000; done
+    # Every script, the first ledgers of each other test, and more of those that draw on every command or on a pool.
+    joined "$work"/1? \( -path '*/scripts/*' -o \
+        -size -128k \( -name '*-[01]' -o -name 'extremes*-?' -o -name 'pool::*-?' \) \) >"$work/entries"
+    compare
     cp "$work/released" "$KEPT/results.txt"
     gzip -9n <"$work/entries" >"$KEPT/entries.gz"
-fi
+    ;;
+*)
+    for version in "${@:-${VERSIONS[@]}}"; do
+        generate "$version" $((COMMANDS * 11 / 10))
+        joined "$work/$version" >"$work/entries"
+        compare
+        count=$(awk -v version="$version" '$1 == version { sum += $2 } END { print sum + 0 }' "$work/released")
+        ((count >= COMMANDS)) || die "only $count commands were decided at version $version"
+        echo "version $version: $count commands as in $RELEASE"
+    done
+    ;;
+esac

@@ -1,4 +1,4 @@
-//! The results of recorded log entries, as hashes. This file uses only paths that fb89f828 has too.
+//! The results of recorded log entries, as hashes. This file also has to compile against the last release.
 
 use prost::Message as _;
 use quorate_codec::digest::StateDigest;

@@ -211,7 +211,8 @@ impl Seen {
 
 /// What occurs in a script.
 fn seen_in(text: &str) -> Seen {
-    let mut script = Script::default();
+    let mut script = Script::at_newest();
+    script.seen = Seen::default();
     goldenscript::generate(&mut script, text).expect("the script runs");
     script.seen
 }

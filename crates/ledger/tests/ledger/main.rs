@@ -2,8 +2,11 @@
 //!
 //! Each block of a script is a few commands, and after `---` what the ledger answers: the outcome,
 //! the events (those of time first), and the counters of everything an event touched. After a
-//! change of the rules, `UPDATE_GOLDENFILES=1 cargo test -p quorate-ledger --test ledger` writes the
+//! change of the rules, `UPDATE_GOLDENFILES=1 scripts/check.sh golden` writes the
 //! scripts anew; review them as a diff.
+//!
+//! Each script begins with a new ledger at the newest cluster version, and must end at that version. The recording in
+//! `released.rs` guards the rules of older versions.
 //!
 //! Whatever a script is about, `check` looks at more after each of its commands: whether those who
 //! fold the events, take over changed rows or load all rows have the same state as the one that
@@ -18,7 +21,7 @@
 //! move_scope PATH NEW_PATH [force]
 //! compact REVISION                  lets go of the events up to it
 //! restore | recover                 an epoch begins
-//! upgrade VERSION [new]             every script begins at cluster version 12
+//! upgrade VERSION|newest [new]
 //!   [unused_from=DURATION unused_to=DURATION]   reopens the request ids made between so long ago
 //! delete_scope PATH [recursive|if_idle]
 //! resource NAME unit=TEXT decimals=N kind=capacity|budget
@@ -110,6 +113,7 @@
 //! sign_in PRINCIPAL [token=TEXT] [groups=NAME/NAME…]   signs the requests that follow, as a node does
 //! sign_out
 //! itemize [receipts]                from here on, events show their invoice data instead of their counters
+//! old_ledger                        starts again with an empty ledger at version 12, to show an upgrade
 //! checkpoint; rewind                saves the ledger and the time; returns to them
 //! restart                           the state is loaded from its rows
 //! show PATH RESOURCE                counters, policy, clocks, schedule and credits
@@ -160,6 +164,7 @@ mod script;
 mod trace;
 mod wide;
 
+use quorate_ledger::value::version::NEWEST;
 use script::Script;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -172,10 +177,17 @@ macro_rules! scripts {
         $(
             #[test]
             fn $test() -> std::io::Result<()> {
-                goldenscript::run(&mut Script::default(), concat!("tests/ledger/", $file, ".golden"))
+                run($file)
             }
         )*
     };
+}
+
+fn run(name: &str) -> std::io::Result<()> {
+    let mut script = Script::at_newest();
+    goldenscript::run(&mut script, format!("tests/ledger/{name}.golden"))?;
+    assert_eq!(script.version(), NEWEST, "{name}.golden must end at the newest version");
+    Ok(())
 }
 
 scripts! {
@@ -375,7 +387,7 @@ scripts! {
     a_draw_queues_and_reclaims_like_any_request: "waiting_draws",
     jobs_of_different_resources_do_not_starve_each_other: "several_resources",
     an_estimate_counts_on_reclaim: "estimates",
-    waiters_and_victims_of_version_14_go_on_at_15: "sharing_upgrade",
+    waiters_and_victims_of_version_14_go_on_after_the_upgrade: "sharing_upgrade",
     a_waiter_preempts_a_minimal_set_of_victims: "reclaim",
     locks_rates_budgets_and_bookings_are_checked_before_a_reclaim_and_at_the_grant: "reclaim_checks",
     a_victim_counts_until_it_is_released_or_its_notice_ends: "notices",
@@ -390,52 +402,6 @@ scripts! {
     the_nearest_price_with_the_most_labels_wins: "prices_by_label",
     actual_use_and_credits_are_permissions_of_their_own: "auth_gateway",
     actual_use_caps_credits_and_prices_by_label_need_version_14: "credits_need_14",
-}
-
-/// A script hides its upgrade to 14 if its rules are also those of version 13.
-#[test]
-fn the_scripts_with_a_hidden_upgrade_have_the_same_outcomes_at_version_13() -> std::io::Result<()> {
-    let mut ran = 0;
-    for name in SCRIPTS {
-        let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
-        let older = script.replace("(upgrade 14 new)", "(upgrade 13 new)");
-        if older != script {
-            assert_eq!(goldenscript::generate(&mut Script::default(), &older)?, older, "{name}");
-            ran += 1;
-        }
-    }
-    assert!(ran > 0);
-    Ok(())
-}
-
-#[test]
-fn released_scripts_keep_their_outcomes_at_the_newest_version_except_for_recorded_changes()
--> std::io::Result<()> {
-    let newest = quorate_ledger::value::version::NEWEST;
-    for version in 14..newest {
-        let mut changed = Vec::new();
-        for name in SCRIPTS {
-            let script = std::fs::read_to_string(format!("tests/ledger/{name}.golden"))?;
-            let newer = script.replace(&format!("upgrade {version}"), &format!("upgrade {newest}")).replace(
-                &format!("cluster version 12 → {version}"),
-                &format!("cluster version 12 → {newest}"),
-            );
-            if newer != script {
-                let output = goldenscript::generate(&mut Script::default(), &newer)?;
-                let blocks = output.split("\n\n").zip(newer.split("\n\n")).filter(|(new, old)| new != old);
-                changed.extend(blocks.map(|(new, _)| format!("## {name}\n{}\n", new.trim_end())));
-            }
-        }
-        let (path, changed) = (format!("tests/ledger/changed_since_{version}.txt"), changed.join("\n"));
-        if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-            std::fs::write(&path, &changed)?;
-        }
-        assert!(
-            changed == std::fs::read_to_string(&path)?,
-            "run with UPDATE_GOLDENFILES=1 and read the diff of {path}"
-        );
-    }
-    Ok(())
 }
 
 #[test]

@@ -7,6 +7,7 @@ use quorate_ledger::command::{NewLimit, NewPolicy, UnusedIds, UpgradeCluster};
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::pool::Scheduling;
 use quorate_ledger::tree::{ChildPolicy, Enforcement, OnReduce, PolicyField, Schema};
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::value::{Setting, Settings};
 use quorate_ledger::*;
 
@@ -144,10 +145,6 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             let update = command::UpdateResource::new(arguments.name(0)?, arguments.word(1)?.parse()?);
             Ok(update.map(Command::UpdateResource))
         }
-        "upgrade" if arguments.word(1).is_ok_and(|word| word == "new") => {
-            let upgrade = UpgradeCluster::to(arguments.word(0)?.parse()?);
-            Ok(upgrade.map(|upgrade| Command::UpgradeCluster(upgrade.of_new_ledger())))
-        }
         "delete_resource" => Ok(Ok(Command::DeleteResource(arguments.name(0)?))),
         "upgrade" => Ok(upgrade(arguments, now)?.map(Command::UpgradeCluster)),
         "template" => Ok(template(arguments)?.map(Command::PutTemplate)),
@@ -274,7 +271,13 @@ pub fn template(arguments: &Arguments) -> Result<Made<command::PutTemplate>> {
 }
 
 fn upgrade(arguments: &Arguments, now: LogTime) -> Result<Made<UpgradeCluster>> {
-    let command = UpgradeCluster::to(arguments.word(0)?.parse()?);
+    let command = match arguments.word(0)? {
+        "newest" => UpgradeCluster::to(NEWEST),
+        version => UpgradeCluster::to(version.parse()?),
+    };
+    if arguments.has_word("new") {
+        return Ok(command.map(UpgradeCluster::of_new_ledger));
+    }
     let (Some(from), Some(to)) = (arguments.key("unused_from"), arguments.key("unused_to")) else {
         return Ok(command);
     };

@@ -4,7 +4,7 @@
 mod transcript;
 
 #[test]
-fn recorded_entries_have_the_results_that_dcd926d6_gave_them() {
+fn recorded_entries_have_the_results_that_the_last_release_gave_them() {
     let unpacked = std::process::Command::new("gzip").args(["-dc", "tests/recording/entries.gz"]).output();
     let recording = unpacked.expect("gzip runs").stdout;
     let released = std::fs::read_to_string("tests/recording/results.txt").expect("the results");

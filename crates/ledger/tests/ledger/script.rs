@@ -7,8 +7,9 @@ use std::sync::Arc;
 use quorate_ledger::access::Identity;
 use quorate_ledger::apply::RefusedClock;
 use quorate_ledger::automation::{AssignmentRule, Named};
-use quorate_ledger::command::{Assignment, PlanWithGrants};
+use quorate_ledger::command::{Assignment, PlanWithGrants, UpgradeCluster};
 use quorate_ledger::event::EpochCause;
+use quorate_ledger::value::version::{NEWEST, Version};
 use quorate_ledger::*;
 
 use super::arguments::{Arguments, date, duration, off};
@@ -129,11 +130,17 @@ impl goldenscript::Runner for Script {
                 (self.is_itemized, self.has_receipts) = (true, arguments.has_word("receipts"));
                 Ok(String::new())
             }
+            "old_ledger" => {
+                *self = Self::default();
+                Ok(String::new())
+            }
             "checkpoint" => {
+                crate::recording::checkpoint();
                 self.checkpoint = Some((self.state.clone(), self.time));
                 Ok(String::new())
             }
             "rewind" => {
+                crate::recording::rewind();
                 (self.state, self.time) = self.checkpoint.clone().ok_or("there is no checkpoint")?;
                 self.replica = Replica::of(&mut self.state);
                 Ok(String::new())
@@ -185,6 +192,18 @@ impl goldenscript::Runner for Script {
 }
 
 impl Script {
+    /// A new ledger, as `cluster init` makes it.
+    pub fn at_newest() -> Self {
+        let mut script = Self::default();
+        let upgrade = UpgradeCluster::to(NEWEST).expect("a version").of_new_ledger();
+        script.propose(Command::UpgradeCluster(upgrade), &Arguments::of_text("")).expect("an upgrade");
+        script
+    }
+
+    pub fn version(&self) -> Version {
+        self.state.version()
+    }
+
     fn request(&mut self, command: Command, arguments: &Arguments) -> Result<Request> {
         let id = self.id(arguments)?;
         let command = quorate_codec::idempotency::keyed(arguments.key("key").unwrap_or(""), command)?;

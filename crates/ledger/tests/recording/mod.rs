@@ -11,8 +11,17 @@ use quorate_ledger::outcome::Payer;
 use quorate_ledger::value::version::Version;
 use quorate_ledger::{Applied, Command, Request, Stamp, State};
 
+/// The files of one test.
+#[derive(Default)]
+struct Ledgers {
+    paths: Vec<String>,
+    file: Option<File>,
+    /// The current file's content at the last checkpoint of a script.
+    checkpoint: Vec<u8>,
+}
+
 thread_local! {
-    static LEDGERS: RefCell<(usize, Option<File>)> = RefCell::default();
+    static LEDGERS: RefCell<Ledgers> = RefCell::default();
 }
 
 pub fn version() -> Option<Version> {
@@ -42,7 +51,15 @@ pub fn lowered(request: &Request, version: Version) -> Request {
         _ if request.command.since() > version => filler(),
         _ => request.command.clone(),
     };
-    // A receipt of version 16 has payers that no release knows, and bills units.
+    if version < 16 {
+        lower_receipts(&mut command);
+    }
+    // A whole fingerprint would not compress.
+    Request { command, fingerprint: [request.fingerprint[0]; 16], ..request.clone() }
+}
+
+/// Receipts have more kinds of payer from version 16 on, and bill units.
+fn lower_receipts(command: &mut Command) {
     let receipts = command.named_charges_mut().into_iter().flat_map(|named| &mut named.recorded);
     for posting in receipts.flat_map(|it| &mut it.receipt.lines).flat_map(|line| &mut line.postings) {
         posting.is_billed &= posting.of_cost;
@@ -54,22 +71,45 @@ pub fn lowered(request: &Request, version: Version) -> Request {
             }
         }
     }
-    // A whole fingerprint would not compress.
-    Request { command, fingerprint: [request.fingerprint[0]; 16], ..request.clone() }
+}
+
+#[allow(dead_code, reason = "only scripts have checkpoints")]
+pub fn checkpoint() {
+    LEDGERS.with_borrow_mut(|ledgers| {
+        if let Some(path) = ledgers.paths.last() {
+            ledgers.checkpoint = std::fs::read(path).expect("the current file");
+        }
+    });
+}
+
+/// A log cannot go back, so a new ledger repeats the entries up to the checkpoint.
+#[allow(dead_code, reason = "only scripts have checkpoints")]
+pub fn rewind() {
+    LEDGERS.with_borrow_mut(|ledgers| {
+        if !ledgers.checkpoint.is_empty() {
+            ledgers.start(&ledgers.checkpoint.clone());
+        }
+    });
 }
 
 fn record(is_first: bool, entry: &[u8]) {
-    LEDGERS.with_borrow_mut(|(count, file)| {
-        let mut bytes = Vec::new();
-        if is_first || file.is_none() {
-            let directory = std::env::var("QUORATE_RECORD").expect("a directory");
-            let test = std::thread::current().name().expect("the thread of a test").to_owned();
-            *file = Some(File::create(format!("{directory}/{test}-{count}")).expect("a new file"));
-            *count += 1;
-            bytes.push(0);
+    let mut bytes = Vec::new();
+    prost::encode_length_delimiter(entry.len(), &mut bytes).expect("a vector grows");
+    bytes.extend(entry);
+    LEDGERS.with_borrow_mut(|ledgers| {
+        if is_first || ledgers.file.is_none() {
+            ledgers.start(&[0]);
         }
-        prost::encode_length_delimiter(entry.len(), &mut bytes).expect("a vector grows");
-        bytes.extend(entry);
-        file.as_mut().expect("it is open").write_all(&bytes).expect("written");
+        ledgers.file.as_mut().expect("it is open").write_all(&bytes).expect("written");
     });
+}
+
+impl Ledgers {
+    fn start(&mut self, content: &[u8]) {
+        let directory = std::env::var("QUORATE_RECORD").expect("a directory");
+        let test = std::thread::current().name().expect("the thread of a test").to_owned();
+        let path = format!("{directory}/{test}-{}", self.paths.len());
+        self.file.insert(File::create(&path).expect("a new file")).write_all(content).expect("written");
+        self.paths.push(path);
+    }
 }

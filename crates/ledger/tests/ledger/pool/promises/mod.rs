@@ -41,18 +41,16 @@ fn search(seeds: impl Iterator<Item = u64>) -> Tally {
     tally
 }
 
-fn check_runs(usual: u64) {
+/// `scripts/check.sh ledger-promises` sets 5,000 runs.
+#[test]
+fn the_promises_hold() {
+    let usual = 100;
     let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let (first, runs) =
         (setting("QUORATE_POOL_SEED").unwrap_or(0), setting("QUORATE_POOL_TREES").unwrap_or(usual));
     let tally = search(first..first + runs);
     println!("{tally:?}");
     assert!(runs < usual || tally.len() == 12, "{tally:?}");
-}
-
-#[test]
-fn the_promises_hold() {
-    check_runs(100);
 }
 
 /// A promise about "eventually" has no script. In this run, a team's share of one GPU type keeps it behind in another.
@@ -64,10 +62,4 @@ fn a_team_that_fills_one_resource_does_not_starve_in_another() {
 #[test]
 fn a_head_does_not_starve_in_an_unsafe_alternative() {
     search([270_266].into_iter());
-}
-
-#[test]
-#[ignore = "takes minutes"]
-fn the_promises_hold_in_5_000_runs() {
-    check_runs(5_000);
 }
