@@ -3,7 +3,7 @@
 name: quorate
 
 x-quorate: &quorate
-  image: quorate:0.1.2
+  image: quorate:0.2.0
   # node1 builds it. No image is published, so one of this name in a registry is somebody else's.
   pull_policy: never
   read_only: true

@@ -28,7 +28,7 @@ use bytes::Bytes;
 pub const FORMAT: u32 = 12;
 
 /// The newest storage format that this release opens.
-pub const NEWEST_FORMAT: u32 = 16;
+pub const NEWEST_FORMAT: u32 = 17;
 
 /// What has one of these numbers is read, too: it lacks only what is written since.
 const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];

@@ -10,4 +10,4 @@ pub type Version = u32;
 pub const OLDEST: Version = 12;
 
 /// The newest version that this release supports.
-pub const NEWEST: Version = 16;
+pub const NEWEST: Version = 17;
